@@ -51,7 +51,13 @@ export const backup: Benchmark = benchmark({
     const { signal } = subject;
     const file = join(directory.path, 'backup');
     context.tell(0, 'writing the keys');
-    const { ledger } = await writeKeys({ store: cluster, keys, valueBytes, calls: keys, signal });
+    const { writeRecord } = await writeKeys({
+      store: cluster,
+      keys,
+      valueBytes,
+      calls: keys,
+      signal,
+    });
     const meanwhile = { keyPrefix: 'meanwhile', keys: 100, valueBytes: 8, outstanding: 1 };
     const tookMs = { alone: [] as number[], exporting: [] as number[], importing: [] as number[] };
     using load = new SteadyLoad({ store: cluster, ...meanwhile, signal });
@@ -72,7 +78,7 @@ export const backup: Benchmark = benchmark({
       await cluster.setMany(changed.map((key) => [key, 'changed']));
       await measure('importing', () => cluster.importSnapshot(file, { timeoutMs, signal }));
       // The verdict below says what is wrong.
-      if ((await verifyLoad(cluster, [ledger], signal)).samples.length > 0) break;
+      if ((await verifyLoad(cluster, [writeRecord], signal)).samples.length > 0) break;
     }
     const { errors } = await load.end();
     const writesOf = (stage: keyof typeof tookMs) => load.figures(stage).latencyMicros;
@@ -86,7 +92,7 @@ export const backup: Benchmark = benchmark({
         exporting: writesOf('exporting'),
         importing: writesOf('importing'),
       },
-      verified: await judge(cluster, [ledger], signal),
+      verified: await judge(cluster, [writeRecord], signal),
       errors,
     };
   },

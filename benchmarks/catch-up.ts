@@ -74,7 +74,7 @@ export const catchUp: Benchmark = benchmark({
     const caughtUpMs = elapsed().ms;
     load.begin('after');
     await pass();
-    const { ledger, errors } = await load.end();
+    const { writeRecord, errors } = await load.end();
     const { elections } = await cluster.metrics();
     return {
       away,
@@ -89,7 +89,7 @@ export const catchUp: Benchmark = benchmark({
         after: load.figures('after'),
       },
       elections: elections - electionsBefore,
-      verified: await judge(cluster, [written.ledger, ledger], signal),
+      verified: await judge(cluster, [written.writeRecord, writeRecord], signal),
       ...{ errors, disk: subject.disk },
     };
   },

@@ -83,8 +83,8 @@ export const downtime: Benchmark = benchmark({
       }
       cases.push({ fault, silenceMs, spread: spreadOf(silenceMs) });
     }
-    const { ledger, errors } = await load.end();
-    return { cases, errors, verified: await judge(cluster, [ledger], signal) };
+    const { writeRecord, errors } = await load.end();
+    return { cases, errors, verified: await judge(cluster, [writeRecord], signal) };
   },
   rows: ({ cases }) => cases,
   columns: [

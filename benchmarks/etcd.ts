@@ -9,7 +9,7 @@ import { spreadOf } from '../src/base/format/spread.js';
 import type { ValuesOf } from '../src/base/options/setting.js';
 import { loadGrpc } from '../src/etcd/connection/grpc.js';
 import { clientHere } from '../src/lab/load/clients.js';
-import type { LoadLedger } from '../src/lab/load/ledger.js';
+import type { WriteRecord } from '../src/lab/load/ledger.js';
 import { judge } from '../src/lab/load/verdict.js';
 import { Windows } from '../src/lab/load/windows.js';
 import { pause } from '../src/lab/measure/stopwatch.js';
@@ -109,7 +109,7 @@ async function run(
   const signal = AbortSignal.any([subject.signal, members.signal]);
   const party = { seed: context.seed, signal };
   await using theirs = await openEtcdLoad(members, { ...party, directory, generator });
-  const ledgers: Record<'balsa' | 'etcd', LoadLedger[]> = { balsa: [], etcd: [] };
+  const writeRecords: Record<'balsa' | 'etcd', WriteRecord[]> = { balsa: [], etcd: [] };
   const measured: Case[] = [];
   for (const outstanding of cases) {
     const tell = (round: number, what: string): void => {
@@ -119,8 +119,8 @@ async function run(
     const { keys, valueBytes } = load;
     const writes = { keys, valueBytes, outstanding };
     const turns = {
-      balsa: new Windows(clientHere(cluster, writes, party, ledgers.balsa.length + 1)),
-      etcd: new Windows(theirs.clients(writes, ledgers.etcd.length + 1)),
+      balsa: new Windows(clientHere(cluster, writes, party, writeRecords.balsa.length + 1)),
+      etcd: new Windows(theirs.clients(writes, writeRecords.etcd.length + 1)),
     };
     tell(0, 'warming up');
     for (const windows of Object.values(turns)) await windows.warmUp(settings.warmupOf(load));
@@ -134,8 +134,8 @@ async function run(
         if (name === 'etcd') memberSeconds += cpuSecondsOf(members) - before;
       }
     }
-    ledgers.balsa.push(...turns.balsa.ledgers);
-    ledgers.etcd.push(...turns.etcd.ledgers);
+    writeRecords.balsa.push(...turns.balsa.writeRecords);
+    writeRecords.etcd.push(...turns.etcd.writeRecords);
     const figures = figuresOf(turns.etcd, memberSeconds);
     const ratios = ratiosOf(figuresOf(turns.balsa), figures);
     const alias = generator !== undefined && { h2load: { ...figures, ...ratios } };
@@ -148,8 +148,8 @@ async function run(
     });
   }
   context.tell(1, 'counting the writes');
-  const ours = await judge(cluster, ledgers.balsa, signal);
-  const found = await theirs.judge(ledgers.etcd);
+  const ours = await judge(cluster, writeRecords.balsa, signal);
+  const found = await theirs.judge(writeRecords.etcd);
   const { acknowledged, done, problem } = found;
   const verified = { ...ours, ...(problem !== undefined && { problem }), balsa: ours, etcd: found };
   return {

@@ -46,7 +46,7 @@ export const failover: Benchmark = benchmark({
         context.tell(done / kills, `kill ${done + 1}`);
       },
     );
-    const { ledger, errors } = await load.end();
+    const { writeRecord, errors } = await load.end();
     const spread = spreadOf(resumedAfterMs);
     const { maxMs: electionTimeoutMs } = cluster.options.electionTimeout;
     return {
@@ -55,7 +55,7 @@ export const failover: Benchmark = benchmark({
       spread,
       electionTimeoutMs,
       electionTimeouts: spread.median / electionTimeoutMs,
-      verified: await judge(cluster, [ledger], signal),
+      verified: await judge(cluster, [writeRecord], signal),
       elections: (await cluster.metrics()).elections,
       ...{ disk, errors },
     };

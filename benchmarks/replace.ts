@@ -64,7 +64,7 @@ export const replace: Benchmark = benchmark({
     await load.nextAcknowledged();
     load.begin('after');
     await pause(1_000 * afterShare * seconds, signal);
-    const { ledger, errors } = await load.end();
+    const { writeRecord, errors } = await load.end();
     const { elections } = await cluster.metrics();
     const stages = {
       before: load.figures('before'),
@@ -76,7 +76,7 @@ export const replace: Benchmark = benchmark({
       ratio: stages.during.latencyMicros.p99 / Math.max(1, stages.before.latencyMicros.p99),
       failed: Object.values(errors).reduce((sum, count) => sum + count, 0),
       elections: elections - electionsBefore,
-      verified: await judge(cluster, [written.ledger, ledger], signal),
+      verified: await judge(cluster, [written.writeRecord, writeRecord], signal),
     };
   },
   columns: [

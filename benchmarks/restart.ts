@@ -63,7 +63,7 @@ export const restart: Benchmark = benchmark({
       );
       await using cluster = store;
       served.push(elapsed);
-      verified = await judge(cluster, [written.ledger], signal);
+      verified = await judge(cluster, [written.writeRecord], signal);
       const closing = stopwatch();
       await cluster.close();
       closed.push(closing());

@@ -100,7 +100,7 @@ async function run(
   await turnsOf(cluster);
   const beganMs = systemClock.nowMs();
   const calls: number[] = [];
-  const { ledger, errors } = await runLoad({
+  const { writeRecord, errors } = await runLoad({
     ...{ ...steady, loadId: 3, seconds },
     onDone: (startMs, endMs) => calls.push(startMs, endMs),
     onProgress: () => {
@@ -131,7 +131,7 @@ async function run(
     snapshotMs: saved.length === 0 ? undefined : savingMs / saved.length,
     saving: { ...join(reports.map(({ saving }) => saving)), ...writes.saving },
     otherwise: { ...join(reports.map(({ otherwise }) => otherwise)), ...writes.otherwise },
-    verified: await judge(cluster, [written.ledger, warm.ledger, ledger], signal),
+    verified: await judge(cluster, [written.writeRecord, warm.writeRecord, writeRecord], signal),
     elections: (await cluster.metrics()).elections,
     ...{ disk, errors },
   };

@@ -93,7 +93,7 @@ export async function runPoint(
     signal,
   );
   context.tell(0.9, 'reading everything back');
-  if (solo) await assertKept(solo.client, without?.ledgers ?? [], signal);
+  if (solo) await assertKept(solo.client, without?.writeRecords ?? [], signal);
   const verified = await verify(testbed, point, measured, context);
   const elections = 1 + (await cluster.metrics()).elections - before.elections;
   const summary = measured.summary();
@@ -155,7 +155,7 @@ async function alternate(
   const meter = new Meter(testbed);
   const measure = async (): Promise<readonly LoadReport[]> => {
     const reports = await meter.during(() => measured.measure(seconds / windows));
-    writes += sum(reports.map((one) => (workload ? one.operations : one.ledger.acknowledged)));
+    writes += sum(reports.map((one) => (workload ? one.operations : one.writeRecord.acknowledged)));
     return reports;
   };
   let timeline: Timeline | undefined;
@@ -175,7 +175,7 @@ async function alternate(
 async function verify(
   { cluster, setSyncMs }: Testbed,
   point: Point,
-  { ledgers }: Windows,
+  { writeRecords }: Windows,
   context: RunContext,
 ): Promise<LoadVerdict> {
   const { signal, urls } = context;
@@ -188,7 +188,7 @@ async function verify(
       .nodes.flatMap(({ id, failure }) => (failure ? `${id} has stopped: ${failure.message}` : []));
   const timeoutMs = 6 * requestTimeoutOf(point);
   if (stopped().length === 0) await cluster.waitForLeader({ signal, timeoutMs });
-  const verdict = await judge(cluster, urls.workload === undefined ? ledgers : [], signal);
+  const verdict = await judge(cluster, urls.workload === undefined ? writeRecords : [], signal);
   const [problem] = stopped();
   return problem === undefined ? verdict : { ...verdict, digestsEqual: false, problem };
 }
@@ -196,10 +196,10 @@ async function verify(
 /** A measure that loses writes is none. */
 async function assertKept(
   store: Store,
-  ledgers: Windows['ledgers'],
+  writeRecords: Windows['writeRecords'],
   signal: AbortSignal,
 ): Promise<void> {
-  const { samples } = await verifyLoad(store, ledgers, signal);
+  const { samples } = await verifyLoad(store, writeRecords, signal);
   if (samples.length === 0) return;
   throw new Error(`the store without consensus has wrong values at ${samples.join(', ')}`);
 }

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { openEtcdStore } from '../../../src/etcd/store.js';
 import { type Clients, clientHere } from '../../../src/lab/load/clients.js';
-import { type LoadLedger, type Verification, verifyLoad } from '../../../src/lab/load/ledger.js';
+import { type Verification, verifyLoad, type WriteRecord } from '../../../src/lab/load/ledger.js';
 import type { LoadSize } from '../../../src/lab/load/load.js';
 import type { Context } from '../benchmark.js';
 import type { EtcdMembers } from './etcd-members.js';
@@ -20,7 +20,7 @@ export interface EtcdVerdict extends Omit<Verification, 'samples'> {
 export interface EtcdLoad extends AsyncDisposable {
   clients(size: Pick<LoadSize, 'keys' | 'valueBytes' | 'outstanding'>, loadId: number): Clients;
   /** Compares the ledgers of all loads with what etcd has. */
-  judge(ledgers: readonly LoadLedger[]): Promise<EtcdVerdict>;
+  judge(writeRecords: readonly WriteRecord[]): Promise<EtcdVerdict>;
 }
 
 interface EtcdLoadOptions extends Pick<Context, 'seed' | 'signal'> {
@@ -39,8 +39,11 @@ export async function openEtcdLoad(
   const port = async (): Promise<number> => (await members.leader(signal)).port;
   return {
     clients: (size) => h2load({ ...size, directory, port, signal }),
-    judge: async (ledgers) => {
-      const acknowledged = ledgers.reduce((sum, ledger) => sum + ledger.acknowledged, 0);
+    judge: async (writeRecords) => {
+      const acknowledged = writeRecords.reduce(
+        (sum, writeRecord) => sum + writeRecord.acknowledged,
+        0,
+      );
       const done = await members.version(h2loadKey, signal);
       const lost = Math.max(0, acknowledged - done);
       return {
@@ -59,8 +62,8 @@ async function fromThisThread(members: EtcdMembers, options: EtcdLoadOptions): P
   const store = await openEtcdStore(`etcd://${members.addresses.join()}`, { codec: 'bytes' });
   return {
     clients: (size, loadId) => clientHere(store, size, options, loadId),
-    judge: async (ledgers) => {
-      const { samples, ...found } = await verifyLoad(store, ledgers, signal);
+    judge: async (writeRecords) => {
+      const { samples, ...found } = await verifyLoad(store, writeRecords, signal);
       let done = 0;
       for await (const { version } of store.entries({}, { signal })) done += version;
       const problem = `wrong values in etcd at ${samples.join(', ')}`;

@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Clients } from '../../../src/lab/load/clients.js';
 import { countLatency, emptyLatencies } from '../../../src/lab/load/latency.js';
-import { emptyLedger } from '../../../src/lab/load/ledger.js';
+import { emptyWriteRecord } from '../../../src/lab/load/ledger.js';
 import { PeerFailure } from '../peer-failure.js';
 
 export interface H2loadOptions {
@@ -64,8 +64,8 @@ export function h2load({ port, signal, ...options }: H2loadOptions): Clients {
         const micros = Number(line.split('\t')[2] ?? Number.NaN);
         if (micros >= 0) countLatency(latencies, micros / 1_000);
       }
-      const ledger = { ...emptyLedger(0, h2loadKey, 0), acknowledged: operations };
-      return [{ operations, seconds, latencies, errors: {}, ledger }];
+      const writeRecord = { ...emptyWriteRecord(0, h2loadKey, 0), acknowledged: operations };
+      return [{ operations, seconds, latencies, errors: {}, writeRecord }];
     } catch (error) {
       signal.throwIfAborted();
       throw new PeerFailure(`h2load: ${whyOf(error)}`, { cause: error });

@@ -8,7 +8,7 @@ import { orNothing } from '../../base/errors.js';
 import { callback, checkOption, checkOptions, invalidValue } from '../../base/options/options.js';
 import { boundsOf, changeOf, checkOwn, checkStore, nameOption } from '../shared/arguments.js';
 import { tagPath } from './format/keys.js';
-import type { Ledger } from './format/ledger.js';
+import type { UsageCounters } from './format/ledger.js';
 import { type Packed, pack } from './format/payload.js';
 import { isExpired, kindOf } from './format/record.js';
 import { CacheSpace } from './format/space.js';
@@ -69,8 +69,9 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     // A failing callback must not fail the call, which goes on without the store.
     const report = async (error: unknown): Promise<void> => await options.onError?.(error);
     const onError = (error: unknown): void => void report(error).catch(() => undefined);
-    const onLedger = (ledger: Ledger): void => this.#reporter.onLedger(ledger);
-    const room = new Room({ space, bound, hits: notes.hits, onLedger, onError });
+    const onUsageCounters = (usageCounters: UsageCounters): void =>
+      this.#reporter.onUsageCounters(usageCounters);
+    const room = new Room({ space, bound, hits: notes.hits, onUsageCounters, onError });
     const waiting = { bytes: 0 };
     const [reader, writer] = [new Reader(space, notes), new Writer(space, room, waiting)];
     const pack = (value: Value): Packed | undefined =>

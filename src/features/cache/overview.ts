@@ -3,7 +3,7 @@ import type { BalsaStore } from '../../api/balsa-store.js';
 import { namesBelow } from '../shared/names.js';
 import { traitsOf } from '../shared/traits.js';
 import { CacheKeys, rootPrefix } from './format/keys.js';
-import { Ledger, ledgerBytes, type State } from './format/ledger.js';
+import { type State, UsageCounters, usageCountersBytes } from './format/ledger.js';
 import { isExpired } from './format/record.js';
 import { CacheSpace } from './format/space.js';
 import { cacheLimits } from './limits.js';
@@ -40,10 +40,10 @@ export async function statsOf(
   }: { space: CacheSpace; bound?: { in(state: State): number }; notes?: Notes },
   store: BalsaStore,
 ): Promise<CacheStats> {
-  const { kind, state, sweep, paidBytes } = await Ledger.read(space, store);
+  const { kind, state, sweep, paidBytes } = await UsageCounters.read(space, store);
   const sumOf = (name: keyof Notes['counts']): number => state[name] + (notes?.counts[name] ?? 0);
   const [hits, misses, loads] = [sumOf('hits'), sumOf('misses'), sumOf('loads')];
-  let bytes = kind === 'none' ? 0 : ledgerBytes(space);
+  let bytes = kind === 'none' ? 0 : usageCountersBytes(space);
   if (paidBytes > countedBytes) bytes = Math.min(bytes + paidBytes, state.bytesMax);
   else bytes += await countBytes(space, store);
   const entries = await store.count({ prefix: `${space.keys.prefix}e` });

@@ -2,7 +2,7 @@
 import { isRaftError } from '../../base/errors.js';
 import { afterInBackground, newToken, random } from '../shared/ambient.js';
 import { accessDigits, accessOf, digitsOf } from './format/keys.js';
-import { Ledger } from './format/ledger.js';
+import { UsageCounters } from './format/ledger.js';
 import type { CacheSpace } from './format/space.js';
 import type { Notes } from './notes.js';
 import { pause } from './pauses.js';
@@ -50,7 +50,7 @@ export class Reporter {
     });
   }
 
-  onLedger({ taken, state }: Ledger): void {
+  onUsageCounters({ taken, state }: UsageCounters): void {
     const period = Math.floor(taken / (1 + periodShare * state.bytesMax));
     if (period === this.#period) return;
     this.#period = period;
@@ -77,14 +77,14 @@ export class Reporter {
   async #reportCounts(): Promise<void> {
     const { space, notes, room } = this.#parts;
     for (; ; await pause(random() * delayMs.retry)) {
-      const [ledger, counts] = [await Ledger.read(space), { ...notes.counts }];
+      const [usageCounters, counts] = [await UsageCounters.read(space), { ...notes.counts }];
       // Counts alone do not create a cache.
-      if (ledger.kind === 'none') return;
+      if (usageCounters.kind === 'none') return;
       const names = (['hits', 'misses', 'loads'] as const).filter((name) => counts[name] > 0);
       const sums = Object.fromEntries(
-        names.map((name) => [name, ledger.state[name] + counts[name]]),
+        names.map((name) => [name, usageCounters.state[name] + counts[name]]),
       );
-      if (!(await room.update(ledger, names.length > 0 ? sums : undefined))) continue;
+      if (!(await room.update(usageCounters, names.length > 0 ? sums : undefined))) continue;
       for (const name of names) notes.counts[name] = Math.max(0, notes.counts[name] - counts[name]);
       return;
     }

@@ -13,7 +13,7 @@ import { noReserve, Room } from './changes.js';
 import { addWithin } from './edits.js';
 import { raiseHints, raiseHintsWithin } from './groups/hints.js';
 import { generatedId, nextPath, pathsOf, rankOf, suffixOf } from './keys.js';
-import type { Ledger, WorkerRecord } from './ledger.js';
+import type { JobStore, WorkerRecord } from './ledger.js';
 import type { JobRecord, SizedBody } from './records.js';
 import { ignoredBy, isOld } from './rules.js';
 import type { AddResult } from './types.js';
@@ -56,7 +56,7 @@ const jobBytes = 400;
 const callBytes = 1_000;
 
 export class Adder {
-  readonly #ledger: Ledger;
+  readonly #jobStore: JobStore;
   readonly #token = newToken();
   #serial = 0;
   readonly #waiting = new Set<Pending>();
@@ -73,8 +73,8 @@ export class Adder {
   #hasRules = false;
   #lastGroup = { group: '', suffix: '' };
 
-  constructor(ledger: Ledger) {
-    this.#ledger = ledger;
+  constructor(jobStore: JobStore) {
+    this.#jobStore = jobStore;
   }
 
   /** Only a single job may have an id. */
@@ -88,11 +88,11 @@ export class Adder {
     if (tx) return await this.#addWithin(tx, jobs, call);
     // A job with a generated id may have no key `id/ID`.
     if (id !== undefined && pathsOf(id).length > 0) {
-      if (await this.#ledger.boundTo(call).find(id)) return [{ id, added: false }];
+      if (await this.#jobStore.boundTo(call).find(id)) return [{ id, added: false }];
     }
     if (rule) this.#hasRules = true;
     call.signal?.throwIfAborted();
-    const { waitingBytesMax } = this.#ledger.limits;
+    const { waitingBytesMax } = this.#jobStore.limits;
     if (this.#waitingBytes > waitingBytesMax) throw overloaded(waitingBytesMax);
     const parts = Array.from(this.#partsOf(jobs), (part) =>
       call.track(this.#send(part, call.signal)),
@@ -119,7 +119,7 @@ export class Adder {
   async positionFor(rule: string | undefined): Promise<number> {
     if (rule) this.#hasRules = true;
     const { position, oldWorker } = await this.#look();
-    if (rule && oldWorker) throw ignoredBy(this.#ledger, oldWorker, rule);
+    if (rule && oldWorker) throw ignoredBy(this.#jobStore, oldWorker, rule);
     return position;
   }
 
@@ -127,8 +127,8 @@ export class Adder {
   async hint(jobs: readonly NewJob[], tx?: BalsaTransaction): Promise<void> {
     const ofGroups = jobs.filter(({ body }) => body.group !== undefined);
     const priority = ofGroups.reduce((top, job) => Math.max(top, job.priority), 0);
-    if (tx) await raiseHintsWithin(tx, this.#ledger, { priority });
-    else await raiseHints(this.#ledger, { priority }, noReserve);
+    if (tx) await raiseHintsWithin(tx, this.#jobStore, { priority });
+    else await raiseHints(this.#jobStore, { priority }, noReserve);
   }
 
   #suffixOf(group: string | undefined): string {
@@ -145,7 +145,7 @@ export class Adder {
   ): Promise<AddResult[]> {
     const { signal } = call;
     const id = jobs[0]?.fields.id;
-    checkOwn(this.#ledger.traits, tx, 'openQueue');
+    checkOwn(this.#jobStore.traits, tx, 'openQueue');
     const position = await this.positionFor(jobs[0] && ruleOf(jobs[0]));
     if (this.#hasRules) await this.hint(jobs, tx);
     // The caller has heard that nothing was added, and may go on with its transaction.
@@ -153,10 +153,10 @@ export class Adder {
     const add = (writer: JobWriter): AddResult[] =>
       jobs.map((job) => ({ id: this.write(writer, job, position), added: true }));
     if (id !== undefined) {
-      const added = await addWithin({ tx, signal }, this.#ledger.boundTo(call), id, add);
+      const added = await addWithin({ tx, signal }, this.#jobStore.boundTo(call), id, add);
       return [{ id, added }];
     }
-    const writer = JobWriter.within(tx, this.#ledger);
+    const writer = JobWriter.within(tx, this.#jobStore);
     const results = add(writer);
     writer.flush();
     return results;
@@ -175,15 +175,15 @@ export class Adder {
   }
 
   async #read(): Promise<Sight> {
-    const reading = this.#ledger.counters.position();
+    const reading = this.#jobStore.counters.position();
     if (!this.#hasRules) return { position: await reading };
-    const [position, workers] = await Promise.all([reading, this.#ledger.workers()]);
+    const [position, workers] = await Promise.all([reading, this.#jobStore.workers()]);
     return { position, oldWorker: workers.find(isOld) };
   }
 
   *#partsOf(jobs: readonly NewJob[]): Generator<Part> {
     for (let start = 0; start < jobs.length; ) {
-      const room = new Room(this.#ledger);
+      const room = new Room(this.#jobStore);
       let [end, operations, bytes] = [start, 0, 0];
       for (let job = jobs[end]; job !== undefined; job = jobs[++end]) {
         const keys = job.fields.id === undefined && !job.body.keepMs ? 1 : 2;
@@ -262,13 +262,13 @@ export class Adder {
 
   /** As many as fit into a commit, of those that came before this read of the position. */
   #takeCalls(read: number, { oldWorker }: Sight): Pending[] {
-    const room = new Room(this.#ledger);
+    const room = new Room(this.#jobStore);
     const calls: Pending[] = [];
     for (const part of this.#waiting) {
       if (part.staleReads >= read || !room.take(part.operations, part.bytes)) break;
       this.#leave(part);
       const rule = oldWorker && ruleOf(part.jobs[0] as NewJob);
-      if (rule) part.reject(ignoredBy(this.#ledger, oldWorker, rule));
+      if (rule) part.reject(ignoredBy(this.#jobStore, oldWorker, rule));
       else calls.push(part);
     }
     return calls;
@@ -278,9 +278,9 @@ export class Adder {
   async #commit(parts: readonly Pending[], position: number): Promise<Pending[]> {
     const calls = parts.filter(({ signal }) => !signal?.aborted);
     if (calls.length === 0) return [];
-    const { store, prefix } = this.#ledger;
+    const { store, prefix } = this.#jobStore;
     const write = store.atomic();
-    const writer = new JobWriter(this.#ledger, write);
+    const writer = new JobWriter(this.#jobStore, write);
     const ids = new Set<string>();
     const results = calls.map(({ jobs }) => {
       const id = jobs[0]?.fields.id;

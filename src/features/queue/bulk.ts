@@ -6,7 +6,7 @@ import { traitsOf } from '../shared/traits.js';
 import { reserve, retried } from './changes.js';
 import { edit } from './edits.js';
 
-import { Ledger, type StoredJob } from './ledger.js';
+import { JobStore, type StoredJob } from './ledger.js';
 
 /** So many jobs are changed at the same time. */
 const batchMax = 32;
@@ -37,14 +37,14 @@ export function changeFailedJobs(
   verb: 'retry' | 'remove',
   signal: AbortSignal,
 ): Promise<BulkResult<unknown>> {
-  const ledger = new Ledger(store, name, traitsOf(store));
+  const jobStore = new JobStore(store, name, traitsOf(store));
   const change = (listed: StoredJob): Promise<boolean> =>
-    edit(ledger, listed.id, ({ job, successor }) => {
+    edit(jobStore, listed.id, ({ job, successor }) => {
       if (successor || job?.key !== listed.key || job.revision !== listed.revision) return;
       const next = verb === 'retry' ? retried(job) : { job };
       return next && { changes: [next] };
     });
-  return changeEach(endedJobs(ledger, 'failed'), change, signal);
+  return changeEach(endedJobs(jobStore, 'failed'), change, signal);
 }
 
 /** Removes the completed jobs that are kept now, also one whose id another job has taken. */
@@ -52,15 +52,19 @@ export function removeCompletedJobs(
   { store, name }: { readonly store: BalsaStore; readonly name: string },
   signal: AbortSignal,
 ): Promise<BulkResult<unknown>> {
-  const ledger = new Ledger(store, name, traitsOf(store));
-  return changeEach(endedJobs(ledger, 'completed'), (job) => removeCompleted(ledger, job), signal);
+  const jobStore = new JobStore(store, name, traitsOf(store));
+  return changeEach(
+    endedJobs(jobStore, 'completed'),
+    (job) => removeCompleted(jobStore, job),
+    signal,
+  );
 }
 
 /** Resolves to false if the job has changed since it was read. */
-async function removeCompleted(ledger: Ledger, job: StoredJob): Promise<boolean> {
-  const pointer = await ledger.read<string>(`id/${job.id}`);
-  const write = ledger.store.atomic().check(job).delete(job.key);
-  if (pointer.value === ledger.pathOf(job.key)) write.check(pointer).delete(pointer.key);
+async function removeCompleted(jobStore: JobStore, job: StoredJob): Promise<boolean> {
+  const pointer = await jobStore.read<string>(`id/${job.id}`);
+  const write = jobStore.store.atomic().check(job).delete(job.key);
+  if (pointer.value === jobStore.pathOf(job.key)) write.check(pointer).delete(pointer.key);
   return (await write.commit(reserve)).succeeded;
 }
 
@@ -95,19 +99,19 @@ async function changeEach<Job>(
  * last one. The count ends the list, too, because the clock of a worker may be behind.
  */
 async function* endedJobs(
-  ledger: Ledger,
+  jobStore: JobStore,
   state: 'failed' | 'completed',
 ): AsyncGenerator<StoredJob[]> {
   const prefix = `${state}/`;
-  const [lte] = await ledger.paths({ prefix, limit: 1, reverse: true });
+  const [lte] = await jobStore.paths({ prefix, limit: 1, reverse: true });
   if (lte === undefined) return;
   let gt: string | undefined;
-  const count = await ledger.store.count({ prefix: ledger.prefix + prefix });
+  const count = await jobStore.store.count({ prefix: jobStore.prefix + prefix });
   for (let left = count; left > 0; left -= batchMax) {
-    const jobs = await ledger.jobs({ prefix, gt, lte, limit: Math.min(left, batchMax) });
+    const jobs = await jobStore.jobs({ prefix, gt, lte, limit: Math.min(left, batchMax) });
     const last = jobs.at(-1);
     if (last === undefined) return;
     yield jobs;
-    gt = ledger.pathOf(last.key);
+    gt = jobStore.pathOf(last.key);
   }
 }

@@ -5,7 +5,7 @@ import { isRaftError } from '../../base/errors.js';
 import { nowMs, random } from '../shared/ambient.js';
 import { departureOf } from './counters.js';
 import { groupIn, nextPath } from './keys.js';
-import type { Check, Ledger, StoredJob } from './ledger.js';
+import type { Check, JobStore, StoredJob } from './ledger.js';
 import { observedCommit } from './observed.js';
 import { brief, hasRun, headBytes, type JobRecord, without } from './records.js';
 import { isReplacedBy } from './succession.js';
@@ -52,7 +52,7 @@ export class Room {
   #bytes: number;
   #isEmpty = true;
 
-  constructor({ traits, limits, records }: Ledger) {
+  constructor({ traits, limits, records }: JobStore) {
     this.operations = Math.min(traits.operationsMax, limits.commitOperationsMax) - otherOperations;
     this.#bytes = Math.min(limits.commitBytesMax, records.bytesMax);
   }
@@ -122,17 +122,17 @@ function runsAgain({ job, to }: Change): boolean {
  * to a function that makes such a change remove its job.
  */
 export async function readReplaced(
-  ledger: Ledger,
+  jobStore: JobStore,
   changes: readonly Change[],
 ): Promise<<C extends Change>(change: C) => C> {
   const again = changes.filter(runsAgain);
-  const keys = again.map(({ job }) => ledger.prefix + nextPath + job.id);
-  const successors = keys.length > 0 ? await ledger.store.getMany(keys) : [];
+  const keys = again.map(({ job }) => jobStore.prefix + nextPath + job.id);
+  const successors = keys.length > 0 ? await jobStore.store.getMany(keys) : [];
   const reads = again
     .filter((_, at) => successors[at] !== undefined)
     .map(async (change) => {
-      const { value, revision } = await ledger.read<string>(nextPath + change.job.id);
-      const isReplaced = isReplacedBy(change.job, value ? await ledger.at(value) : undefined);
+      const { value, revision } = await jobStore.read<string>(nextPath + change.job.id);
+      const isReplaced = isReplacedBy(change.job, value ? await jobStore.at(value) : undefined);
       return [change, isReplaced ? { to: undefined } : { nextRevision: revision }] as const;
     });
   const updates = new Map(await Promise.all(reads));
@@ -144,27 +144,27 @@ export async function readReplaced(
  * if a replaced job would run again.
  */
 export function batchOf(
-  ledger: Ledger,
+  jobStore: JobStore,
   changes: readonly Change[],
   { fences, isConcurrent }: BatchOptions = {},
 ): Batch {
-  const write = ledger.store.atomic<BalsaAtomic>();
-  const writer = new JobWriter(ledger, write, isConcurrent);
-  const room = new Room(ledger);
+  const write = jobStore.store.atomic<BalsaAtomic>();
+  const writer = new JobWriter(jobStore, write, isConcurrent);
+  const room = new Room(jobStore);
   for (const fence of fences ?? []) write.check(fence);
   let [count, bytes] = [0, 0];
   for (const wanted of changes) {
-    const { change, size } = fitted(ledger, wanted);
-    const isTooLarge = size > ledger.records.bytesMax;
+    const { change, size } = fitted(jobStore, wanted);
+    const isTooLarge = size > jobStore.records.bytesMax;
     if (!room.take(isTooLarge ? Infinity : operationsOf(change), size + headBytes)) break;
     count += 1;
     bytes += size;
     if (!fences || !change.isOwned) write.check(change.job);
     if (runsAgain(change)) {
-      const key = ledger.prefix + nextPath + change.job.id;
+      const key = jobStore.prefix + nextPath + change.job.id;
       write.check({ key, revision: change.nextRevision ?? 0 });
     }
-    writeChange({ ledger, write, writer }, change, size);
+    writeChange({ jobStore, write, writer }, change, size);
   }
   writer.flush();
   return { write, count, operationsLeft: room.operations, bytes };
@@ -172,16 +172,16 @@ export function batchOf(
 
 /** The store may have been restarted with a lower `valueBytesMax`. Only `move` can help then. */
 export function writeChange(
-  { ledger, write, writer }: { ledger: Ledger; write: BalsaAtomic; writer: JobWriter },
+  { jobStore, write, writer }: { jobStore: JobStore; write: BalsaAtomic; writer: JobWriter },
   change: Change,
   size: number,
 ): void {
   const { job, to } = change;
   // It gets the turn of its group only if that is free.
   if (job.state === 'blocked' && to?.state === 'waiting' && groupIn(job.rank)) {
-    write.check({ key: `${ledger.prefix}busy/${groupIn(job.rank)}` });
+    write.check({ key: `${jobStore.prefix}busy/${groupIn(job.rank)}` });
   }
-  if (to === undefined || size <= ledger.records.bytesMax) {
+  if (to === undefined || size <= jobStore.records.bytesMax) {
     writer.change(change);
     return;
   }
@@ -196,17 +196,17 @@ export function writeChange(
  * one change at a time.
  */
 export async function commitAll(
-  ledger: Ledger,
+  jobStore: JobStore,
   changes: readonly Change[],
   complete?: (batch: Batch, isLast: boolean) => void,
   options?: typeof reserve,
 ): Promise<boolean> {
   for (let rest = changes, limit = Infinity; rest.length > 0; ) {
-    const batch = batchOf(ledger, rest.slice(0, limit));
+    const batch = batchOf(jobStore, rest.slice(0, limit));
     const { write, count } = batch;
     complete?.(batch, count === rest.length);
     const share = options ?? reserveFor(batch, rest);
-    const commit = observedCommit(ledger, { changes: rest, count }, write.commit(share));
+    const commit = observedCommit(jobStore, { changes: rest, count }, write.commit(share));
     try {
       if (!(await commit).succeeded) return false;
     } catch (error) {
@@ -222,14 +222,14 @@ export async function commitAll(
 
 /** Removes failed jobs. Resolves to false as soon as another one has left since `departures`. */
 export async function trimFailed(
-  ledger: Ledger,
+  jobStore: JobStore,
   jobs: readonly StoredJob[],
   departures: readonly Check[],
 ): Promise<boolean> {
-  const own = ledger.counters.keyOf(departureOf('failed'));
+  const own = jobStore.counters.keyOf(departureOf('failed'));
   let checks = [...departures];
   for (let rest = jobs.map((job) => ({ job })); rest.length > 0; ) {
-    const { write, count } = batchOf(ledger, rest, { fences: checks });
+    const { write, count } = batchOf(jobStore, rest, { fences: checks });
     const { succeeded, revision } = await write.commit(reserve);
     if (!succeeded) return false;
     checks = checks.map((check) => (check.key === own ? { key: own, revision } : check));
@@ -313,7 +313,7 @@ export function afterLoss(jobs: readonly StoredJob[], alone: StoredJob | undefin
 }
 
 /** Beside large data, an error has to be short, and the progress has to go. */
-export function fitted({ records }: Ledger, change: Change): { change: Change; size: number } {
+export function fitted({ records }: JobStore, change: Change): { change: Change; size: number } {
   const { to } = change;
   if (to === undefined) return { change, size: 0 };
   let { record } = to;

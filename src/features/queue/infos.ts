@@ -3,7 +3,7 @@
 import { orNothing } from '../../base/errors.js';
 import { invalidValue } from '../../base/options/options.js';
 import { priorityIn, timeIn } from './keys.js';
-import type { Ledger, StoredJob } from './ledger.js';
+import type { JobStore, StoredJob } from './ledger.js';
 import type { Packed } from './records.js';
 import type { JobInfo, JobPage, JobState, PageOptions } from './types.js';
 
@@ -11,16 +11,16 @@ import type { JobInfo, JobPage, JobState, PageOptions } from './types.js';
 const blockedCursor = 'waiting/~';
 
 export async function jobInfo<T, R>(
-  ledger: Ledger,
+  jobStore: JobStore,
   id: string,
 ): Promise<JobInfo<T, R> | undefined> {
   for (;;) {
-    const job = await ledger.current(id);
-    if (job?.state !== 'active') return job && infoOf(ledger, job, job.record.progress);
-    const { value } = await ledger.read<Packed>(progressPathOf(ledger, job));
+    const job = await jobStore.current(id);
+    if (job?.state !== 'active') return job && infoOf(jobStore, job, job.record.progress);
+    const { value } = await jobStore.read<Packed>(progressPathOf(jobStore, job));
     // The progress goes with the end of the attempt, and must not seem to be set back.
-    if (value !== undefined || (await ledger.at(ledger.pathOf(job.key)))) {
-      return infoOf(ledger, job, value);
+    if (value !== undefined || (await jobStore.at(jobStore.pathOf(job.key)))) {
+      return infoOf(jobStore, job, value);
     }
   }
 }
@@ -31,14 +31,14 @@ export function checkCursor(state: string, after: string | undefined): void {
 }
 
 export async function jobPage<T, R>(
-  ledger: Ledger,
+  jobStore: JobStore,
   state: JobState | 'completed',
   { limit, after, reverse }: Required<Pick<PageOptions, 'limit' | 'after' | 'reverse'>>,
 ): Promise<JobPage<T, R>> {
   const cursor = after?.startsWith(blockedCursor) ? after.slice(blockedCursor.length) : after;
   const read = (prefix: string): Promise<StoredJob[]> => {
     const from = cursor?.startsWith(prefix) && (reverse ? { lt: cursor } : { gt: cursor });
-    return ledger.jobs({ prefix, ...from, reverse, limit: limit + 1 });
+    return jobStore.jobs({ prefix, ...from, reverse, limit: limit + 1 });
   };
   const isInBlocked = cursor !== after;
   const hasBlocked = state === 'waiting' && (!reverse || isInBlocked || after === undefined);
@@ -51,29 +51,31 @@ export async function jobPage<T, R>(
   const found = all.filter(({ rank }) => !ranks.has(rank) && ranks.add(rank));
   const page = found.slice(0, limit);
   const progress =
-    state === 'active' ? await progressOf(ledger, reverse ? page.toReversed() : page) : undefined;
+    state === 'active' ? await progressOf(jobStore, reverse ? page.toReversed() : page) : undefined;
   const jobs = page.map((job) => {
-    const packed = progress ? progress.get(ledger.besideOf(job, 'progress')) : job.record.progress;
-    return infoOf<T, R>(ledger, job, packed);
+    const packed = progress
+      ? progress.get(jobStore.besideOf(job, 'progress'))
+      : job.record.progress;
+    return infoOf<T, R>(jobStore, job, packed);
   });
   const last = found.length > limit ? page.at(-1) : undefined;
-  const next = last && (last.state === 'blocked' ? blockedCursor : '') + ledger.pathOf(last.key);
+  const next = last && (last.state === 'blocked' ? blockedCursor : '') + jobStore.pathOf(last.key);
   return { jobs, next };
 }
 
 /** By key. The progress of active jobs has their order. */
-async function progressOf(ledger: Ledger, jobs: StoredJob[]): Promise<Map<string, Packed>> {
+async function progressOf(jobStore: JobStore, jobs: StoredJob[]): Promise<Map<string, Packed>> {
   const values = new Map<string, Packed>();
-  const [gte, lte] = [jobs[0], jobs.at(-1)].map((job) => job && progressPathOf(ledger, job));
+  const [gte, lte] = [jobs[0], jobs.at(-1)].map((job) => job && progressPathOf(jobStore, job));
   if (lte === undefined) return values;
-  for await (const { key, value } of ledger.entries({ prefix: 'progress/', gte, lte })) {
-    values.set(key, ledger.records.fromValue<Packed>(value));
+  for await (const { key, value } of jobStore.entries({ prefix: 'progress/', gte, lte })) {
+    values.set(key, jobStore.records.fromValue<Packed>(value));
   }
   return values;
 }
 
-function progressPathOf(ledger: Ledger, job: StoredJob): string {
-  return ledger.pathOf(ledger.besideOf(job, 'progress'));
+function progressPathOf(jobStore: JobStore, job: StoredJob): string {
+  return jobStore.pathOf(jobStore.besideOf(job, 'progress'));
 }
 
 /** The state of a job as users know it. */
@@ -81,7 +83,7 @@ export function stateOf({ state }: Pick<StoredJob, 'state'>): JobState | 'comple
   return state === 'blocked' ? 'waiting' : state;
 }
 
-function infoOf<T, R>({ records }: Ledger, job: StoredJob, progress?: Packed): JobInfo<T, R> {
+function infoOf<T, R>({ records }: JobStore, job: StoredJob, progress?: Packed): JobInfo<T, R> {
   const { id, state, rank, record } = job;
   const { attempts = 0, attemptsMax, addedAt, dueAt = addedAt, error, schedule, group } = record;
   // A value that this Node.js cannot create must not hide the other jobs.

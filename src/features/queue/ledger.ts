@@ -51,12 +51,12 @@ export interface WorkerRecord {
   readonly concurrency?: number;
 }
 
-type Origin = Partial<Pick<Ledger, 'limits' | 'records' | 'counters' | 'unbound'>> & {
+type Origin = Partial<Pick<JobStore, 'limits' | 'records' | 'counters' | 'unbound'>> & {
   /** All reads see the store as it was then. */
   readonly revision?: number;
 };
 
-export class Ledger {
+export class JobStore {
   readonly name: string;
   readonly store: BalsaStore;
   readonly traits: StoreTraits;
@@ -65,7 +65,7 @@ export class Ledger {
   readonly prefix: string;
   readonly counters: Counters;
   /** The view that belongs to no call. */
-  readonly unbound: Ledger;
+  readonly unbound: JobStore;
   /** The last arguments of each read. */
   readonly #past: [] | [{ readonly revision: number }];
 
@@ -83,14 +83,14 @@ export class Ledger {
   }
 
   /** The same queue, as one call must use it. */
-  boundTo(call: Call): Ledger {
-    return call.signal ? new Ledger(call.bind(this.store), this.name, this.traits, this) : this;
+  boundTo(call: Call): JobStore {
+    return call.signal ? new JobStore(call.bind(this.store), this.name, this.traits, this) : this;
   }
 
   /** The same queue, as it was at a revision. */
-  asOf(revision: number): Ledger {
+  asOf(revision: number): JobStore {
     const { store, name, traits, limits, records, counters } = this;
-    return new Ledger(store, name, traits, { limits, records, counters, revision });
+    return new JobStore(store, name, traits, { limits, records, counters, revision });
   }
 
   pathOf(key: string): string {

@@ -7,7 +7,7 @@ import { namesBelow } from '../shared/names.js';
 import { traitsOf } from '../shared/traits.js';
 import type { BalsaQueueMetrics } from './balsa-queue.js';
 import { isSuccessor, placeOf, priorityIn, priorityPart, rootPrefix, timeIn } from './keys.js';
-import { Ledger, type StoredJob } from './ledger.js';
+import { JobStore, type StoredJob } from './ledger.js';
 import { queueLimits } from './limits.js';
 
 /** The search for the oldest due job reads at most so much of each state. */
@@ -17,8 +17,8 @@ const scannedBytesMax = 32 * 2 ** 20;
 /** It sorts behind every character of a rank. */
 const afterRanks = '~';
 
-export async function metricsOf(ledger: Ledger): Promise<BalsaQueueMetrics> {
-  const [counts, dueAt] = await Promise.all([ledger.counts(), oldestDueAt(ledger)]);
+export async function metricsOf(jobStore: JobStore): Promise<BalsaQueueMetrics> {
+  const [counts, dueAt] = await Promise.all([jobStore.counts(), oldestDueAt(jobStore)]);
   return { ...counts, oldestDueMs: Math.max(0, nowMs() - dueAt) };
 }
 
@@ -37,7 +37,7 @@ export function namesFrom(store: BalsaStore, first?: string): AsyncGenerator<str
 export function allMetrics(store: BalsaStore): Promise<(BalsaQueueMetrics & { name: string })[]> {
   const traits = traitsOf(store);
   return readEach(store, async (name) => {
-    return { name, ...(await metricsOf(new Ledger(store, name, traits))) };
+    return { name, ...(await metricsOf(new JobStore(store, name, traits))) };
   });
 }
 
@@ -87,13 +87,13 @@ export function prometheusOf(queues: readonly (BalsaQueueMetrics & { name: strin
 }
 
 /** A delayed job is due, too, if no worker has moved it yet. `Infinity` if there is no job. */
-async function oldestDueAt(ledger: Ledger): Promise<number> {
+async function oldestDueAt(jobStore: JobStore): Promise<number> {
   const [[delayed], ...times] = await Promise.all([
-    ledger.paths({ prefix: 'delayed/', limit: 1 }),
-    ledger.store
-      .count({ prefix: `${ledger.prefix}busy/` })
-      .then((groups) => oldestIn(ledger, 'waiting/', 2 * groups)),
-    oldestIn(ledger, 'blocked/', 0),
+    jobStore.paths({ prefix: 'delayed/', limit: 1 }),
+    jobStore.store
+      .count({ prefix: `${jobStore.prefix}busy/` })
+      .then((groups) => oldestIn(jobStore, 'waiting/', 2 * groups)),
+    oldestIn(jobStore, 'blocked/', 0),
   ]);
   return Math.min(delayed === undefined ? Infinity : timeIn(placeOf(delayed)), ...times);
 }
@@ -104,12 +104,12 @@ async function oldestDueAt(ledger: Ledger): Promise<number> {
  * Mostly that is the first job. Only delayed and retried jobs keep a place that is older than they.
  * A job of a group may stand behind newer ones, but among the first `depth` of its priority.
  */
-async function oldestIn(ledger: Ledger, prefix: string, depth: number): Promise<number> {
+async function oldestIn(jobStore: JobStore, prefix: string, depth: number): Promise<number> {
   const counts = new Map<string, number>();
   let [oldest, bytes, limit] = [Infinity, 0, 1];
   let gt: string | undefined;
   for (let requests = 0; requests < requestsMax && bytes < scannedBytesMax; requests += 1) {
-    const jobs = await ledger.jobs({ prefix, gt, limit });
+    const jobs = await jobStore.jobs({ prefix, gt, limit });
     for (const job of jobs) {
       const { record } = job;
       const section = sectionPrefixOf(job);
@@ -121,11 +121,11 @@ async function oldestIn(ledger: Ledger, prefix: string, depth: number): Promise<
     if (last === undefined) break;
     const isDone =
       last.record.addedAt >= oldest && (counts.get(sectionPrefixOf(last)) ?? 0) > depth;
-    gt = isDone ? sectionPrefixOf(last) + afterRanks : ledger.pathOf(last.key);
+    gt = isDone ? sectionPrefixOf(last) + afterRanks : jobStore.pathOf(last.key);
     // A page of one long line was read in vain. Short lines, and unfinished ones, need longer pages.
     const wasInVain =
       isDone && limit > 1 && sectionPrefixOf(jobs[0] as StoredJob) === sectionPrefixOf(last);
-    limit = wasInVain ? 1 : Math.min(2 * limit, ledger.limits.pageJobs);
+    limit = wasInVain ? 1 : Math.min(2 * limit, jobStore.limits.pageJobs);
   }
   return oldest;
 }

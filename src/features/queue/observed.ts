@@ -4,7 +4,7 @@ import { outcomeSaidBy } from '../../api/write-outcome.js';
 import { orNothing } from '../../base/errors.js';
 import { type FeatureObserver, simulatedObserver } from '../../base/runtime/simulated.js';
 import { featurePrefix, type StoredState } from './keys.js';
-import type { Ledger, StoredJob } from './ledger.js';
+import type { JobStore, StoredJob } from './ledger.js';
 import type { JobRecord } from './records.js';
 
 /** As much of a `Change` as is told. */
@@ -38,12 +38,12 @@ export function unobserved<T>(run: () => Promise<T>): Promise<T> {
 }
 
 /** A watch from this revision on misses nothing that happens after the call. */
-export async function presentRevision({ store }: Ledger, signal?: AbortSignal): Promise<number> {
+export async function presentRevision({ store }: JobStore, signal?: AbortSignal): Promise<number> {
   return (await unobserved(() => store.atomic().commit(signal && { signal }))).revision;
 }
 
-export function noteStart(ledger: Ledger, job: StoredJob): void {
-  observer()?.event(`${attemptText(ledger, job)} starts`, valuesOf(ledger, job), 'ok');
+export function noteStart(jobStore: JobStore, job: StoredJob): void {
+  observer()?.event(`${attemptText(jobStore, job)} starts`, valuesOf(jobStore, job), 'ok');
 }
 
 /** How an attempt has ended, in the words of its line. */
@@ -59,20 +59,20 @@ const endings = {
 export type Ending = keyof typeof endings;
 
 /** `change`: what the worker is going to write. Without one, the job is finished or gone. */
-export function noteEnd(ledger: Ledger, job: StoredJob, how: Ending, change?: Move): void {
+export function noteEnd(jobStore: JobStore, job: StoredJob, how: Ending, change?: Move): void {
   const seen = observer();
   if (seen === undefined) return;
   const error = how === 'failed' ? change?.to?.record.error : undefined;
-  const values = [...valuesOf(ledger, job), ...(error ? [error.message] : [])];
+  const values = [...valuesOf(jobStore, job), ...(error ? [error.message] : [])];
   const outcome = how === 'completed' || how === 'snoozed' ? 'ok' : 'fail';
-  seen.event(`${attemptText(ledger, job)} ${endings[how]}`, values, outcome);
+  seen.event(`${attemptText(jobStore, job)} ${endings[how]}`, values, outcome);
   const isAway = !change || how === 'snoozed' || how === 'withdrawn';
-  if (isAway && hasOneAttemptLeft(job.record)) seen.release(idOf(ledger, job));
+  if (isAway && hasOneAttemptLeft(job.record)) seen.release(idOf(jobStore, job));
 }
 
 /** Notes a commit that has the first `count` changes, and returns it. */
 export function observedCommit<Result extends { readonly succeeded: boolean }>(
-  ledger: Ledger,
+  jobStore: JobStore,
   { changes, count }: { readonly changes: readonly Move[]; readonly count: number },
   commit: Promise<Result>,
 ): Promise<Result> {
@@ -81,12 +81,12 @@ export function observedCommit<Result extends { readonly succeeded: boolean }>(
   const moves = changes.slice(0, count);
   // Others may see the commit before this worker hears of it, which a fault may delay for ever.
   const warnings = moves.flatMap(({ job, to }) => {
-    if (to?.state === 'waiting' && hasOneAttemptLeft(to.record)) seen.spare(idOf(ledger, job));
-    const warning = to?.state === 'failed' ? warningOf(ledger, to.record) : undefined;
-    return warning === undefined ? [] : [seen.warn(warning, valuesOf(ledger, job))];
+    if (to?.state === 'waiting' && hasOneAttemptLeft(to.record)) seen.spare(idOf(jobStore, job));
+    const warning = to?.state === 'failed' ? warningOf(jobStore, to.record) : undefined;
+    return warning === undefined ? [] : [seen.warn(warning, valuesOf(jobStore, job))];
   });
   const end = (isDone: boolean): void => {
-    if (isDone) for (const move of moves) noteMove(seen, ledger, move);
+    if (isDone) for (const move of moves) noteMove(seen, jobStore, move);
     else for (const takeBack of warnings) takeBack();
   };
   commit.then(
@@ -97,19 +97,19 @@ export function observedCommit<Result extends { readonly succeeded: boolean }>(
   return commit;
 }
 
-function noteMove(seen: FeatureObserver, ledger: Ledger, { job, to }: Move): void {
-  const note = (text: string): void => seen.event(text, valuesOf(ledger, job), 'fail');
+function noteMove(seen: FeatureObserver, jobStore: JobStore, { job, to }: Move): void {
+  const note = (text: string): void => seen.event(text, valuesOf(jobStore, job), 'fail');
   if ((to?.record.losses ?? 0) > (job.record.losses ?? 0)) {
     const how = to?.record.isSpared && to.state === 'waiting' ? 'is repeated, it was' : 'counts as';
-    note(`${attemptText(ledger, job)} ${how} lost with its worker`);
+    note(`${attemptText(jobStore, job)} ${how} lost with its worker`);
   }
-  if (to?.state === 'failed') note(`${ledger.name}: a job is failed, it has no attempt left`);
+  if (to?.state === 'failed') note(`${jobStore.name}: a job is failed, it has no attempt left`);
   if (to === undefined || to.state === 'failed' || to.state === 'completed')
-    seen.release(idOf(ledger, job));
+    seen.release(idOf(jobStore, job));
 }
 
 /** For the record of a failed job. `undefined` if no fault can have had a part in that. */
-function warningOf({ name }: Ledger, record: JobRecord): string | undefined {
+function warningOf({ name }: JobStore, record: JobRecord): string | undefined {
   const { losses, attemptsMax, error } = record;
   const advice = 'If the test needs it done, raise attemptsMax. The job';
   if (losses) {
@@ -126,15 +126,15 @@ function hasOneAttemptLeft({ attempts = 0, attemptsMax }: JobRecord): boolean {
   return attempts > 0 && attempts === attemptsMax - 1;
 }
 
-function idOf({ prefix }: Ledger, { id }: StoredJob): string {
+function idOf({ prefix }: JobStore, { id }: StoredJob): string {
   return prefix + id;
 }
 
-function attemptText({ name }: Ledger, { record }: StoredJob): string {
+function attemptText({ name }: JobStore, { record }: StoredJob): string {
   return `${name}: attempt ${(record.attempts ?? 0) + 1} of ${record.attemptsMax}`;
 }
 
-function valuesOf({ records }: Ledger, { id, record }: StoredJob): unknown[] {
+function valuesOf({ records }: JobStore, { id, record }: StoredJob): unknown[] {
   const { schedule } = record;
   return [
     orNothing(() => records.unpack(record.data)),

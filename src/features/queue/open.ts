@@ -3,7 +3,7 @@ import type { BalsaStore } from '../../api/balsa-store.js';
 import { checkOption, checkOptions } from '../../base/options/options.js';
 import { checkStore, nameOption } from '../shared/arguments.js';
 import type { BalsaQueue } from './balsa-queue.js';
-import { Ledger } from './ledger.js';
+import { JobStore } from './ledger.js';
 import type { QueueLimits } from './limits.js';
 import { observer } from './observed.js';
 import { queueOptions } from './options.js';
@@ -22,8 +22,8 @@ export function queueOf<T, R = unknown>(
   limits: QueueLimits,
 ): BalsaQueue<T, R> {
   const traits = checkStore(store);
-  const ledger = new Ledger(store, checkOption(nameOption, 'name', name), traits, { limits });
-  const queue = new StoreQueue<T, R>(ledger, checkOptions(queueOptions, options));
-  observer()?.methods(queue, ledger.name, callNames);
+  const jobStore = new JobStore(store, checkOption(nameOption, 'name', name), traits, { limits });
+  const queue = new StoreQueue<T, R>(jobStore, checkOptions(queueOptions, options));
+  observer()?.methods(queue, jobStore.name, callNames);
   return queue;
 }

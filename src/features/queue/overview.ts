@@ -3,7 +3,7 @@ import type { BalsaStore } from '../../api/balsa-store.js';
 import { traitsOf } from '../shared/traits.js';
 import type { BalsaQueueMetrics, WorkLimits } from './balsa-queue.js';
 import { schedulePath } from './keys.js';
-import { Ledger } from './ledger.js';
+import { JobStore } from './ledger.js';
 import { metricsOf } from './metrics.js';
 import { readRules } from './rules.js';
 import { scheduleInfoOf, scheduleOf } from './schedules.js';
@@ -32,21 +32,21 @@ export interface ScheduleOverview extends ScheduleInfo {
 }
 
 export async function queueOverviewOf(store: BalsaStore, name: string): Promise<QueueOverview> {
-  const ledger = new Ledger(store, name, traitsOf(store));
+  const jobStore = new JobStore(store, name, traitsOf(store));
   const [metrics, kept, workers, { isPaused = false, ...limits }] = await Promise.all([
-    metricsOf(ledger),
-    store.count({ prefix: `${ledger.prefix}completed/` }),
-    ledger.workers(),
-    readRules(ledger),
+    metricsOf(jobStore),
+    store.count({ prefix: `${jobStore.prefix}completed/` }),
+    jobStore.workers(),
+    readRules(jobStore),
   ]);
   return { name, ...metrics, kept, workers: workers.length, isPaused, limits };
 }
 
 /** The living workers, the oldest first. */
 export async function workersOf(store: BalsaStore, name: string): Promise<WorkerOverview[]> {
-  const ledger = new Ledger(store, name, traitsOf(store));
-  const workers = (await ledger.workers()).map(async ({ name: worker, pid, startedAt }) => {
-    const active = await store.count({ prefix: `${ledger.prefix}active/${worker}/` });
+  const jobStore = new JobStore(store, name, traitsOf(store));
+  const workers = (await jobStore.workers()).map(async ({ name: worker, pid, startedAt }) => {
+    const active = await store.count({ prefix: `${jobStore.prefix}active/${worker}/` });
     return { pid, startedAt, active };
   });
   return (await Promise.all(workers)).sort((a, b) => a.startedAt - b.startedAt);
@@ -58,11 +58,11 @@ export async function schedulesOf(
   name: string,
   { first = '', limit }: { readonly first?: string; readonly limit?: number } = {},
 ): Promise<ScheduleOverview[]> {
-  const ledger = new Ledger(store, name, traitsOf(store));
+  const jobStore = new JobStore(store, name, traitsOf(store));
   const range = { prefix: schedulePath, gte: schedulePath + first, ...(limit && { limit }) };
   const schedules: ScheduleOverview[] = [];
-  for await (const entry of ledger.entries(range)) {
-    const schedule = scheduleOf(ledger, entry);
+  for await (const entry of jobStore.entries(range)) {
+    const schedule = scheduleOf(jobStore, entry);
     schedules.push({ ...scheduleInfoOf(schedule), lastAt: schedule.record.lastAt || undefined });
   }
   return schedules;

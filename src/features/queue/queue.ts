@@ -26,7 +26,7 @@ import { retried } from './changes.js';
 import { type Decide, edit, editWithin, removalsOf } from './edits.js';
 import { checkCursor, jobInfo, jobPage, stateOf } from './infos.js';
 import { isPending, workerPath } from './keys.js';
-import type { Ledger, StoredJob, WorkerRecord } from './ledger.js';
+import type { JobStore, StoredJob, WorkerRecord } from './ledger.js';
 import { metricsOf } from './metrics.js';
 import * as tables from './options.js';
 import { Replacer } from './replacer.js';
@@ -52,17 +52,17 @@ const noLimit = new CallLimit(undefined);
 
 export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   readonly name: string;
-  readonly #ledger: Ledger;
+  readonly #jobStore: JobStore;
   readonly #adder: Adder;
   readonly #replacer: Replacer;
   readonly #failed: FailedBounds;
   readonly #limit: CallLimit;
 
-  constructor(ledger: Ledger, { callTimeoutMs, ...failed }: Required<api.QueueOptions>) {
-    this.name = ledger.name;
-    this.#ledger = ledger;
-    this.#adder = new Adder(ledger);
-    this.#replacer = new Replacer(ledger, this.#adder);
+  constructor(jobStore: JobStore, { callTimeoutMs, ...failed }: Required<api.QueueOptions>) {
+    this.name = jobStore.name;
+    this.#jobStore = jobStore;
+    this.#adder = new Adder(jobStore);
+    this.#replacer = new Replacer(jobStore, this.#adder);
     this.#failed = failed;
     this.#limit = new CallLimit(callTimeoutMs);
   }
@@ -93,12 +93,12 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     checkOption(callback, 'handler', handler);
     const { concurrency, leaseTtlMs } = checkOption(known.work, '', options);
     return new QueueWorker<T>({
-      ledger: this.#ledger,
+      jobStore: this.#jobStore,
       adder: this.#adder,
       handler: handler as BalsaJobHandler<Value>,
       concurrency,
       // Only etcd needs renewals. Elsewhere the time passes only for a worker that is dead or cut off.
-      leaseTtlMs: leaseTtlMs ?? (this.#ledger.traits.isEtcd ? 10_000 : 1_000),
+      leaseTtlMs: leaseTtlMs ?? (this.#jobStore.traits.isEtcd ? 10_000 : 1_000),
       failed: this.#failed,
       callTimeoutMs: this.#limit.timeoutMs,
     });
@@ -107,12 +107,12 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   async schedule(name: string, cron: string, options?: api.ScheduleOptions<T>): Promise<void> {
     checkOption(nameOption, 'name', name);
     const call = checkOption(known.schedule, '', options);
-    await this.#run(boundsOfAdd(call), (ledger) => declare(ledger, { name, cron }, call));
+    await this.#run(boundsOfAdd(call), (jobStore) => declare(jobStore, { name, cron }, call));
   }
 
   async unschedule(name: string, options?: api.QueueCallOptions): Promise<boolean> {
     checkOption(nameOption, 'name', name);
-    return await this.#run(boundsOf(options), (ledger) => undeclare(ledger, name));
+    return await this.#run(boundsOf(options), (jobStore) => undeclare(jobStore, name));
   }
 
   async schedules(options?: api.QueueCallOptions): Promise<api.ScheduleInfo[]> {
@@ -120,7 +120,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 
   async counts(options?: api.QueueCallOptions): Promise<api.JobCounts> {
-    const counts = await this.#run(boundsOf(options), (ledger) => ledger.counts());
+    const counts = await this.#run(boundsOf(options), (jobStore) => jobStore.counts());
     const { waiting, delayed, active, failed } = counts;
     return { waiting, delayed, active, failed };
   }
@@ -131,7 +131,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
 
   async job(id: string, options?: api.QueueCallOptions): Promise<api.JobInfo<T, R> | undefined> {
     checkOption(tables.idOption, 'id', id);
-    return await this.#run(boundsOf(options), (ledger) => jobInfo<T, R>(ledger, id));
+    return await this.#run(boundsOf(options), (jobStore) => jobInfo<T, R>(jobStore, id));
   }
 
   async jobs(
@@ -142,14 +142,14 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     const { limit, after, reverse, ...bounds } = checkOption(known.page, '', options);
     checkCursor(state, after);
     const page = { limit, after, reverse };
-    return await this.#run(bounds, (ledger) => jobPage<T, R>(ledger, state, page));
+    return await this.#run(bounds, (jobStore) => jobPage<T, R>(jobStore, state, page));
   }
 
   async result(id: string, options?: api.QueueCallOptions): Promise<R> {
     checkOption(tables.idOption, 'id', id);
-    const watches = this.#ledger;
+    const watches = this.#jobStore;
     const job = await noLimit.run(
-      (call) => endOf({ ledger: watches.boundTo(call), watches }, id, call.signal),
+      (call) => endOf({ jobStore: watches.boundTo(call), watches }, id, call.signal),
       boundsOf(options),
     );
     // Within the call, the job's own timeout would be taken for that of the call.
@@ -165,21 +165,21 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
 
   async remove(id: string, options?: BalsaRemoveOptions): Promise<boolean> {
     const { state, ...call } = checkOption(known.remove, '', options);
-    return await this.#edit(id, call, (ledger) => async ({ job, successor }) => {
+    return await this.#edit(id, call, (jobStore) => async ({ job, successor }) => {
       const shown = keepsId(job, successor) ? job : successor;
       if (shown === undefined || (state ?? stateOf(shown)) !== stateOf(shown)) return undefined;
-      return (await workerOf(ledger, job)) ? undefined : { changes: removalsOf(successor, job) };
+      return (await workerOf(jobStore, job)) ? undefined : { changes: removalsOf(successor, job) };
     });
   }
 
   async cancel(id: string, options?: api.JobChangeOptions): Promise<boolean> {
-    return await this.#edit(id, changeOf(options), (ledger) => async ({ job, successor }) => {
+    return await this.#edit(id, changeOf(options), (jobStore) => async ({ job, successor }) => {
       if (!successor && !isPending(job)) return undefined;
-      const worker = await workerOf(ledger, job);
-      if (worker && isOld(worker)) throw ignoredBy(ledger, worker, 'cancel');
+      const worker = await workerOf(jobStore, job);
+      if (worker && isOld(worker)) throw ignoredBy(jobStore, worker, 'cancel');
       const isCancelled = worker !== undefined;
       const isOfGroup = isCancelled && job?.record.group !== undefined;
-      const hasGrace = isOfGroup && (await ledger.workers()).every(isCurrent);
+      const hasGrace = isOfGroup && (await jobStore.workers()).every(isCurrent);
       return {
         changes: removalsOf(successor, job).map((one) => ({ ...one, isCancelled, hasGrace })),
       };
@@ -187,15 +187,15 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 
   async pause(options?: api.QueueCallOptions): Promise<void> {
-    await this.#run(boundsOf(options), async (ledger) => {
-      await refuseOldWorkers(ledger, 'pause');
-      await changeRules(ledger, (rules) => ({ ...rules, isPaused: true }));
+    await this.#run(boundsOf(options), async (jobStore) => {
+      await refuseOldWorkers(jobStore, 'pause');
+      await changeRules(jobStore, (rules) => ({ ...rules, isPaused: true }));
     });
   }
 
   async resume(options?: api.QueueCallOptions): Promise<void> {
-    await this.#run(boundsOf(options), (ledger) =>
-      changeRules(ledger, ({ isPaused: _, ...limits }) => limits),
+    await this.#run(boundsOf(options), (jobStore) =>
+      changeRules(jobStore, ({ isPaused: _, ...limits }) => limits),
     );
   }
 
@@ -205,9 +205,12 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
 
   async setLimits(limits: WorkLimits, options?: api.QueueCallOptions): Promise<void> {
     const checked = tables.limitsOf(limits);
-    await this.#run(boundsOf(options), async (ledger) => {
-      if (Object.keys(checked).length > 0) await refuseOldWorkers(ledger, 'setLimits');
-      await changeRules(ledger, ({ isPaused }) => ({ ...checked, ...(isPaused && { isPaused }) }));
+    await this.#run(boundsOf(options), async (jobStore) => {
+      if (Object.keys(checked).length > 0) await refuseOldWorkers(jobStore, 'setLimits');
+      await changeRules(jobStore, ({ isPaused }) => ({
+        ...checked,
+        ...(isPaused && { isPaused }),
+      }));
     });
   }
 
@@ -220,8 +223,8 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     await this.#run(boundsOf(options), ({ store, prefix }) => store.delete({ prefix }));
   }
 
-  #run<V>(bounds: Bounds, work: (ledger: Ledger) => Promise<V>): Promise<V> {
-    return this.#limit.run((call) => work(this.#ledger.boundTo(call)), bounds);
+  #run<V>(bounds: Bounds, work: (jobStore: JobStore) => Promise<V>): Promise<V> {
+    return this.#limit.run((call) => work(this.#jobStore.boundTo(call)), bounds);
   }
 
   #add(jobs: readonly NewJob[], options: tables.CheckedAddMany): Promise<api.AddResult[]> {
@@ -238,7 +241,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     };
     return list.map((data, at) => {
       try {
-        const { body, bytes } = this.#ledger.records.bodyOf(data, call);
+        const { body, bytes } = this.#jobStore.records.bodyOf(data, call);
         return { body, bytes, priority, fields, isDelayed };
       } catch (error) {
         if (list.length === 1 || !isRaftError(error)) throw error;
@@ -251,21 +254,21 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   #edit(
     id: string,
     { tx, ...bounds }: CheckedChange,
-    decideIn: (ledger: Ledger) => Decide,
+    decideIn: (jobStore: JobStore) => Decide,
   ): Promise<boolean> {
     checkOption(tables.idOption, 'id', id);
     return this.#limit.run(async (call) => {
-      const ledger = this.#ledger.boundTo(call);
-      if (tx === undefined) return await edit(ledger, id, decideIn(ledger));
-      return await editWithin({ tx, signal: call.signal }, ledger, id, decideIn(ledger));
+      const jobStore = this.#jobStore.boundTo(call);
+      if (tx === undefined) return await edit(jobStore, id, decideIn(jobStore));
+      return await editWithin({ tx, signal: call.signal }, jobStore, id, decideIn(jobStore));
     }, bounds);
   }
 }
 
 /** The living worker that runs the job, if one does. */
-async function workerOf(ledger: Ledger, job?: StoredJob): Promise<WorkerRecord | undefined> {
+async function workerOf(jobStore: JobStore, job?: StoredJob): Promise<WorkerRecord | undefined> {
   if (job?.state !== 'active') return undefined;
-  return (await ledger.read<WorkerRecord>(workerPath + job.section)).value;
+  return (await jobStore.read<WorkerRecord>(workerPath + job.section)).value;
 }
 
 function boundsOfAdd({ callTimeoutMs, signal }: tables.CheckedAddCall): Bounds {

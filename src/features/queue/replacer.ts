@@ -6,7 +6,7 @@ import { failureOf } from '../../api/write-outcome.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import type { Adder, NewJob } from './adder.js';
 import { type Decide, edit, editWithin, removalsOf } from './edits.js';
-import type { Ledger } from './ledger.js';
+import type { JobStore } from './ledger.js';
 
 interface Waiting {
   readonly job: NewJob;
@@ -15,13 +15,13 @@ interface Waiting {
 }
 
 export class Replacer {
-  readonly #ledger: Ledger;
+  readonly #jobStore: JobStore;
   readonly #adder: Adder;
   /** By id, as long as a commit for that id is under way. */
   readonly #lines = new Map<string, Set<Waiting>>();
 
-  constructor(ledger: Ledger, adder: Adder) {
-    this.#ledger = ledger;
+  constructor(jobStore: JobStore, adder: Adder) {
+    this.#jobStore = jobStore;
     this.#adder = adder;
   }
 
@@ -33,7 +33,7 @@ export class Replacer {
   ): Promise<void> {
     const { signal } = call;
     if (tx) {
-      await editWithin({ tx, signal }, this.#ledger.boundTo(call), id, this.#decide(job, tx));
+      await editWithin({ tx, signal }, this.#jobStore.boundTo(call), id, this.#decide(job, tx));
       return;
     }
     let listener: Disposable | undefined;
@@ -57,7 +57,7 @@ export class Replacer {
       const calls = [...line];
       line.clear();
       try {
-        await edit(this.#ledger, id, this.#decide((calls.at(-1) as Waiting).job));
+        await edit(this.#jobStore, id, this.#decide((calls.at(-1) as Waiting).job));
         for (const { resolve } of calls) resolve();
       } catch (error) {
         for (const { reject } of calls) reject(error);

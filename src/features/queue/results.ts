@@ -4,7 +4,7 @@ import type { Value } from '../../api/store.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
 import { keepAlive } from '../shared/ambient.js';
 import { isSuccessor, nextPath, workerPath } from './keys.js';
-import type { Ledger, StoredJob } from './ledger.js';
+import type { JobStore, StoredJob } from './ledger.js';
 import { presentRevision } from './observed.js';
 import { brief, type JobRecord, jobErrorOf, without } from './records.js';
 import type { JobError } from './types.js';
@@ -14,7 +14,7 @@ const fieldBytes = 64;
 
 /** The record of a completed job. If the result cannot be stored, `refusal` is the reason. */
 export function withResult(
-  { records }: Ledger,
+  { records }: JobStore,
   job: JobRecord,
   value: unknown,
   bytesMax: number = Infinity,
@@ -41,7 +41,7 @@ export function withResult(
  * `watches`: the ledger without the bounds of the call, which `signal` stands for.
  */
 export async function endOf(
-  { ledger, watches }: { readonly ledger: Ledger; readonly watches: Ledger },
+  { jobStore, watches }: { readonly jobStore: JobStore; readonly watches: JobStore },
   id: string,
   signal: AbortSignal | undefined,
 ): Promise<StoredJob> {
@@ -49,8 +49,8 @@ export async function endOf(
   for (let changedAt: number | undefined; ; ) {
     let job: StoredJob | undefined;
     try {
-      const since = changedAt ?? (await presentRevision(ledger));
-      const view = changedAt === undefined ? ledger : ledger.asOf(changedAt);
+      const since = changedAt ?? (await presentRevision(jobStore));
+      const view = changedAt === undefined ? jobStore : jobStore.asOf(changedAt);
       job = await view.current(id);
       const keys = job && (await keysToWatch(view, job));
       if (keys?.length) {
@@ -68,27 +68,27 @@ export async function endOf(
 }
 
 /** Of a job that has ended. Throws its error, if it has one. */
-export function resultOf<R>({ records }: Ledger, { state, record, id }: StoredJob): R {
+export function resultOf<R>({ records }: JobStore, { state, record, id }: StoredJob): R {
   if (state === 'failed' || record.error) throw errorOf(id, record.error);
   return records.unpack<R>(record.result);
 }
 
 /** None if the job has ended. */
-async function keysToWatch(ledger: Ledger, job: StoredJob): Promise<string[]> {
+async function keysToWatch(jobStore: JobStore, job: StoredJob): Promise<string[]> {
   const { state, record, key, id } = job;
   if (state === 'failed') return [];
-  if (isSuccessor(job)) return [ledger.prefix + nextPath + id];
-  if (state !== 'completed') return [record.id === undefined ? key : `${ledger.prefix}id/${id}`];
+  if (isSuccessor(job)) return [jobStore.prefix + nextPath + id];
+  if (state !== 'completed') return [record.id === undefined ? key : `${jobStore.prefix}id/${id}`];
   if (record.worker === undefined) return [];
-  const worker = await ledger.read(workerPath + record.worker);
+  const worker = await jobStore.read(workerPath + record.worker);
   // A worker that has closed may have stored the result before.
-  const isFinal = worker.revision === 0 && (await ledger.at(ledger.pathOf(key)))?.record.worker;
+  const isFinal = worker.revision === 0 && (await jobStore.at(jobStore.pathOf(key)))?.record.worker;
   return isFinal ? [] : [key, worker.key];
 }
 
 /** Resolves to its revision, or to `undefined` if a watch has ended without one. */
 async function firstChange(
-  { store }: Ledger,
+  { store }: JobStore,
   keys: readonly string[],
   { since, signal }: { readonly since: number; readonly signal: AbortSignal | undefined },
 ): Promise<number | undefined> {

@@ -9,7 +9,7 @@ import { RaftError } from '../../base/errors.js';
 import type { WorkLimits } from './balsa-queue.js';
 import { reserve } from './changes.js';
 import { fencePath, rulesKeyOf, startsCopyOf } from './keys.js';
-import type { Check, Ledger, WorkerRecord } from './ledger.js';
+import type { Check, JobStore, WorkerRecord } from './ledger.js';
 
 export interface Rules extends WorkLimits {
   readonly isPaused?: true;
@@ -19,22 +19,25 @@ export interface RulesEntry extends Check {
   readonly rules: Rules;
 }
 
-export async function readRules(ledger: Ledger): Promise<Rules> {
-  return (await rulesEntryOf(ledger)).rules;
+export async function readRules(jobStore: JobStore): Promise<Rules> {
+  return (await rulesEntryOf(jobStore)).rules;
 }
 
 /** Every process may set the same limits at its start, also in a full store. */
-export async function changeRules(ledger: Ledger, change: (rules: Rules) => Rules): Promise<void> {
-  const { store, prefix, records } = ledger;
+export async function changeRules(
+  jobStore: JobStore,
+  change: (rules: Rules) => Rules,
+): Promise<void> {
+  const { store, prefix, records } = jobStore;
   for (;;) {
-    const { rules, ...check } = await rulesEntryOf(ledger);
+    const { rules, ...check } = await rulesEntryOf(jobStore);
     const next = change(rules);
     if (textOf(next) === textOf(rules)) return;
     const write = store
       .atomic()
       .check(check)
       .set(prefix + fencePath, records.toValue(''));
-    if (rules.startsMax && !next.startsMax) write.delete(startsCopyOf(ledger.name));
+    if (rules.startsMax && !next.startsMax) write.delete(startsCopyOf(jobStore.name));
     if (Object.keys(next).length === 0) write.delete(check.key);
     else write.set(check.key, records.toValue(next));
     if ((await write.commit(reserve)).succeeded) return;
@@ -56,18 +59,18 @@ export function slotsOf(workers: readonly WorkerRecord[]): number {
 }
 
 /** `rule`: as the user has written it. */
-export async function refuseOldWorkers(ledger: Ledger, rule: string): Promise<void> {
-  const worker = (await ledger.workers()).find(isOld);
-  if (worker) throw ignoredBy(ledger, worker, rule);
+export async function refuseOldWorkers(jobStore: JobStore, rule: string): Promise<void> {
+  const worker = (await jobStore.workers()).find(isOld);
+  if (worker) throw ignoredBy(jobStore, worker, rule);
 }
 
-export function ignoredBy({ name }: Ledger, { pid }: WorkerRecord, rule: string): RaftError {
+export function ignoredBy({ name }: JobStore, { pid }: WorkerRecord, rule: string): RaftError {
   const worker = `a worker of balsa 0.4.0 (process ${pid}) runs the queue ${JSON.stringify(name)}`;
   const message = `${worker}, and would ignore ${rule}; close or upgrade all such workers first`;
   return new RaftError('RAFT_OLD_WORKER', message, { details: { outcome: 'rejected' } });
 }
 
-export async function rulesEntryOf({ store, name, records }: Ledger): Promise<RulesEntry> {
+export async function rulesEntryOf({ store, name, records }: JobStore): Promise<RulesEntry> {
   const key = rulesKeyOf(name);
   const entry = await store.entry(key);
   const rules = entry ? records.fromValue<Rules>(entry.value) : {};

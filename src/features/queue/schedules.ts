@@ -14,7 +14,7 @@ import { nowMs } from '../shared/ambient.js';
 import { type Adder, ruleOf } from './adder.js';
 import { Room } from './changes.js';
 import { hasEnded, schedulePath } from './keys.js';
-import type { Ledger } from './ledger.js';
+import type { JobStore } from './ledger.js';
 import { type CheckedSchedule, timeZoneOption } from './options.js';
 import { headBytes, type JobBody } from './records.js';
 import { refuseOldWorkers } from './rules.js';
@@ -54,18 +54,18 @@ const lateMsMax = 60_000;
 const skewMsMax = 3_600_000;
 
 export async function declare(
-  ledger: Ledger,
+  jobStore: JobStore,
   { name, cron }: { readonly name: string; readonly cron: string },
   options: CheckedSchedule,
 ): Promise<void> {
-  const { store, prefix, records } = ledger;
+  const { store, prefix, records } = jobStore;
   const { timeZone, priority, data, overlap } = options;
   const pattern = { cron: checkOption(cronOption, 'cron', cron).trim(), timeZone };
   checkPattern(pattern);
   // The commit of a due time has the data twice.
   const { body } = records.bodyOf(data, options, records.bytesMax / 2);
   const rule = overlap === 'skip' ? "overlap: 'skip'" : ruleOf({ body });
-  if (rule) await refuseOldWorkers(ledger, rule);
+  if (rule) await refuseOldWorkers(jobStore, rule);
   const key = prefix + schedulePath + name;
   await store.transaction(async (tx) => {
     const value = await tx.get(key);
@@ -82,21 +82,24 @@ export async function declare(
   });
 }
 
-export async function undeclare({ store, prefix }: Ledger, name: string): Promise<boolean> {
+export async function undeclare({ store, prefix }: JobStore, name: string): Promise<boolean> {
   return (await store.delete(prefix + schedulePath + name)).existed;
 }
 
-export async function readSchedules(ledger: Ledger): Promise<StoredSchedule[]> {
+export async function readSchedules(jobStore: JobStore): Promise<StoredSchedule[]> {
   const schedules: StoredSchedule[] = [];
-  for await (const entry of ledger.entries({ prefix: schedulePath })) {
-    schedules.push(scheduleOf(ledger, entry));
+  for await (const entry of jobStore.entries({ prefix: schedulePath })) {
+    schedules.push(scheduleOf(jobStore, entry));
   }
   return schedules;
 }
 
-export function scheduleOf(ledger: Ledger, { key, revision, value }: StoreEntry): StoredSchedule {
-  const name = ledger.pathOf(key).slice(schedulePath.length);
-  return { key, revision, name, record: ledger.records.fromValue(value) };
+export function scheduleOf(
+  jobStore: JobStore,
+  { key, revision, value }: StoreEntry,
+): StoredSchedule {
+  const name = jobStore.pathOf(key).slice(schedulePath.length);
+  return { key, revision, name, record: jobStore.records.fromValue(value) };
 }
 
 export function scheduleInfoOf({ name, record }: StoredSchedule): ScheduleInfo {
@@ -109,11 +112,11 @@ export function scheduleInfoOf({ name, record }: StoredSchedule): ScheduleInfo {
  * `sinceMs`. Resolves to false if somebody else was faster.
  */
 export async function fire(
-  parts: { readonly ledger: Ledger; readonly adder: Adder },
+  parts: { readonly jobStore: JobStore; readonly adder: Adder },
   schedules: readonly StoredSchedule[],
   sinceMs: number,
 ): Promise<boolean> {
-  const { ledger } = parts;
+  const { jobStore } = parts;
   const atMs = nowMs();
   const mergedMs = Math.max(Math.min(sinceMs, atMs), atMs - lateMsMax);
   // A schedule can fail, for example if this Node.js lacks its time zone. The others still run.
@@ -127,10 +130,10 @@ export async function fire(
       const name = `${record.nextAt} ${record.timeZone} ${record.cron}`;
       const nextAt = known.get(name) ?? nextAfter(record, Math.max(record.nextAt, mergedMs));
       known.set(name, nextAt);
-      const bytes = 2 * ledger.records.sizeOf(record) + headBytes;
+      const bytes = 2 * jobStore.records.sizeOf(record) + headBytes;
       const operations = record.body.keepMs ? 3 : 2;
       if (!room?.take(operations, bytes)) {
-        room = new Room(ledger);
+        room = new Room(jobStore);
         room.take(operations, bytes);
         batches.push([]);
       }
@@ -139,7 +142,7 @@ export async function fire(
       errors.push(error);
     }
   }
-  const position = await ledger.counters.position();
+  const position = await jobStore.counters.position();
   for (const batch of batches) {
     try {
       if (!(await commit(parts, batch, position))) return false;
@@ -157,15 +160,15 @@ interface Firing {
 }
 
 async function commit(
-  { ledger, adder }: Parameters<typeof fire>[0],
+  { jobStore, adder }: Parameters<typeof fire>[0],
   batch: readonly Firing[],
   position: number,
 ): Promise<boolean> {
   const skipped = await Promise.all(
-    batch.map(({ schedule }) => isSkipped(ledger, schedule.record)),
+    batch.map(({ schedule }) => isSkipped(jobStore, schedule.record)),
   );
-  const write = ledger.store.atomic();
-  const writer = new JobWriter(ledger, write);
+  const write = jobStore.store.atomic();
+  const writer = new JobWriter(jobStore, write);
   for (const [at, { schedule, nextAt }] of batch.entries()) {
     const { key, name, record } = schedule;
     const { body, priority, nextAt: dueAt } = record;
@@ -176,14 +179,14 @@ async function commit(
       const lastId = adder.write(writer, job, position);
       next = { ...next, lastAt: dueAt, ...(record.overlap && { lastId }) };
     }
-    write.check(schedule).set(key, ledger.records.toValue(next));
+    write.check(schedule).set(key, jobStore.records.toValue(next));
   }
   writer.flush();
   return (await write.commit()).succeeded;
 }
 
-async function isSkipped(ledger: Ledger, { lastId }: ScheduleRecord): Promise<boolean> {
-  const last = lastId === undefined ? undefined : await ledger.current(lastId);
+async function isSkipped(jobStore: JobStore, { lastId }: ScheduleRecord): Promise<boolean> {
+  const last = lastId === undefined ? undefined : await jobStore.current(lastId);
   return last !== undefined && !hasEnded(last);
 }
 

@@ -20,7 +20,7 @@ import {
   stoppingPath,
   timePart,
 } from './keys.js';
-import type { Ledger, StoredJob } from './ledger.js';
+import type { JobStore, StoredJob } from './ledger.js';
 import { hasBegun, isRetried, type JobRecord } from './records.js';
 
 /** Where a job goes. */
@@ -74,7 +74,7 @@ const writersIn = new WeakMap<BalsaTransaction, Map<string, JobWriter>>();
 
 /** Writes jobs. Call `flush` after the last one. */
 export class JobWriter {
-  readonly #ledger: Ledger;
+  readonly #jobStore: JobStore;
   readonly #writes: Writes;
   readonly #usesDeltas: boolean;
   readonly #counts = new Map<string, number>();
@@ -87,24 +87,24 @@ export class JobWriter {
   #cause: NoticeCause = 'changed';
 
   /** `isConcurrent`: many such commits of one handle may be under way. */
-  constructor(ledger: Ledger, writes: Writes, isConcurrent = false) {
-    this.#ledger = ledger;
+  constructor(jobStore: JobStore, writes: Writes, isConcurrent = false) {
+    this.#jobStore = jobStore;
     this.#writes = writes;
-    this.#usesDeltas = isConcurrent && ledger.traits.isEtcd;
+    this.#usesDeltas = isConcurrent && jobStore.traits.isEtcd;
   }
 
   /** All calls within a transaction share the keys of their counters and of their notice. */
-  static within(tx: BalsaTransaction, ledger: Ledger): JobWriter {
+  static within(tx: BalsaTransaction, jobStore: JobStore): JobWriter {
     const writers = writersIn.get(tx) ?? new Map<string, JobWriter>();
-    const writer = writers.get(ledger.prefix) ?? new JobWriter(ledger, tx, true);
-    writersIn.set(tx, writers.set(ledger.prefix, writer));
+    const writer = writers.get(jobStore.prefix) ?? new JobWriter(jobStore, tx, true);
+    writersIn.set(tx, writers.set(jobStore.prefix, writer));
     return writer;
   }
 
   /** Returns the key of the job. `hasId`: false if another job has taken its id. */
   add(rank: string, to: Target, hasId = true): string {
     const key = this.#enter(rank, to, hasId);
-    const value = this.#ledger.records.toValue(to.record);
+    const value = this.#jobStore.records.toValue(to.record);
     if (to.state === 'completed') this.#writes.set(key, value, expiryOf(to));
     else this.#writes.set(key, value);
     return key;
@@ -142,7 +142,7 @@ export class JobWriter {
   }
 
   flush(): void {
-    const { prefix, records, counters } = this.#ledger;
+    const { prefix, records, counters } = this.#jobStore;
     const writes = this.#writes;
     for (const [path, write] of this.#shared) {
       if (write === undefined) writes.delete(prefix + path);
@@ -164,8 +164,8 @@ export class JobWriter {
   }
 
   get #name(): string {
-    if (this.#token === undefined && this.#usesDeltas) this.#ledger.counters.noteDelta();
-    this.#token ??= this.#ledger.counters.newName();
+    if (this.#token === undefined && this.#usesDeltas) this.#jobStore.counters.noteDelta();
+    this.#token ??= this.#jobStore.counters.newName();
     return this.#token;
   }
 
@@ -179,7 +179,7 @@ export class JobWriter {
     }
     if (state === 'blocked' && !to.isSuccessor) this.#groups.add(groupIn(rank) as string);
     if (state !== 'completed') this.#count(`entered/${state}`);
-    return this.#ledger.prefix + path;
+    return this.#jobStore.prefix + path;
   }
 
   #depart(change: Change): void {
@@ -188,9 +188,9 @@ export class JobWriter {
     if (state === 'completed') return;
     this.#count(departureOf(state === 'active' ? 'waiting' : state, isCompleted));
     if (state === 'active') {
-      if (hasProgress) this.#writes.delete(this.#ledger.besideOf(job, 'progress'));
+      if (hasProgress) this.#writes.delete(this.#jobStore.besideOf(job, 'progress'));
       if (mayBeSpared(job.record) && !keepsMark)
-        this.#writes.delete(this.#ledger.besideOf(job, 'alone'));
+        this.#writes.delete(this.#jobStore.besideOf(job, 'alone'));
       if (isCancelled) this.#tellWorker(job);
     }
     if (isSuccessor(job)) this.#erase(nextPath + job.id);
@@ -202,7 +202,7 @@ export class JobWriter {
     const { state, section } = job;
     if (state === 'active' && hasGrace) this.#shared.set(stoppingPath + group, { value: section });
     else if (hasTurn(job) && !keepsTurn(to)) {
-      const path = this.#ledger.pathOf(job.key);
+      const path = this.#jobStore.pathOf(job.key);
       this.release(group, { isFollower: state !== 'waiting' || path.includes('~') });
     } else if (isSuccessor(job)) this.notice(group);
     else if (state === 'failed' && to) this.#cause = 'retried';
@@ -213,8 +213,8 @@ export class JobWriter {
 
   /** The fence makes the worker look at its jobs. The other key says why one is gone. */
   #tellWorker(job: StoredJob): void {
-    const ledger = this.#ledger;
-    const path = ledger.pathOf(ledger.besideOf(job, 'cancelled'));
+    const jobStore = this.#jobStore;
+    const path = jobStore.pathOf(jobStore.besideOf(job, 'cancelled'));
     this.#shared.set(fencePath, { value: '' });
     this.#shared.set(path, { value: '', expiry: { ttlMs: cancelledMs } });
   }

@@ -26,7 +26,7 @@ export class Simulated implements Runtime {
   #hasTold = false;
 
   get elections(): number {
-    return this.#cluster?.invariants.ledger.elections ?? 0;
+    return this.#cluster?.invariants.clusterHistory.elections ?? 0;
   }
 
   get violation(): string | undefined {

@@ -11,7 +11,7 @@ import type { Store } from '../../api/store.js';
 export const stampBytes = 8;
 
 /** Of one load, by key number. Structured-cloneable. */
-export interface LoadLedger {
+export interface WriteRecord {
   readonly loadId: number;
   readonly keyPrefix: string;
   /** The highest log index of an acknowledged write; 0 if there is none. */
@@ -42,7 +42,7 @@ export interface Verification {
   readonly samples: readonly string[];
 }
 
-export function emptyLedger(loadId: number, keyPrefix: string, keys: number): LoadLedger {
+export function emptyWriteRecord(loadId: number, keyPrefix: string, keys: number): WriteRecord {
   return {
     loadId,
     keyPrefix,
@@ -56,10 +56,15 @@ export function emptyLedger(loadId: number, keyPrefix: string, keys: number): Lo
 }
 
 /** A write was acknowledged. One log entry may hold several writes of a key. */
-export function acknowledge(ledger: LoadLedger, key: number, serial: number, index: number): void {
-  const { indexes, firstSerials, lastSerials } = ledger;
+export function acknowledge(
+  writeRecord: WriteRecord,
+  key: number,
+  serial: number,
+  index: number,
+): void {
+  const { indexes, firstSerials, lastSerials } = writeRecord;
   const known = indexes[key] ?? 0;
-  ledger.acknowledged += 1;
+  writeRecord.acknowledged += 1;
   if (index < known) return;
   if (index > known || serial < (firstSerials[key] ?? 0)) firstSerials[key] = serial;
   if (index > known || serial > (lastSerials[key] ?? 0)) lastSerials[key] = serial;
@@ -77,16 +82,16 @@ const timeoutMs = 30_000;
  */
 export async function verifyLoad(
   store: Pick<Store, 'getMany'>,
-  ledgers: readonly LoadLedger[],
+  writeRecords: readonly WriteRecord[],
   signal?: AbortSignal,
 ): Promise<Verification> {
   const options = { timeoutMs, ...(signal ? { signal } : {}) };
-  const unknown = writesOf(ledgers, 'unknown');
-  const rejected = writesOf(ledgers, 'rejected');
+  const unknown = writesOf(writeRecords, 'unknown');
+  const rejected = writesOf(writeRecords, 'rejected');
   const counts = { lost: 0, ghosts: 0, unknownDone: 0 };
   const samples: string[] = [];
-  const keyPrefix = ledgers[0]?.keyPrefix ?? '';
-  const keys = Math.max(0, ...ledgers.map(({ indexes }) => indexes.length));
+  const keyPrefix = writeRecords[0]?.keyPrefix ?? '';
+  const keys = Math.max(0, ...writeRecords.map(({ indexes }) => indexes.length));
   for (let first = 0; first < keys; first += keysPerRead) {
     const count = Math.min(keysPerRead, keys - first);
     const names = Array.from({ length: count }, (_, at) => `${keyPrefix}${first + at}`);
@@ -96,12 +101,12 @@ export async function verifyLoad(
       const found = `${first + at} ${stamp?.loadId} ${stamp?.serial}`;
       if (unknown.has(found)) counts.unknownDone += 1;
       const isGhost = rejected.has(found);
-      if (unknown.has(found) || (!isGhost && isLatest(ledgers, first + at, stamp))) continue;
+      if (unknown.has(found) || (!isGhost && isLatest(writeRecords, first + at, stamp))) continue;
       counts[isGhost ? 'ghosts' : 'lost'] += 1;
       if (samples.length < samplesMax) samples.push(name);
     }
   }
-  const acknowledged = ledgers.reduce((sum, ledger) => sum + ledger.acknowledged, 0);
+  const acknowledged = writeRecords.reduce((sum, writeRecord) => sum + writeRecord.acknowledged, 0);
   return { acknowledged, rejected: rejected.size, unknown: unknown.size, ...counts, samples };
 }
 
@@ -120,11 +125,11 @@ function stampOf(value: unknown) {
 }
 
 /** Whether this is an acknowledged write at the highest index that the key was written at. */
-function isLatest(ledgers: readonly LoadLedger[], key: number, stamp: Stamp): boolean {
-  const index = Math.max(...ledgers.map(({ indexes }) => indexes[key] ?? 0));
+function isLatest(writeRecords: readonly WriteRecord[], key: number, stamp: Stamp): boolean {
+  const index = Math.max(...writeRecords.map(({ indexes }) => indexes[key] ?? 0));
   if (index === 0) return true;
   if (stamp === undefined) return false;
-  return ledgers.some(
+  return writeRecords.some(
     ({ loadId, indexes, firstSerials, lastSerials }) =>
       loadId === stamp.loadId &&
       indexes[key] === index &&
@@ -134,12 +139,15 @@ function isLatest(ledgers: readonly LoadLedger[], key: number, stamp: Stamp): bo
 }
 
 /** As text: key, load and serial number. */
-function writesOf(ledgers: readonly LoadLedger[], outcome: 'unknown' | 'rejected'): Set<string> {
+function writesOf(
+  writeRecords: readonly WriteRecord[],
+  outcome: 'unknown' | 'rejected',
+): Set<string> {
   const found = new Set<string>();
-  for (const ledger of ledgers) {
-    const writes = ledger[outcome];
+  for (const writeRecord of writeRecords) {
+    const writes = writeRecord[outcome];
     for (let at = 0; at < writes.length; at += 2) {
-      found.add(`${writes[at]} ${ledger.loadId} ${writes[at + 1]}`);
+      found.add(`${writes[at]} ${writeRecord.loadId} ${writes[at + 1]}`);
     }
   }
   return found;

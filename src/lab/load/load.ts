@@ -28,7 +28,13 @@ import type { Prng } from '../../base/prng.js';
 import { type Clock, systemClock, type Timer } from '../../base/time/clock.js';
 import { type WriteGap, WriteGaps } from './downtime.js';
 import { addLatencies, countLatency, emptyLatencies, type LatencyCounts } from './latency.js';
-import { acknowledge, emptyLedger, type LoadLedger, stampBytes, writeStamp } from './ledger.js';
+import {
+  acknowledge,
+  emptyWriteRecord,
+  stampBytes,
+  type WriteRecord,
+  writeStamp,
+} from './ledger.js';
 import { thrownText } from './thrown-text.js';
 import { countDone, countWait, emptyTimeline, type TimelineCounts } from './timeline.js';
 import { zipfKeys } from './zipf.js';
@@ -106,7 +112,7 @@ export interface LoadReport {
   /** Calls that failed, by code or by what was said, in all of the run. */
   readonly errors: Readonly<Record<string, number>>;
   /** For `verifyLoad`: all writes of the run, those that ended too late included. */
-  readonly ledger: LoadLedger;
+  readonly writeRecord: WriteRecord;
 }
 
 /**
@@ -161,7 +167,7 @@ const sizes: OptionTable<LoadSize> = {
 class Load {
   readonly store: LoadTarget;
   readonly clock: Clock;
-  readonly ledger: LoadLedger;
+  readonly writeRecord: WriteRecord;
   readonly value: Uint8Array;
   readonly keyNames: readonly string[];
   readonly readOptions: ReadOptions | undefined;
@@ -205,7 +211,7 @@ class Load {
     this.#drawKey = zipf > 0 && options.prng ? zipfKeys(keys, zipf, options.prng) : undefined;
     this.store = options.store;
     this.clock = options.clock ?? systemClock;
-    this.ledger = emptyLedger(loadId, keyPrefix, keys);
+    this.writeRecord = emptyWriteRecord(loadId, keyPrefix, keys);
     const named = keys <= keyNamesMax ? keys : 0;
     this.keyNames = Array.from({ length: named }, (_, key) => `${keyPrefix}${key}`);
     const memory = new ArrayBuffer(Math.ceil(valueBytes / 4) * 4);
@@ -247,7 +253,7 @@ class Load {
       writeGaps: this.#writeGaps?.finish(endMs),
       timeline: this.#timeline,
       errors: this.#errors,
-      ledger: this.ledger,
+      writeRecord: this.writeRecord,
     };
   }
 
@@ -271,7 +277,7 @@ class Load {
     const isListed = code in this.#errors || Object.keys(this.#errors).length < errorKindsMax;
     const kind = isListed ? code : 'others';
     this.#errors[kind] = (this.#errors[kind] ?? 0) + 1;
-    if (!slot.isRead && !this.customCall) this.ledger[outcome].push(slot.key, slot.serial);
+    if (!slot.isRead && !this.customCall) this.writeRecord[outcome].push(slot.key, slot.serial);
     if (code === 'RAFT_STOPPED') this.#cut();
     if (this.#cutMs === undefined) {
       // Otherwise a stall would vanish as soon as it is longer than the timeout.
@@ -338,7 +344,7 @@ class Load {
       this.#lastSerial += 1;
       slot.serial = this.#lastSerial;
       // The value is encoded within the call, so one is enough for all.
-      writeStamp(this.#stamp, this.ledger.loadId, slot.serial);
+      writeStamp(this.#stamp, this.writeRecord.loadId, slot.serial);
     }
     slot.call();
   }
@@ -418,7 +424,7 @@ class Slot {
   constructor(load: Load) {
     this.#load = load;
     this.#written = ({ index }) => {
-      acknowledge(load.ledger, this.key, this.serial, index);
+      acknowledge(load.writeRecord, this.key, this.serial, index);
       load.done(this);
     };
     this.#read = () => load.done(this);
@@ -426,8 +432,8 @@ class Slot {
   }
 
   call(): void {
-    const { store, keyNames, ledger, value, customCall, readOptions } = this.#load;
-    const name = keyNames[this.key] ?? `${ledger.keyPrefix}${this.key}`;
+    const { store, keyNames, writeRecord, value, customCall, readOptions } = this.#load;
+    const name = keyNames[this.key] ?? `${writeRecord.keyPrefix}${this.key}`;
     if (customCall) customCall(name, value, this.isRead).then(this.#read, this.#failed);
     else if (this.isRead) store.get(name, readOptions).then(this.#read, this.#failed);
     else store.set(name, value).then(this.#written, this.#failed);

@@ -3,7 +3,7 @@
 import { isRaftError } from '../../base/errors.js';
 import { untilAborted } from '../../base/time/call-deadline.js';
 import type { Cluster } from '../../cluster/cluster.js';
-import { type LoadLedger, type Verification, verifyLoad } from './ledger.js';
+import { type Verification, verifyLoad, type WriteRecord } from './ledger.js';
 
 export interface LoadVerdict extends Omit<Verification, 'samples'> {
   readonly digestsEqual: boolean;
@@ -22,10 +22,10 @@ const compareMsMax = 300_000;
 /** Reads everything back and compares all nodes. The loads must have ended. */
 export async function judge(
   cluster: JudgedCluster,
-  ledgers: readonly LoadLedger[],
+  writeRecords: readonly WriteRecord[],
   signal: AbortSignal,
 ): Promise<LoadVerdict> {
-  const { samples, ...found } = await verifyLoad(cluster, ledgers, signal);
+  const { samples, ...found } = await verifyLoad(cluster, writeRecords, signal);
   const disagreement = await findDisagreement(cluster, signal);
   const isVoid = found.acknowledged === 0 && found.rejected + found.unknown > 0;
   const problem = [

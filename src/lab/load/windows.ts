@@ -3,7 +3,7 @@ import { type Clock, systemClock } from '../../base/time/clock.js';
 import type { Clients } from './clients.js';
 import { type Downtime, downtimeOf } from './downtime.js';
 import { type LatencyCounts, type LatencyMicros, summarizeLatencies } from './latency.js';
-import type { LoadLedger } from './ledger.js';
+import type { WriteRecord } from './ledger.js';
 import type { LoadReport } from './load.js';
 
 /** What several windows of the same load came to. */
@@ -35,7 +35,7 @@ const sampleEveryMs = 100;
 /** Collects window after window of one kind of load. */
 export class Windows {
   /** What every write came to, warm-up included. */
-  readonly ledgers: LoadLedger[] = [];
+  readonly writeRecords: WriteRecord[] = [];
   readonly #clients: Clients;
   readonly #clock: Clock;
   readonly #latencies: LatencyCounts[] = [];
@@ -111,8 +111,8 @@ export class Windows {
   }
 
   #note(reports: readonly LoadReport[]): void {
-    for (const { ledger, errors } of reports) {
-      this.ledgers.push(ledger);
+    for (const { writeRecord, errors } of reports) {
+      this.writeRecords.push(writeRecord);
       for (const [code, count] of Object.entries(errors)) {
         this.#errors[code] = (this.#errors[code] ?? 0) + count;
       }

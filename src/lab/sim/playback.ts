@@ -20,7 +20,7 @@ import {
   stateOf,
 } from '../../replica/input-log/input-log.js';
 import { createMemory, openMemoryStorage, type Storage } from '../../storage/index.js';
-import { Ledger } from './checks/ledger.js';
+import { ClusterHistory } from './checks/ledger.js';
 import type { PlaybackProbe } from './recording/playback-probe.js';
 
 /** A record, with its input log and line. */
@@ -65,7 +65,7 @@ export async function playBack(
 
 class Playback {
   readonly #players = new Map<string, Player>();
-  readonly #ledger: Ledger;
+  readonly #clusterHistory: ClusterHistory;
   readonly #probe: PlaybackProbe | undefined;
   readonly #counts = { turns: 0, frames: 0, digests: 0 };
   #departure: PlaybackDeparture | undefined;
@@ -73,11 +73,13 @@ class Playback {
 
   constructor(probe: PlaybackProbe | undefined) {
     this.#probe = probe;
-    this.#ledger = new Ledger((invariant, text) => this.#depart(`${invariant}: ${text}`));
+    this.#clusterHistory = new ClusterHistory((invariant, text) =>
+      this.#depart(`${invariant}: ${text}`),
+    );
   }
 
   get result(): PlaybackResult {
-    const { elections, commitIndex } = this.#ledger;
+    const { elections, commitIndex } = this.#clusterHistory;
     return { departure: this.#departure, ...this.#counts, elections, commitIndex };
   }
 
@@ -93,7 +95,7 @@ class Playback {
   #play({ inputLog, record }: LoggedLine): void {
     if (record.kind === 'begin') {
       this.#probe?.begin(record);
-      this.#players.set(inputLog, new Player(record, this.#ledger, this.#probe));
+      this.#players.set(inputLog, new Player(record, this.#clusterHistory, this.#probe));
       return;
     }
     const player = this.#players.get(inputLog);
@@ -128,18 +130,22 @@ class Playback {
 class Player {
   readonly #booted: BootedReplica;
   readonly #begin: BeginRecord;
-  readonly #ledger: Ledger;
+  readonly #clusterHistory: ClusterHistory;
   readonly #channel: PlayedChannel;
   readonly #storage: Storage;
   readonly #probe: PlaybackProbe | undefined;
   #commitIndex = 0;
   #lastApplied = 0;
 
-  constructor(begin: BeginRecord, ledger: Ledger, probe: PlaybackProbe | undefined) {
+  constructor(
+    begin: BeginRecord,
+    clusterHistory: ClusterHistory,
+    probe: PlaybackProbe | undefined,
+  ) {
     this.#probe = probe;
     const { record, incarnation, clients, sizes, image } = begin;
     this.#begin = begin;
-    this.#ledger = ledger;
+    this.#clusterHistory = clusterHistory;
     this.#storage = this.#open(openMemoryStorage(createMemory(sizes)));
     restoreContents(this.#storage, image);
     const { actor } = record.self;
@@ -211,17 +217,17 @@ class Player {
   #watch(): void {
     const { raft, replica, machine } = this.#booted;
     const { id } = this;
-    const ledger = this.#ledger;
-    if (raft.role === 'leader') ledger.lead(id, raft.currentTerm, this.#storage.log);
+    const clusterHistory = this.#clusterHistory;
+    if (raft.role === 'leader') clusterHistory.lead(id, raft.currentTerm, this.#storage.log);
     for (let index = this.#commitIndex + 1; index <= raft.commitIndex; index += 1) {
       const term = raft.termAt(index);
-      if (term !== undefined) ledger.commit(id, { index, term }, raft.currentTerm);
+      if (term !== undefined) clusterHistory.commit(id, { index, term }, raft.currentTerm);
     }
     this.#commitIndex = raft.commitIndex;
     if (replica.lastApplied === this.#lastApplied) return;
     this.#lastApplied = replica.lastApplied;
     if (this.#lastApplied % indexesPerDigest === 0 && !machine.isBusy) {
-      ledger.apply(id, this.#lastApplied, machine.digest());
+      clusterHistory.apply(id, this.#lastApplied, machine.digest());
     }
   }
 
@@ -229,7 +235,7 @@ class Player {
     const { id } = this;
     const append = storage.append.bind(storage);
     storage.append = (entries) => {
-      this.#ledger.append(id, entries, storage.log);
+      this.#clusterHistory.append(id, entries, storage.log);
       return append(entries);
     };
     return storage;

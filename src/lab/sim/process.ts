@@ -81,7 +81,7 @@ export class HistoryWriter {
 
   /** A write was acknowledged with this index. */
   acknowledged(index: number): void {
-    if (index <= this.world.invariants.ledger.commitIndex) return;
+    if (index <= this.world.invariants.clusterHistory.commitIndex) return;
     this.world.report('acknowledged is committed', `a client was told ${index}`);
   }
 }

@@ -427,7 +427,7 @@ export class World implements NodeWorld, ClientWorld {
     const sizes = diskSizesOf(options);
     const watch: StorageWatch = {
       append: (entries, storage) => this.#checks?.append(nodeId, entries, storage),
-      recovered: (storage) => this.#checks?.ledger.recovered(nodeId, storage),
+      recovered: (storage) => this.#checks?.clusterHistory.recovered(nodeId, storage),
       reached: (what) => this.reach(what),
     };
     if (options.disk !== undefined) {

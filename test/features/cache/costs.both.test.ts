@@ -2,7 +2,7 @@
 import assert from 'node:assert';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { writtenBytes } from '../../../benchmarks/jobs/cache-writes.js';
-import { Ledger } from '../../../src/features/cache/format/ledger.js';
+import { UsageCounters } from '../../../src/features/cache/format/ledger.js';
 import { openCache } from '../../../src/features/cache/index.js';
 import { cacheOverviewOf, spaceOf } from '../../../src/features/cache/overview.js';
 import { shrinkCaches } from '../../../src/features/cache/room/store-share.js';
@@ -124,7 +124,7 @@ test.serial('caches that nobody opens give room back, or the error says how @slo
 /** Each leaves dead bytes in a cache, and returns the size of the data that then fills the store. */
 const deadBytes = {
   async overwrites(other, store) {
-    const paidBytes = async () => (await Ledger.read(spaceOf(store, 'other'))).paidBytes;
+    const paidBytes = async () => (await UsageCounters.read(spaceOf(store, 'other'))).paidBytes;
     // The caches take 110 kB, but their ledgers say 300 kB.
     while ((await paidBytes()) < 190_000) await setAll(other, ['hot'], 2_000);
     // This leaves 50 kB free, which is more than a third of the first figure, but not of the second.
@@ -135,7 +135,7 @@ const deadBytes = {
     await setAll(other, keys);
     await Promise.all(keys.map((key) => other.delete(key)));
     // Another process is sweeping, and the last complete sweep counted the deleted entries.
-    await (await Ledger.read(space))
+    await (await UsageCounters.read(space))
       .withSweep({ aliveAt: Date.now(), keptBytes: 110_000 })
       .commit();
     return 235_000;
@@ -159,7 +159,7 @@ for (const [name, leave] of Object.entries(deadBytes)) {
 
     await until(async () => shrinkCaches(store, await usageOf(store)));
 
-    t.true((await Ledger.read(spaceOf(store, 'other'))).paidBytes < 10_000);
+    t.true((await UsageCounters.read(spaceOf(store, 'other'))).paidBytes < 10_000);
     t.like(await cacheOverviewOf(store, 'idle'), { entries: 100, evictions: 0 });
   });
 }

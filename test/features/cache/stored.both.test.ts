@@ -1,6 +1,6 @@
 /** The keys of a cache are stored data. `fixtures/stored/` has each value in Latin-1, by codec. */
 import { readFileSync } from 'node:fs';
-import { Ledger, ledgerBytes } from '../../../src/features/cache/format/ledger.js';
+import { UsageCounters, usageCountersBytes } from '../../../src/features/cache/format/ledger.js';
 import {
   hasOldPages,
   isShared,
@@ -165,7 +165,7 @@ test.serial('the pages that a failed first sweep has left halve no bound @slow',
     get: (_, name) => (name === 'keys' ? undefined : store[name].bind(store)),
   });
   const sweepIn = async (own) => {
-    const sweep = new Sweep(own, await Ledger.read(space), { hasOldPages: true });
+    const sweep = new Sweep(own, await UsageCounters.read(space), { hasOldPages: true });
     await sweep.begin();
     await sweep.run({ capacityOf: () => 100_000 });
   };
@@ -173,7 +173,10 @@ test.serial('the pages that a failed first sweep has left halve no bound @slow',
   await t.throwsAsync(sweepIn(Object.create(space, { store: { value: failing } })));
   await sweepIn(space);
 
-  t.deepEqual([await hasOldPages(space), isShared(await Ledger.read(space))], [false, false]);
+  t.deepEqual(
+    [await hasOldPages(space), isShared(await UsageCounters.read(space))],
+    [false, false],
+  );
 });
 
 test.serial('the directory of version 1 makes room, so no entry has to @slow', async (t) => {
@@ -182,14 +185,14 @@ test.serial('the directory of version 1 makes room, so no entry has to @slow', a
   await setAll(openCache(store, 'c', { bytesMax: 100_000 }), keysOf('old', 60));
   await store.set(`${prefix}p/000000001`, '0'.repeat(30_000));
   await store.set(`${prefix}o/00000000001-000000001`, '');
-  const sweep = new Sweep(space, await Ledger.read(space), { hasOldPages: true });
+  const sweep = new Sweep(space, await UsageCounters.read(space), { hasOldPages: true });
 
   await sweep.begin();
   await sweep.run({ capacityOf: () => 100_000 });
 
-  const { paidBytes, sweep: last } = await Ledger.read(space);
+  const { paidBytes, sweep: last } = await UsageCounters.read(space);
   const unpaidBytes = (await storedBytes(store)) - paidBytes;
   t.is(await store.count({ prefix: `${prefix}e/` }), 60);
   t.is(last.keptBytes, paidBytes);
-  t.true(unpaidBytes > 0 && unpaidBytes <= ledgerBytes(space), `${unpaidBytes}`);
+  t.true(unpaidBytes > 0 && unpaidBytes <= usageCountersBytes(space), `${unpaidBytes}`);
 });

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { StoreCache } from '../../../src/features/cache/cache.js';
-import { Ledger, ledgerBytes } from '../../../src/features/cache/format/ledger.js';
+import { UsageCounters, usageCountersBytes } from '../../../src/features/cache/format/ledger.js';
 import { cacheLimits } from '../../../src/features/cache/limits.js';
 import { spaceOf } from '../../../src/features/cache/overview.js';
 import { Census } from '../../../src/features/cache/room/census.js';
@@ -134,7 +134,7 @@ test('in a flood, a sweep ends without a second pass @slow', async (t) => {
   const { store, cache, scans } = await filled(t, orders.falling);
 
   await setAll(cache, ['0'], 55_000);
-  await until(async () => !isSweeping(await Ledger.read(spaceOf(store, 'c'))));
+  await until(async () => !isSweeping(await UsageCounters.read(spaceOf(store, 'c'))));
 
   t.is(scans.passes, 1);
 });
@@ -152,7 +152,7 @@ for (const codec of ['balsa', 'json', 'bytes']) {
 
     for await (const _ of census.scan());
 
-    t.is(census.bytes + ledgerBytes(space), (await cache.stats()).bytes);
+    t.is(census.bytes + usageCountersBytes(space), (await cache.stats()).bytes);
     t.is(read.filter((gt) => gt.includes('/c/c/')).length, 1);
   });
 }

@@ -3,7 +3,7 @@
 import { commitAll } from '../../../src/features/queue/changes.js';
 import { openQueue } from '../../../src/features/queue/index.js';
 import { nextPath, prefixOf } from '../../../src/features/queue/keys.js';
-import { Ledger } from '../../../src/features/queue/ledger.js';
+import { JobStore } from '../../../src/features/queue/ledger.js';
 import { traitsOf } from '../../../src/features/shared/traits.js';
 import { until } from '../../support/until.js';
 import { hourMs, onEachStore } from '../adapters/stores.js';
@@ -49,15 +49,15 @@ onEachStore('the last read of a transaction guards an id', async (t, store) => {
 
 /** Plays a worker that completes a replaced job, and stops before the succession. */
 async function leaveSuccessor(store): Promise<void> {
-  const [queue, ledger] = [openQueue(store, 'q'), new Ledger(store, 'q', traitsOf(store))];
-  const { prefix } = ledger;
+  const [queue, jobStore] = [openQueue(store, 'q'), new JobStore(store, 'q', traitsOf(store))];
+  const { prefix } = jobStore;
   await queue.add('first', { id: 'a' });
   await store
     .atomic()
     .move({ prefix: `${prefix}waiting/`, limit: 1 }, `${prefix}active/w/0/`)
     .commit();
   await queue.add('successor', { id: 'a', replace: true });
-  await commitAll(ledger, [{ job: await ledger.find('a'), isCompleted: true }]);
+  await commitAll(jobStore, [{ job: await jobStore.find('a'), isCompleted: true }]);
 }
 
 /** The transaction has no room to check for the successor, which appears before it commits. */

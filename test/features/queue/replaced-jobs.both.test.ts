@@ -4,7 +4,7 @@ import test from 'ava';
 import { moved } from '../../../src/features/queue/changes.js';
 import { edit } from '../../../src/features/queue/edits.js';
 import { openQueue } from '../../../src/features/queue/index.js';
-import { Ledger } from '../../../src/features/queue/ledger.js';
+import { JobStore } from '../../../src/features/queue/ledger.js';
 import { traitsOf } from '../../../src/features/shared/traits.js';
 import { until } from '../../support/until.js';
 import { hourMs, onEachStore } from '../adapters/stores.js';
@@ -12,20 +12,20 @@ import { virtually } from './helpers.js';
 
 /** The worker of the replaced job is dead. */
 async function replaceActive(store) {
-  const [queue, ledger] = [openQueue(store, 'q'), new Ledger(store, 'q', traitsOf(store))];
-  const { prefix } = ledger;
+  const [queue, jobStore] = [openQueue(store, 'q'), new JobStore(store, 'q', traitsOf(store))];
+  const { prefix } = jobStore;
   await queue.add('old', { id: 'a' });
   await store
     .atomic()
     .move({ prefix: `${prefix}waiting/`, limit: 1 }, `${prefix}active/w/0/`)
     .commit();
   await queue.add('new', { id: 'a', replace: true });
-  return { queue, ledger };
+  return { queue, jobStore };
 }
 
 /** A worker of 0.4.0 plans the next attempt without looking for a successor. */
-async function delayBlindly(ledger: Ledger): Promise<void> {
-  await edit(ledger, 'a', ({ job }) => ({
+async function delayBlindly(jobStore: JobStore): Promise<void> {
+  await edit(jobStore, 'a', ({ job }) => ({
     changes: [moved(job, 'delayed', { ...job.record, attempts: 1, dueAt: Date.now() + hourMs })],
   }));
 }
@@ -38,8 +38,8 @@ async function runsOf(queue): Promise<string[]> {
 }
 
 onEachStore('a job stays replaced if a migration writes it last @slow', async (t, store) => {
-  const { queue, ledger } = await replaceActive(store);
-  const { key } = await ledger.find('a');
+  const { queue, jobStore } = await replaceActive(store);
+  const { key } = await jobStore.find('a');
 
   await store.set(key, await store.get(key));
 
@@ -47,9 +47,9 @@ onEachStore('a job stays replaced if a migration writes it last @slow', async (t
 });
 
 onEachStore('a successor replaces a job that 0.4.0 has delayed', async (t, store) => {
-  const { queue, ledger } = await replaceActive(store);
+  const { queue, jobStore } = await replaceActive(store);
 
-  await delayBlindly(ledger);
+  await delayBlindly(jobStore);
 
   t.like(await queue.job('a'), { data: 'new' });
   t.false(await queue.retry('a'));
@@ -58,12 +58,12 @@ onEachStore('a successor replaces a job that 0.4.0 has delayed', async (t, store
 });
 
 onEachStore('a successor of 0.5.0 replaces its job without naming it', async (t, store) => {
-  const { queue, ledger } = await replaceActive(store);
-  const [{ key, record }] = await ledger.jobs({ prefix: 'blocked/' });
+  const { queue, jobStore } = await replaceActive(store);
+  const [{ key, record }] = await jobStore.jobs({ prefix: 'blocked/' });
   const { replaces: _, ...unnamed } = record;
 
-  await store.set(key, ledger.records.toValue(unnamed));
-  await delayBlindly(ledger);
+  await store.set(key, jobStore.records.toValue(unnamed));
+  await delayBlindly(jobStore);
 
   t.like(await queue.job('a'), { data: 'new' });
   t.deepEqual(await runsOf(queue), ['new']);

@@ -3,14 +3,14 @@
 import { readHints } from '../../../src/features/queue/groups/hints.js';
 import { openQueue } from '../../../src/features/queue/index.js';
 import { fencePath } from '../../../src/features/queue/keys.js';
-import { Ledger } from '../../../src/features/queue/ledger.js';
+import { JobStore } from '../../../src/features/queue/ledger.js';
 import { traitsOf } from '../../../src/features/shared/traits.js';
 import { until } from '../../support/until.js';
 import { hourMs, onEachStore, soakOnEachStore } from '../adapters/stores.js';
 import { upTo } from './cases.js';
 
 const urgent = { group: 'g', priority: 5 };
-const ledgerOf = (store) => new Ledger(store, 'q', traitsOf(store));
+const ledgerOf = (store) => new JobStore(store, 'q', traitsOf(store));
 
 async function revisionsOf(store): Promise<Record<string, number>> {
   const revisions = {};
@@ -68,7 +68,7 @@ soakOnEachStore('a run that loses a conflict leaves no key of a queue', async (t
 });
 
 onEachStore('a transaction commits its hints and the fence with its jobs', async (t, store) => {
-  const [queue, ledger] = [await queueWithJobs(store), ledgerOf(store)];
+  const [queue, jobStore] = [await queueWithJobs(store), ledgerOf(store)];
 
   await store.transaction((tx) =>
     Promise.all([
@@ -78,8 +78,8 @@ onEachStore('a transaction commits its hints and the fence with its jobs', async
     ]),
   );
 
-  t.deepEqual(await readHints(ledger), { priority: 5, hasLateJobs: true });
-  t.is((await ledger.read(fencePath)).revision, (await ledger.find('a')).revision);
+  t.deepEqual(await readHints(jobStore), { priority: 5, hasLateJobs: true });
+  t.is((await jobStore.read(fencePath)).revision, (await jobStore.find('a')).revision);
 });
 
 soakOnEachStore(

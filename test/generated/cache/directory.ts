@@ -1,5 +1,5 @@
 /** The keys of a cache, as the observer's watch gives them, and what must hold at each revision. */
-import { ledgerBytes } from '../../../src/features/cache/format/ledger.js';
+import { usageCountersBytes } from '../../../src/features/cache/format/ledger.js';
 import { kindOf } from '../../../src/features/cache/format/record.js';
 import { CacheSpace } from '../../../src/features/cache/format/space.js';
 import { cacheLimits } from '../../../src/features/cache/limits.js';
@@ -93,7 +93,7 @@ export class Directory {
   flaw(): string | undefined {
     const records = [...this.#keys].filter(([path]) => !path.startsWith('state'));
     const bytes = records.reduce((sum, [, one]) => sum + one.bytes, 0);
-    if (this.bytes - bytes > ledgerBytes(this.#space)) return 'the ledger is too large';
+    if (this.bytes - bytes > usageCountersBytes(this.#space)) return 'the ledger is too large';
     const paid = this.sweep ? Number(this.#keys.get('state-taken')?.text) - this.#sweepField(0) : 0;
     return bytes <= paid ? undefined : `the records take ${bytes} bytes, and ${paid} are paid`;
   }

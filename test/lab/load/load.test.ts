@@ -8,7 +8,7 @@ import {
   type LatencyCounts,
   summarizeLatencies,
 } from '../../../src/lab/load/latency.js';
-import { acknowledge, emptyLedger, verifyLoad } from '../../../src/lab/load/ledger.js';
+import { acknowledge, emptyWriteRecord, verifyLoad } from '../../../src/lab/load/ledger.js';
 import { type LoadOptions, type LoadReport, runLoad } from '../../../src/lab/load/load.js';
 import {
   countDone,
@@ -50,7 +50,7 @@ async function verify(cluster: FakeCluster, ...reports: readonly LoadReport[]): 
   const verification = watch(
     verifyLoad(
       cluster.client,
-      reports.map(({ ledger }) => ledger),
+      reports.map(({ writeRecord }) => writeRecord),
     ),
   );
   await cluster.settle();
@@ -74,7 +74,7 @@ test('a closed loop keeps so many calls under way, and counts all of them', asyn
   t.is(report.operations, 792);
   t.is(total(report.latencies), report.operations);
   t.is(report.seconds, 0.1);
-  t.is(report.ledger.acknowledged, report.operations);
+  t.is(report.writeRecord.acknowledged, report.operations);
   t.is(cluster.client.counters.pendingCalls, 0);
 });
 
@@ -83,22 +83,22 @@ test('without a Prng every key is written in turn, until all calls are made', as
   const { client: store, clock } = cluster;
 
   const load = watch(runLoad({ store, clock, keys: 10, calls: 25, outstanding: 4 }));
-  const { operations, seconds, ledger } = await finish(cluster, load);
+  const { operations, seconds, writeRecord } = await finish(cluster, load);
 
   t.is(operations, 25);
   t.true(seconds > 0 && seconds < 0.1, `${seconds}`);
-  t.deepEqual([...ledger.lastSerials], [21, 22, 23, 24, 25, 16, 17, 18, 19, 20]);
+  t.deepEqual([...writeRecord.lastSerials], [21, 22, 23, 24, 25, 16, 17, 18, 19, 20]);
 });
 
 test('reads and writes are mixed as asked @slow', async (t) => {
   await using cluster = new FakeCluster();
 
-  const { operations, ledger } = await finish(
+  const { operations, writeRecord } = await finish(
     cluster,
     start(cluster, { outstanding: 64, readRatio: 0.25 }),
   );
 
-  const share = 1 - ledger.acknowledged / operations;
+  const share = 1 - writeRecord.acknowledged / operations;
   t.true(share > 0.22 && share < 0.28, `${share} of reads`);
 });
 
@@ -106,11 +106,11 @@ test('every key gets its share of writes, and every value has its length', async
   await using cluster = new FakeCluster();
 
   const load = start(cluster, { outstanding: 64, keys: 50, valueBytes: 33, keyPrefix: 'k/' });
-  const { ledger } = await finish(cluster, load);
+  const { writeRecord } = await finish(cluster, load);
   const value = watch(cluster.client.get('k/49'));
   await cluster.settle();
 
-  t.true(ledger.indexes.every((index) => index > 0));
+  t.true(writeRecord.indexes.every((index) => index > 0));
   t.is((value.value as Uint8Array).length, 33);
 });
 
@@ -226,7 +226,7 @@ test('failures are counted by code, and the load goes on', async (t) => {
   cluster.reaction = () => 'answer';
 
   t.true(report.operations > 0);
-  const { acknowledged } = report.ledger;
+  const { acknowledged } = report.writeRecord;
   t.like(await verify(cluster, report), { acknowledged, lost: 0, ghosts: 0, samples: [] });
 });
 
@@ -242,7 +242,7 @@ test('writes with an unknown outcome may be there or not', async (t) => {
   cluster.reaction = () => 'answer';
 
   t.true((report.errors['RAFT_TIMEOUT'] ?? 0) > 0);
-  t.true(report.ledger.unknown.length > 0);
+  t.true(report.writeRecord.unknown.length > 0);
   t.like(await verify(cluster, report), { lost: 0, ghosts: 0 });
 });
 
@@ -259,7 +259,7 @@ test('a lost write is found', async (t) => {
   await cluster.settle();
 
   t.like(await verify(cluster, report, again), {
-    acknowledged: report.ledger.acknowledged + again.ledger.acknowledged,
+    acknowledged: report.writeRecord.acknowledged + again.writeRecord.acknowledged,
     lost: 2,
     ghosts: 0,
     samples: ['key1', 'key3'],
@@ -267,7 +267,7 @@ test('a lost write is found', async (t) => {
 });
 
 test('acknowledgements may come in another order than the writes were applied in', (t) => {
-  const ledger = emptyLedger(1, 'key', 1);
+  const ledger = emptyWriteRecord(1, 'key', 1);
 
   acknowledge(ledger, 0, 3, 20);
   acknowledge(ledger, 0, 2, 20);
@@ -280,9 +280,9 @@ test('acknowledgements may come in another order than the writes were applied in
 test('a rejected write that is there is found', async (t) => {
   await using cluster = new FakeCluster();
   const report = await finish(cluster, start(cluster, { outstanding: 4, keys: 2 }));
-  const [serial = 0] = report.ledger.lastSerials;
+  const [serial = 0] = report.writeRecord.lastSerials;
 
-  report.ledger.rejected.push(0, serial);
+  report.writeRecord.rejected.push(0, serial);
 
   t.like(await verify(cluster, report), { ghosts: 1, lost: 0, samples: ['key0'] });
 });

@@ -33,8 +33,8 @@ async function verified(faults: readonly Fault[]): Promise<Verification> {
   const store = storeWith(faults);
   using load = new SteadyLoad({ store, rate: 20_000, signal });
   while (load.acknowledged < faults.length + 1) await load.nextAcknowledged();
-  const { ledger } = await load.end();
-  return verifyLoad(store, [ledger]);
+  const { writeRecord } = await load.end();
+  return verifyLoad(store, [writeRecord]);
 }
 
 test('a store that keeps its word is found to have lost nothing', async (t) => {

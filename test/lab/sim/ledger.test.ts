@@ -1,16 +1,16 @@
 import test from 'ava';
-import { Ledger } from '../../../src/lab/sim/checks/ledger.js';
+import { ClusterHistory } from '../../../src/lab/sim/checks/ledger.js';
 import type { Entry } from '../../../src/raft/index.js';
 import { createMemory, openMemoryStorage, type Storage } from '../../../src/storage/index.js';
 
 interface Books {
-  readonly ledger: Ledger;
+  readonly ledger: ClusterHistory;
   readonly broken: string[];
 }
 
 function open(): Books {
   const broken: string[] = [];
-  return { ledger: new Ledger((invariant) => broken.push(invariant)), broken };
+  return { ledger: new ClusterHistory((invariant) => broken.push(invariant)), broken };
 }
 
 function entry(index: number, term: number, text = 'x'): Entry {

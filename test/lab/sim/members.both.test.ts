@@ -108,7 +108,7 @@ for (const { size, gone, voters } of [
 
       t.like(at('n1').raft.configuration, { voters });
       t.is(at('n1').raft.configuration.outgoing.length, size);
-      t.is(world.invariants.ledger.commitIndex, commitIndex);
+      t.is(world.invariants.clusterHistory.commitIndex, commitIndex);
       t.is(at('n1').raft.currentTerm > currentTerm, restartsLeader);
       partition.release();
       await answer(write);
@@ -139,7 +139,7 @@ test.serial('a learner that missed its promotion votes, and never campaigns', as
 
   t.deepEqual(at('n3').raft.configuration.learners, ['n3']);
   t.is(at('n3').replica.gauges.campaigns, 0);
-  t.is(world.invariants.ledger.voteOf('n3', at('n2').raft.currentTerm), 'n2');
+  t.is(world.invariants.clusterHistory.voteOf('n3', at('n2').raft.currentTerm), 'n2');
   t.is(world.status().leaderId, 'n2');
 });
 

@@ -90,10 +90,10 @@ const bugs: readonly Exhibit[] = [
     seen: danger,
     edits: [
       schedules(
-        'write = ledger.store.atomic();',
-        'write = ledger.store.atomic(), jobs = ledger.store.atomic();',
+        'write = jobStore.store.atomic();',
+        'write = jobStore.store.atomic(), jobs = jobStore.store.atomic();',
       ),
-      schedules('new JobWriter(ledger, write)', 'new JobWriter(ledger, jobs)'),
+      schedules('new JobWriter(jobStore, write)', 'new JobWriter(jobStore, jobs)'),
       schedules(committed, `${committed} && (await jobs.commit()).succeeded`),
     ],
   },
@@ -103,8 +103,8 @@ const bugs: readonly Exhibit[] = [
     seen: danger,
     edits: [
       schedules(
-        'write = ledger.store.atomic();',
-        'write = ledger.store.atomic(), moving = ledger.store.atomic();',
+        'write = jobStore.store.atomic();',
+        'write = jobStore.store.atomic(), moving = jobStore.store.atomic();',
       ),
       schedules('write.check(schedule).set(', 'write.check(schedule); moving.check(schedule).set('),
       schedules(committed, `${committed} && (await moving.commit()).succeeded`),
@@ -141,7 +141,7 @@ const bugs: readonly Exhibit[] = [
     id: 'running-job-removed',
     title: '`remove` takes a job that a living worker runs',
     seen: danger,
-    edits: [editOf('queue')('(await workerOf(ledger, job)) ?', 'false ?')],
+    edits: [editOf('queue')('(await workerOf(jobStore, job)) ?', 'false ?')],
   },
   {
     id: 'group-freed-by-retry',

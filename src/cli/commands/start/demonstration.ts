@@ -10,7 +10,7 @@ import type { Cluster } from '../../../cluster/cluster.js';
 import { createCluster } from '../../../cluster/create-cluster.js';
 import { clientHere } from '../../../lab/load/clients.js';
 import { type EndedLeader, endLeader, leaderOf, statusOf } from '../../../lab/load/end-leader.js';
-import { type LoadLedger, verifyLoad } from '../../../lab/load/ledger.js';
+import { verifyLoad, type WriteRecord } from '../../../lab/load/ledger.js';
 import { SteadyLoad } from '../../../lab/load/steady-load.js';
 import { judge } from '../../../lab/load/verdict.js';
 import { Windows } from '../../../lab/load/windows.js';
@@ -75,9 +75,9 @@ export async function demonstrate(options: DemonstrationOptions): Promise<boolea
   using load = new SteadyLoad({ ...steady, store: cluster, signal });
   await story.loseLeader(load);
   await story.isolateLeader(load);
-  const { ledger } = await load.end();
+  const { writeRecord } = await load.end();
   await story.converge();
-  const checked = await story.check(ledger);
+  const checked = await story.check(writeRecord);
   const measured = open ? nothing : await story.measure(options.benchSeconds);
   const lost = checked.lost + measured.lost;
   const { undead } = checked;
@@ -182,7 +182,7 @@ class Story {
     this.#say.row('agreed', `${nodes.join(', ')} ${same}`, ms(elapsed().ms));
   }
 
-  async check(ledger: LoadLedger) {
+  async check(ledger: WriteRecord) {
     this.#open('Every acknowledged write is read back');
     const byHand = await this.#cluster.getMany(this.#written.keys());
     const expected = [...this.#written.values()];
@@ -215,7 +215,7 @@ class Story {
     const windows = new Windows(load);
     await windows.warmUp(seconds / 3);
     await windows.measure(seconds);
-    const verified = await judge(this.#cluster, windows.ledgers, this.#signal);
+    const verified = await judge(this.#cluster, windows.writeRecords, this.#signal);
     const { opsPerSecond, latencyMicros } = windows.summary();
     const late = { p50Micros: latencyMicros.p50, p99Micros: latencyMicros.p99 };
     this.#say.event('benchmark', { opsPerSecond, seconds, outstanding, valueBytes, ...late });

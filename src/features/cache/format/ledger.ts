@@ -39,7 +39,7 @@ export type State = Record<(typeof stateFields)[number], number>;
 export type SweepState = Record<(typeof sweepFields)[number], number>;
 
 /** One reading of the keys. */
-export class Ledger {
+export class UsageCounters {
   readonly state: State;
   readonly sweep: SweepState;
   /** The sum of all grants. */
@@ -67,10 +67,10 @@ export class Ledger {
     this.kind = isWhole ? 'whole' : entries.has(state) ? 'version 1' : 'none';
   }
 
-  static async read(space: CacheSpace, store: BalsaStore = space.store): Promise<Ledger> {
+  static async read(space: CacheSpace, store: BalsaStore = space.store): Promise<UsageCounters> {
     const entries = new Map<string, StoreEntry>();
     for await (const one of store.entries({ prefix: space.keys.state })) entries.set(one.key, one);
-    return new Ledger(space, entries);
+    return new UsageCounters(space, entries);
   }
 
   /** The most that the records take. */
@@ -105,7 +105,7 @@ export class Ledger {
   }
 }
 
-export function ledgerBytes(space: CacheSpace): number {
+export function usageCountersBytes(space: CacheSpace): number {
   return 4 * space.costOf(space.keys.sweep, '') + valueBytes;
 }
 

@@ -9,7 +9,7 @@ import type { Atomic } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import { nowMs } from '../../shared/ambient.js';
 import { digitsOf } from './keys.js';
-import { Ledger, ledgerBytes } from './ledger.js';
+import { UsageCounters, usageCountersBytes } from './ledger.js';
 import type { CacheSpace } from './space.js';
 
 const lastPriority = '10000000000';
@@ -26,7 +26,7 @@ async function firstOldPage({ store, keys }: CacheSpace): Promise<string | undef
 }
 
 /** Whether a recent sweep has found such pages, which were younger than the sweep before it. */
-export function isShared({ sweep }: Ledger): boolean {
+export function isShared({ sweep }: UsageCounters): boolean {
   return sweep.sharedAt > 0 && Math.abs(nowMs() - sweep.sharedAt) < sharedMs;
 }
 
@@ -59,20 +59,27 @@ export async function replaceDirectory(space: CacheSpace): Promise<void> {
   const first = await firstOldPage(space);
   if (first === undefined) return;
   await space.store.delete({ prefix: `${prefix}x/` });
-  await changeLedger(space, (ledger) => ledger.withState({ bytes: 0 }));
+  await changeUsageCounters(space, (usageCounters) => usageCounters.withState({ bytes: 0 }));
   await space.store.delete({ gt: first, lt: `${prefix}q` });
   try {
-    await changeLedger(space, (ledger) => withUnusedPage(space, ledger).delete(first));
+    await changeUsageCounters(space, (usageCounters) =>
+      withUnusedPage(space, usageCounters).delete(first),
+    );
   } catch (error) {
     if (!isRaftError(error, 'RAFT_OVERLOADED')) throw error;
-    await changeLedger(space, (ledger) => ledger.withState({ bytes: 0 }).delete(first));
+    await changeUsageCounters(space, (usageCounters) =>
+      usageCounters.withState({ bytes: 0 }).delete(first),
+    );
   }
 }
 
-function withUnusedPage(space: CacheSpace, ledger: Ledger): Atomic {
-  const { bytesMax, nextPage } = ledger.state;
+function withUnusedPage(space: CacheSpace, usageCounters: UsageCounters): Atomic {
+  const { bytesMax, nextPage } = usageCounters.state;
   const room = Math.floor(bytesMax / 2);
-  const write = ledger.withState({ bytes: ledgerBytes(space) + room, nextPage: nextPage + 1 });
+  const write = usageCounters.withState({
+    bytes: usageCountersBytes(space) + room,
+    nextPage: nextPage + 1,
+  });
   for (const [key, text] of unusedPage(space, { room, page: nextPage })) {
     write.set(key, space.toValue(text));
   }
@@ -80,10 +87,13 @@ function withUnusedPage(space: CacheSpace, ledger: Ledger): Atomic {
 }
 
 /** Tries again after a conflict, unless the cache has been cleared. */
-async function changeLedger(space: CacheSpace, writeOf: (ledger: Ledger) => Atomic): Promise<void> {
+async function changeUsageCounters(
+  space: CacheSpace,
+  writeOf: (usageCounters: UsageCounters) => Atomic,
+): Promise<void> {
   for (;;) {
-    const ledger = await Ledger.read(space);
-    if (ledger.kind !== 'whole') return;
-    if ((await writeOf(ledger).commit({ reserveBytes: 0 })).succeeded) return;
+    const usageCounters = await UsageCounters.read(space);
+    if (usageCounters.kind !== 'whole') return;
+    if ((await writeOf(usageCounters).commit({ reserveBytes: 0 })).succeeded) return;
   }
 }

@@ -6,7 +6,7 @@ import type { ExpiryOptions } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import { nowMs } from '../../shared/ambient.js';
 import { type Usage, usageOf } from '../../shared/usage.js';
-import { Ledger, ledgerBytes, type State } from '../format/ledger.js';
+import { type State, UsageCounters, usageCountersBytes } from '../format/ledger.js';
 import { recordOf } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
 import { hasOldPages, isShared, unusedPageBytes } from '../format/version-1.js';
@@ -20,12 +20,12 @@ export interface RoomParts {
   readonly bound: Bound;
   /** The keys that the handle has read, and not reported yet. */
   readonly hits: ReadonlySet<string>;
-  readonly onLedger: (ledger: Ledger) => void;
+  readonly onUsageCounters: (usageCounters: UsageCounters) => void;
   readonly onError: (error: unknown) => void;
 }
 
 interface View {
-  readonly ledger: Ledger;
+  readonly usageCounters: UsageCounters;
   readonly usage: Usage | undefined;
   readonly hasOldPages: boolean;
 }
@@ -57,7 +57,7 @@ export class Room {
 
   /** The limit is a quarter of a bound that is shared with version 1. */
   isTooLarge(bytes: number, capacity: number = this.capacity): boolean {
-    const bytesMax = capacity / 2 + ledgerBytes(this.#parts.space) / 4;
+    const bytesMax = capacity / 2 + usageCountersBytes(this.#parts.space) / 4;
     return bytes > Math.min(Math.max(0, capacity - this.#fixedBytes), bytesMax);
   }
 
@@ -99,7 +99,7 @@ export class Room {
       recordOf({ kind: 'a', expiresAt: 0, payload }),
     ];
     const [bytes, view] = [space.costOfRecord(key, record), await this.#look()];
-    const { kind, epoch, paidBytes, sweep } = view.ledger;
+    const { kind, epoch, paidBytes, sweep } = view.usageCounters;
     const spareMax = watermarks.urgent * this.#capacityIn(view);
     if (kind !== 'whole' || paidBytes + bytes > spareMax) return false;
     const write = () => space.store.atomic().check({ key: space.keys.epoch, revision: epoch });
@@ -107,19 +107,20 @@ export class Room {
     else {
       // A plain `increment` would create the counter again after a `clear`.
       await write().increment(space.keys.taken, bytes).commit();
-      if ((await Ledger.read(space)).taken - sweep.freed > spareMax) return false;
+      if ((await UsageCounters.read(space)).taken - sweep.freed > spareMax) return false;
     }
     return (await write().set(key, space.toValue(record), expiry).commit()).succeeded;
   }
 
   /** Stores a change of `state`, and the bound of this handle. False after a conflict. */
-  async update(ledger: Ledger, change?: Partial<State>): Promise<boolean> {
+  async update(usageCounters: UsageCounters, change?: Partial<State>): Promise<boolean> {
     const { space, bound } = this.#parts;
-    const own = bound.changeOf(ledger.state);
-    if (!own && !change && ledger.kind === 'whole') return true;
-    const write = ledger.withState({ ...change, ...own });
+    const own = bound.changeOf(usageCounters.state);
+    if (!own && !change && usageCounters.kind === 'whole') return true;
+    const write = usageCounters.withState({ ...change, ...own });
     // No grant outlasts the bound under which it was given.
-    const isNew = ledger.kind === 'whole' && own && bound.bytesMax !== ledger.state.bytesMax;
+    const isNew =
+      usageCounters.kind === 'whole' && own && bound.bytesMax !== usageCounters.state.bytesMax;
     if (isNew) write.set(space.keys.epoch, space.toValue(''));
     const { succeeded } = await write.commit();
     bound.isStored ||= succeeded;
@@ -129,11 +130,11 @@ export class Room {
   /** Brings the cache within the bound of this handle, if that is the stored one. */
   async trim(): Promise<void> {
     const view = await this.#look();
-    const { ledger } = view;
-    if (ledger.kind !== 'whole' || this.#sweeping || isSweeping(ledger)) return;
-    if (ledger.state.bytesMax !== this.#parts.bound.bytesMax) return;
-    if (ledger.paidBytes <= this.#capacityIn(view)) return;
-    const sweep = new Sweep(this.#parts.space, ledger, view);
+    const { usageCounters } = view;
+    if (usageCounters.kind !== 'whole' || this.#sweeping || isSweeping(usageCounters)) return;
+    if (usageCounters.state.bytesMax !== this.#parts.bound.bytesMax) return;
+    if (usageCounters.paidBytes <= this.#capacityIn(view)) return;
+    const sweep = new Sweep(this.#parts.space, usageCounters, view);
     if (await sweep.begin()) this.#run(sweep, view, 0);
   }
 
@@ -148,36 +149,36 @@ export class Room {
       // Grants are served in the order of their `increment`, so a backoff would lose the place.
       checkConflicts(space, attempts);
       let view = await this.#look();
-      while (view.ledger.kind !== 'whole' || bound.isNewIn(view.ledger.state)) {
-        await this.update(view.ledger);
+      while (view.usageCounters.kind !== 'whole' || bound.isNewIn(view.usageCounters.state)) {
+        await this.update(view.usageCounters);
         view = await this.#look();
       }
-      const [{ ledger }, capacity] = [view, this.#capacityIn(view)];
+      const [{ usageCounters }, capacity] = [view, this.#capacityIn(view)];
       if (this.isTooLarge(Math.max(bytes, entryBytes), capacity)) return false;
       // If the last sweep left enough space, other writers got it first. That is no reason to fail.
-      if (ledger.sweep.keptBytes + bytes <= watermarks.high * capacity)
+      if (usageCounters.sweep.keptBytes + bytes <= watermarks.high * capacity)
         attempts = Math.min(attempts, 1);
       const usual = Math.min(this.#spentBytes / 2, capacity / 64, space.limits.grantBytesMax);
       const wanted = Math.max(bytes, Math.floor(usual));
       const isDue =
-        ledger.paidBytes + wanted > dueBytesOf(ledger, capacity) ||
-        (view.hasOldPages && !isShared(ledger));
-      const sweep = new Sweep(space, ledger, view);
-      const isFree = !this.#sweeping && (isStuck || !isSweeping(ledger));
+        usageCounters.paidBytes + wanted > dueBytesOf(usageCounters, capacity) ||
+        (view.hasOldPages && !isShared(usageCounters));
+      const sweep = new Sweep(space, usageCounters, view);
+      const isFree = !this.#sweeping && (isStuck || !isSweeping(usageCounters));
       isStuck = false;
       if (isDue && isFree) {
         // Other writers are waiting. Let one of them begin the sweep, which gives it the first grant.
-        if (attempts === 0 && ledger.paidBytes > capacity) {
+        if (attempts === 0 && usageCounters.paidBytes > capacity) {
           await pause(pollMsMax);
           continue;
         }
         await this.#spending;
         if (!(await sweep.begin())) continue;
       }
-      const epoch = sweep.epoch || ledger.epoch;
+      const epoch = sweep.epoch || usageCounters.epoch;
       const end = await space.store.increment(space.keys.taken, wanted);
       if (sweep.epoch > 0) this.#run(sweep, view, bytes);
-      const isCovered = end - ledger.sweep.freed <= capacity;
+      const isCovered = end - usageCounters.sweep.freed <= capacity;
       const outcome = isCovered ? 'granted' : await this.#await(epoch, end - capacity);
       isStuck = outcome === 'stuck';
       if (outcome !== 'granted') continue;
@@ -200,15 +201,15 @@ export class Room {
       ms = Math.min(1.1 * ms + 0.2, pollMsMax)
     ) {
       await (this.#sweeping ? Promise.race([this.#sweeping, pause(ms)]) : pause(ms));
-      const ledger = await Ledger.read(space);
-      if (ledger.epoch !== epoch) return 'ended';
-      if (ledger.sweep.freed >= freed) return 'granted';
-      if (ledger.sweep.aliveAt === 0) {
+      const usageCounters = await UsageCounters.read(space);
+      if (usageCounters.epoch !== epoch) return 'ended';
+      if (usageCounters.sweep.freed >= freed) return 'granted';
+      if (usageCounters.sweep.aliveAt === 0) {
         // The next sweep ends the grants that this one has covered, so their owners get time first.
         await pause(Math.min(Math.abs(nowMs() - startMs) / 2, pollMsMax));
         return 'ended';
       }
-      const revision = ledger.revisionOf(space.keys.sweep);
+      const revision = usageCounters.revisionOf(space.keys.sweep);
       [silentMs, seen] = [revision === seen && !this.#sweeping ? silentMs + ms : 0, revision];
     }
     return 'stuck';
@@ -225,23 +226,27 @@ export class Room {
   }
 
   async #look(): Promise<View> {
-    const { space, onLedger } = this.#parts;
-    const found = await Promise.all([Ledger.read(space), usageOf(space.store), hasOldPages(space)]);
-    const view = { ledger: found[0], usage: found[1], hasOldPages: found[2] };
-    const isInherited = view.hasOldPages || view.ledger.state.nextPage > 0;
+    const { space, onUsageCounters } = this.#parts;
+    const found = await Promise.all([
+      UsageCounters.read(space),
+      usageOf(space.store),
+      hasOldPages(space),
+    ]);
+    const view = { usageCounters: found[0], usage: found[1], hasOldPages: found[2] };
+    const isInherited = view.hasOldPages || view.usageCounters.state.nextPage > 0;
     this.#fixedBytes = isInherited ? unusedPageBytes(space) : 0;
     this.capacity = this.#capacityIn(view);
-    onLedger(view.ledger);
+    onUsageCounters(view.usageCounters);
     return view;
   }
 
-  #capacityIn({ ledger, usage }: View, bytes = ledger.paidBytes): number {
+  #capacityIn({ usageCounters, usage }: View, bytes = usageCounters.paidBytes): number {
     const { space, bound } = this.#parts;
-    const bytesMax = bound.in(ledger.state);
-    const whole = bytesMax - ledgerBytes(space);
+    const bytesMax = bound.in(usageCounters.state);
+    const whole = bytesMax - usageCountersBytes(space);
     // The half of a tiny bound still has room for the largest entry.
     const half = Math.max(whole / 2, bytesMax / 4 + this.#fixedBytes);
-    const own = isShared(ledger) ? Math.min(whole, half) : whole;
+    const own = isShared(usageCounters) ? Math.min(whole, half) : whole;
     return Math.max(0, Math.min(own, usage ? shareOf(usage, bytes) : own));
   }
 }

@@ -3,7 +3,7 @@ import type { BalsaStore } from '../../../api/balsa-store.js';
 import { isRaftError } from '../../../base/errors.js';
 import { afterInBackground } from '../../shared/ambient.js';
 import { type Usage, usageOf } from '../../shared/usage.js';
-import { Ledger, ledgerBytes } from '../format/ledger.js';
+import { UsageCounters, usageCountersBytes } from '../format/ledger.js';
 import type { CacheSpace } from '../format/space.js';
 import { hasOldPages } from '../format/version-1.js';
 import { cacheNamesFrom, countBytes, spaceOf } from '../overview.js';
@@ -80,19 +80,19 @@ async function upperBoundsOf(store: BalsaStore): Promise<CacheSize[]> {
   const caches: CacheSize[] = [];
   for await (const name of cacheNamesFrom(store)) {
     const space = spaceOf(store, name);
-    const bytes = (await Ledger.read(space)).paidBytes;
+    const bytes = (await UsageCounters.read(space)).paidBytes;
     // A sweep may not be able to free the last few bytes, and must not try that for ever.
-    if (bytes > ledgerBytes(space)) caches.push({ space, bytes });
+    if (bytes > usageCountersBytes(space)) caches.push({ space, bytes });
   }
   return caches;
 }
 
 async function sweepCache(space: CacheSpace, capacityOf: (bytes: number) => number): Promise<void> {
   try {
-    const ledger = await Ledger.read(space);
-    if (ledger.kind === 'none' || isSweeping(ledger)) return;
-    if (ledger.kind !== 'whole') return void (await ledger.withState({}).commit());
-    const sweep = new Sweep(space, ledger, { hasOldPages: await hasOldPages(space) });
+    const usageCounters = await UsageCounters.read(space);
+    if (usageCounters.kind === 'none' || isSweeping(usageCounters)) return;
+    if (usageCounters.kind !== 'whole') return void (await usageCounters.withState({}).commit());
+    const sweep = new Sweep(space, usageCounters, { hasOldPages: await hasOldPages(space) });
     if (await sweep.begin()) await sweep.run({ capacityOf });
   } catch (error) {
     // A full store has no room for the ledger that a cache of version 1 lacks.

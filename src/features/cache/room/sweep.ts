@@ -9,7 +9,7 @@
  * may therefore die at any step, or run beside another one. The heartbeat only saves double work.
  */
 import { afterInBackground, nowMs } from '../../shared/ambient.js';
-import { Ledger, type SweepState } from '../format/ledger.js';
+import { type SweepState, UsageCounters } from '../format/ledger.js';
 import type { CacheSpace } from '../format/space.js';
 import { replaceDirectory, unusedPageBytes } from '../format/version-1.js';
 import { Census } from './census.js';
@@ -24,12 +24,12 @@ export const silenceMs = 400;
 /** All others go by the wall clock, which has to allow for a slow store and for skew. */
 const deadMs = 5_000;
 
-export function isSweeping({ sweep }: Ledger): boolean {
+export function isSweeping({ sweep }: UsageCounters): boolean {
   return sweep.aliveAt > 0 && Math.abs(nowMs() - sweep.aliveAt) < deadMs;
 }
 
 /** Above so many paid bytes, a sweep is due. A long scan begins sooner, to end before the room does. */
-export function dueBytesOf({ sweep }: Ledger, capacity: number): number {
+export function dueBytesOf({ sweep }: UsageCounters, capacity: number): number {
   const headroom = capacity > longScanBytes ? (capacity - sweep.keptBytes) / 3 : 0;
   return Math.min(watermarks.high * capacity, capacity - headroom);
 }
@@ -47,7 +47,7 @@ export class Sweep {
   /** 0 until it has begun. */
   epoch = 0;
   readonly #space: CacheSpace;
-  readonly #ledger: Ledger;
+  readonly #usageCounters: UsageCounters;
   readonly #hasOldPages: boolean;
   /** The most that the records from before the epoch still take. */
   #keptBytes: number;
@@ -55,27 +55,33 @@ export class Sweep {
   /** Not stored yet. */
   #evictions = 0;
 
-  constructor(space: CacheSpace, ledger: Ledger, { hasOldPages }: { hasOldPages: boolean }) {
+  constructor(
+    space: CacheSpace,
+    usageCounters: UsageCounters,
+    { hasOldPages }: { hasOldPages: boolean },
+  ) {
     this.#space = space;
-    this.#ledger = ledger;
+    this.#usageCounters = usageCounters;
     this.#hasOldPages = hasOldPages;
-    this.#keptBytes = ledger.paidBytes;
+    this.#keptBytes = usageCounters.paidBytes;
   }
 
   /** Ends all grants. False if another sweep came first. */
   async begin(): Promise<boolean> {
-    const [space, ledger] = [this.#space, this.#ledger];
+    const [space, usageCounters] = [this.#space, this.#usageCounters];
     // Until one sweep has deleted them, the pages may be those of an old process that has long gone.
-    const isInherited = ledger.sweep.keptBytes === 0;
-    if (this.#hasOldPages && !isInherited) ledger.sweep.sharedAt = nowMs();
-    const write = ledger.withSweep({ aliveAt: nowMs() }).set(space.keys.epoch, space.toValue(''));
+    const isInherited = usageCounters.sweep.keptBytes === 0;
+    if (this.#hasOldPages && !isInherited) usageCounters.sweep.sharedAt = nowMs();
+    const write = usageCounters
+      .withSweep({ aliveAt: nowMs() })
+      .set(space.keys.epoch, space.toValue(''));
     const { succeeded, revision } = await write.commit({ reserveBytes: 0 });
     if (succeeded) this.epoch = revision;
     return succeeded;
   }
 
   async run({ capacityOf, writeBytes = 0, hits = [] }: SweepPlan): Promise<void> {
-    const [space, { paidBytes }] = [this.#space, this.#ledger];
+    const [space, { paidBytes }] = [this.#space, this.#usageCounters];
     const stopHeartbeat = this.#startHeartbeat();
     let leavesOldPages = this.#hasOldPages;
     try {
@@ -148,8 +154,8 @@ export class Sweep {
 
   /** The grants of its epoch. After a takeover, the next sweep provides for them. */
   async #wantedBytes(): Promise<number> {
-    const { epoch, taken } = await Ledger.read(this.#space);
-    return epoch === this.epoch ? taken - this.#ledger.taken : 0;
+    const { epoch, taken } = await UsageCounters.read(this.#space);
+    return epoch === this.epoch ? taken - this.#usageCounters.taken : 0;
   }
 
   /** Deletes the garbage, and evicts down to the target. False if there was nothing to delete. */
@@ -173,7 +179,10 @@ export class Sweep {
 
   /** Gives the freed room to the writers. Only the records of version 1 can make `freed` fall. */
   async #store(change?: Partial<SweepState>): Promise<void> {
-    const [freed, evictions] = [this.#ledger.taken - Math.max(0, this.#keptBytes), this.#evictions];
+    const [freed, evictions] = [
+      this.#usageCounters.taken - Math.max(0, this.#keptBytes),
+      this.#evictions,
+    ];
     this.#evictions = 0;
     await this.#update((sweep) => ({
       freed: this.#hasOldPages && this.#isCounted ? freed : Math.max(sweep.freed, freed),
@@ -201,9 +210,9 @@ export class Sweep {
 
   async #update(change: (sweep: SweepState) => Partial<SweepState>): Promise<void> {
     for (;;) {
-      const ledger = await Ledger.read(this.#space);
-      if (ledger.createdAt !== this.#ledger.createdAt) return;
-      const write = ledger.withSweep(change(ledger.sweep));
+      const usageCounters = await UsageCounters.read(this.#space);
+      if (usageCounters.createdAt !== this.#usageCounters.createdAt) return;
+      const write = usageCounters.withSweep(change(usageCounters.sweep));
       if ((await write.commit({ reserveBytes: 0 })).succeeded) return;
     }
   }

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert';
 import type { Atomic, ExpiryOptions } from '../../../api/store.js';
-import { Ledger } from '../format/ledger.js';
+import { UsageCounters } from '../format/ledger.js';
 import { payloadOf, recordOf, type StoredRecord } from '../format/record.js';
 import { type CacheSpace, requestBytesOf } from '../format/space.js';
 import { isSweeping } from '../room/sweep.js';
@@ -70,14 +70,14 @@ export class Batch<T extends Task> {
     const [space, slots] = [this.#space, [...this.#slots]];
     const plain = slots.filter(([, slot]) => slot.revision === undefined);
     const [head, records] = await Promise.all([
-      this.#tags.size > 0 ? Ledger.read(space) : space.versioned(space.keys.epoch),
+      this.#tags.size > 0 ? UsageCounters.read(space) : space.versioned(space.keys.epoch),
       space.records(plain.map(([key]) => key)),
       ...slots
         .filter(([, slot]) => slot.revision !== undefined)
         .map(async ([key, slot]) => Object.assign(slot, await space.versioned(key))),
     ]);
     for (const [at, [, slot]] of plain.entries()) slot.record = records[at];
-    if (!(head instanceof Ledger)) return head.revision;
+    if (!(head instanceof UsageCounters)) return head.revision;
     if (isSweeping(head)) await Promise.all([...this.#tags].map((key) => this.#readTag(key, head)));
     return head.epoch;
   }
@@ -104,7 +104,7 @@ export class Batch<T extends Task> {
     return write;
   }
 
-  async #readTag(key: string, { epoch }: Ledger): Promise<void> {
+  async #readTag(key: string, { epoch }: UsageCounters): Promise<void> {
     if (this.#slots.get(key)?.record === undefined) return;
     const tag = await this.#space.versioned(key);
     this.#slots.set(key, { ...tag, isAtRisk: tag.revision < epoch });

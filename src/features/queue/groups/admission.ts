@@ -25,7 +25,7 @@ import {
   reserve,
 } from '../changes.js';
 import { groupIn, noticeMarks, noticePath } from '../keys.js';
-import type { Ledger, StoredJob } from '../ledger.js';
+import type { JobStore, StoredJob } from '../ledger.js';
 import { isRetried } from '../records.js';
 import type { UpkeepScope } from '../upkeep/scope.js';
 import type { Successors } from '../upkeep/successors.js';
@@ -75,7 +75,7 @@ export class Admission {
   constructor(scope: UpkeepScope, successors: Successors) {
     this.#successors = successors;
     this.#scope = scope;
-    this.#fairness = new Fairness(scope.ledger);
+    this.#fairness = new Fairness(scope.jobStore);
     this.task = new Task(scope.presence, () => this.step());
   }
 
@@ -97,14 +97,14 @@ export class Admission {
 
   /** `listing`: a new worker knows its place among the others when that resolves. */
   async step(listing?: Promise<unknown>): Promise<void> {
-    const { ledger, presence, turns } = this.#scope;
+    const { jobStore, presence, turns } = this.#scope;
     if (this.#keepsWaiting()) return this.task.wake(this.#waitMs);
     if (await this.#hasEnoughOffers()) return this.task.wake(this.#waitMs + full.againMs);
     this.#fairness.beginStep();
-    const notices = await readNotices(ledger, this.#isNewestNext);
+    const notices = await readNotices(jobStore, this.#isNewestNext);
     const { keys, hasMore } = notices;
     this.#isNewestNext = hasMore && !this.#isNewestNext;
-    if (notices.groups.size <= ledger.limits.pageJobs) this.#backlogWaits = undefined;
+    if (notices.groups.size <= jobStore.limits.pageJobs) this.#backlogWaits = undefined;
     else if (this.#backlogWaits === undefined) {
       await listing;
       this.#backlogWaits = 0;
@@ -112,7 +112,7 @@ export class Admission {
     }
     if (keys.length === 0) return;
     await Promise.all([...notices.retried].map((group) => this.#withdrawOffer(group)));
-    const free = await freeAmong(ledger, [...notices.groups]);
+    const free = await freeAmong(jobStore, [...notices.groups]);
     const deleteNotices = ({ write, operationsLeft }: Batch, isLast: boolean): void => {
       if (!isLast || keys.length > operationsLeft) return;
       for (const key of keys.splice(0)) write.delete(key);
@@ -142,7 +142,7 @@ export class Admission {
       return this.task.wake(this.#waitMs + full.againMs);
     }
     if (hasWon && keys.length > 0) {
-      await keys.reduce((write, key) => write.delete(key), ledger.store.atomic()).commit(reserve);
+      await keys.reduce((write, key) => write.delete(key), jobStore.store.atomic()).commit(reserve);
     }
     // A worker that is alone can lose, too: against `cancel` or `remove`.
     if (hasTried) this.#role = hasWon || turns.count === 1 ? 'leader' : 'standby';
@@ -154,46 +154,46 @@ export class Admission {
    * finish. So each then waits once for every worker before it.
    */
   #keepsWaiting(): boolean {
-    const { ledger, turns } = this.#scope;
+    const { jobStore, turns } = this.#scope;
     const isInHand = this.#isInHand;
     this.#isInHand = false;
     if (this.#waitMs === 0) return false;
     if (this.#backlogWaits === undefined) return isInHand;
     this.#backlogWaits = isInHand ? 0 : this.#backlogWaits + 1;
-    return isInHand || this.#backlogWaits < Math.min(turns.index, ledger.limits.turnsMax);
+    return isInHand || this.#backlogWaits < Math.min(turns.index, jobStore.limits.turnsMax);
   }
 
   /** A step reads hundreds of lines. So a full store gets one when most offers are used, or after a while. */
   async #hasEnoughOffers(): Promise<boolean> {
     if (Math.abs(nowMs() - this.#fullAtMs) >= full.againMs) return false;
-    const first = await this.#scope.ledger.paths({ prefix: 'waiting/', limit: full.waiting });
+    const first = await this.#scope.jobStore.paths({ prefix: 'waiting/', limit: full.waiting });
     return first.filter((path) => groupIn(path) !== undefined).length > full.waiting / 4;
   }
 
   async #offer(changes: Change[], complete: Parameters<typeof commitAll>[2]): Promise<Outcome> {
-    const { ledger } = this.#scope;
+    const { jobStore } = this.#scope;
     let done = 0;
     const counted = changes.map((change) => ({ ...change, onCommit: () => void done++ }));
     try {
-      return (await commitAll(ledger, counted, complete, noReserve)) ? 'won' : 'lost';
+      return (await commitAll(jobStore, counted, complete, noReserve)) ? 'won' : 'lost';
     } catch (error) {
       if (!isStoreFull(error)) throw error;
     }
-    const some = await soonestAmong(ledger, changes.slice(done));
-    if (!(await commitAll(ledger, some))) return 'lost';
+    const some = await soonestAmong(jobStore, changes.slice(done));
+    if (!(await commitAll(jobStore, some))) return 'lost';
     return done + some.length === changes.length ? 'reserved' : 'full';
   }
 
   /** For as many of these groups as fill a commit. It takes them off the list. */
   async #takeOffers(groups: string[], { ended }: Notices): Promise<Change[]> {
-    const { ledger } = this.#scope;
+    const { jobStore } = this.#scope;
     const heads = await headsOf(
-      ledger,
+      jobStore,
       this.#successors,
-      groups.splice(0, Math.ceil(0.8 * ledger.limits.pageJobs)),
+      groups.splice(0, Math.ceil(0.8 * jobStore.limits.pageJobs)),
     );
     // A schedule stores no hint, and neither does 0.5.0.
-    await raiseHints(ledger, { priority: topPriorityOf(heads) });
+    await raiseHints(jobStore, { priority: topPriorityOf(heads) });
     const follows = (job: StoredJob): boolean => ended.has(job.section) && !isRetried(job.record);
     const [followers, first] = [heads.filter(follows), heads.filter((job) => !follows(job))];
     const offers = [
@@ -206,18 +206,18 @@ export class Admission {
 
   /** If a claim is faster, its worker puts the job back. */
   async #withdrawOffer(group: string): Promise<void> {
-    const { ledger } = this.#scope;
-    const { value: id } = await ledger.read<string>(`busy/${group}`);
-    const job = id === undefined ? undefined : await ledger.find(id);
+    const { jobStore } = this.#scope;
+    const { value: id } = await jobStore.read<string>(`busy/${group}`);
+    const job = id === undefined ? undefined : await jobStore.find(id);
     if (job?.state !== 'waiting' || groupIn(job.rank) !== group) return;
-    if (hasLostOffer(job, await nextIn(ledger, group)))
-      await commitAll(ledger, [moved(job, 'blocked')]);
+    if (hasLostOffer(job, await nextIn(jobStore, group)))
+      await commitAll(jobStore, [moved(job, 'blocked')]);
   }
 }
 
 /** The offers for a full store. Earlier offers count even if they are passed, which bounds them. */
-async function soonestAmong(ledger: Ledger, offers: readonly Change[]): Promise<Change[]> {
-  const first = await ledger.paths({ prefix: 'waiting/', limit: full.waiting });
+async function soonestAmong(jobStore: JobStore, offers: readonly Change[]): Promise<Change[]> {
+  const first = await jobStore.paths({ prefix: 'waiting/', limit: full.waiting });
   const pathOf = ({ job, to }: Change): string => `waiting/${to?.order ?? job.rank}`;
   const countBefore = (path: string): number =>
     first.filter((other) => other < path || groupIn(other) !== undefined).length;
@@ -226,21 +226,21 @@ async function soonestAmong(ledger: Ledger, offers: readonly Change[]): Promise<
     .filter((offer, at) => at + countBefore(pathOf(offer)) < full.waiting);
 }
 
-export async function freeAmong(ledger: Ledger, groups: readonly string[]): Promise<string[]> {
+export async function freeAmong(jobStore: JobStore, groups: readonly string[]): Promise<string[]> {
   if (groups.length === 0) return [];
-  const busy = await ledger.store.getMany(groups.map((one) => `${ledger.prefix}busy/${one}`));
+  const busy = await jobStore.store.getMany(groups.map((one) => `${jobStore.prefix}busy/${one}`));
   return groups.filter((_, at) => busy[at] === undefined);
 }
 
-export async function readNotices(ledger: Ledger, reverse: boolean): Promise<Notices> {
-  const { pageNotices: limit, pageJobs } = ledger.limits;
+export async function readNotices(jobStore: JobStore, reverse: boolean): Promise<Notices> {
+  const { pageNotices: limit, pageJobs } = jobStore.limits;
   const keys: string[] = [];
   const [groups, ended, retried] = [new Set<string>(), new Set<string>(), new Set<string>()];
   const isFull = (): boolean => keys.length === limit || groups.size >= 4 * pageJobs;
-  for await (const { key, value } of ledger.entries({ prefix: noticePath, limit, reverse })) {
-    const path = ledger.pathOf(key);
+  for await (const { key, value } of jobStore.entries({ prefix: noticePath, limit, reverse })) {
+    const path = jobStore.pathOf(key);
     keys.push(key);
-    for (const group of ledger.records.fromValue<string[]>(value)) {
+    for (const group of jobStore.records.fromValue<string[]>(value)) {
       groups.add(group);
       if (path.includes(noticeMarks.ended)) ended.add(group);
       if (path.includes(noticeMarks.retried)) retried.add(group);

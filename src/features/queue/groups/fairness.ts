@@ -9,18 +9,18 @@
  */
 import { moved, passed } from '../changes.js';
 import { placeOf, priorityIn, priorityPart, sortable } from '../keys.js';
-import type { Ledger, StoredJob } from '../ledger.js';
+import type { JobStore, StoredJob } from '../ledger.js';
 import type { Change, Target } from '../writer.js';
 
 export class Fairness {
-  readonly #ledger: Ledger;
+  readonly #jobStore: JobStore;
   /** By the prefix of a priority. Up to this path, each job has had a follower behind it. */
   readonly #cursors = new Map<string, string>();
   /** The prefixes with places of this step, which the store may not show yet. */
   readonly #placed = new Set<string>();
 
-  constructor(ledger: Ledger) {
-    this.#ledger = ledger;
+  constructor(jobStore: JobStore) {
+    this.#jobStore = jobStore;
   }
 
   beginStep(): void {
@@ -41,21 +41,21 @@ export class Fairness {
       byPriority.set(priority, jobs);
       jobs.push(job);
     }
-    if (this.#cursors.size > this.#ledger.limits.pageJobs) this.#cursors.clear();
+    if (this.#cursors.size > this.#jobStore.limits.pageJobs) this.#cursors.clear();
     const placed = [...byPriority].map(([priority, jobs]) => this.#placeIn(priority, jobs));
     return (await Promise.all(placed)).flat();
   }
 
   async #placeIn(priority: string, jobs: readonly StoredJob[]): Promise<Change[]> {
-    const ledger = this.#ledger;
+    const jobStore = this.#jobStore;
     const prefix = `waiting/${priority}`;
-    const others = await ledger.paths({ prefix, limit: 2 });
+    const others = await jobStore.paths({ prefix, limit: 2 });
     if (others.length === 0) return jobs.map((job) => passed(job, 'waiting'));
     // A delayed or retried job keeps its rank, so it may have entered before the cursor.
     const rewinds = !this.#placed.has(prefix) && !others.some(isFollower);
     this.#placed.add(prefix);
     const ranks = await this.#takeRanks(prefix, jobs.length, { rewinds });
-    const position = ranks.length < jobs.length ? await ledger.counters.position() : 0;
+    const position = ranks.length < jobs.length ? await jobStore.counters.position() : 0;
     return jobs.map((job, at) => {
       const other = ranks[at] ?? `${priority}-${sortable(position)}`;
       // It passes no job that its own rank would not.
@@ -70,13 +70,13 @@ export class Fairness {
     count: number,
     { rewinds }: { rewinds: boolean },
   ): Promise<string[]> {
-    const { pageJobs, firstPages } = this.#ledger.limits;
+    const { pageJobs, firstPages } = this.#jobStore.limits;
     const ranks: string[] = [];
     const reached = this.#cursors.get(prefix) ?? '';
     if (rewinds) this.#cursors.delete(prefix);
     for (let page = 0; page < firstPages && ranks.length < count; page += 1) {
       const limit = count + (page === 0 ? 1 : pageJobs);
-      const paths = await this.#ledger.paths({ prefix, gt: this.#cursors.get(prefix), limit });
+      const paths = await this.#jobStore.paths({ prefix, gt: this.#cursors.get(prefix), limit });
       for (const [at, path] of paths.slice(0, limit - 1).entries()) {
         if (ranks.length === count) break;
         if (!isFollower(path) && !isFollower(paths[at + 1])) ranks.push(placeOf(path).rank);

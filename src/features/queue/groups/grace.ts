@@ -6,7 +6,7 @@
 import type { Change as KeyChange } from '../../../api/store.js';
 import { afterReal, type Cancel } from '../../shared/ambient.js';
 import { stoppingPath } from '../keys.js';
-import type { Check, Ledger } from '../ledger.js';
+import type { Check, JobStore } from '../ledger.js';
 import type { UpkeepScope } from '../upkeep/scope.js';
 import { persist } from '../worker/task.js';
 import { freeIfEnded } from './repair.js';
@@ -19,10 +19,10 @@ export interface Stopping extends Check {
   readonly worker: string;
 }
 
-export async function readStopping(ledger: Ledger): Promise<Stopping[]> {
+export async function readStopping(jobStore: JobStore): Promise<Stopping[]> {
   const marks: Stopping[] = [];
-  for await (const { key, revision, value } of ledger.entries({ prefix: stoppingPath })) {
-    const worker = ledger.records.fromValue<string>(value);
+  for await (const { key, revision, value } of jobStore.entries({ prefix: stoppingPath })) {
+    const worker = jobStore.records.fromValue<string>(value);
     marks.push({ key, revision, group: groupOf(key), worker });
   }
   return marks;
@@ -42,7 +42,7 @@ export class GracePeriods {
 
   /** For a new watch, which then reports each change. */
   async read(): Promise<void> {
-    for (const mark of await readStopping(this.#scope.ledger)) this.#begin(mark);
+    for (const mark of await readStopping(this.#scope.jobStore)) this.#begin(mark);
   }
 
   handle(change: KeyChange): void {
@@ -51,12 +51,12 @@ export class GracePeriods {
   }
 
   #begin({ key, revision }: Check): void {
-    const { ledger, presence, turns } = this.#scope;
+    const { jobStore, presence, turns } = this.#scope;
     this.#forget(key);
     if (presence.signal.aborted) return;
     const end = (): void => {
       this.#forget(key);
-      void persist(presence, () => freeIfEnded(ledger, groupOf(key), { key, revision }));
+      void persist(presence, () => freeIfEnded(jobStore, groupOf(key), { key, revision }));
     };
     this.#timers.set(key, afterReal(graceMs + turns.waitMs, end));
   }

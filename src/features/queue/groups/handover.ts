@@ -63,17 +63,19 @@ export class Handover {
   }
 
   async readHints(): Promise<void> {
-    this.#hints = await readHints(this.#parts.ledger);
+    this.#hints = await readHints(this.#parts.jobStore);
   }
 
   async readStopping(): Promise<void> {
-    const { ledger, presence } = this.#parts;
-    this.#stopping = (await readStopping(ledger)).filter(({ worker }) => worker === presence.name);
+    const { jobStore, presence } = this.#parts;
+    this.#stopping = (await readStopping(jobStore)).filter(
+      ({ worker }) => worker === presence.name,
+    );
   }
 
   async freeStopped(): Promise<void> {
     const { stopped } = this;
-    await Promise.all(stopped.map((mark) => freeIfEnded(this.#parts.ledger, mark.group, mark)));
+    await Promise.all(stopped.map((mark) => freeIfEnded(this.#parts.jobStore, mark.group, mark)));
     this.#hasNews = true;
     this.#stopping = this.#stopping.filter((mark) => !stopped.includes(mark));
   }
@@ -83,7 +85,7 @@ export class Handover {
     if (!this.#hints.hasLateJobs) return [];
     const reads = jobs.map(async (job) => {
       const group = groupIn(job.rank) as string;
-      const next = isOffered(job) ? await nextIn(this.#parts.ledger, group) : undefined;
+      const next = isOffered(job) ? await nextIn(this.#parts.jobStore, group) : undefined;
       return hasLostOffer(job, next);
     });
     return await Promise.all(reads);
@@ -118,7 +120,7 @@ export class Handover {
 
   /** Waits until the urgent groups in the notices have their offers. */
   async settle(): Promise<void> {
-    const { ledger, successors } = this.#parts;
+    const { jobStore, successors } = this.#parts;
     const ids = [...this.#ids];
     const hadNews = this.#hasNews;
     this.#ids.clear();
@@ -128,21 +130,21 @@ export class Handover {
     const mayPass = async (): Promise<boolean> =>
       this.#isLow || (await this.#mayBePassed(this.#hints.priority));
     if (hadNews && !(await mayPass())) return;
-    const noticed = [...(await readNotices(ledger, true)).groups];
+    const noticed = [...(await readNotices(jobStore, true)).groups];
     if (noticed.length === 0 || (!hadNews && !(await mayPass()))) return;
-    await this.#awaitOffers(await freeAmong(ledger, noticed));
+    await this.#awaitOffers(await freeAmong(jobStore, noticed));
   }
 
   /** Waits for those of these free groups that are urgent. */
   async #awaitOffers(candidates: string[]): Promise<void> {
-    const { ledger, concurrency } = this.#parts;
+    const { jobStore, concurrency } = this.#parts;
     const areMany = candidates.length > 2 * concurrency;
     let groups = areMany ? candidates : await this.#urgentAmong(candidates);
     for (let look = 0; groups.length > 0 && look < wait.looks; look += 1) {
       this.#waiting = new AbortController();
       const [free, notices] = await Promise.all([
-        freeAmong(ledger, groups),
-        readNotices(ledger, true),
+        freeAmong(jobStore, groups),
+        readNotices(jobStore, true),
       ]);
       groups = free.filter((group) => notices.hasMore || notices.groups.has(group));
       if (areMany && look === blindLooks) groups = await this.#urgentAmong(groups);
@@ -162,7 +164,7 @@ export class Handover {
   async #urgentAmong(groups: readonly string[]): Promise<string[]> {
     const answers = new Map<number, Promise<boolean>>();
     const reads = groups.map(async (group) => {
-      const next = await nextIn(this.#parts.ledger, group);
+      const next = await nextIn(this.#parts.jobStore, group);
       if (next === undefined) return [];
       const priority = priorityIn(placeOf(next).rank);
       if (!answers.has(priority)) answers.set(priority, this.#mayBePassed(priority));
@@ -172,11 +174,11 @@ export class Handover {
   }
 
   async #mayBePassed(priority: number): Promise<boolean> {
-    const { ledger, turns, concurrency } = this.#parts;
+    const { jobStore, turns, concurrency } = this.#parts;
     const prefix = 'waiting/';
     const end = `${prefix}${priorityPart(priority)}~`;
-    if ((await ledger.paths({ prefix, gt: end, limit: 1 })).length === 0) return false;
+    if ((await jobStore.paths({ prefix, gt: end, limit: 1 })).length === 0) return false;
     const limit = concurrency * turns.count;
-    return (await ledger.paths({ prefix, lt: end, limit })).length < limit;
+    return (await jobStore.paths({ prefix, lt: end, limit })).length < limit;
   }
 }

@@ -12,7 +12,7 @@ import type { Value } from '../../../api/store.js';
 import { failureOf } from '../../../api/write-outcome.js';
 import { reserve } from '../changes.js';
 import { fencePath, priorityIn, priorityMax } from '../keys.js';
-import type { Ledger, StoredJob } from '../ledger.js';
+import type { JobStore, StoredJob } from '../ledger.js';
 import type { Change } from '../writer.js';
 
 export interface Hints {
@@ -34,13 +34,13 @@ interface OptionalAccess {
 /** The hints that a run of a transaction has written, by key. The run cannot read them back. */
 const writtenIn = new WeakMap<BalsaTransaction, Map<string, Hints>>();
 
-export async function readHints(ledger: Ledger): Promise<Hints> {
-  return (await ledger.read<Hints>(hintsPath)).value ?? noHints;
+export async function readHints(jobStore: JobStore): Promise<Hints> {
+  return (await jobStore.read<Hints>(hintsPath)).value ?? noHints;
 }
 
 /** A hint is no effect of the user's call. So its commit says nothing about that call's outcome. */
 export async function raiseHints(
-  { unbound }: Ledger,
+  { unbound }: JobStore,
   wanted: Partial<Hints>,
   share: typeof reserve = reserve,
 ): Promise<void> {
@@ -51,10 +51,14 @@ export async function raiseHints(
   }
 }
 
-async function raise(ledger: Ledger, wanted: Partial<Hints>, share: typeof reserve): Promise<void> {
-  const { store, prefix, records } = ledger;
+async function raise(
+  jobStore: JobStore,
+  wanted: Partial<Hints>,
+  share: typeof reserve,
+): Promise<void> {
+  const { store, prefix, records } = jobStore;
   for (let isDone = covers(noHints, wanted); !isDone; ) {
-    const { value: old = noHints, ...check } = await ledger.read<Hints>(hintsPath);
+    const { value: old = noHints, ...check } = await jobStore.read<Hints>(hintsPath);
     if (covers(old, wanted)) return;
     const write = store
       .atomic()
@@ -71,11 +75,11 @@ async function raise(ledger: Ledger, wanted: Partial<Hints>, share: typeof reser
  */
 export async function raiseHintsWithin(
   tx: BalsaTransaction,
-  ledger: Ledger,
+  jobStore: JobStore,
   wanted: Partial<Hints>,
 ): Promise<void> {
-  if (covers(noHints, wanted) || covers(await readHints(ledger), wanted)) return;
-  const { prefix, records } = ledger;
+  if (covers(noHints, wanted) || covers(await readHints(jobStore), wanted)) return;
+  const { prefix, records } = jobStore;
   const access: OptionalAccess = tx;
   const key = prefix + hintsPath;
   const stored = await access.get(key, optionalRead);
@@ -103,13 +107,13 @@ function raised(old: Hints, { priority = 0, hasLateJobs = false }: Partial<Hints
 
 /** Call it before the commit of changes that may put stored jobs into their lines. */
 export function hintAt(
-  ledger: Ledger,
+  jobStore: JobStore,
   changes: readonly Change[],
   tx?: BalsaTransaction,
 ): Promise<void> {
   const jobs = changes.filter(({ to }) => to?.state === 'blocked').map(({ job }) => job);
   const wanted = { priority: topPriorityOf(jobs), hasLateJobs: jobs.length > 0 };
-  return tx ? raiseHintsWithin(tx, ledger, wanted) : raiseHints(ledger, wanted);
+  return tx ? raiseHintsWithin(tx, jobStore, wanted) : raiseHints(jobStore, wanted);
 }
 
 export function topPriorityOf(jobs: readonly StoredJob[]): number {

@@ -13,7 +13,7 @@
  */
 import { nowMs } from '../../shared/ambient.js';
 import { blockedPathOf, groupIn, nextSection, placeOf } from '../keys.js';
-import type { Ledger, StoredJob } from '../ledger.js';
+import type { JobStore, StoredJob } from '../ledger.js';
 import { hasBegun, isRetried } from '../records.js';
 import { keepsId } from '../succession.js';
 import type { Successors } from '../upkeep/successors.js';
@@ -24,28 +24,28 @@ import type { Successors } from '../upkeep/successors.js';
  * worker that claims that job then puts it back.
  */
 export async function headsOf(
-  ledger: Ledger,
+  jobStore: JobStore,
   known: Successors,
   groups: readonly string[],
 ): Promise<StoredJob[]> {
-  const reads = groups.map((group) => ledger.jobs({ prefix: `blocked/${group}/`, limit: 1 }));
+  const reads = groups.map((group) => jobStore.jobs({ prefix: `blocked/${group}/`, limit: 1 }));
   const heads = (await Promise.all(reads)).flat();
   if (!known.mayPrecede(heads)) return heads;
   const byGroup = new Map(heads.map((job) => [job.section, job]));
-  const successors = await ledger.paths({ prefix: `blocked/${nextSection}/` });
+  const successors = await jobStore.paths({ prefix: `blocked/${nextSection}/` });
   const checks = successors.map(async (path) => {
     const { rank } = placeOf(path);
     const head = byGroup.get(groupIn(rank) ?? '');
-    const isAhead = head && blockedPathOf(rank) < ledger.pathOf(head.key);
-    if (isAhead && (await isInLine(ledger, path))) byGroup.delete(head.section);
+    const isAhead = head && blockedPathOf(rank) < jobStore.pathOf(head.key);
+    if (isAhead && (await isInLine(jobStore, path))) byGroup.delete(head.section);
   });
   await Promise.all(checks);
   return [...byGroup.values()];
 }
 
 /** The path of the first blocked job. */
-export async function nextIn(ledger: Ledger, group: string): Promise<string | undefined> {
-  return (await ledger.paths({ prefix: `blocked/${group}/`, limit: 1 }))[0];
+export async function nextIn(jobStore: JobStore, group: string): Promise<string | undefined> {
+  return (await jobStore.paths({ prefix: `blocked/${group}/`, limit: 1 }))[0];
 }
 
 /** For a job that is waiting, or has just been claimed. */
@@ -60,10 +60,10 @@ export function hasLostOffer(job: StoredJob, next: string | undefined): boolean 
   );
 }
 
-async function isInLine(ledger: Ledger, path: string): Promise<boolean> {
-  const successor = await ledger.at(path);
+async function isInLine(jobStore: JobStore, path: string): Promise<boolean> {
+  const successor = await jobStore.at(path);
   if (successor === undefined || (successor.record.dueAt ?? 0) > nowMs()) return false;
   // A job that has taken its id may stand behind it, and each would wait for the other.
-  const job = await ledger.find(successor.id);
+  const job = await jobStore.find(successor.id);
   return job?.state !== 'blocked' || !keepsId(job, successor);
 }

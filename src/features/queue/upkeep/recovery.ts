@@ -34,9 +34,9 @@ export class Recovery {
 
   /** A worker has its key before its jobs, and never gets it back. So the jobs are read first. */
   async step(): Promise<void> {
-    const { ledger, presence, turns } = this.#scope;
-    const active = await ledger.paths({ prefix: 'active/' });
-    const workers = await ledger.workers();
+    const { jobStore, presence, turns } = this.#scope;
+    const active = await jobStore.paths({ prefix: 'active/' });
+    const workers = await jobStore.workers();
     const index = workers.findIndex(({ name }) => name === presence.name);
     if (index < 0) return presence.lose();
     [turns.index, turns.count] = [index, workers.length];
@@ -45,7 +45,7 @@ export class Recovery {
     this.sinceMs = workers.reduce((first, { startedAt }) => Math.min(first, startedAt), Infinity);
     for (const change of this.#inDoubt) {
       this.#inDoubt.delete(change);
-      if (!active.includes(ledger.pathOf(change.job.key))) change.onCommit?.();
+      if (!active.includes(jobStore.pathOf(change.job.key))) change.onCommit?.();
     }
     const dead = new Set(active.map((path) => placeOf(path).section));
     for (const { name: worker } of workers) dead.delete(worker);
@@ -59,7 +59,7 @@ export class Recovery {
       });
     }
     if (refusal && turns.orphans === 0)
-      presence.report(fullStoreError(ledger, 'takeover', refusal));
+      presence.report(fullStoreError(jobStore, 'takeover', refusal));
     const involvesOrphans = orphans > 0 || turns.orphans > 0;
     turns.orphans = orphans;
     if (refusal) this.task.wake(turns.waitMs + fullStoreRetryMs);
@@ -67,17 +67,19 @@ export class Recovery {
   }
 
   async #takeOver(worker: string): Promise<void> {
-    const { ledger, presence, turns } = this.#scope;
-    const { pageJobs } = ledger.limits;
+    const { jobStore, presence, turns } = this.#scope;
+    const { pageJobs } = jobStore.limits;
     const [jobs, marks] = await Promise.all([
-      ledger.jobs({ prefix: `active/${worker}/`, limit: pageJobs }),
-      ledger.paths({ prefix: `alone/${worker}/` }),
+      jobStore.jobs({ prefix: `active/${worker}/`, limit: pageJobs }),
+      jobStore.paths({ prefix: `alone/${worker}/` }),
     ]);
-    const alone = jobs.find((job) => marks.includes(ledger.pathOf(ledger.besideOf(job, 'alone'))));
+    const alone = jobs.find((job) =>
+      marks.includes(jobStore.pathOf(jobStore.besideOf(job, 'alone'))),
+    );
     const open = new Set<Change>();
     // In a full store, a job that needs room must not hold up the jobs that fit.
     const changes = afterLoss(jobs, alone).sort((a, b) => Number(grows(a)) - Number(grows(b)));
-    const dropReplaced = await readReplaced(ledger, changes);
+    const dropReplaced = await readReplaced(jobStore, changes);
     for (const change of changes) {
       const onCommit = (): void => {
         open.delete(told);
@@ -88,7 +90,7 @@ export class Recovery {
     }
     presence.signal.throwIfAborted();
     try {
-      const hasWon = await commitAll(ledger, [...open]);
+      const hasWon = await commitAll(jobStore, [...open]);
       if (!hasWon || jobs.length === pageJobs) this.task.wake(turns.againMs(hasWon));
     } catch (error) {
       if (outcomeSaidBy(error) !== 'rejected') for (const one of open) this.#inDoubt.add(one);
@@ -100,7 +102,7 @@ export class Recovery {
   #tellFailure({ job, to }: Change): void {
     if (to === undefined || attemptsOf(to) === attemptsOf(job)) return;
     const error = lost(workerLost.message);
-    this.#tell('failed', lostJob(this.#scope.ledger, job, error), error, stateOf(to));
+    this.#tell('failed', lostJob(this.#scope.jobStore, job, error), error, stateOf(to));
   }
 }
 

@@ -34,10 +34,10 @@ export class Successors {
 
   /** For a new watch, which then tells each change. */
   async read(): Promise<void> {
-    const { ledger } = this.#scope;
+    const { jobStore } = this.#scope;
     const ids = new Map<string, string | undefined>();
-    for await (const { key, value } of ledger.entries({ prefix: nextPath })) {
-      ids.set(this.#idIn(key), groupIn(ledger.records.fromValue<string>(value)));
+    for await (const { key, value } of jobStore.entries({ prefix: nextPath })) {
+      ids.set(this.#idIn(key), groupIn(jobStore.records.fromValue<string>(value)));
     }
     this.#ids = ids;
   }
@@ -54,11 +54,11 @@ export class Successors {
 
   /** `noticed`: the groups in the notice of its commit. 0.5.0 writes none for a successor. */
   hear(change: KeyChange, noticed: readonly string[]): void {
-    const { ledger, presence, turns } = this.#scope;
+    const { jobStore, presence, turns } = this.#scope;
     const id = this.#idIn(change.key);
     const group = this.#ids.get(id);
     if (change.type === 'delete') this.#ids.delete(id);
-    else this.#ids.set(id, groupIn(ledger.records.fromValue<string>(change.value)));
+    else this.#ids.set(id, groupIn(jobStore.records.fromValue<string>(change.value)));
     this.check(id, turns.waitMs);
     if (group !== undefined && !noticed.includes(group))
       void persist(presence, () => this.#notice(group));
@@ -67,7 +67,7 @@ export class Successors {
   /** Lets the successor take over, if its job has ended. Calls for one id do not race. */
   replace(id: string): Promise<unknown> {
     const run = async (): Promise<boolean> =>
-      this.has(id) && (await edit(this.#scope.ledger, id, succession));
+      this.has(id) && (await edit(this.#scope.jobStore, id, succession));
     const running: Promise<unknown> = (this.#running.get(id)?.then(run, run) ?? run()).finally(
       () => this.#running.get(id) === running && this.#running.delete(id),
     );
@@ -87,26 +87,26 @@ export class Successors {
 
   /** For a worker that closes. Until the next one starts, nobody else may do these successions. */
   async finish(): Promise<void> {
-    const ids = [...this.#toCheck].slice(0, this.#scope.ledger.limits.pageJobs);
+    const ids = [...this.#toCheck].slice(0, this.#scope.jobStore.limits.pageJobs);
     await allSettled([...this.#running.values(), ...ids.map((id) => this.replace(id))]);
   }
 
   #idIn(key: string): string {
-    return this.#scope.ledger.pathOf(key).slice(nextPath.length);
+    return this.#scope.jobStore.pathOf(key).slice(nextPath.length);
   }
 
   async #notice(group: string): Promise<void> {
-    const { ledger } = this.#scope;
-    const write = ledger.store.atomic();
-    const writer = new JobWriter(ledger, write);
+    const { jobStore } = this.#scope;
+    const write = jobStore.store.atomic();
+    const writer = new JobWriter(jobStore, write);
     writer.notice(group);
     writer.flush();
     await write.commit(reserve);
   }
 
   async #step(): Promise<void> {
-    const { ledger } = this.#scope;
-    const ids = [...this.#toCheck].slice(0, ledger.limits.pageJobs);
+    const { jobStore } = this.#scope;
+    const ids = [...this.#toCheck].slice(0, jobStore.limits.pageJobs);
     for (const id of ids) this.#toCheck.delete(id);
     try {
       await Promise.all(ids.map((id) => this.replace(id)));

@@ -23,21 +23,21 @@ export class Timetable {
 
   /** For a new watch, which then tells each change. */
   async read(): Promise<void> {
-    const schedules = await readSchedules(this.#scope.ledger);
+    const schedules = await readSchedules(this.#scope.jobStore);
     this.#times = new Map(schedules.map(({ key, record }) => [key, record.nextAt]));
   }
 
   hear(change: KeyChange): void {
-    const { ledger, turns } = this.#scope;
+    const { jobStore, turns } = this.#scope;
     if (change.type === 'delete') this.#times.delete(change.key);
-    else this.#times.set(change.key, scheduleOf(ledger, change).record.nextAt);
+    else this.#times.set(change.key, scheduleOf(jobStore, change).record.nextAt);
     // Many declarations share one step.
     this.task.wake(turns.waitMs + turnMs.upkeep);
   }
 
   /** The watch reports each commit of a schedule, and so wakes this again. */
   async #step(): Promise<void> {
-    const { ledger, presence, turns } = this.#scope;
+    const { jobStore, presence, turns } = this.#scope;
     const atMs = nowMs();
     const keys: string[] = [];
     let nextAt = Infinity;
@@ -47,10 +47,10 @@ export class Timetable {
     }
     this.task.wakeAt(nextAt + turns.waitMs);
     const due = [];
-    for (let at = 0; at < keys.length; at += ledger.limits.pageJobs) {
-      const page = keys.slice(at, at + ledger.limits.pageJobs);
-      for (const entry of await Promise.all(page.map((key) => ledger.store.entry(key)))) {
-        const schedule = entry && scheduleOf(ledger, entry);
+    for (let at = 0; at < keys.length; at += jobStore.limits.pageJobs) {
+      const page = keys.slice(at, at + jobStore.limits.pageJobs);
+      for (const entry of await Promise.all(page.map((key) => jobStore.store.entry(key)))) {
+        const schedule = entry && scheduleOf(jobStore, entry);
         if (schedule && schedule.record.nextAt <= atMs) due.push(schedule);
       }
     }

@@ -38,23 +38,23 @@ export class Trimming {
 
   /** It reads the jobs before their number, so it removes none that a faster worker has kept. */
   async #step(): Promise<void> {
-    const { ledger, presence, turns } = this.#scope;
-    const limit = Math.min(await this.#excess(), ledger.limits.pageJobs);
+    const { jobStore, presence, turns } = this.#scope;
+    const limit = Math.min(await this.#excess(), jobStore.limits.pageJobs);
     if (limit <= 0) return;
     const [oldest, departures] = await Promise.all([
-      ledger.jobs({ prefix: 'failed/', limit }),
-      Promise.all(ledger.counters.keysOfFailed.map((key) => ledger.read(ledger.pathOf(key)))),
+      jobStore.jobs({ prefix: 'failed/', limit }),
+      Promise.all(jobStore.counters.keysOfFailed.map((key) => jobStore.read(jobStore.pathOf(key)))),
     ]);
     const jobs = oldest.slice(0, await this.#excess());
     if (jobs.length === 0) return;
     presence.signal.throwIfAborted();
-    this.task.wake(turns.againMs(await trimFailed(ledger, jobs, departures)));
+    this.task.wake(turns.againMs(await trimFailed(jobStore, jobs, departures)));
   }
 
   /** How many of the oldest jobs have to go. */
   async #excess(): Promise<number> {
     const [{ failed }, ...others] = await Promise.all([
-      this.#scope.ledger.counters.totals(),
+      this.#scope.jobStore.counters.totals(),
       this.#tooOld(),
       this.#tooLarge(),
     ]);
@@ -63,10 +63,10 @@ export class Trimming {
 
   /** It also sets the alarm for the next one. */
   async #tooOld(): Promise<number> {
-    const { ledger, turns } = this.#scope;
+    const { jobStore, turns } = this.#scope;
     const { failedKeepMs } = this.#bounds;
     if (failedKeepMs === undefined) return 0;
-    const paths = await ledger.paths({ prefix: 'failed/', limit: ledger.limits.pageJobs });
+    const paths = await jobStore.paths({ prefix: 'failed/', limit: jobStore.limits.pageJobs });
     const ends = paths.map((path) => timeIn(placeOf(path)) + failedKeepMs);
     const atMs = nowMs();
     this.task.wakeAt((ends.find((end) => end > atMs) ?? Infinity) + turns.waitMs);
@@ -74,17 +74,17 @@ export class Trimming {
   }
 
   async #tooLarge(): Promise<number> {
-    const { ledger } = this.#scope;
+    const { jobStore } = this.#scope;
     const { failedBytesMax } = this.#bounds;
     if (failedBytesMax === undefined) return 0;
-    const paths = await ledger.paths({ prefix: 'failed/' });
+    const paths = await jobStore.paths({ prefix: 'failed/' });
     const sizes = this.#sizes;
     const gte = paths.find((path) => !sizes.has(path));
-    for await (const entry of gte ? ledger.entries({ prefix: 'failed/', gte }) : []) {
-      const { key, id, record } = ledger.jobOf(entry);
+    for await (const entry of gte ? jobStore.entries({ prefix: 'failed/', gte }) : []) {
+      const { key, id, record } = jobStore.jobOf(entry);
       // The key of its id has the job's path as its value.
       const keys = 2 * (Buffer.byteLength(key) + keyBytes) + Buffer.byteLength(id);
-      sizes.set(ledger.pathOf(key), keys + ledger.records.sizeOf(record));
+      sizes.set(jobStore.pathOf(key), keys + jobStore.records.sizeOf(record));
     }
     this.#sizes = new Map(paths.map((path) => [path, sizes.get(path) ?? 0]));
     let bytes = 0;

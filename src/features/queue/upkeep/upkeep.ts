@@ -68,7 +68,7 @@ export class Upkeep {
       if (involvesOrphans) parts.claims.wake();
     });
     this.#admission = new Admission(parts, parts.successors);
-    this.#repair = new Task(parts.presence, () => repairGroups(parts.ledger));
+    this.#repair = new Task(parts.presence, () => repairGroups(parts.jobStore));
     this.#gracePeriods = new GracePeriods(parts);
     this.#successors = parts.successors;
     this.#timetable = new Timetable(parts, () => this.#recovery.sinceMs);
@@ -81,7 +81,7 @@ export class Upkeep {
     const recovering = this.#recovery.step();
     const steps = await allSettled([
       recovering,
-      this.#promote(this.#parts.ledger.limits.firstPages),
+      this.#promote(this.#parts.jobStore.limits.firstPages),
       this.#admission.step(recovering),
     ]);
     const failure = steps.find((step) => step.status === 'rejected');
@@ -98,10 +98,10 @@ export class Upkeep {
 
   /** Looks at everything once, and then at what the watch names. */
   async #follow(): Promise<void> {
-    const { ledger, claims, presence } = this.#parts;
-    const { store, prefix } = ledger;
+    const { jobStore, claims, presence } = this.#parts;
+    const { store, prefix } = jobStore;
     const { signal } = presence;
-    const since = this.#firstRevision ?? (await presentRevision(ledger, signal));
+    const since = this.#firstRevision ?? (await presentRevision(jobStore, signal));
     const isFirst = this.#firstRevision !== undefined;
     this.#firstRevision = undefined;
     // A watch also ends if the store is restored. Jobs that have ended may then be active again.
@@ -125,8 +125,8 @@ export class Upkeep {
   }
 
   #hear(change: KeyChange, commit: readonly KeyChange[]): void {
-    const { ledger, claims, presence, turns } = this.#parts;
-    const path = ledger.pathOf(change.key);
+    const { jobStore, claims, presence, turns } = this.#parts;
+    const path = jobStore.pathOf(change.key);
     const isDeleted = change.type === 'delete';
     if (path.startsWith('meta/entered/waiting')) this.#hearJobs(change);
     else if (path.startsWith(keys.noticePath)) {
@@ -151,24 +151,25 @@ export class Upkeep {
 
   /** `activeMax` needs the slots of a newcomer at once. Too many are safe until the list is read. */
   #hearWorker(change: KeyChange): void {
-    const { ledger, turns } = this.#parts;
+    const { jobStore, turns } = this.#parts;
     if (change.type === 'delete') this.#admission.hearDeparture();
-    else if (change.version === 1) turns.slots += slotsOf([ledger.records.fromValue(change.value)]);
+    else if (change.version === 1)
+      turns.slots += slotsOf([jobStore.records.fromValue(change.value)]);
     this.#recovery.task.wake(turns.waitMs);
   }
 
   #noticedIn(commit: readonly KeyChange[]): string[] {
-    const { prefix, records } = this.#parts.ledger;
+    const { prefix, records } = this.#parts.jobStore;
     const notice = commit.find(({ key }) => key.startsWith(prefix + keys.noticePath));
     return notice && notice.type !== 'delete' ? records.fromValue(notice.value) : [];
   }
 
   /** The counter gives each job a number, and the numbers go round among the workers. */
   #hearJobs(change: KeyChange): void {
-    const { ledger, claims, turns } = this.#parts;
+    const { jobStore, claims, turns } = this.#parts;
     if (change.type === 'delete') return;
     const { key, version } = change;
-    const value = ledger.records.fromValue<number>(change.value);
+    const value = jobStore.records.fromValue<number>(change.value);
     const before = version === 1 ? 0 : (this.#entered.get(key) ?? value - 1);
     // Each delta counts from 0. The end of its name is the offset, so that the jobs still go round.
     const offset = isDelta(key) ? Number.parseInt(key.slice(-6), 16) : 0;
@@ -184,18 +185,18 @@ export class Upkeep {
   }
 
   async #promote(pages: number): Promise<void> {
-    const { ledger, presence, turns } = this.#parts;
+    const { jobStore, presence, turns } = this.#parts;
     const task = this.#promotion;
     for (let page = 0; page < pages; page += 1) {
-      const [first] = await ledger.paths({ prefix: 'delayed/', limit: 1 });
+      const [first] = await jobStore.paths({ prefix: 'delayed/', limit: 1 });
       const dueAt = first === undefined ? Infinity : keys.timeIn(keys.placeOf(first));
       if (dueAt > nowMs()) return task.wakeAt(dueAt + turns.waitMs);
       const lt = `delayed/${keys.timePart(nowMs() + 1)}`;
-      const jobs = await ledger.jobs({ prefix: 'delayed/', lt, limit: ledger.limits.pageJobs });
+      const jobs = await jobStore.jobs({ prefix: 'delayed/', lt, limit: jobStore.limits.pageJobs });
       presence.signal.throwIfAborted();
       const changes = jobs.map((job) => passed(job, dueStateOf(job)));
-      await hintAt(ledger, changes);
-      const hasWon = await commitAll(ledger, changes);
+      await hintAt(jobStore, changes);
+      const hasWon = await commitAll(jobStore, changes);
       if (!hasWon) return task.wake(turns.againMs(false));
     }
     task.wake();

@@ -17,7 +17,7 @@ import type { BalsaJobHandler } from '../balsa-queue.js';
 import { afterFailure, afterSnooze, backoffOf, moved, passed, reserve } from '../changes.js';
 import { graceMs } from '../groups/grace.js';
 import { stateOf } from '../infos.js';
-import type { Ledger, StoredJob } from '../ledger.js';
+import type { JobStore, StoredJob } from '../ledger.js';
 import { type Ending, noteEnd, noteStart } from '../observed.js';
 import { snoozeOption } from '../options.js';
 import { isPermanent } from '../permanent-error.js';
@@ -42,7 +42,7 @@ export interface Outcome extends Change {
 }
 
 export interface AttemptParts {
-  readonly ledger: Ledger;
+  readonly jobStore: JobStore;
   readonly presence: Presence;
   readonly handler: BalsaJobHandler;
   /** Of a `finish` that states no timeout. */
@@ -121,11 +121,11 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
 
   /** If the key stayed, the job could be blamed for the death that another one causes. */
   mark(isAlone: boolean): Promise<void> {
-    const { ledger, presence } = this.#parts;
-    const key = ledger.besideOf(this.stored, 'alone');
+    const { jobStore, presence } = this.#parts;
+    const key = jobStore.besideOf(this.stored, 'alone');
     return persist(presence, async () => {
-      const write = ledger.store.atomic();
-      if (isAlone) write.check(this.stored).set(key, ledger.records.toValue(''));
+      const write = jobStore.store.atomic();
+      if (isAlone) write.check(this.stored).set(key, jobStore.records.toValue(''));
       else write.delete(key);
       if (!(await write.commit(reserve)).succeeded) await this.missing();
     });
@@ -232,13 +232,13 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
 
   /** Never rejects. */
   async #run(): Promise<void> {
-    const { ledger, handler } = this.#parts;
+    const { jobStore, handler } = this.#parts;
     const { data } = this.stored.record;
     this.#startTimeout();
-    noteStart(ledger, this.stored);
+    noteStart(jobStore, this.stored);
     let value: unknown;
     try {
-      value = await handler(Object.assign(this.#job, { data: ledger.records.unpack(data) }));
+      value = await handler(Object.assign(this.#job, { data: jobStore.records.unpack(data) }));
       // Without this wait, a handler that forgets an `await` would complete its job with no effect.
       if (this.#finish?.running) await this.#finish.running;
     } catch (error) {
@@ -251,9 +251,9 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   }
 
   #progressOf(): Progress {
-    const { ledger, presence } = this.#parts;
+    const { jobStore, presence } = this.#parts;
     this.#progress ??= new Progress({
-      ledger,
+      jobStore,
       presence,
       job: this.stored,
       mayWrite: () => !this.#isOver && !this.#finish?.running && !this.#finish?.isDone,
@@ -272,14 +272,14 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   #complete(value: unknown): void {
     if (this.#isOver) return;
     const { stored: job, record } = this;
-    const { ledger, report, tell } = this.#parts;
+    const { jobStore, report, tell } = this.#parts;
     if (this.#finish?.isDone) this.#finished({ value });
     else if (this.#isWithdrawn) this.#endWithdrawn({ value });
     else if (this.#snoozeMs !== undefined) {
       const change = afterSnooze(job, record, this.#snoozeMs);
       this.#end('snoozed', this.#outcomeOf(change, ignore, { value }));
     } else {
-      const kept = record.keepMs ? withResult(ledger, record, value) : undefined;
+      const kept = record.keepMs ? withResult(jobStore, record, value) : undefined;
       const to = kept && moved(job, 'completed', kept.record).to;
       const onCommit = (): void => {
         if (kept?.refusal) report(kept.refusal);
@@ -323,10 +323,10 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
 
   /** Three things end a job of a living worker: `cancel`, its `finish`, and its own commit. */
   async #gone(onCommit: (() => void) | false, exit: Exit): Promise<void> {
-    const { ledger, presence, report } = this.#parts;
+    const { jobStore, presence, report } = this.#parts;
     const mayBeFinished = this.#finish?.mayBeDone;
     const returned = 'value' in exit ? exit : undefined;
-    const job = mayBeFinished ? await ledger.find(this.stored.id) : undefined;
+    const job = mayBeFinished ? await jobStore.find(this.stored.id) : undefined;
     const { code } = await presence.whyMissing(this.stored);
     if (this.#isCancelled || code === 'RAFT_JOB_CANCELLED') return;
     const own = job?.rank === this.stored.rank ? job : undefined;
@@ -377,7 +377,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
 
   #stop(how: Ending, outcome?: Outcome): void {
     assert(!this.#isOver, 'an attempt ends once');
-    if (this.hasBegun) noteEnd(this.#parts.ledger, this.stored, how, outcome);
+    if (this.hasBegun) noteEnd(this.#parts.jobStore, this.stored, how, outcome);
     this.#state = 'over';
     this.#cancelTimeout?.();
     this.#progress?.stop();

@@ -10,7 +10,7 @@ import { moved, readReplaced } from '../changes.js';
 import type { Handover } from '../groups/handover.js';
 import { isOffered } from '../groups/line.js';
 import { fencePath } from '../keys.js';
-import type { Check, Ledger, StoredJob } from '../ledger.js';
+import type { Check, JobStore, StoredJob } from '../ledger.js';
 import { readRules } from '../rules.js';
 import { Attempt, type AttemptParts, type Outcome } from './attempt.js';
 import { Endings } from './endings.js';
@@ -41,7 +41,7 @@ const drainFailuresMax = 3;
 
 export class Claims {
   readonly #parts: AttemptParts & ClaimParts;
-  readonly #ledger: Ledger;
+  readonly #jobStore: JobStore;
   readonly #presence: Presence;
   readonly #task: Task;
   readonly #unparking: Task;
@@ -75,9 +75,9 @@ export class Claims {
   #onDrained: (() => void) | undefined;
 
   constructor(parts: ClaimParts) {
-    const { ledger, presence, slots } = parts;
+    const { jobStore, presence, slots } = parts;
     this.#parts = { ...parts, onEnd: (attempt, outcome) => this.#ended(attempt, outcome) };
-    this.#ledger = ledger;
+    this.#jobStore = jobStore;
     this.#presence = presence;
     this.#slots = slots;
     this.#task = new Task(presence, () => this.#step());
@@ -85,7 +85,7 @@ export class Claims {
       this.#endings.unpark(1);
       this.#task.wake();
     });
-    this.#endings = new Endings(ledger, presence, {
+    this.#endings = new Endings(jobStore, presence, {
       onLeave: (job) => parts.handover.noteEnd(job),
       onSpace: () => this.wake(),
     });
@@ -94,7 +94,7 @@ export class Claims {
       signal: presence.signal,
       onDue: () => this.wake(),
     });
-    this.#parked = new Parked(ledger, presence, this.#endings);
+    this.#parked = new Parked(jobStore, presence, this.#endings);
     this.#limiter = new Limiter(
       { ...parts, parked: this.#parked },
       {
@@ -103,7 +103,7 @@ export class Claims {
       },
     );
     this.#exchange = new Exchange({ ...parts, limiter: this.#limiter, endings: this.#endings });
-    this.#isolation = isolationOf(ledger);
+    this.#isolation = isolationOf(jobStore);
     const onFree = (): void => this.#task.wake();
     slots.onFree = onFree;
     this.#isolation.listeners.add(onFree);
@@ -261,7 +261,7 @@ export class Claims {
    */
   async #look(): Promise<void> {
     this.#claimInMs = Infinity;
-    const { length } = await this.#ledger.paths({ prefix: 'waiting/', limit: 2 });
+    const { length } = await this.#jobStore.paths({ prefix: 'waiting/', limit: 2 });
     this.#hasLeftJob = length === 1 && this.#claimInMs !== Infinity && !this.#hasLeftJob;
     if (length === 0 || this.#hasLeftJob) return;
     const delayMs = (await this.#exchange.isAllPromised(length)) ? promisedMs : 0;
@@ -270,8 +270,11 @@ export class Claims {
 
   /** The fence is read first. So it is outdated if the rules are. */
   async #readRules(): Promise<void> {
-    const { key, revision } = await this.#ledger.read(fencePath);
-    const [rules] = await Promise.all([readRules(this.#ledger), this.#parts.handover.readHints()]);
+    const { key, revision } = await this.#jobStore.read(fencePath);
+    const [rules] = await Promise.all([
+      readRules(this.#jobStore),
+      this.#parts.handover.readHints(),
+    ]);
     this.#fence = { key, revision };
     this.#isPaused = rules.isPaused === true;
     this.#limiter.setRules(rules);
@@ -285,11 +288,11 @@ export class Claims {
     this.#endings.unpark();
     await this.#presence.renew();
     await this.#readRules();
-    const dropReplaced = await readReplaced(this.#ledger, this.#endings.pending);
+    const dropReplaced = await readReplaced(this.#jobStore, this.#endings.pending);
     // A job that finishes during the read is in its result, and must not start again.
     const known = new Set(this.#slots.attempts.map(({ stored }) => stored.key));
     for (const { job } of this.#endings.pending) known.add(job.key);
-    const jobs = await this.#ledger.jobs({ prefix: this.#exchange.path });
+    const jobs = await this.#jobStore.jobs({ prefix: this.#exchange.path });
     const owned = new Set(jobs.map(({ key }) => key));
     const missing = this.#slots.attempts.filter(({ stored }) => !owned.has(stored.key));
     await Promise.all(missing.map((attempt) => attempt.missing()));

@@ -15,7 +15,7 @@ import {
   reserve,
   reserveFor,
 } from '../changes.js';
-import type { Ledger, StoredJob } from '../ledger.js';
+import type { JobStore, StoredJob } from '../ledger.js';
 import { observedCommit } from '../observed.js';
 import type { Outcome } from './attempt.js';
 import { type Detail, fullStoreError, losesResult, reduced } from './full-store.js';
@@ -37,7 +37,7 @@ export class Endings {
   refusals = 0;
   /** Endings that are parked from then on are left to the recovery. */
   #isClosing = false;
-  readonly #ledger: Ledger;
+  readonly #jobStore: JobStore;
   readonly #presence: Presence;
   readonly #events: EndingEvents;
   /** The keys of the jobs that were in a commit whose outcome is unknown. */
@@ -51,8 +51,8 @@ export class Endings {
   /** Endings were parked and reported, and some of them are still unwritten. */
   #isWaitingForSpace = false;
 
-  constructor(ledger: Ledger, presence: Presence, events: EndingEvents) {
-    this.#ledger = ledger;
+  constructor(jobStore: JobStore, presence: Presence, events: EndingEvents) {
+    this.#jobStore = jobStore;
     this.#presence = presence;
     this.#events = events;
   }
@@ -85,7 +85,7 @@ export class Endings {
     let result: Partial<MoveResult>;
     try {
       const commit = write.commit(this.#reserveFor(batch, changes));
-      result = await observedCommit(this.#ledger, { changes, count }, commit);
+      result = await observedCommit(this.#jobStore, { changes, count }, commit);
     } catch (error) {
       if (outcomeSaidBy(error) !== 'rejected') {
         for (const { job } of changes.slice(0, count)) this.#inDoubt.add(job.key);
@@ -96,7 +96,7 @@ export class Endings {
     if (!result.succeeded) return result;
     const done = this.pending.splice(0, count);
     if (done.some((one) => losesResult(one, this.#detail)))
-      this.#presence.report(fullStoreError(this.#ledger, 'result', this.#refusal));
+      this.#presence.report(fullStoreError(this.#jobStore, 'result', this.#refusal));
     if (this.#detail !== 'bare' || --this.#singlesLeft <= 0) this.#detail = 'whole';
     if (this.#isWaitingForSpace) this.#resumeAfter(done);
     for (const { job, onCommit } of done) {
@@ -131,7 +131,7 @@ export class Endings {
   async abandon(): Promise<void> {
     this.unpark();
     const endings = this.pending.splice(0);
-    await commitAll(this.#ledger, endings.map(await readReplaced(this.#ledger, endings)));
+    await commitAll(this.#jobStore, endings.map(await readReplaced(this.#jobStore, endings)));
   }
 
   #reserveFor(batch: Batch, changes: readonly Outcome[]): typeof reserve {
@@ -156,7 +156,7 @@ export class Endings {
   #park(refusal: unknown): void {
     if (!this.pending.some(needsSpace)) throw refusal;
     if (!this.#isWaitingForSpace)
-      this.#presence.report(fullStoreError(this.#ledger, 'attempts', refusal));
+      this.#presence.report(fullStoreError(this.#jobStore, 'attempts', refusal));
     this.#isWaitingForSpace = true;
     if (this.#isClosing) this.pending = this.pending.map(withoutSnooze);
     this.parked.push(...this.pending.filter(needsSpace));

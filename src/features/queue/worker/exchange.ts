@@ -50,7 +50,7 @@ export class Exchange {
 
   constructor(parts: ExchangeParts) {
     this.#parts = parts;
-    this.#tickets = new Tickets(parts.ledger, parts.presence);
+    this.#tickets = new Tickets(parts.jobStore, parts.presence);
     this.path = `active/${parts.presence.name}/`;
   }
 
@@ -58,12 +58,12 @@ export class Exchange {
   async isAllPromised(count: number): Promise<boolean> {
     const promised = this.#isContended ? await this.#tickets.promised() : 0;
     if (promised < count || count === 1) return promised >= count;
-    const paths = await this.#parts.ledger.paths({ prefix: 'waiting/', limit: promised + 1 });
+    const paths = await this.#parts.jobStore.paths({ prefix: 'waiting/', limit: promised + 1 });
     return paths.length <= promised;
   }
 
   async run(request: Request): Promise<Result> {
-    const { ledger, presence, limiter, handover } = this.#parts;
+    const { jobStore, presence, limiter, handover } = this.#parts;
     const { endings, wanted, fence } = request;
     if (wanted === 0 && endings.length === 0 && !this.#tickets.isHeld) return 'none';
     const { length: pending } = this.#parts.endings.pending;
@@ -76,7 +76,7 @@ export class Exchange {
         : undefined;
     if (allowance?.starts && limiter.isScarce && allowance.slots > 0) await handover.settle();
     const fences = [presence, fence];
-    const batch = batchOf(ledger, endings, { fences, isConcurrent: this.#isContended });
+    const batch = batchOf(jobStore, endings, { fences, isConcurrent: this.#isContended });
     const allowed = allowance
       ? Math.min(allowance.starts, allowance.slots + batch.count + parked)
       : wanted;
@@ -97,13 +97,13 @@ export class Exchange {
   }
 
   get #isContended(): boolean {
-    return this.#parts.ledger.traits.isEtcd && this.#parts.turns.hasPeers;
+    return this.#parts.jobStore.traits.isEtcd && this.#parts.turns.hasPeers;
   }
 
   /** No key may be written below the prefix of a move, and on etcd a claim sends records, too. */
   #roomIn({ count, bytes, operationsLeft }: Batch, all: readonly Outcome[]): number {
     if (bytes > 0) {
-      const { records, limits } = this.#parts.ledger;
+      const { records, limits } = this.#parts.jobStore;
       const endings = all.slice(0, count);
       // Claim nothing yet: a `failed` listener may remove the next job, or exit the process.
       if (this.#parts.listeners.has('failed') && endings.some(isFailure)) return 0;
@@ -117,8 +117,8 @@ export class Exchange {
     { endings, take }: Request,
     { batch, limit, booking }: { batch: Batch; limit: number; booking: Booking | undefined },
   ): Promise<Result> {
-    const { ledger, limiter } = this.#parts;
-    const to = `${ledger.prefix}${this.path}${(this.serial++).toString(36)}/`;
+    const { jobStore, limiter } = this.#parts;
+    const to = `${jobStore.prefix}${this.path}${(this.serial++).toString(36)}/`;
     this.wasUncounted = limiter.isAmple && limit > batch.count;
     let share: Share | undefined;
     let result: Partial<MoveResult> | undefined;
@@ -126,14 +126,14 @@ export class Exchange {
     try {
       // Guarded claims come one after the other anyway.
       if (this.#isContended && !booking?.guard) share = await this.#tickets.claim(batch, limit, to);
-      else batch.write.move({ prefix: `${ledger.prefix}waiting/`, limit }, to);
+      else batch.write.move({ prefix: `${jobStore.prefix}waiting/`, limit }, to);
       result = await this.#commit(batch, endings);
       if (!result?.succeeded) return this.#failureOf(result, share, booking?.guard);
 
       const { revision = 0, moved = [] } = result;
       const entries = share?.entries.map((entry) => ({ ...entry, revision })) ?? moved;
       count = await take(
-        entries.map((entry) => ledger.jobOf(entry)),
+        entries.map((entry) => jobStore.jobOf(entry)),
         this.wasUncounted,
       );
     } catch (error) {

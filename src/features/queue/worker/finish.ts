@@ -7,7 +7,7 @@ import { onAbort } from '../../../base/time/on-abort.js';
 import { afterReal, type Cancel, nowMs } from '../../shared/ambient.js';
 import { fitted, isStoreFull, moved, noReserve, reserve } from '../changes.js';
 import { timeIn } from '../keys.js';
-import type { Ledger, StoredJob } from '../ledger.js';
+import type { JobStore, StoredJob } from '../ledger.js';
 import { observedCall } from '../observed.js';
 import { brief, headBytes, type JobRecord, jobErrorOf, lost } from '../records.js';
 import { withResult } from '../results.js';
@@ -18,7 +18,7 @@ import { type Presence, takenOver } from './presence.js';
 import { persist } from './task.js';
 
 interface FinishParts {
-  readonly ledger: Ledger;
+  readonly jobStore: JobStore;
   readonly presence: Presence;
   readonly closing: AbortSignal;
   readonly callTimeoutMs: number | undefined;
@@ -57,7 +57,7 @@ export class Finish {
   isDone = false;
   /** What the code has returned. */
   value: unknown;
-  readonly #ledger: Ledger;
+  readonly #jobStore: JobStore;
   readonly #presence: Presence;
   readonly #closing: AbortSignal;
   readonly #callTimeoutMs: number | undefined;
@@ -68,8 +68,8 @@ export class Finish {
   /** Where the completed job may be. A commit whose outcome is unknown adds one. */
   readonly #keys = new Set<string>();
 
-  constructor({ ledger, presence, closing, callTimeoutMs }: FinishParts, owner: FinishOwner) {
-    this.#ledger = ledger;
+  constructor({ jobStore, presence, closing, callTimeoutMs }: FinishParts, owner: FinishOwner) {
+    this.#jobStore = jobStore;
     this.#presence = presence;
     this.#closing = closing;
     this.#callTimeoutMs = callTimeoutMs;
@@ -105,7 +105,7 @@ export class Finish {
   async storeResult(value: unknown): Promise<void> {
     // The value is copied before any wait, because the program may reuse it.
     const result = {
-      ...withResult(this.#ledger, this.#owner.record, value),
+      ...withResult(this.#jobStore, this.#owner.record, value),
       hasValue: value !== undefined,
     };
     for (const key of this.#keys) await persist(this.#presence, () => this.#storeAt(key, result));
@@ -130,13 +130,13 @@ export class Finish {
       const options = { reserveBytes: mayGrow ? 2 * headBytes : 0, ...rest } as object;
       try {
         const run = (tx: BalsaTransaction): Promise<R> => this.#complete(tx, code, keepsMark);
-        const result = await this.#ledger.store.transaction(run, options);
+        const result = await this.#jobStore.store.transaction(run, options);
         if (keepsMark) void this.#owner.mark(false);
         return result;
       } catch (error) {
         if (isStoreFull(error) && hasOwnWrites) {
           this.#isCommitting = false;
-          if (await hasReserve(this.#ledger, this.#presence)) {
+          if (await hasReserve(this.#jobStore, this.#presence)) {
             if (mayGrow) throw error;
             this.#detail = 'short';
           } else if (record.keepMs) {
@@ -157,7 +157,7 @@ export class Finish {
     const listeners: Disposable[] = [];
     let cancelTimeout: Cancel | undefined;
     const wait = new Promise<void>((resolve, reject) => {
-      void untilReserve(this.#ledger, this.#presence, refusal).then(resolve);
+      void untilReserve(this.#jobStore, this.#presence, refusal).then(resolve);
       for (const one of [this.#closing, this.#owner.signal, signal])
         if (one) listeners.push(onAbort(one, resolve));
       if (endMs !== Infinity)
@@ -175,23 +175,28 @@ export class Finish {
 
   /** No later claim has the key of this one. So it commits only if nobody has taken the job away. */
   async #complete<R>(tx: BalsaTransaction, code: FinishCode<R>, keepsMark = false): Promise<R> {
-    const [ledger, owner] = [this.#ledger, this.#owner];
+    const [jobStore, owner] = [this.#jobStore, this.#owner];
     const { stored: job, hasProgress } = owner;
     this.#isCommitting = false;
     const isGone = (await tx.get(job.key)) === undefined;
     // A run may see the time before the claim. Then it throws below, and is repeated.
-    if (isGone && !(await ledger.store.has(job.key))) await owner.missing();
+    if (isGone && !(await jobStore.store.has(job.key))) await owner.missing();
     owner.checkOwned();
     // An earlier call, whose outcome was unknown, may have completed it.
     if (isGone) throw takenOver(job);
-    const writer = JobWriter.within(tx, ledger);
+    const writer = JobWriter.within(tx, jobStore);
     writer.change({ job, isCompleted: true, hasProgress, keepsMark });
     writer.flush();
     const value = await code(tx);
     if (job.record.keepMs) {
       // The code may have given the id to another job.
-      const hasId = (await tx.get(`${ledger.prefix}id/${job.id}`)) === undefined;
-      const { record, refusal } = withResult(ledger, owner.record, value, provisional.resultBytes);
+      const hasId = (await tx.get(`${jobStore.prefix}id/${job.id}`)) === undefined;
+      const { record, refusal } = withResult(
+        jobStore,
+        owner.record,
+        value,
+        provisional.resultBytes,
+      );
       const why = 'the worker has died after finish, before it had stored the result';
       const first = refusal ? { ...record, error: brief(jobErrorOf(lost(why))) } : record;
       const kept = this.#detail === 'whole' ? first : withoutResult(first);
@@ -207,11 +212,14 @@ export class Finish {
   }
 
   async #storeAt(key: string, { record, refusal, hasValue }: CopiedResult): Promise<void> {
-    const ledger = this.#ledger;
-    const { store, records } = ledger;
-    const path = ledger.pathOf(key);
+    const jobStore = this.#jobStore;
+    const { store, records } = jobStore;
+    const path = jobStore.pathOf(key);
     const { id, record: stored } = this.#owner.stored;
-    const [job, pointer] = await Promise.all([ledger.at(path), ledger.read<string>(`id/${id}`)]);
+    const [job, pointer] = await Promise.all([
+      jobStore.at(path),
+      jobStore.read<string>(`id/${id}`),
+    ]);
     if (job?.record.worker === undefined) return;
     const ttlMs = Math.max(1, timeIn(job) + (stored.keepMs as number) - nowMs());
     const write = (record: JobRecord, options: typeof reserve): Promise<unknown> => {
@@ -227,11 +235,11 @@ export class Finish {
     } catch (error) {
       if (!isStoreFull(error)) throw error;
       await write(withoutResult(record), reserve);
-      if (hasValue) this.#presence.report(fullStoreError(ledger, 'result', error));
+      if (hasValue) this.#presence.report(fullStoreError(jobStore, 'result', error));
     }
   }
 
   #fitted(job: StoredJob, record: JobRecord): Target {
-    return fitted(this.#ledger, moved(job, 'completed', record)).change.to as Target;
+    return fitted(this.#jobStore, moved(job, 'completed', record)).change.to as Target;
   }
 }

@@ -13,7 +13,7 @@
 import { RaftError } from '../../../base/errors.js';
 import { pause } from '../../shared/ambient.js';
 import { isStoreFull, reserve } from '../changes.js';
-import type { Ledger } from '../ledger.js';
+import type { JobStore } from '../ledger.js';
 import { brief, hasRun, type JobRecord, without } from '../records.js';
 import type { JobError } from '../types.js';
 import type { Change } from '../writer.js';
@@ -46,7 +46,7 @@ const polls = new WeakMap<Presence, Promise<void>>();
 
 /** The error that a worker reports. Its cause is the store's `rejection`, which says what fills the store. */
 export function fullStoreError(
-  { name }: Ledger,
+  { name }: JobStore,
   consequence: keyof typeof consequences,
   rejection: unknown,
 ): RaftError {
@@ -59,7 +59,7 @@ export function fullStoreError(
 
 /** Whether the first part of the reserve has space. Only a write can find that out. */
 export async function hasReserve(
-  { store, prefix, records, counters }: Ledger,
+  { store, prefix, records, counters }: JobStore,
   { leaseId }: Presence,
 ): Promise<boolean> {
   const key = `${prefix}probe/${counters.newName()}`;
@@ -79,17 +79,17 @@ export async function hasReserve(
  * the worker has stopped. All callers in a worker share one poll and one report.
  */
 export function untilReserve(
-  ledger: Ledger,
+  jobStore: JobStore,
   presence: Presence,
   rejection: unknown,
 ): Promise<void> {
   const poll = async (): Promise<void> => {
-    presence.report(fullStoreError(ledger, 'attempts', rejection));
+    presence.report(fullStoreError(jobStore, 'attempts', rejection));
     do await pause(fullStoreRetryMs, presence.signal);
     while (
       // If the store fails in another way, the callers see that error when they retry their writes.
       !presence.signal.aborted &&
-      !(await hasReserve(ledger, presence).catch(() => true))
+      !(await hasReserve(jobStore, presence).catch(() => true))
     );
   };
   const running = polls.get(presence) ?? poll().finally(() => polls.delete(presence));

@@ -9,7 +9,7 @@
  * for days, or wait for another one. The bound doubles with each death, so the search ends.
  */
 import { afterReal, type Cancel } from '../../shared/ambient.js';
-import type { Ledger } from '../ledger.js';
+import type { JobStore } from '../ledger.js';
 import type { JobRecord } from '../records.js';
 import { mayBeSpared } from '../writer.js';
 
@@ -26,7 +26,7 @@ const suspicion = { losses: 3, holdMs: 15_000 } as const;
 
 const isolations = new WeakMap<object, Isolation>();
 
-export function isolationOf({ traits: { client } }: Ledger): Isolation {
+export function isolationOf({ traits: { client } }: JobStore): Isolation {
   const isolation = isolations.get(client) ?? new Isolation();
   isolations.set(client, isolation);
   return isolation;

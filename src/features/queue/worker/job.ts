@@ -4,7 +4,7 @@ import type { BalsaTransaction } from '../../../api/balsa-store.js';
 import type { Value } from '../../../api/store.js';
 import { orNothing } from '../../../base/errors.js';
 import type { BalsaJob } from '../balsa-queue.js';
-import type { Ledger, StoredJob } from '../ledger.js';
+import type { JobStore, StoredJob } from '../ledger.js';
 
 export type FinishCode<R> = (tx: BalsaTransaction) => Promise<R> | R;
 
@@ -78,7 +78,7 @@ function shadow(job: RunningJob, name: string, value: unknown): void {
 }
 
 /** For the event of an attempt that has died with another worker. */
-export function lostJob({ records }: Ledger, stored: StoredJob, reason: Error): BalsaJob {
+export function lostJob({ records }: JobStore, stored: StoredJob, reason: Error): BalsaJob {
   const refuse = (): Promise<never> => Promise.reject(reason);
   const signal = AbortSignal.abort(reason);
   const snooze = (): void => signal.throwIfAborted();

@@ -10,7 +10,7 @@ import { onAbort } from '../../../base/time/on-abort.js';
 import { newToken } from '../../shared/ambient.js';
 import { reserve } from '../changes.js';
 import { keysVersion, workerPath } from '../keys.js';
-import type { Ledger, StoredJob, WorkerRecord } from '../ledger.js';
+import type { JobStore, StoredJob, WorkerRecord } from '../ledger.js';
 import { lost } from '../records.js';
 import type { Scope } from './task.js';
 
@@ -21,20 +21,20 @@ export class Presence implements Scope {
   revision = 0;
   readonly signal: AbortSignal;
   readonly report: Scope['report'];
-  readonly #ledger: Ledger;
+  readonly #jobStore: JobStore;
   readonly #lease: Lease;
   readonly #fields: Pick<WorkerRecord, 'startedAt' | 'concurrency'>;
   readonly #controller = new AbortController();
 
   constructor(
-    ledger: Ledger,
+    jobStore: JobStore,
     lease: Lease,
     { report, ...fields }: Pick<Scope, 'report'> & { startedAt: number; concurrency: number },
   ) {
-    this.key = ledger.prefix + workerPath + this.name;
+    this.key = jobStore.prefix + workerPath + this.name;
     this.signal = this.#controller.signal;
     this.report = report;
-    this.#ledger = ledger;
+    this.#jobStore = jobStore;
     this.#lease = lease;
     this.#fields = fields;
     setMaxListeners(32, this.signal);
@@ -47,7 +47,7 @@ export class Presence implements Scope {
 
   /** Writes the key: for the first time, or again. Throws if it is gone, because then it stays so. */
   async renew(): Promise<void> {
-    const { store, records } = this.#ledger;
+    const { store, records } = this.#jobStore;
     const { key, signal } = this;
     const value = records.toValue({
       pid: process.pid,
@@ -71,8 +71,8 @@ export class Presence implements Scope {
 
   /** For a job whose key is gone. Only the first call can tell of a `cancel`. */
   async whyMissing(job: StoredJob): Promise<RaftError> {
-    const { store } = this.#ledger;
-    const key = this.#ledger.besideOf(job, 'cancelled');
+    const { store } = this.#jobStore;
+    const key = this.#jobStore.besideOf(job, 'cancelled');
     if ((await store.get(key)) === undefined) return takenOver(job);
     // The key also ends by itself.
     store
@@ -86,7 +86,7 @@ export class Presence implements Scope {
 
   /** The lease has ended, or the key was deleted. */
   lose(): void {
-    const queue = JSON.stringify(this.#ledger.name);
+    const queue = JSON.stringify(this.#jobStore.name);
     this.end(lost(`a worker of the queue ${queue} has lost its lease, and with it its jobs`));
   }
 

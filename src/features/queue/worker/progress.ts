@@ -6,12 +6,12 @@
 import type { Value } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import { afterReal, type Cancel, nowMs, pause } from '../../shared/ambient.js';
-import type { Ledger, StoredJob } from '../ledger.js';
+import type { JobStore, StoredJob } from '../ledger.js';
 import type { Packed } from '../records.js';
 import type { Presence } from './presence.js';
 
 export interface ProgressParts {
-  readonly ledger: Ledger;
+  readonly jobStore: JobStore;
   readonly presence: Presence;
   readonly job: StoredJob;
   /** False once the job may have ended. */
@@ -54,7 +54,7 @@ export class Progress {
 
   /** Throws for a value that cannot be stored. Without a promise, it is written later. */
   report(value: Value): Promise<void> | undefined {
-    const { records } = this.#parts.ledger;
+    const { records } = this.#parts.jobStore;
     const bytesMax = Math.min(progressBytesMax, records.bytesMax >> 1);
     this.value = records.pack('progress', value, bytesMax).packed;
     const atMs = nowMs();
@@ -98,13 +98,13 @@ export class Progress {
 
   /** Never rejects: a job must not fail because its progress was not stored. */
   async #write(): Promise<void> {
-    const { ledger, presence, job, mayWrite, onMissing } = this.#parts;
+    const { jobStore, presence, job, mayWrite, onMissing } = this.#parts;
     if (!mayWrite()) return;
     this.isWritten = true;
     try {
-      const value = ledger.records.toValue(this.value as Packed);
-      const write = ledger.store.atomic().check(job);
-      write.set(ledger.besideOf(job, 'progress'), value, { leaseId: presence.leaseId });
+      const value = jobStore.records.toValue(this.value as Packed);
+      const write = jobStore.store.atomic().check(job);
+      write.set(jobStore.besideOf(job, 'progress'), value, { leaseId: presence.leaseId });
       if (!(await write.commit(reserve)).succeeded) await onMissing();
     } catch (error) {
       if (isRaftError(error, 'RAFT_LEASE_ENDED')) presence.lose();

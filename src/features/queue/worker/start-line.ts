@@ -3,12 +3,15 @@
  * thousand workers would wait for each other until they time out.
  */
 import { Semaphore } from '../../../base/time/semaphore.js';
-import type { Ledger } from '../ledger.js';
+import type { JobStore } from '../ledger.js';
 
 const lines = new WeakMap<object, Semaphore>();
 
 /** Resolves, when it is the worker's turn, to a function that ends the turn. */
-export function turnToStart({ traits, limits }: Ledger, signal: AbortSignal): Promise<() => void> {
+export function turnToStart(
+  { traits, limits }: JobStore,
+  signal: AbortSignal,
+): Promise<() => void> {
   const line = lines.get(traits.client) ?? new Semaphore(limits.queuesAtOnce);
   lines.set(traits.client, line);
   return new Promise((resolve, reject) => {

@@ -15,7 +15,7 @@ import type { StoreEntry } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import { assert } from '../../../raft/assert.js';
 import { type Batch, reserve } from '../changes.js';
-import type { Check, Ledger } from '../ledger.js';
+import type { Check, JobStore } from '../ledger.js';
 import type { Presence } from './presence.js';
 
 interface Ticket extends Check {
@@ -46,7 +46,7 @@ const staleReads = 4;
 const range = { keys: 1_000, reads: 32 } as const;
 
 export class Tickets {
-  readonly #ledger: Ledger;
+  readonly #jobStore: JobStore;
   readonly #presence: Presence;
   readonly #key: string;
   #state: State = { kind: 'none' };
@@ -56,10 +56,10 @@ export class Tickets {
   /** So many jobs like the last ones fit into a commit. */
   #fitting = Infinity;
 
-  constructor(ledger: Ledger, presence: Presence) {
-    this.#ledger = ledger;
+  constructor(jobStore: JobStore, presence: Presence) {
+    this.#jobStore = jobStore;
     this.#presence = presence;
-    this.#key = ledger.prefix + ticketPath + presence.name;
+    this.#key = jobStore.prefix + ticketPath + presence.name;
   }
 
   /** Whether the next commit has a ticket to delete. */
@@ -69,7 +69,7 @@ export class Tickets {
 
   /** How many jobs the other workers are about to claim. */
   async promised(): Promise<number> {
-    return sumOf(await this.#others(this.#ledger));
+    return sumOf(await this.#others(this.#jobStore));
   }
 
   /** Adds the claim of up to `limit` jobs to a batch. `to` replaces the prefix of their keys. */
@@ -80,7 +80,7 @@ export class Tickets {
       return { entries: [], rest: 'more' };
     });
     const claimed = entries.map((entry) => {
-      const key = to + this.#ledger.pathOf(entry.key).slice(prefix.length);
+      const key = to + this.#jobStore.pathOf(entry.key).slice(prefix.length);
       write.check(entry).delete(entry.key).set(key, entry.value);
       return { ...entry, key };
     });
@@ -107,7 +107,7 @@ export class Tickets {
   }
 
   async #draw(count: number): Promise<void> {
-    const { store, records } = this.#ledger;
+    const { store, records } = this.#jobStore;
     const [key, { leaseId }] = [this.#key, this.#presence];
     this.#state = { kind: 'void' };
     const write = store.atomic().set(key, records.toValue(count), { leaseId });
@@ -118,7 +118,7 @@ export class Tickets {
   async #share(limit: number): Promise<Share> {
     assert(this.#state.kind === 'drawn', 'a share belongs to a ticket');
     const { ticket, readAt } = this.#state;
-    const view = this.#ledger.asOf(readAt);
+    const view = this.#jobStore.asOf(readAt);
     const earlier = (await this.#others(view)).filter((one) => one.revision < ticket.revision);
     const head = await this.#head(view, sumOf(earlier) + ticket.count + 1);
     const free = earlier.reduce(withoutShare, head);
@@ -129,7 +129,7 @@ export class Tickets {
   }
 
   /** In the order of the log. */
-  async #others(view: Ledger): Promise<Ticket[]> {
+  async #others(view: JobStore): Promise<Ticket[]> {
     const tickets: Ticket[] = [];
     const reads = new Map<number, number>();
     for await (const { key, revision, value } of view.entries({ prefix: ticketPath })) {
@@ -142,7 +142,7 @@ export class Tickets {
     return tickets.sort((a, b) => a.revision - b.revision);
   }
 
-  async #head(view: Ledger, limit: number): Promise<StoreEntry[]> {
+  async #head(view: JobStore, limit: number): Promise<StoreEntry[]> {
     const { end } = this.#range;
     const entries: StoreEntry[] = [];
     for await (const one of view.entries({ prefix, limit, ...(end && { lt: end }) }))
@@ -162,7 +162,7 @@ export class Tickets {
 
   /** The first always fits. */
   #thatFit(entries: readonly StoreEntry[]): StoreEntry[] {
-    const { records, limits } = this.#ledger;
+    const { records, limits } = this.#jobStore;
     const room = Math.min(limits.commitBytesMax, records.bytesMax);
     let bytes = 0;
     const fitting = entries.filter(({ key, value }, at) => {

@@ -14,7 +14,7 @@ import type { Adder } from '../adder.js';
 import type { BalsaJobHandler } from '../balsa-queue.js';
 import { reserve } from '../changes.js';
 import { Handover } from '../groups/handover.js';
-import type { Ledger } from '../ledger.js';
+import type { JobStore } from '../ledger.js';
 import { observer, unobserved } from '../observed.js';
 import type { CloseOptions, Worker } from '../types.js';
 import { Successors } from '../upkeep/successors.js';
@@ -31,7 +31,7 @@ import { Turns } from './turns.js';
 import { Warnings } from './warnings.js';
 
 export interface WorkerParts {
-  readonly ledger: Ledger;
+  readonly jobStore: JobStore;
   readonly adder: Adder;
   readonly failed: FailedBounds;
   readonly handler: BalsaJobHandler;
@@ -60,7 +60,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   constructor(parts: WorkerParts) {
     super();
     this.#parts = { ...parts, handler: inOwnContext(parts.handler) };
-    this.#warnings = new Warnings(parts.ledger.name);
+    this.#warnings = new Warnings(parts.jobStore.name);
     this.#ended = this.#run().finally(keepAlive());
     observer()?.methods(this, 'worker', ['close']);
   }
@@ -83,7 +83,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   }
 
   async #run(): Promise<void> {
-    const { ledger, concurrency, leaseTtlMs: ttlMs } = this.#parts;
+    const { jobStore, concurrency, leaseTtlMs: ttlMs } = this.#parts;
     const { signal } = this.#closing;
     const retries = new Retries();
     const report = (error: unknown): void => this.#storeFailed(error);
@@ -94,9 +94,9 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
       this.#presence = undefined;
       let endTurn: (() => void) | undefined;
       try {
-        endTurn = await turnToStart(ledger, signal);
-        const lease = await unobserved(() => ledger.store.lease({ ...reserve, ttlMs, signal }));
-        const presence = new Presence(ledger, lease, { report, startedAt, concurrency });
+        endTurn = await turnToStart(jobStore, signal);
+        const lease = await unobserved(() => jobStore.store.lease({ ...reserve, ttlMs, signal }));
+        const presence = new Presence(jobStore, lease, { report, startedAt, concurrency });
         this.#presence = presence;
         await Promise.race([presence.renew(), aborted(signal, presence.signal)]);
         retries.reset();
@@ -119,12 +119,12 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
 
   /** Returns when the worker is closed, or has lost its lease. */
   async #serve(presence: Presence, onStart: () => void): Promise<void> {
-    const { ledger } = this.#parts;
+    const { jobStore } = this.#parts;
     const report = (error: unknown): void => this.#report(error);
     const listeners = this.#listeners;
     const tell: Tell = (event, ...args) => listeners.tell(event, ...args);
     const closing = this.#closing.signal;
-    const turns = new Turns(ledger.limits.turnsMax);
+    const turns = new Turns(jobStore.limits.turnsMax);
     const parts = { ...this.#parts, presence, tell, listeners, turns, slots: this.#slots };
     const successors = new Successors(parts);
     const handover = new Handover({ ...parts, successors });
@@ -139,7 +139,9 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
       const { reason } = presence.signal;
       const written = claims.abandon(reason).catch(() => {});
       // The lease also ends when the store is closed. Then a call rejects at once.
-      const asked = await ledger.store.has(presence.key, { timeoutMs: 50 }).catch((error) => error);
+      const asked = await jobStore.store
+        .has(presence.key, { timeoutMs: 50 })
+        .catch((error) => error);
       this.#storeFailed(isRaftError(asked, 'RAFT_STOPPED') ? asked : reason);
       await briefly(written);
     } else if (this.#hurry.signal.aborted) await this.#interrupt(drained);
@@ -163,7 +165,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
 
   #stop(cause: unknown): void {
     this.#isStoreClosed = true;
-    const queue = JSON.stringify(this.#parts.ledger.name);
+    const queue = JSON.stringify(this.#parts.jobStore.name);
     const why = `the store of a worker of the queue ${queue} is closed; close the worker first`;
     const reason = new RaftError('RAFT_STOPPED', why, { cause });
     this.#closing.abort(reason);

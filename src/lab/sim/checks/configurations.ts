@@ -4,7 +4,7 @@
  */
 import type { Configuration, Entry, RaftMembership } from '../../../raft/index.js';
 import type { SimNode } from '../node.js';
-import type { Ledger, Report } from './ledger.js';
+import type { ClusterHistory, Report } from './ledger.js';
 
 /** A configuration entry. The founders have index 0. */
 interface Known extends RaftMembership {
@@ -18,7 +18,7 @@ export interface ConfigurationsOptions {
   readonly founders: readonly string[];
   /** The nodes that exist. The list may change. */
   readonly nodes: readonly SimNode[];
-  readonly ledger: Ledger;
+  readonly clusterHistory: ClusterHistory;
   readonly report: Report;
   readonly reach: (what: string) => void;
 }
@@ -119,10 +119,11 @@ export class Configurations {
 
   /** A node has won an election. */
   elected(node: SimNode, term: number): void {
-    const { ledger, report } = this.#options;
+    const { clusterHistory, report } = this.#options;
     const entry = this.#entries.find((one) => one.term < term && this.#has(node, one));
     if (entry === undefined) return;
-    const hasVoted = (id: string): boolean => id === node.id || ledger.voteOf(id, term) === node.id;
+    const hasVoted = (id: string): boolean =>
+      id === node.id || clusterHistory.voteOf(id, term) === node.id;
     if (isQuorum(entry.configuration, hasVoted)) return;
     const voters = idsOf(entry.configuration).filter(hasVoted).join(', ') || 'nobody';
     const text = `${node.id} leads term ${term} by ${voters}, with ${textOf(entry)}`;
@@ -159,15 +160,16 @@ export class Configurations {
   /** Notes what has become of pending entries. Returns those that are committed now. */
   #decide(): Known[] {
     if (this.#pending.length === 0) return [];
-    const { ledger, reach } = this.#options;
-    const newestTerm = ledger.committedTerm(ledger.commitIndex) ?? 0;
+    const { clusterHistory, reach } = this.#options;
+    const newestTerm = clusterHistory.committedTerm(clusterHistory.commitIndex) ?? 0;
     const decided = this.#pending.filter(({ index, term }) => {
-      return index <= ledger.commitIndex || term < newestTerm;
+      return index <= clusterHistory.commitIndex || term < newestTerm;
     });
     this.#pending = this.#pending.filter((entry) => !decided.includes(entry));
     this.decided += decided.length;
     for (const entry of decided) {
-      entry.fate = ledger.committedTerm(entry.index) === entry.term ? 'committed' : 'taken back';
+      entry.fate =
+        clusterHistory.committedTerm(entry.index) === entry.term ? 'committed' : 'taken back';
       if (entry.isProposed) reach(`change ${entry.fate}`);
       if (entry.fate !== 'committed') continue;
       const hasEnded = this.#committed.configuration.outgoing !== undefined;
@@ -179,8 +181,8 @@ export class Configurations {
   }
 
   #checkStored(node: SimNode, index: number, counted: readonly Known[]): void {
-    const { nodes, ledger, report } = this.#options;
-    const term = ledger.committedTerm(index);
+    const { nodes, clusterHistory, report } = this.#options;
+    const term = clusterHistory.committedTerm(index);
     const holders = nodes.filter(({ disk: { durable } }) => {
       return durable.termAt(index) === term || durable.snapshotIndex >= index;
     });
@@ -202,7 +204,7 @@ export class Configurations {
     const held = booted?.raft.termAt(index);
     if (held !== undefined) return held === term;
     const isSaved = index <= (storage?.log.snapshotIndex ?? 0);
-    return isSaved && this.#options.ledger.committedTerm(index) === term;
+    return isSaved && this.#options.clusterHistory.committedTerm(index) === term;
   }
 }
 

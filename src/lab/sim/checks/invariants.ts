@@ -12,7 +12,7 @@ import type { StoredLog } from '../../../storage/storage.js';
 import type { SimFrame } from '../inbox.js';
 import type { SimNode } from '../node.js';
 import { Configurations, type ConfigurationsOptions } from './configurations.js';
-import { Ledger, type Report } from './ledger.js';
+import { ClusterHistory, type Report } from './ledger.js';
 
 /** What a node was seen to be at its last turn. */
 interface LastTurn {
@@ -33,14 +33,14 @@ interface LastTurn {
   matches: Map<string, number>;
 }
 
-interface InvariantsOptions extends Omit<ConfigurationsOptions, 'ledger'> {
+interface InvariantsOptions extends Omit<ConfigurationsOptions, 'clusterHistory'> {
   /** The keys that one turn may change. Default: any number. */
   readonly stepsMax?: number | undefined;
 }
 
 /** Has to be told of every turn of a node and of every frame that it sends. */
 export class Invariants {
-  readonly ledger: Ledger;
+  readonly clusterHistory: ClusterHistory;
   readonly configurations: Configurations;
   /** The newest revision at which the history of a snapshot began. Any node may serve a read. */
   restoredFrom = 0;
@@ -54,13 +54,13 @@ export class Invariants {
     this.#stepsMax = stepsMax;
     this.#nodes = nodes;
     this.#report = report;
-    this.ledger = new Ledger(report);
-    this.configurations = new Configurations({ ...options, ledger: this.ledger });
+    this.clusterHistory = new ClusterHistory(report);
+    this.configurations = new Configurations({ ...options, clusterHistory: this.clusterHistory });
   }
 
   /** A node is about to append; `log` still holds what was there before. */
   append(nodeId: string, entries: readonly Entry[], log: StoredLog): void {
-    this.ledger.append(nodeId, entries, log);
+    this.clusterHistory.append(nodeId, entries, log);
     const node = this.#nodes.find(({ id }) => id === nodeId);
     if (node !== undefined) this.configurations.append(node, entries);
   }
@@ -87,7 +87,7 @@ export class Invariants {
     this.#followRecords(node, machine.records, last);
     this.restoredFrom = Math.max(this.restoredFrom, last.restoredFrom);
     if (raft.role === 'leader') {
-      this.ledger.lead(node.id, currentTerm, storage.log);
+      this.clusterHistory.lead(node.id, currentTerm, storage.log);
       this.#ownVoteIsStored(node, currentTerm);
       if (last.ledTerm < currentTerm) this.configurations.elected(node, currentTerm);
       // The name of a learner whose change has failed may come back, for a new node.
@@ -107,8 +107,8 @@ export class Invariants {
     if (lastApplied > last.lastApplied) {
       last.lastApplied = lastApplied;
       // A node that has paused within the next entry has a part of it.
-      if (this.ledger.isCompared(lastApplied, node.id) && !machine.isBusy) {
-        this.ledger.apply(node.id, lastApplied, machine.digest());
+      if (this.clusterHistory.isCompared(lastApplied, node.id) && !machine.isBusy) {
+        this.clusterHistory.apply(node.id, lastApplied, machine.digest());
       }
     }
     this.configurations.turned(node);
@@ -165,7 +165,7 @@ export class Invariants {
     const isGrant = message.kind === 'request-vote-response' && message.granted;
     if (!isGrant && message.kind !== 'request-vote') return;
     const candidate = isGrant ? message.to : node.id;
-    this.ledger.vote(node.id, candidate, message.term);
+    this.clusterHistory.vote(node.id, candidate, message.term);
     const { currentTerm, votedFor } = durable.hardState;
     const isStored = currentTerm > message.term || votedFor === candidate;
     if (currentTerm < message.term || !isStored) {
@@ -179,17 +179,17 @@ export class Invariants {
     const { booted } = node;
     if (booted === undefined) return;
     const { raft } = booted;
-    const known = this.ledger.commitIndex;
+    const known = this.clusterHistory.commitIndex;
     let term: number | undefined;
     for (let index = raft.commitIndex; index > before; index -= 1) {
       // One turn may commit an entry, save the state, and trim the entry.
       const trimmed: number | undefined =
-        term && index > known ? this.ledger.termBefore(index + 1, term) : undefined;
+        term && index > known ? this.clusterHistory.termBefore(index + 1, term) : undefined;
       term = raft.termAt(index) ?? trimmed;
       if (term === undefined) break;
-      this.ledger.commit(node.id, { index, term }, raft.currentTerm);
+      this.clusterHistory.commit(node.id, { index, term }, raft.currentTerm);
     }
-    if (this.ledger.commitIndex > known) this.configurations.commit(node, raft.commitIndex);
+    if (this.clusterHistory.commitIndex > known) this.configurations.commit(node, raft.commitIndex);
   }
 
   #matchesRise(node: SimNode, last: LastTurn): void {

@@ -21,7 +21,7 @@ interface Committed {
 /** Terms of a run stay far below this. */
 const termsMax = 2 ** 20;
 
-export class Ledger {
+export class ClusterHistory {
   /** Whether the state at an index is compared: a digest costs more than most turns. */
   isCompared: (index: number, nodeId: string) => boolean = (index) => index % 4 === 0;
   readonly #report: Report;

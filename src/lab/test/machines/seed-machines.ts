@@ -35,7 +35,7 @@ export class SeedMachines {
   begin(world: World): void {
     const hasMachines = this.makers.size > 0;
     // Only a custom machine can make nodes differ. Its state may be large, so digests get rarer.
-    world.invariants.ledger.isCompared = (index, id) =>
+    world.invariants.clusterHistory.isCompared = (index, id) =>
       hasMachines &&
       (index <= 16 || Number.isInteger(Math.log2(index))) &&
       world.nodes.some((node) => node.id === id && this.#compare(node));
@@ -77,7 +77,11 @@ export class SeedMachines {
     for (const node of world.nodes) {
       const { id, booted } = node;
       if (booted === undefined || !this.#compare(node)) continue;
-      world.invariants.ledger.apply(id, booted.replica.lastApplied, booted.machine.digest());
+      world.invariants.clusterHistory.apply(
+        id,
+        booted.replica.lastApplied,
+        booted.machine.digest(),
+      );
     }
   }
 

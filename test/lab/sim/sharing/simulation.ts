@@ -228,7 +228,7 @@ class SharingSimulation implements FaultStage {
       : verdictOf(this.writer.history);
     if (verdict === 'illegal') world.report('linearizability', text);
     const { violation, trace, time, deliveries, invariants, setup, reached } = world;
-    const { elections, commitIndex: committed } = invariants.ledger;
+    const { elections, commitIndex: committed } = invariants.clusterHistory;
     const counts = {
       ...{ simulatedMs: time.nowMs(), events: trace.events, deliveries, ...this.writer.ended },
       ...{ elections, committed, agreedAfterMs: Math.max(0, time.nowMs() - this.untilMs) },

@@ -16,7 +16,7 @@ import { assert } from '../../../../raft/assert.js';
 import { nowMs } from '../../../shared/ambient.js';
 import { type Batch, reserve } from '../../changes.js';
 import { joinedPath, placeOf } from '../../keys.js';
-import type { Check, Ledger } from '../../ledger.js';
+import type { Check, JobStore } from '../../ledger.js';
 import { presentRevision } from '../../observed.js';
 import { isCurrent, type Rules, slotsOf } from '../../rules.js';
 import type { UpkeepScope } from '../../upkeep/scope.js';
@@ -63,7 +63,7 @@ interface Callbacks {
 export class Limiter {
   /** The last allowance has found the rate limit used up, or is still reading it. */
   isThrottled = false;
-  readonly #ledger: Ledger;
+  readonly #jobStore: JobStore;
   readonly #presence: Presence;
   readonly #turns: Turns;
   readonly #parked: Parked;
@@ -83,17 +83,17 @@ export class Limiter {
   #watching: AbortController | undefined;
 
   constructor(
-    { ledger, presence, turns, parked }: Omit<UpkeepScope, 'adder'> & { readonly parked: Parked },
+    { jobStore, presence, turns, parked }: Omit<UpkeepScope, 'adder'> & { readonly parked: Parked },
     { onRoom, onDue }: Callbacks,
   ) {
-    this.#ledger = ledger;
+    this.#jobStore = jobStore;
     this.#presence = presence;
     this.#turns = turns;
     this.#parked = parked;
     this.#wake = onRoom;
     this.#alarm = new Task(presence, async () => onRoom());
     this.#watcher = new Task(presence, () => this.#watch());
-    this.#log = new StartLog(ledger);
+    this.#log = new StartLog(jobStore);
     this.#prepaid = new Prepaid(this.#log, turns, onDue);
     presence.signal.addEventListener('abort', () => this.#watching?.abort());
   }
@@ -146,7 +146,7 @@ export class Limiter {
     }
     this.isThrottled = false;
     const [{ length }, slots] = await Promise.all([
-      this.#ledger.paths({ prefix: 'waiting/', limit: Math.min(most, left) + 1 }),
+      this.#jobStore.paths({ prefix: 'waiting/', limit: Math.min(most, left) + 1 }),
       this.isScarce ? this.#readSlots() : Infinity,
     ]);
     const isBusy = mayPrepay && !isPrepaid && length > wanted && slots + ending > 0;
@@ -179,7 +179,8 @@ export class Limiter {
    * a worker of 0.5.0 has joined, which may have counted without them.
    */
   async mayBegin(): Promise<boolean> {
-    if (this.#room === 'unlimited' || (await this.#ledger.workers()).every(isCurrent)) return true;
+    if (this.#room === 'unlimited' || (await this.#jobStore.workers()).every(isCurrent))
+      return true;
     this.#setRoom('scarce');
     return false;
   }
@@ -207,19 +208,19 @@ export class Limiter {
 
   /** For a scarce limit. It also finds out whether that has become ample. */
   async #readSlots(): Promise<number> {
-    const ledger = this.#ledger;
+    const jobStore = this.#jobStore;
     const { activeMax = Infinity } = this.#rules;
     // It is always safe to stay scarce, so an older list of the workers is enough for that.
     if (this.#turns.slots <= activeMax) {
-      const { key, revision } = await ledger.read(joinedPath);
-      const [active, workers] = await Promise.all([this.#countActive(), ledger.workers()]);
+      const { key, revision } = await jobStore.read(joinedPath);
+      const [active, workers] = await Promise.all([this.#countActive(), jobStore.workers()]);
       const slots = slotsOf(workers);
       this.#joined = { key, revision };
       if (slots <= activeMax && active <= slots) this.#setRoom('ample');
       if (!this.#isNewcomer) return activeMax - active;
     }
     if (this.#isNewcomer) {
-      const { store, prefix, records } = ledger;
+      const { store, prefix, records } = jobStore;
       const write = store.atomic().set(prefix + joinedPath, records.toValue(''));
       await write.check(this.#presence).commit({ ...reserve, signal: this.#presence.signal });
       this.#isNewcomer = false;
@@ -229,8 +230,8 @@ export class Limiter {
 
   async #countActive(): Promise<number> {
     if (!this.#parked.mustRead && this.#turns.orphans === 0)
-      return await this.#ledger.activeCount();
-    return await this.#parked.countRunning(() => readOwned(this.#ledger));
+      return await this.#jobStore.activeCount();
+    return await this.#parked.countRunning(() => readOwned(this.#jobStore));
   }
 
   #setRoom(room: 'unlimited' | 'ample' | 'scarce'): void {
@@ -243,11 +244,11 @@ export class Limiter {
   /** Under `activeMax`, the end of any job makes room. Each one changes a counter. */
   async #watch(): Promise<void> {
     if (!this.isScarce || this.#presence.signal.aborted) return;
-    const { store, prefix } = this.#ledger;
+    const { store, prefix } = this.#jobStore;
     this.#watching = new AbortController();
     const { signal } = this.#watching;
     try {
-      const since = await presentRevision(this.#ledger, signal);
+      const since = await presentRevision(this.#jobStore, signal);
       this.#wake();
       const departures = { prefix: `${prefix}meta/`, lt: `${prefix}meta/entered/` };
       for await (const _ of store.watch(departures, { since, signal })) this.#wake();
@@ -259,8 +260,8 @@ export class Limiter {
 }
 
 /** The active jobs of living workers. A worker has its key before its jobs, so those are read first. */
-async function readOwned(ledger: Ledger): Promise<string[]> {
-  const active = await ledger.paths({ prefix: 'active/' });
-  const living = new Set((await ledger.workers()).map(({ name }) => name));
+async function readOwned(jobStore: JobStore): Promise<string[]> {
+  const active = await jobStore.paths({ prefix: 'active/' });
+  const living = new Set((await jobStore.workers()).map(({ name }) => name));
   return active.filter((path) => living.has(placeOf(path).section));
 }

@@ -4,7 +4,7 @@
  */
 import { isStoreFull, reserve } from '../../changes.js';
 import { parkedPath } from '../../keys.js';
-import type { Ledger, StoredJob } from '../../ledger.js';
+import type { JobStore, StoredJob } from '../../ledger.js';
 import type { Endings } from '../endings.js';
 import type { Presence } from '../presence.js';
 
@@ -14,15 +14,15 @@ type Announcement = readonly [nextClaim: number, running: number];
 export class Parked {
   /** An announcement may cover active jobs. Set it at each new one, and after a failed step. */
   mustRead = true;
-  readonly #ledger: Ledger;
+  readonly #jobStore: JobStore;
   readonly #presence: Presence;
   readonly #endings: Endings;
   /** The `nextClaim` of the last write, whatever its outcome. */
   #tried = 0;
   #written: Announcement = [0, 0];
 
-  constructor(ledger: Ledger, presence: Presence, endings: Endings) {
-    this.#ledger = ledger;
+  constructor(jobStore: JobStore, presence: Presence, endings: Endings) {
+    this.#jobStore = jobStore;
     this.#presence = presence;
     this.#endings = endings;
   }
@@ -41,7 +41,7 @@ export class Parked {
     const [claim, count] = this.#written;
     const isCovered = this.#endings.parked.every(({ job }) => this.#claimOf(job) < claim);
     if (isCovered && runningBefore(claim) === count) return;
-    const { store, prefix, records } = this.#ledger;
+    const { store, prefix, records } = this.#jobStore;
     const { name, leaseId, signal } = this.#presence;
     const next: Announcement = [nextClaim, runningBefore(nextClaim)];
     const write = store.atomic().check(this.#presence);
@@ -56,14 +56,14 @@ export class Parked {
 
   /** How many of the active jobs may run, by the announcements of other workers. */
   async countRunning(readActivePaths: () => Promise<string[]>): Promise<number> {
-    const ledger = this.#ledger;
+    const jobStore = this.#jobStore;
     this.mustRead = false;
     const origins = (await readActivePaths()).map(originOf);
     let count = 0;
-    for await (const { key, value } of ledger.entries({ prefix: parkedPath })) {
-      const name = ledger.pathOf(key).slice(parkedPath.length);
+    for await (const { key, value } of jobStore.entries({ prefix: parkedPath })) {
+      const name = jobStore.pathOf(key).slice(parkedPath.length);
       if (name === this.#presence.name) continue;
-      const [nextClaim, running] = ledger.records.fromValue<Announcement>(value);
+      const [nextClaim, running] = jobStore.records.fromValue<Announcement>(value);
       const covered = origins.filter(({ worker, claim }) => worker === name && claim < nextClaim);
       count += Math.max(0, covered.length - running);
     }
@@ -72,7 +72,7 @@ export class Parked {
   }
 
   #claimOf({ key }: StoredJob): number {
-    return originOf(this.#ledger.pathOf(key)).claim;
+    return originOf(this.#jobStore.pathOf(key)).claim;
   }
 }
 

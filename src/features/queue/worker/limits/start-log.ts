@@ -4,7 +4,7 @@ import type { BalsaAtomic } from '../../../../api/balsa-store.js';
 import { nowMs } from '../../../shared/ambient.js';
 import { reserve } from '../../changes.js';
 import { refundPath, startsCopyOf } from '../../keys.js';
-import type { Check, Ledger } from '../../ledger.js';
+import type { Check, JobStore } from '../../ledger.js';
 import { type RulesEntry, rulesEntryOf } from '../../rules.js';
 
 /** So many jobs have started up to this time, or may do so. */
@@ -27,19 +27,19 @@ export const aheadMs = 1_000;
 const skewMsMax = 60_000;
 
 export class StartLog {
-  readonly #ledger: Ledger;
+  readonly #jobStore: JobStore;
   /** `update` checks them, because nobody deletes a copy that is written after its limit is gone. */
   #rules: RulesEntry | undefined;
   /** For noted times that a clock has put too far ahead: the latest time that they can stand for. */
   #latest = new Map<number, number>();
 
-  constructor(ledger: Ledger) {
-    this.#ledger = ledger;
+  constructor(jobStore: JobStore) {
+    this.#jobStore = jobStore;
   }
 
   async read(rate: Rate | undefined): Promise<Reading> {
-    const { store, records, name } = this.#ledger;
-    const { value, ...check } = await this.#ledger.read<Start[]>('starts');
+    const { store, records, name } = this.#jobStore;
+    const { value, ...check } = await this.#jobStore.read<Start[]>('starts');
     const copy = rate && !value ? await store.get(startsCopyOf(name)) : undefined;
     return { ...check, starts: this.#inWindow(copy ? records.fromValue(copy) : value, rate) };
   }
@@ -51,7 +51,7 @@ export class StartLog {
     starts: readonly Start[],
     { hasCopy }: { hasCopy: boolean },
   ): void {
-    const { records, name } = this.#ledger;
+    const { records, name } = this.#jobStore;
     const value = records.toValue(this.#merged(starts));
     write.check({ key, revision }).set(key, value);
     if (hasCopy) write.set(startsCopyOf(name), value);
@@ -66,10 +66,10 @@ export class StartLog {
     change: (starts: readonly Start[]) => { starts: Start[]; isRefund: boolean } | undefined,
     known?: Reading,
   ): Promise<void> {
-    const { store, records, prefix } = this.#ledger;
+    const { store, records, prefix } = this.#jobStore;
     for (let reading = known ?? (await this.read(rate)); ; ) {
       const { key } = reading;
-      this.#rules ??= await rulesEntryOf(this.#ledger);
+      this.#rules ??= await rulesEntryOf(this.#jobStore);
       const { rules, ...check } = this.#rules;
       const next = change(reading.starts);
       if (next === undefined) return;
@@ -104,7 +104,7 @@ export class StartLog {
   /** A merged entry has the later time, so it errs on the side of fewer starts. */
   #merged(starts: readonly Start[]): Start[] {
     const next = starts.filter(([, count]) => count > 0).sort(byTime);
-    while (next.length > this.#ledger.limits.startTimesMax) {
+    while (next.length > this.#jobStore.limits.startTimesMax) {
       // Its weight keeps a large entry from being moved on again and again.
       const costs = next.slice(1).map(([time], at) => {
         const [before, count] = next[at] as Start;
