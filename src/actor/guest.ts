@@ -197,7 +197,7 @@ export interface Reception {
 /** The supervisors of this thread. */
 const receptions = new Map<number, Reception>();
 
-function hear(message: unknown): void {
+function handleMessage(message: unknown): void {
   const { supervisor, control, peers, guestName } = (message ?? {}) as Partial<Call>;
   if (control && peers)
     receptions.get(supervisor ?? 0)?.admit(asEmitter(control), peers, guestName);
@@ -215,12 +215,12 @@ function asEmitter(port: MessagePort): MessagePort {
 
 /** Receives every guest that comes, until disposed. */
 export function receiveGuests(supervisor: number, reception: Reception): Disposable {
-  if (receptions.size === 0) mainProcess.on('workerMessage', hear);
+  if (receptions.size === 0) mainProcess.on('workerMessage', handleMessage);
   receptions.set(supervisor, reception);
   return {
     [Symbol.dispose]: () => {
       receptions.delete(supervisor);
-      if (receptions.size === 0) mainProcess.off('workerMessage', hear);
+      if (receptions.size === 0) mainProcess.off('workerMessage', handleMessage);
     },
   };
 }

@@ -75,7 +75,7 @@ export class KeyLocker {
   #wait: Promise<void> | undefined;
   /** What it has told, and what it was told by those whose locks it took over. */
   readonly #told = new Map<string, Observation>();
-  #heard: Map<string, Observation> | undefined;
+  #observations: Map<string, Observation> | undefined;
   /** The keys that it has waited for in order to write them. */
   #wanted: Set<string> | undefined;
   isOver = false;
@@ -96,7 +96,7 @@ export class KeyLocker {
       }
       await this.#wait;
     }
-    return newest(this.latest(key), this.#heard?.get(key));
+    return newest(this.latest(key), this.#observations?.get(key));
   }
 
   /** As `take`. From now on it keeps its place in the line of the key when others `share` it. */
@@ -112,7 +112,7 @@ export class KeyLocker {
     if (this.isOver || byKey.has(key)) return false;
     byKey.set(key, { key, holder: this, waiting: [], observation: undefined, timer: undefined });
     this.#held.add(key);
-    return !this.#heard?.has(key);
+    return !this.#observations?.has(key);
   }
 
   holds(key: string): boolean {
@@ -125,8 +125,8 @@ export class KeyLocker {
   }
 
   /** What those have told whose locks it took over, also of other keys. */
-  get heard(): Iterable<readonly [key: string, observation: Observation]> {
-    return this.#heard ?? [];
+  get observations(): Iterable<readonly [key: string, observation: Observation]> {
+    return this.#observations ?? [];
   }
 
   /** Tells the others who wait for the key, or will lock it after this one. */
@@ -181,8 +181,8 @@ export class KeyLocker {
 
   #letGo({ locker, go }: Waiting): void {
     locker.#waitsFor = undefined;
-    locker.#heard ??= new Map();
-    for (const [key, observation] of this.#told) locker.#heard.set(key, observation);
+    locker.#observations ??= new Map();
+    for (const [key, observation] of this.#told) locker.#observations.set(key, observation);
     go();
   }
 

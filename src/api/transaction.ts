@@ -281,7 +281,7 @@ class Runs<T> implements RunOwner {
     const newer: Observation[] = [];
     const [first] = guards;
     if (first === undefined) return newer;
-    for (const [name, observation] of this.locker.heard) {
+    for (const [name, observation] of this.locker.observations) {
       if (observation.revision <= first.revision) continue;
       const key = keyBytes(name, anyKey);
       if (guards.some(({ span }) => isIn(span, key))) newer.push(observation);

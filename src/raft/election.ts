@@ -6,7 +6,7 @@ import { lastIndex, lastTerm } from './log.js';
 import type { MessageOf } from './message.js';
 import { send, sendAfterDurable } from './outbox.js';
 import type { VoteRefusal } from './ready.js';
-import { hearsLeader, type RaftState } from './state.js';
+import { hasRecentLeaderContact, type RaftState } from './state.js';
 
 const refusalsMax = 8;
 
@@ -26,7 +26,7 @@ export function isLeaderProtected(
   state: RaftState,
   { isTransfer }: MessageOf<'request-vote'>,
 ): boolean {
-  return state.options.checkQuorum && !isTransfer && hearsLeader(state);
+  return state.options.checkQuorum && !isTransfer && hasRecentLeaderContact(state);
 }
 
 /**
@@ -39,7 +39,7 @@ export function isDisturbance(state: RaftState, message: MessageOf<'request-vote
   if (!isUpToDate(state, message)) return true;
   const { log } = state;
   const isAhead = message.lastLogTerm > lastTerm(log) || message.lastLogIndex > lastIndex(log);
-  return hearsLeader(state) && !(message.isTransfer && isAhead);
+  return hasRecentLeaderContact(state) && !(message.isTransfer && isAhead);
 }
 
 /** Answers a request for a vote in the current term. */
@@ -66,7 +66,9 @@ export function refuseVote(state: RaftState, message: MessageOf<'request-vote'>)
 /** Answers a pre-vote without touching anything: no term, no vote, no timer (dissertation 9.6). */
 export function answerPreVote(state: RaftState, message: MessageOf<'pre-vote'>): void {
   const granted =
-    message.term > state.currentTerm && isUpToDate(state, message) && !hearsLeader(state);
+    message.term > state.currentTerm &&
+    isUpToDate(state, message) &&
+    !hasRecentLeaderContact(state);
   // A refusal has this node's own term: an asker with an older one would ask in vain for ever.
   const term = granted ? message.term : state.currentTerm;
   send(state, message.from, { kind: 'pre-vote-response', granted }, term);

@@ -46,7 +46,7 @@ export interface Progress {
   /** Set exactly while `state` is snapshot. */
   transfer: Transfer | undefined;
   /** Tick of the leader at which the peer was last heard, for CheckQuorum. */
-  heardAt: number;
+  lastContactAt: number;
   /** The newest question for reads that the peer has answered. */
   answeredQuestion: number;
   /** Send time of the newest heartbeat that the peer has answered, on the leader's lease clock. */
@@ -86,7 +86,7 @@ export function createProgress(id: NodeId, { nextIndex, now }: ProgressStart): P
     resends: 0,
     commitSent: 0,
     transfer: undefined,
-    heardAt: now,
+    lastContactAt: now,
     answeredQuestion: 0,
     ackedSentAt: Number.NEGATIVE_INFINITY,
   };

@@ -26,12 +26,12 @@ import type {
 import { handleUnreachable } from './replication.js';
 import { campaign, succeed } from './roles/candidate.js';
 import { tickElection } from './roles/follower.js';
-import { hearsQuorum, propose, tickLeader, transferLeadership } from './roles/leader.js';
+import { hasRecentQuorumContact, propose, tickLeader, transferLeadership } from './roles/leader.js';
 import { becomeFollower } from './roles/transition.js';
 import { completeInstall, oldestTransfer, refuseInstall, restartTransfer } from './snapshot.js';
 import {
   createState,
-  hearsLeader,
+  hasRecentLeaderContact,
   type RaftState,
   type SnapshotPosition,
   savedSnapshot,
@@ -128,7 +128,7 @@ export class Raft {
    */
   campaign(): void {
     const state = this.#state;
-    const isBound = state.options.checkQuorum && hearsLeader(state);
+    const isBound = state.options.checkQuorum && hasRecentLeaderContact(state);
     if (state.role !== 'leader' && !isBound) campaign(state);
   }
 
@@ -153,7 +153,7 @@ export class Raft {
     timers.electionNotBefore = Math.min(timers.electionNotBefore, latest);
     if (state.currentTerm > term) return;
     becomeFollower(state, term);
-    state.timers.leaderHeardAt = undefined;
+    state.timers.leaderContactAt = undefined;
     if (campaigns) succeed(state);
   }
 
@@ -290,7 +290,7 @@ export class Raft {
   /** @internal Whether this node leads and a quorum has responded within an election timeout. */
   get hasActiveQuorum(): boolean {
     const { leadership } = this.#state;
-    return leadership !== undefined && hearsQuorum(this.#state, leadership);
+    return leadership !== undefined && hasRecentQuorumContact(this.#state, leadership);
   }
 
   /** The newest index after which the log still holds at least `byteLength` payload bytes. */

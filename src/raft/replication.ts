@@ -9,7 +9,7 @@ import { becomeProbe, becomeReplicate, isSendDue, lastToSend, type Progress } fr
 import { quorumValue } from './quorum.js';
 import { recordAcknowledgement, recordLoss } from './retransmission.js';
 import { handleMissingSnapshot, offerSnapshot, sendSnapshotPart } from './snapshot.js';
-import { hearPeer, type LeaderState, type RaftState } from './state.js';
+import { type LeaderState, type RaftState, recordPeerContact } from './state.js';
 
 /** True when an AppendEntries could leave now. */
 export function areAppendsDue(state: RaftState, { progress }: LeaderState): boolean {
@@ -84,7 +84,7 @@ export function handleAppendResponse(
   state: RaftState,
   message: MessageOf<'append-entries-response'>,
 ): void {
-  const peer = hearPeer(state, message.from);
+  const peer = recordPeerContact(state, message.from);
   if (peer === undefined || state.leadership === undefined) return;
   // Also an append that was late or doubled has started the timers of that follower.
   state.leadership.announcedAt = undefined;

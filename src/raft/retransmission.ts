@@ -26,7 +26,7 @@ const resendLimits = [0, 0, 1, 4, 16, 64, 256];
 /** Decides what a follower with unacknowledged entries gets with this heartbeat. */
 export function scheduleRetry(state: RaftState, peer: Progress): void {
   // A follower that seems to be down gets only heartbeats until it responds.
-  const isSilent = state.timers.now - peer.heardAt > state.options.electionTicksMax;
+  const isSilent = state.timers.now - peer.lastContactAt > state.options.electionTicksMax;
   if (isSilent || peer.isUnreachable) return;
   if (peer.state === 'snapshot') {
     checkOverduePart(state, peer);

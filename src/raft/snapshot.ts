@@ -19,8 +19,8 @@ import type { MessageOf } from './message.js';
 import { acknowledge, send, sendAfterDurable } from './outbox.js';
 import { becomeProbe, type Progress } from './progress.js';
 import {
-  hearPeer,
   type RaftState,
+  recordPeerContact,
   type SavedSnapshot,
   type SnapshotPosition,
   savedSnapshot,
@@ -55,7 +55,7 @@ export function handleSnapshotResponse(
   state: RaftState,
   message: MessageOf<'install-snapshot-response'>,
 ): void {
-  const transfer = hearPeer(state, message.from)?.transfer;
+  const transfer = recordPeerContact(state, message.from)?.transfer;
   const { snapshotIndex, snapshotTerm, nextOffset } = message;
   if (transfer?.index !== snapshotIndex || transfer.term !== snapshotTerm) return;
   // A doubled answer must not start a second stream of parts beside the first.
@@ -114,8 +114,8 @@ export function oldestTransfer(state: RaftState): SnapshotPosition | undefined {
   const { leadership, timers, options } = state;
   if (leadership === undefined) return undefined;
   let oldest: SnapshotPosition | undefined;
-  for (const { transfer, heardAt } of leadership.progress.values()) {
-    if (transfer === undefined || timers.now - heardAt > options.electionTicksMax) continue;
+  for (const { transfer, lastContactAt } of leadership.progress.values()) {
+    if (transfer === undefined || timers.now - lastContactAt > options.electionTicksMax) continue;
     if (oldest === undefined || transfer.index < oldest.index) oldest = transfer;
   }
   return oldest;

@@ -114,7 +114,7 @@ interface Timers {
   /**
    * When a leader was last heard; absent: never. A voter's promise to that leader runs from here.
    */
-  leaderHeardAt: number | undefined;
+  leaderContactAt: number | undefined;
   /** Follower: whether the leader's newest heartbeat said that it is quiescent. */
   isLeaderQuiescent: boolean;
 }
@@ -214,7 +214,7 @@ export function createState(options: ResolvedRaftOptions): RaftState {
       electionNotBefore: options.startTicks,
       heartbeatSentAt: 0,
       // A node that ran before may have promised a leader just before it crashed to depose nobody.
-      leaderHeardAt: options.mayHavePromised ? 0 : undefined,
+      leaderContactAt: options.mayHavePromised ? 0 : undefined,
       isLeaderQuiescent: false,
     },
     votes: new Map(),
@@ -247,9 +247,12 @@ export function createOutbox(): Outbox {
 }
 
 /** A peer has answered: it lives. Undefined when this node does not lead it any longer. */
-export function hearPeer({ leadership, timers }: RaftState, from: NodeId): Progress | undefined {
+export function recordPeerContact(
+  { leadership, timers }: RaftState,
+  from: NodeId,
+): Progress | undefined {
   const peer = leadership?.progress.get(from);
-  if (peer !== undefined) peer.heardAt = timers.now;
+  if (peer !== undefined) peer.lastContactAt = timers.now;
   return peer;
 }
 
@@ -263,10 +266,10 @@ export function hardStateOf({ currentTerm, votedFor }: RaftState): HardState {
  * election timeout. A voter deposes no leader that it hears; leases depend on this promise
  * (dissertation 6.4.1).
  */
-export function hearsLeader({ role, timers, options }: RaftState): boolean {
+export function hasRecentLeaderContact({ role, timers, options }: RaftState): boolean {
   if (role === 'leader') return true;
-  const { leaderHeardAt, now } = timers;
-  return leaderHeardAt !== undefined && now - leaderHeardAt < options.electionTicksMin;
+  const { leaderContactAt, now } = timers;
+  return leaderContactAt !== undefined && now - leaderContactAt < options.electionTicksMin;
 }
 
 /**

@@ -46,8 +46,9 @@ export function electionOf(state: RaftState): ElectionStatus {
  */
 export function heardPeers({ leadership, options }: RaftState): NodeId[] {
   const peers = [...(leadership?.progress.values() ?? [])];
-  const since = Math.max(...peers.map(({ heardAt }) => heardAt)) - options.electionTicksMax;
-  return peers.filter(({ heardAt }) => heardAt >= since).map(({ id }) => id);
+  const since =
+    Math.max(...peers.map(({ lastContactAt }) => lastContactAt)) - options.electionTicksMax;
+  return peers.filter(({ lastContactAt }) => lastContactAt >= since).map(({ id }) => id);
 }
 
 function progressOf(state: RaftState, leadership: LeaderState): Record<string, ProgressStatus> {

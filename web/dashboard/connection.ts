@@ -8,7 +8,7 @@ import type { Part, Questions, Reply } from '../../src/lab/recording/store-view.
 
 export interface ConnectionListeners {
   /** `isNew`: these are all events that the server remembers, and older ones are void. */
-  readonly hear: (events: readonly RecordedEvent[], isNew: boolean) => void;
+  readonly onEvents: (events: readonly RecordedEvent[], isNew: boolean) => void;
   readonly tell: (isConnected: boolean) => void;
 }
 
@@ -45,7 +45,7 @@ export class ServerConnection {
       this.#listeners.tell(true);
     });
     source.addEventListener('message', ({ data }: MessageEvent<string>) => {
-      this.#listeners.hear(JSON.parse(data) as readonly RecordedEvent[], isNew);
+      this.#listeners.onEvents(JSON.parse(data) as readonly RecordedEvent[], isNew);
       isNew = false;
     });
     source.addEventListener('error', () => {

@@ -50,7 +50,9 @@ let shown: MembersEvent | undefined;
 let chosen: Choice = [''];
 let toldAt = Number.NEGATIVE_INFINITY;
 
-const connection = given.isLive ? new ServerConnection({ hear, tell: tellConnection }) : undefined;
+const connection = given.isLive
+  ? new ServerConnection({ onEvents, tell: tellConnection })
+  : undefined;
 const cut = (links: readonly (readonly [string, string])[]): void => {
   order(...links.map((between): Order => ({ order: 'link', between, fault: 'cut' })));
 };
@@ -136,14 +138,14 @@ function begin(): number {
   return projector.events[0]?.at ?? 0;
 }
 
-function hear(events: readonly RecordedEvent[], isNew: boolean): void {
+function onEvents(events: readonly RecordedEvent[], isNew: boolean): void {
   if (isNew) {
     remember(events);
   } else {
     projector.add(events);
     chronicle.add(events);
   }
-  playhead.hear(projector.endsAt, { screenMs: performance.now(), isNew });
+  playhead.onEvents(projector.endsAt, { screenMs: performance.now(), isNew });
   const tooOld = projector.endsAt - rememberedMs;
   if (begin() < tooOld - spareMs) remember(projector.eventsFrom(tooOld));
 }

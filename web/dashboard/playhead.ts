@@ -25,7 +25,7 @@ export class Playhead {
    * A live cluster was as far as `at` when the screen's clock said `screenMs`. With `isNew` it may
    * be another cluster, whose clock began later.
    */
-  hear(at: number, { screenMs, isNew }: { screenMs: number; isNew: boolean }): void {
+  onEvents(at: number, { screenMs, isNew }: { screenMs: number; isNew: boolean }): void {
     this.#ahead = isNew ? at - screenMs : Math.max(this.#ahead, at - screenMs);
   }
 

@@ -70,7 +70,7 @@ function startAtHost(
   clock: Clock,
 ): Execution {
   const { port1, port2 } = new MessageChannel();
-  let isHeard = false;
+  let hasResponded = false;
   let onEnd: (end: IncarnationEnd) => void;
   const ended = new Promise<IncarnationEnd>((resolve) => {
     onEnd = resolve;
@@ -81,22 +81,22 @@ function startAtHost(
     spec.inheritance,
   );
   port1.on('message', (message: IncarnationEnd | 'heard') => {
-    isHeard = true;
+    hasResponded = true;
     if (message !== 'heard') onEnd(message);
   });
   // The event loop first reads the messages that arrived while this thread was busy.
-  const look = (): unknown => afterInput(() => isHeard || void host.close());
+  const look = (): unknown => afterInput(() => hasResponded || void host.close());
   return {
     handles: [port1, ...(host.thread ? [host.thread] : [])],
     end() {
-      if (isHeard) return;
+      if (hasResponded) return;
       port1.postMessage('end');
       // An actor that blocks the thread for this long blocks all others there, so the thread ends.
       const timer = clock.setTimer(spec.shutdownTimeoutMs, look);
       void ended.then(() => timer[Symbol.dispose]());
     },
     ended: ended.then(({ error }) => {
-      isHeard = true;
+      hasResponded = true;
       port1.close();
       registration[Symbol.dispose]();
       return { error: error && unpackError(error), exitCode: 0 };

@@ -69,8 +69,8 @@ export const onceOptions: OptionTable<{
 }> = { signal: optional(abortSignal), when: optional(callback) };
 
 /** One registration. */
-interface Hearer<E> {
-  hear(event: E): void;
+interface Subscriber<E> {
+  handleEvent(event: E): void;
   /** Called when the source ends. Only a wait needs it. */
   end?(reason: unknown): void;
 }
@@ -82,7 +82,7 @@ interface Hearer<E> {
  * next tick, where it is an uncaught exception, as for an `EventTarget` of Node.js.
  */
 export class EventHub<E extends TaggedEvent> implements EventSource<E> {
-  readonly #hearers: Map<string | symbol, Set<Hearer<E>>> = new Map();
+  readonly #subscribers: Map<string | symbol, Set<Subscriber<E>>> = new Map();
   readonly #kind: Option<string>;
   #closed: { readonly reason: unknown } | undefined;
 
@@ -94,19 +94,19 @@ export class EventHub<E extends TaggedEvent> implements EventSource<E> {
   /** The number of listeners and waits. */
   get listenerCount(): number {
     let count = 0;
-    for (const hearers of this.#hearers.values()) count += hearers.size;
+    for (const subscribers of this.#subscribers.values()) count += subscribers.size;
     return count;
   }
 
   on<K extends E['kind']>(kind: K, listener: Listener<EventOf<E, K>>): Disposable {
     checkOption(this.#kind, 'kind', kind);
     checkOption(callback, 'listener', listener);
-    return this.#add(kind, { hear: (event) => listener(event as EventOf<E, K>) });
+    return this.#add(kind, { handleEvent: (event) => listener(event as EventOf<E, K>) });
   }
 
   onAny(listener: Listener<E>): Disposable {
     checkOption(callback, 'listener', listener);
-    return this.#add(anyKind, { hear: (event) => listener(event) });
+    return this.#add(anyKind, { handleEvent: (event) => listener(event) });
   }
 
   once<K extends E['kind']>(
@@ -127,7 +127,7 @@ export class EventHub<E extends TaggedEvent> implements EventSource<E> {
         reject(reason);
       };
       const abort = (): void => end(signal?.reason);
-      const hear = (event: E): void => {
+      const handleEvent = (event: E): void => {
         const found = event as EventOf<E, K>;
         try {
           if (when !== undefined && !when(found as never)) return;
@@ -138,44 +138,44 @@ export class EventHub<E extends TaggedEvent> implements EventSource<E> {
         stop();
         resolve(found);
       };
-      const registration = this.#add(kind, { hear, end });
+      const registration = this.#add(kind, { handleEvent, end });
       const listener = signal && onAbort(signal, abort);
     });
   }
 
   /** Tells the listeners of `event.kind`, then those of every kind. After `close`: nobody. */
   emit(event: E): void {
-    this.#tell(this.#hearers.get(event.kind), event);
-    this.#tell(this.#hearers.get(anyKind), event);
+    this.#tell(this.#subscribers.get(event.kind), event);
+    this.#tell(this.#subscribers.get(anyKind), event);
   }
 
   /** Ends the source: forgets the listeners, rejects the waits with `reason`. May be repeated. */
   close(reason: unknown): void {
     if (this.#closed) return;
     this.#closed = { reason };
-    for (const hearers of this.#hearers.values()) {
-      for (const hearer of hearers) hearer.end?.(reason);
+    for (const subscribers of this.#subscribers.values()) {
+      for (const subscriber of subscribers) subscriber.end?.(reason);
     }
-    this.#hearers.clear();
+    this.#subscribers.clear();
   }
 
-  #add(key: string | symbol, hearer: Hearer<E>): Disposable {
+  #add(key: string | symbol, subscriber: Subscriber<E>): Disposable {
     if (this.#closed) return { [Symbol.dispose]: () => {} };
-    const hearers = this.#hearers.get(key) ?? new Set();
-    this.#hearers.set(key, hearers.add(hearer));
+    const subscribers = this.#subscribers.get(key) ?? new Set();
+    this.#subscribers.set(key, subscribers.add(subscriber));
     return {
       [Symbol.dispose]: () => {
-        hearers.delete(hearer);
+        subscribers.delete(subscriber);
       },
     };
   }
 
-  #tell(hearers: ReadonlySet<Hearer<E>> | undefined, event: E): void {
-    if (hearers === undefined || hearers.size === 0) return;
+  #tell(subscribers: ReadonlySet<Subscriber<E>> | undefined, event: E): void {
+    if (subscribers === undefined || subscribers.size === 0) return;
     // A copy: a listener may add or dispose of others, and they start or stop with the next event.
-    for (const hearer of [...hearers]) {
+    for (const subscriber of [...subscribers]) {
       try {
-        if (hearers.has(hearer)) hearer.hear(event);
+        if (subscribers.has(subscriber)) subscriber.handleEvent(event);
       } catch (error) {
         throwLater(error);
       }

@@ -43,7 +43,7 @@ export class Screen implements Disposable {
     process.on('exit', this.#restore);
     if (!this.#streams.input.isTTY) return;
     this.#streams.input.setRawMode?.(true);
-    this.#streams.input.on('data', this.#hear);
+    this.#streams.input.on('data', this.#handleInput);
     this.#streams.input.resume();
   }
 
@@ -70,14 +70,14 @@ export class Screen implements Disposable {
     const { input, output } = this.#streams;
     output.off('resize', this.#events.onResize);
     if (input.isTTY) {
-      input.off('data', this.#hear);
+      input.off('data', this.#handleInput);
       input.setRawMode?.(false);
       input.pause();
     }
     output.write(leave);
   };
 
-  readonly #hear = (bytes: Buffer | string): void => {
+  readonly #handleInput = (bytes: Buffer | string): void => {
     // Keys such as F5 send a sequence with digits, which nobody has typed.
     for (const key of stripVTControlCharacters(bytes.toString())) {
       if (key === ctrlC) interruptSelf();

@@ -261,7 +261,7 @@ export class Requests {
     }
     const batch = this.#sender.batchOf(frame.correlationId);
     if (batch === undefined) return;
-    this.routing.heard(nodeId);
+    this.routing.recordContact(nodeId);
     try {
       if (frame.kind === clientFrame.writeReply) this.#answered(batch, frame);
       else if (frame.kind === clientFrame.partOfReply) this.#answeredInPart(batch, frame);

@@ -140,7 +140,7 @@ export class Routing {
   }
 
   /** The node has answered. */
-  heard(id: NodeId): void {
+  recordContact(id: NodeId): void {
     if (this.#probeAtMs.size > 0) this.#probeAtMs.delete(id);
   }
 

@@ -20,7 +20,7 @@ export class SecondClient extends SimClient {
   }
 
   override receive(frame: SimFrame): void {
-    if (this.#thread.hears(frame)) super.receive(frame);
+    if (this.#thread.receives(frame)) super.receive(frame);
   }
 
   override endTick(): boolean {

@@ -265,7 +265,7 @@ export class SimThread extends SimClient implements Surroundings {
   }
 
   override receive(frame: SimFrame): void {
-    if (this.hears(frame)) super.receive(frame);
+    if (this.receives(frame)) super.receive(frame);
   }
 
   override endTick(): boolean {
@@ -273,7 +273,7 @@ export class SimThread extends SimClient implements Surroundings {
   }
 
   /** A frame has come for one of its clients. False if nobody will read it. */
-  hears(frame: SimFrame): boolean {
+  receives(frame: SimFrame): boolean {
     if (this.hasCrashed) frame.settle();
     else if (news.has(frame.kind)) this.#host.faults.moment(this, 'hears');
     return !this.hasCrashed;

@@ -90,8 +90,10 @@ export function advanceChange(state: RaftState, leadership: LeaderState): void {
 export function isCaughtUp({ leadership, timers, options }: RaftState, id: NodeId): boolean {
   const peer = leadership?.progress.get(id);
   if (leadership === undefined || peer?.state !== 'replicate') return false;
-  const isHeard = timers.now - peer.heardAt < options.electionTicksMin;
-  return isHeard && peer.matchIndex >= Math.max(leadership.catchUpIndex, leadership.termStartIndex);
+  const isResponsive = timers.now - peer.lastContactAt < options.electionTicksMin;
+  return (
+    isResponsive && peer.matchIndex >= Math.max(leadership.catchUpIndex, leadership.termStartIndex)
+  );
 }
 
 function appendConfiguration(

@@ -11,13 +11,13 @@ import { confirmReads } from '../reads/read-index.js';
 import type { ProposeResult, TransferResult } from '../ready.js';
 import { handleReachable, orderTakeover, sendHeartbeat } from '../replication.js';
 import { scheduleRetry } from '../retransmission.js';
-import { hearPeer, type LeaderState, type RaftState } from '../state.js';
+import { type LeaderState, type RaftState, recordPeerContact } from '../state.js';
 import { becomeFollower } from './transition.js';
 
 /** Time passes for a leader. */
 export function tickLeader(state: RaftState, leadership: LeaderState): void {
   const { timers, options } = state;
-  if (options.checkQuorum && !hearsQuorum(state, leadership)) {
+  if (options.checkQuorum && !hasRecentQuorumContact(state, leadership)) {
     // Dissertation 6.2: clients of a leader without quorum would wait for nothing.
     becomeFollower(state, state.currentTerm);
     return;
@@ -99,7 +99,7 @@ export function handleHeartbeatResponse(
   state: RaftState,
   message: MessageOf<'heartbeat-response'>,
 ): void {
-  const peer = hearPeer(state, message.from);
+  const peer = recordPeerContact(state, message.from);
   if (peer === undefined) return;
   peer.ackedSentAt = Math.max(peer.ackedSentAt, message.sentAt);
   peer.answeredQuestion = Math.max(peer.answeredQuestion, message.readId);
@@ -108,14 +108,14 @@ export function handleHeartbeatResponse(
 }
 
 /** True when a quorum was heard within the shortest election timeout (CheckQuorum). */
-export function hearsQuorum(
+export function hasRecentQuorumContact(
   { id, configuration, timers, options }: RaftState,
   leadership: LeaderState,
 ): boolean {
-  const heardAt = quorumValue(configuration, (voter) =>
+  const lastContactAt = quorumValue(configuration, (voter) =>
     voter === id
       ? timers.now
-      : (leadership.progress.get(voter)?.heardAt ?? Number.NEGATIVE_INFINITY),
+      : (leadership.progress.get(voter)?.lastContactAt ?? Number.NEGATIVE_INFINITY),
   );
-  return timers.now - heardAt < options.electionTicksMin;
+  return timers.now - lastContactAt < options.electionTicksMin;
 }

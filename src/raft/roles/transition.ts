@@ -46,7 +46,7 @@ export function followLeader(state: RaftState, leaderId: NodeId): void {
   }
   state.timers.electionResetAt = state.timers.now;
   state.timers.electionNotBefore = 0;
-  state.timers.leaderHeardAt = state.timers.now;
+  state.timers.leaderContactAt = state.timers.now;
   state.timers.isLeaderQuiescent = false;
 }
 

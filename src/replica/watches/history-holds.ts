@@ -33,7 +33,7 @@ export class HistoryHolds {
   }
 
   /** The clients that `expect` has named, and that have said nothing since. */
-  get unheard(): ActorId[] {
+  get unreported(): ActorId[] {
     return Array.from(this.#clients).flatMap(([actor, { serial }]) => (serial === 0 ? actor : []));
   }
 

@@ -111,10 +111,10 @@ export class Watches {
   /** The question may have been lost. A client that is only busy is not asked for ever. */
   askAgain(ticks: number): void {
     if (this.#asksLeft === 0 || ticks < this.#askAtTick) return;
-    const { unheard } = this.#holds;
-    this.#asksLeft = unheard.length === 0 ? 0 : this.#asksLeft - 1;
+    const { unreported } = this.#holds;
+    this.#asksLeft = unreported.length === 0 ? 0 : this.#asksLeft - 1;
     this.#askAtTick = ticks + askEveryTicks;
-    for (const actor of unheard) this.#ask(actor);
+    for (const actor of unreported) this.#ask(actor);
   }
 
   #ask(actor: ActorId): void {

@@ -282,7 +282,7 @@ class Gateway implements Behavior, ConnectionOwner {
     if (owner === undefined) this.#welcome(connection, notice);
     else if (notice.kind === 'call') return this.#reception.call(connection, notice);
     else if (notice.kind === 'cancel') connection.calls.get(notice.id)?.abort();
-    else if (notice.kind === 'ready') this.#holds.heard(owner);
+    else if (notice.kind === 'ready') this.#holds.recordContact(owner);
     else if (notice.kind === 'bye') {
       this.#clients.delete(owner);
       this.#owners.left(owner);

@@ -33,13 +33,13 @@ export class GatewayHolds {
     this.#serial = (incarnation % 2 ** 12) * 2 ** 40;
   }
 
-  /** Keeps all history for these owners, until `heard` or `forget`. */
+  /** Keeps all history for these owners, until `recordContact` or `forget`. */
   expect(owners: readonly string[]): void {
     for (const owner of owners) this.#awaited.add(owner);
     this.#update();
   }
 
-  heard(owner: string): void {
+  recordContact(owner: string): void {
     if (this.#awaited.delete(owner)) this.#update();
   }
 

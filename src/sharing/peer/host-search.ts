@@ -18,7 +18,12 @@ import { lockDirectory } from '../../storage/owner/lock.js';
 import { storageFailure } from '../../storage/storage-error.js';
 import { type Hello, storeReplaced, type Welcome } from '../socket/notices.js';
 import { isSecret, type PipeKey, readPipeKey, strangeHost } from '../socket/pipe-key.js';
-import { askToYield, hearAsking, type SocketFolder, yieldName } from '../socket/socket-folder.js';
+import {
+  askToYield,
+  handleHostRequest,
+  type SocketFolder,
+  yieldName,
+} from '../socket/socket-folder.js';
 import { showBusy, sleepWhileBusy } from './busy-signal.js';
 import { HostConnection } from './host-connection.js';
 import type { Hosted, SharedDirectory } from './hosted.js';
@@ -210,7 +215,8 @@ export class HostSearch {
       // That of a command that was killed.
       folder.removeWithDrafts(yieldName);
       // It listens for as long as it has a lock, so that no program is refused in between.
-      if (isOperator) this.#yieldListener = await folder.listen(yieldName, this.#hearProgram);
+      if (isOperator)
+        this.#yieldListener = await folder.listen(yieldName, this.#handleProgramConnection);
       this.hosted = await host();
       this.#locked = undefined;
       return true;
@@ -222,8 +228,8 @@ export class HostSearch {
     }
   }
 
-  readonly #hearProgram = (socket: Connection): void => {
-    hearAsking(this.#folder, socket, () => this.onAsked());
+  readonly #handleProgramConnection = (socket: Connection): void => {
+    handleHostRequest(this.#folder, socket, () => this.onAsked());
   };
 
   /**

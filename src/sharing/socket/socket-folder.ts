@@ -216,7 +216,11 @@ export async function askToYield(folder: SocketFolder): Promise<boolean> {
 }
 
 /** The side of the command. It calls back if the connection is that of `askToYield`. */
-export function hearAsking(folder: SocketFolder, socket: Connection, onAsked: () => void): void {
+export function handleHostRequest(
+  folder: SocketFolder,
+  socket: Connection,
+  onAsked: () => void,
+): void {
   const { files, hasSocketFiles } = folder.system;
   if (hasSocketFiles) {
     socket.destroy();

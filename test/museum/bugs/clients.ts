@@ -129,7 +129,7 @@ export const clients: readonly Exhibit[] = [
     edits: [
       {
         file: 'raft/election.js',
-        find: 'return state.options.checkQuorum && !isTransfer && hearsLeader(state);',
+        find: 'return state.options.checkQuorum && !isTransfer && hasRecentLeaderContact(state);',
         replace: 'return false;',
       },
       {

@@ -104,8 +104,8 @@ export const elections: readonly Exhibit[] = [
     edits: [
       {
         file: 'raft/roles/transition.js',
-        find: 'state.timers.leaderHeardAt = state.timers.now;',
-        replace: 'state.timers.leaderHeardAt = state.timers.now;\n    state.votedFor = leaderId;',
+        find: 'state.timers.leaderContactAt = state.timers.now;',
+        replace: 'state.timers.leaderContactAt = state.timers.now;\n    state.votedFor = leaderId;',
       },
     ],
   },

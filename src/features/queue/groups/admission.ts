@@ -79,13 +79,13 @@ export class Admission {
     this.task = new Task(scope.presence, () => this.step());
   }
 
-  hearNotice(isDeleted: boolean): void {
+  handleNotice(isDeleted: boolean): void {
     if (isDeleted) this.#isInHand = true;
     else this.task.wake(this.#waitMs);
   }
 
   /** The one that has led may be gone. */
-  hearDeparture(): void {
+  handleWorkerDeparture(): void {
     this.#role = 'listed';
   }
 

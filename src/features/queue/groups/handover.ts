@@ -105,7 +105,7 @@ export class Handover {
   }
 
   /** A step of the admission ends by deleting its notices. */
-  hearNotice(isDeleted: boolean): void {
+  handleNotice(isDeleted: boolean): void {
     if (isDeleted) this.#waiting?.abort();
     else this.#hasNews = true;
   }

@@ -31,7 +31,7 @@ export class Trimming {
     this.task = new Task(scope.presence, () => this.#step());
   }
 
-  hearFailure(): void {
+  handleJobFailure(): void {
     const delayMs = this.#bounds.failedBytesMax === undefined ? 0 : listMs;
     this.task.wake(this.#scope.turns.waitMs + delayMs);
   }

@@ -54,7 +54,7 @@ export class Upkeep {
   readonly #trimming: Trimming;
   /** The last value of each counter of waiting jobs that the watch has told. */
   readonly #entered = new Map<string, number>();
-  #heardAtMs = 0;
+  #lastEventAtMs = 0;
   /** Where the first watch begins. */
   #firstRevision: number | undefined;
 
@@ -128,21 +128,21 @@ export class Upkeep {
     const { jobStore, claims, presence, turns } = this.#parts;
     const path = jobStore.pathOf(change.key);
     const isDeleted = change.type === 'delete';
-    if (path.startsWith('meta/entered/waiting')) this.#hearJobs(change);
+    if (path.startsWith('meta/entered/waiting')) this.#handleJobChange(change);
     else if (path.startsWith(keys.noticePath)) {
-      this.#admission.hearNotice(isDeleted);
-      this.#parts.handover.hearNotice(isDeleted);
+      this.#admission.handleNotice(isDeleted);
+      this.#parts.handover.handleNotice(isDeleted);
     } else if (path.startsWith(keys.stoppingPath)) this.#gracePeriods.handle(change);
     else if (path === keys.refundPath) claims.handleRefund();
     else if (path.startsWith(keys.parkedPath)) claims.handleParked();
     else if (path.startsWith('meta/entered/delayed')) this.#promotion.wake(turns.waitMs);
-    else if (path.startsWith('meta/entered/failed')) this.#trimming.hearFailure();
+    else if (path.startsWith('meta/entered/failed')) this.#trimming.handleJobFailure();
     else if (path.startsWith(keys.schedulePath)) this.#timetable.hear(change);
     else if (path.startsWith(keys.nextPath)) {
       this.#successors.hear(change, this.#noticedIn(commit));
-    } else if (path === keys.fencePath) claims.hearFence(change.revision);
+    } else if (path === keys.fencePath) claims.handleFence(change.revision);
     else if (change.key === presence.key && isDeleted) presence.lose();
-    else if (path.startsWith(keys.workerPath)) this.#hearWorker(change);
+    else if (path.startsWith(keys.workerPath)) this.#handleWorkerChange(change);
     else if (/^meta\/departed\/(?!failed)/.test(path) && !isDeleted) {
       this.#repair.wake(turns.waitMs + repairMs);
       this.#successors.checkAll();
@@ -150,9 +150,9 @@ export class Upkeep {
   }
 
   /** `activeMax` needs the slots of a newcomer at once. Too many are safe until the list is read. */
-  #hearWorker(change: KeyChange): void {
+  #handleWorkerChange(change: KeyChange): void {
     const { jobStore, turns } = this.#parts;
-    if (change.type === 'delete') this.#admission.hearDeparture();
+    if (change.type === 'delete') this.#admission.handleWorkerDeparture();
     else if (change.version === 1)
       turns.slots += slotsOf([jobStore.records.fromValue(change.value)]);
     this.#recovery.task.wake(turns.waitMs);
@@ -165,7 +165,7 @@ export class Upkeep {
   }
 
   /** The counter gives each job a number, and the numbers go round among the workers. */
-  #hearJobs(change: KeyChange): void {
+  #handleJobChange(change: KeyChange): void {
     const { jobStore, claims, turns } = this.#parts;
     if (change.type === 'delete') return;
     const { key, version } = change;
@@ -177,8 +177,8 @@ export class Upkeep {
     const count = value - before;
     const share = turns.shareOf(offset + before, offset + value);
     const delayMs = turns.claimMs(offset + value);
-    const isInStream = nowMs() - this.#heardAtMs < streamMs;
-    this.#heardAtMs = nowMs();
+    const isInStream = nowMs() - this.#lastEventAtMs < streamMs;
+    this.#lastEventAtMs = nowMs();
     if (isInStream && count > 1) claims.wake(turns.claimMs(offset + version));
     else if (share >= count) claims.wake();
     else claims.wake(Math.max(delayMs, turnMs.claim), share);

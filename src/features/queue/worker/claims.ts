@@ -125,7 +125,7 @@ export class Claims {
   }
 
   /** A rule has changed, or a running job was cancelled. */
-  hearFence(revision: number): void {
+  handleFence(revision: number): void {
     if (this.#fence === undefined || revision > this.#fence.revision) this.invalidate();
   }
 
