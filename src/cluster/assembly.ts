@@ -37,7 +37,7 @@ import { directoryOptionsOf } from './directories/directory-options.js';
 import { type LogCapacity, logCapacityOf } from './directories/log-capacity.js';
 import { NodeDirectories } from './directories/node-directories.js';
 import { withStoredCodec } from './directories/stored-codec.js';
-import { storedRoster } from './directories/stored-roster.js';
+import { storedMembershipRecord } from './directories/stored-roster.js';
 import { Elections } from './elections.js';
 import { stopThreadsForExit } from './exit-stop.js';
 import { NetworkFaults } from './faults/network-faults.js';
@@ -117,7 +117,7 @@ export class Assembly implements AsyncDisposable {
     if (options.threads === 0) this.supervisor.space.clock.followFakeTime();
     const router = this.supervisor.allocateRouter();
     const allocateActor = (): number => this.supervisor.allocateActor();
-    this.members = new ClusterMembers(options, allocateActor, storedRoster(options));
+    this.members = new ClusterMembers(options, allocateActor, storedMembershipRecord(options));
     this.#board = new FailureBoard(this.members.failures, this.members.table);
     this.corruption = new CorruptionMonitor(this, options.corruptionCheckMs);
     this.networkFaults = new NetworkFaults({

@@ -21,7 +21,7 @@ import { reserveStoreMemory } from '../state-machine/memory/memory.js';
 import { slotsMax } from '../state-machine/memory/published.js';
 import { createMemory, type MemoryStorageBuffers } from '../storage/index.js';
 import { isRoleOrGroup, MemberList, type ReportedMembership } from './membership/member-list.js';
-import type { Roster } from './membership/roster.js';
+import type { MembershipRecord } from './membership/roster.js';
 import type { ResolvedOptions } from './options.js';
 import { reservationOf } from './reservation.js';
 import { StoreMemories } from './store-memories.js';
@@ -64,16 +64,20 @@ export class ClusterMembers {
   readonly #clients = new Map<number, string>();
   readonly #clientActors = new Map<string, number>();
 
-  /** `roster` is what an earlier run has left. Without it, all nodes are founders. */
-  constructor(options: ResolvedOptions, allocateActor: () => number, roster?: Roster) {
+  /** `membershipRecord` is what an earlier run has left. Without it, all nodes are founders. */
+  constructor(
+    options: ResolvedOptions,
+    allocateActor: () => number,
+    membershipRecord?: MembershipRecord,
+  ) {
     this.#options = options;
     this.table = createMemberTable(options.nodes.map((id) => ({ id, actor: allocateActor() })));
     for (const row of this.table.all) this.#nodes.set(row.id, createNode(row, this.table, options));
     this.stores = new StoreMemories(this.nodes.map(({ storeMemory }) => storeMemory));
     const isClient = (name: string): boolean =>
       this.#clientActors.has(name) || isGeneratedName(name);
-    this.list = new MemberList({ nodes: options.nodes, roster, isClient });
-    if (roster !== undefined) this.#publish();
+    this.list = new MemberList({ nodes: options.nodes, membershipRecord, isClient });
+    if (membershipRecord !== undefined) this.#publish();
   }
 
   /** Voters and learners, the oldest first. */

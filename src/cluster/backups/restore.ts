@@ -32,7 +32,7 @@ import { isKnown } from '../directories/logged-members.js';
 import { refound } from '../directories/refounding.js';
 import { findingIn, surveyOf } from '../directories/survey.js';
 import { finishReplacement, replaceNodes } from '../directories/upgrade.js';
-import type { Roster } from '../membership/roster.js';
+import type { MembershipRecord } from '../membership/roster.js';
 import { unconstrainedStoreBytes } from '../memory-limit.js';
 import type { ResolvedOptions } from '../options.js';
 import { isLimited } from '../reservation.js';
@@ -122,18 +122,20 @@ export function* replaceFrom(
   if (layout?.stored === undefined) return yield* replaceNodes(fs, replacements, contents);
   yield* refound(
     fs,
-    { layout, roster: withoutJoint(layout.stored), nodes: replacements },
+    { layout, membershipRecord: withoutJoint(layout.stored), nodes: replacements },
     contents,
   );
 }
 
 /** The nodes of a change that was cut off are removed at the next start, unless they vote. */
-function withoutJoint(roster: Roster): Roster {
-  const { voters, learners: known } = roster.configuration;
-  const learners = roster.nodes.filter((id) => !voters.includes(id));
-  const tentative = learners.filter((id) => roster.tentative.includes(id) || !known.includes(id));
+function withoutJoint(membershipRecord: MembershipRecord): MembershipRecord {
+  const { voters, learners: known } = membershipRecord.configuration;
+  const learners = membershipRecord.nodes.filter((id) => !voters.includes(id));
+  const tentative = learners.filter(
+    (id) => membershipRecord.tentative.includes(id) || !known.includes(id),
+  );
   const isSettled = tentative.length === 0;
-  return { ...roster, tentative, configuration: { voters, learners }, isSettled };
+  return { ...membershipRecord, tentative, configuration: { voters, learners }, isSettled };
 }
 
 /**

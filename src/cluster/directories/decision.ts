@@ -11,12 +11,12 @@ import { hasQuorum } from '../../raft/quorum.js';
 import { leadingNodes } from '../../storage/directory/identity.js';
 import { mostUpToDate } from '../../storage/node-contents.js';
 import { isLoss, repairOf, withRecovery, withRepair } from '../../storage/storage-error.js';
-import type { Roster } from '../membership/roster.js';
+import type { MembershipRecord } from '../membership/roster.js';
 import { foldersOf } from './found-clusters.js';
 import { commonParentOf, homeOf, listOf, type Places, signpostIn } from './layout.js';
 import {
   contradicts,
-  foundingRoster,
+  initialMembershipRecord,
   isKnown,
   type Known,
   oldCopiesAmong,
@@ -25,7 +25,7 @@ import {
   votersOf,
 } from './logged-members.js';
 import { rivalRecoveries } from './rival-recoveries.js';
-import { type Finding, findingIn, rosterIn, type Survey } from './survey.js';
+import { type Finding, findingIn, membershipRecordIn, type Survey } from './survey.js';
 
 /** The directory that a node is given, and why the node may not use it, if so. */
 export interface NodeVerdict extends Finding {
@@ -65,23 +65,27 @@ export function decide(survey: Survey, places: Places, failures: Failures = new 
   const [first] = leading;
   if (first === undefined) return withoutNodes(survey, places, found);
   const { clusterId, nodes: founders } = first.identity;
-  const roster = stored ?? foundingRoster(Object.keys(directories));
-  if (listOf(founders) !== listOf(roster.founders)) {
+  const membershipRecord = stored ?? initialMembershipRecord(Object.keys(directories));
+  if (listOf(founders) !== listOf(membershipRecord.founders)) {
     return refuse(otherNodes(Object.keys(directories), first.directory, founders));
   }
   const logs = readableAmong(leading);
   const best = logs.length > 0 ? mostUpToDate(logs) : undefined;
-  const present = best?.configuration ?? roster.configuration;
+  const present = best?.configuration ?? membershipRecord.configuration;
   const nodes = judge(survey, found, { clusterId, founders, present });
   const serves = (id: NodeId): boolean => nodes.some((one) => one.nodeId === id && !one.refusal);
-  const hasMajority = [roster.configuration, present].every((one) => hasQuorum(one, serves));
-  if (hasMajority && !(best && contradicts(roster, best))) {
+  const hasMajority = [membershipRecord.configuration, present].every((one) =>
+    hasQuorum(one, serves),
+  );
+  if (hasMajority && !(best && contradicts(membershipRecord, best))) {
     return { kind: 'open', clusterId, leading, nodes };
   }
   const refusals = hasMajority ? [] : nodes.flatMap(({ refusal }) => refusal ?? []);
   // The nodes of format 1 are refused only because of the others.
   const cause = refusals.find(({ code }) => code !== 'RAFT_STORAGE_FAILED') ?? refusals[0];
-  const error = cause ? (withRecovery(cause) as RaftError) : atOdds(roster, best ?? first);
+  const error = cause
+    ? (withRecovery(cause) as RaftError)
+    : atOdds(membershipRecord, best ?? first);
   return { kind: 'recover', error, clusterId, leading, nodes };
 }
 
@@ -184,13 +188,13 @@ function traceOf(
   if (root === undefined) return undefined;
   const home = findingIn(survey, root);
   const ids = Object.keys(founders);
-  const signpost = home.rosters.find(({ path }) => path === signpostIn(root, ids));
+  const signpost = home.membershipRecords.find(({ path }) => path === signpostIn(root, ids));
   if (signpost?.error !== undefined) return traceIn(root, `a damaged ${basename(signpost.path)}`);
   if (survey.isPerNode) return undefined;
   if (home.identity !== undefined) return traceIn(root, `the files of ${home.identity.nodeId}`);
   // It may be a successor of the founders, if nothing says whose it is.
   const nameless = foldersOf(survey).find((folder) => {
-    const isNamed = folder.identity ?? rosterIn(folder)?.record;
+    const isNamed = folder.identity ?? membershipRecordIn(folder)?.record;
     return !isNamed && folder.names.some((name) => dataFile.test(name));
   });
   if (nameless) return traceIn(root, `a log without a sound identity in ${nameless.directory}`);
@@ -210,7 +214,9 @@ function hasOneOf(ids: readonly NodeId[]): (folder: Known) => boolean {
   return (folder) => {
     const { identity, directory } = folder;
     // A cluster that is at home elsewhere may have put a node here.
-    const isGuest = Object.values(rosterIn(folder)?.record?.paths ?? {}).includes(directory);
+    const isGuest = Object.values(membershipRecordIn(folder)?.record?.paths ?? {}).includes(
+      directory,
+    );
     return !isGuest && identity.nodes.some((id) => ids.includes(id));
   };
 }
@@ -245,11 +251,11 @@ export function allLost({ founders, directories }: Places): RaftError {
   return new RaftError('RAFT_STORAGE_LOST', message, { details: { directory } });
 }
 
-function atOdds(roster: Roster, { directory, log }: Known): RaftError {
-  const logged = listOf(votersOf(log?.configuration ?? roster.configuration));
+function atOdds(membershipRecord: MembershipRecord, { directory, log }: Known): RaftError {
+  const logged = listOf(votersOf(log?.configuration ?? membershipRecord.configuration));
   const message =
     `the newest log, in ${directory}, has the voters ${logged}, but members.json has the nodes ` +
-    `${listOf(roster.nodes)}; one of the two is an old copy. Bring the newer directories back. ` +
+    `${listOf(membershipRecord.nodes)}; one of the two is an old copy. Bring the newer directories back. ` +
     'If they are lost for good, run `balsa member recover`';
   return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { directory } });
 }

@@ -8,10 +8,16 @@
 import { isAbsolute, join, resolve } from 'node:path';
 import type { NodeId } from '../../raft/index.js';
 import { leadingNodes } from '../../storage/directory/identity.js';
-import type { RosterRecord } from '../../storage/directory/roster-file.js';
+import type { StoredMembership } from '../../storage/directory/roster-file.js';
 import { type Directories, listOf, type Places, pathIn, signpostIn } from './layout.js';
 import { hasRemoved, isKnown, type Known, recordFromLogs } from './logged-members.js';
-import { type Finding, findingIn, type RosterFile, rosterIn, type Survey } from './survey.js';
+import {
+  type Finding,
+  findingIn,
+  type MembersFile,
+  membershipRecordIn,
+  type Survey,
+} from './survey.js';
 
 export interface FoundCluster extends Places {
   readonly clusterId: string;
@@ -27,12 +33,12 @@ export interface FoundCluster extends Places {
 
 /** The largest comes first. Throws `RAFT_STORAGE_NEWER` for a roster of a later release. */
 export function clustersIn(survey: Survey): FoundCluster[] {
-  const files = [...survey.findings.values()].flatMap(({ rosters }) => rosters);
+  const files = [...survey.findings.values()].flatMap(({ membershipRecords }) => membershipRecords);
   const newer = files.find(({ error }) => error?.code === 'RAFT_STORAGE_NEWER');
   if (newer !== undefined) throw newer.error;
   const seeds = seedsOf(survey);
-  const namesOf = ({ identity, rosters }: Finding): readonly NodeId[] =>
-    identity?.nodes ?? rosters[0]?.record?.founders ?? [];
+  const namesOf = ({ identity, membershipRecords }: Finding): readonly NodeId[] =>
+    identity?.nodes ?? membershipRecords[0]?.record?.founders ?? [];
   const families = new Map<string, Finding[]>();
   for (const seed of seeds) {
     const key = listOf(namesOf(seed));
@@ -63,7 +69,7 @@ export function seedsOf(survey: Survey): Finding[] {
   const folders = foldersOf(survey).filter((folder) => {
     if (root === undefined) return true;
     const { directory, identity } = folder;
-    const { record } = rosterIn(folder) ?? {};
+    const { record } = membershipRecordIn(folder) ?? {};
     const name = (identity ? [identity.nodeId] : record?.nodes)?.find((id) => {
       return directory === join(root, id);
     });
@@ -72,16 +78,18 @@ export function seedsOf(survey: Survey): Finding[] {
     return pathIn(record?.paths ?? {}, name) !== directory || pathIn(given, name) === directory;
   });
   const home = root === undefined ? undefined : findingIn(survey, root);
-  const signposts = (home?.rosters ?? []).map((file): Finding => {
-    return { directory: file.path, place: file.path, names: [], rosters: [file] };
+  const signposts = (home?.membershipRecords ?? []).map((file): Finding => {
+    return { directory: file.path, place: file.path, names: [], membershipRecords: [file] };
   });
-  return [...folders.map(withOwnRoster), ...signposts].filter(({ identity, rosters }) => {
-    return identity ?? rosters[0]?.record;
-  });
+  return [...folders.map(withOwnMembershipRecord), ...signposts].filter(
+    ({ identity, membershipRecords }) => {
+      return identity ?? membershipRecords[0]?.record;
+    },
+  );
 }
 
-function withOwnRoster(folder: Finding): Finding {
-  return { ...folder, rosters: [rosterIn(folder) ?? []].flat() };
+function withOwnMembershipRecord(folder: Finding): Finding {
+  return { ...folder, membershipRecords: [membershipRecordIn(folder) ?? []].flat() };
 }
 
 /** `seeds` have these founders. */
@@ -104,7 +112,7 @@ function clusterOf(
   const newest = newestOf(records);
   const isDisputed = nodes.some((node) => {
     const { nodeId } = node.identity;
-    if (newest === undefined) return node.rosters.length > 0 || !names.includes(nodeId);
+    if (newest === undefined) return node.membershipRecords.length > 0 || !names.includes(nodeId);
     return ![...newest.nodes, ...newest.leaving].includes(nodeId) && !hasRemoved(newest, [nodeId]);
   });
   const home = survey.root ?? Object.values(survey.given)[0] ?? '';
@@ -135,15 +143,15 @@ function follow(survey: Survey, seeds: readonly Finding[], clusterId: string): F
   const findings = [...seeds];
   const seen = new Set(seeds.map(({ directory }) => directory));
   // The list grows meanwhile.
-  for (const { rosters } of findings) {
-    const record = rosters[0]?.record;
+  for (const { membershipRecords } of findings) {
+    const record = membershipRecords[0]?.record;
     if (record === undefined) continue;
     if (record.clusterId !== clusterId && !record.supersedes.includes(clusterId)) continue;
     const { directories } = placesOf(survey, record, { isCopy: false });
     for (const [id, directory] of Object.entries(directories)) {
       if (seen.has(directory)) continue;
       seen.add(directory);
-      const found = withOwnRoster(findingIn(survey, directory));
+      const found = withOwnMembershipRecord(findingIn(survey, directory));
       const { nodeId = id, clusterId: foundId = clusterId, supersedes } = found.identity ?? {};
       const isOwn = foundId === clusterId || supersedes?.includes(clusterId);
       if (nodeId === id && isOwn) findings.push(found);
@@ -153,7 +161,7 @@ function follow(survey: Survey, seeds: readonly Finding[], clusterId: string): F
 }
 
 function leadingIdOf(findings: readonly Finding[]): string {
-  const all = findings.flatMap(({ rosters }) => rosters[0]?.record ?? []);
+  const all = findings.flatMap(({ membershipRecords }) => membershipRecords[0]?.record ?? []);
   const superseded = all.flatMap(({ supersedes }) => supersedes);
   const counts = ({ clusterId }: { readonly clusterId: string }): boolean =>
     !superseded.includes(clusterId);
@@ -163,28 +171,30 @@ function leadingIdOf(findings: readonly Finding[]): string {
   );
 }
 
-function recordsOf(findings: readonly Finding[], clusterId: string): RosterRecord[] {
-  return findings.flatMap(({ rosters: [file] }) => (isOf(file, clusterId) ? file.record : []));
+function recordsOf(findings: readonly Finding[], clusterId: string): StoredMembership[] {
+  return findings.flatMap(({ membershipRecords: [file] }) =>
+    isOf(file, clusterId) ? file.record : [],
+  );
 }
 
 function isOf(
-  file: RosterFile | undefined,
+  file: MembersFile | undefined,
   clusterId: string,
-): file is RosterFile & { readonly record: RosterRecord } {
+): file is MembersFile & { readonly record: StoredMembership } {
   return file?.record?.clusterId === clusterId;
 }
 
 /** A write that was cut off may have left a version in a few places, which was used again. */
-function newestOf(records: readonly RosterRecord[]): RosterRecord | undefined {
+function newestOf(records: readonly StoredMembership[]): StoredMembership | undefined {
   const texts = records.map((record) => JSON.stringify(record));
-  const copiesOf = (record: RosterRecord): number =>
+  const copiesOf = (record: StoredMembership): number =>
     texts.filter((text) => text === texts[records.indexOf(record)]).length;
   return records.toSorted((a, b) => b.version - a.version || copiesOf(b) - copiesOf(a))[0];
 }
 
 function placesOf(
   survey: Survey,
-  record: RosterRecord,
+  record: StoredMembership,
   { isCopy }: { readonly isCopy: boolean },
 ): Places {
   const { given, root, isPerNode } = survey;
@@ -208,7 +218,7 @@ function placesOf(
 }
 
 /** Whether the options name none of the recorded places, and the cluster is still in those. */
-function isCopyOf(survey: Survey, record: RosterRecord): boolean {
+function isCopyOf(survey: Survey, record: StoredMembership): boolean {
   const { given, root, isPerNode } = survey;
   const { home, paths, founders, nodes, clusterId } = record;
   const at = (path: string | undefined): Finding => findingIn(survey, path ?? '');
@@ -219,7 +229,9 @@ function isCopyOf(survey: Survey, record: RosterRecord): boolean {
     : at(root).place === at(home).place;
   if (isInPlace) return false;
   const atHome = nodes.filter((id) => pathIn(paths, id) === undefined);
-  const signpost = at(home).rosters.find(({ path }) => path === signpostIn(home, founders));
-  const files = (isPerNode ? named : atHome).map((id) => rosterIn(recordedAt(id)));
+  const signpost = at(home).membershipRecords.find(
+    ({ path }) => path === signpostIn(home, founders),
+  );
+  const files = (isPerNode ? named : atHome).map((id) => membershipRecordIn(recordedAt(id)));
   return [...files, signpost].some((file) => isOf(file, clusterId));
 }

@@ -9,7 +9,7 @@
 import { dirname, join, relative, sep } from 'node:path';
 import type { NodeId } from '../../raft/index.js';
 import { socketPlacesOf } from '../../sharing/socket/socket-folder.js';
-import { type RosterRecord, rosterPath } from '../../storage/directory/roster-file.js';
+import { membersFilePath, type StoredMembership } from '../../storage/directory/roster-file.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 
 /** The absolute path of a directory, by the name of its node. */
@@ -24,7 +24,7 @@ export interface Places {
   /** Those of `stored.leaving`. */
   readonly leaving?: Directories | undefined;
   /** Absent: the nodes are the founders. */
-  readonly stored?: RosterRecord | undefined;
+  readonly stored?: StoredMembership | undefined;
 }
 
 /** What the options of a cluster keep of the survey that came before them. */
@@ -65,7 +65,7 @@ export function pathIn(directories: Directories, id: NodeId): string | undefined
 export function recordedPlaces(
   founders: Directories,
   nodes: Directories,
-): Pick<RosterRecord, 'home' | 'paths'> {
+): Pick<StoredMembership, 'home' | 'paths'> {
   const home = homeOf(founders);
   const isOne = commonParentOf(founders) !== undefined;
   const paths = Object.entries({ ...founders, ...nodes })
@@ -80,7 +80,7 @@ export function recordedPlaces(
 /** The signpost in a `dataDir`. Clusters whose nodes have different names can share that. */
 export function signpostIn(home: string, founders: readonly NodeId[]): string {
   const [first] = founders.toSorted();
-  return first === 'n1' ? rosterPath(home) : join(home, `members-${first}.json`);
+  return first === 'n1' ? membersFilePath(home) : join(home, `members-${first}.json`);
 }
 
 export function isSignpostName(name: string): boolean {
@@ -91,5 +91,5 @@ export function isSignpostName(name: string): boolean {
 export function signpostsOf(founders: Directories): string[] {
   const parent = commonParentOf(founders);
   if (parent !== undefined) return [signpostIn(parent, Object.keys(founders))];
-  return Object.values(founders).map(rosterPath);
+  return Object.values(founders).map(membersFilePath);
 }

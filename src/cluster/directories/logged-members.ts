@@ -8,9 +8,9 @@
 import type { Configuration, NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import type { Identity } from '../../storage/descriptions.js';
-import type { RosterRecord } from '../../storage/directory/roster-file.js';
+import type { StoredMembership } from '../../storage/directory/roster-file.js';
 import { mostUpToDate } from '../../storage/node-contents.js';
-import type { Roster } from '../membership/roster.js';
+import type { MembershipRecord } from '../membership/roster.js';
 import { listOf } from './layout.js';
 import type { Finding, StoredLog } from './survey.js';
 
@@ -32,15 +32,15 @@ export function votersOf({ voters, outgoing = [] }: Configuration): NodeId[] {
 }
 
 /** The roster of a cluster whose members have never changed. */
-export function foundingRoster(founders: readonly NodeId[]): Roster {
+export function initialMembershipRecord(founders: readonly NodeId[]): MembershipRecord {
   const configuration = { voters: founders, learners: [] };
   return { founders, nodes: founders, tentative: [], former: [], configuration, isSettled: true };
 }
 
 /** Whether a change of members has ever begun. */
-export function hasChanged(roster: Roster | undefined): boolean {
-  if (roster === undefined) return false;
-  const { founders, nodes, former, isSettled } = roster;
+export function hasChanged(membershipRecord: MembershipRecord | undefined): boolean {
+  if (membershipRecord === undefined) return false;
+  const { founders, nodes, former, isSettled } = membershipRecord;
   return !isSettled || former.length > 0 || listOf(nodes) !== listOf(founders);
 }
 
@@ -50,9 +50,9 @@ export function hasChanged(roster: Roster | undefined): boolean {
  */
 export function recordFromLogs(
   nodes: readonly Known[],
-  newest: RosterRecord | undefined,
+  newest: StoredMembership | undefined,
   home: string,
-): RosterRecord | undefined {
+): StoredMembership | undefined {
   const readable = readableAmong(nodes);
   if (readable.length === 0) return undefined;
   const { configuration, identity } = mostUpToDate(readable);
@@ -82,15 +82,21 @@ export function recordFromLogs(
 }
 
 /** Whether the roster has seen the removal of one of these nodes committed. */
-export function hasRemoved({ former, configuration }: Roster, ids: readonly NodeId[]): boolean {
+export function hasRemoved(
+  { former, configuration }: MembershipRecord,
+  ids: readonly NodeId[],
+): boolean {
   return ids.some((id) => former.includes(id) && !votersOf(configuration).includes(id));
 }
 
 /** Whether the roster and the most up-to-date log cannot be of the same time. */
-export function contradicts(roster: Roster, { configuration }: Readable): boolean {
+export function contradicts(
+  membershipRecord: MembershipRecord,
+  { configuration }: Readable,
+): boolean {
   // A joint configuration may still name a node that has ended after the final one was committed.
-  if (configuration.voters.some((id) => !roster.nodes.includes(id))) return true;
-  return roster.isSettled && !isNear(roster.configuration, configuration);
+  if (configuration.voters.some((id) => !membershipRecord.nodes.includes(id))) return true;
+  return membershipRecord.isSettled && !isNear(membershipRecord.configuration, configuration);
 }
 
 /**

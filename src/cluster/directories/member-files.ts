@@ -13,10 +13,10 @@ import {
 } from '../../storage/directory/identity.js';
 import { isOtherFile, isSameDirectory } from '../../storage/directory/real-directories.js';
 import {
-  type RosterRecord,
-  readRoster,
-  rosterPath,
-  writeRoster,
+  membersFilePath,
+  readMembersFile,
+  type StoredMembership,
+  writeMembersFile,
 } from '../../storage/directory/roster-file.js';
 import { ballastName } from '../../storage/disk-space.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
@@ -79,10 +79,10 @@ function refusal(directory: string, why: string): Error {
 export function* foundNode(
   fs: FileSystem,
   { directory, identity }: KnownDirectory,
-  record: RosterRecord,
+  record: StoredMembership,
   storage: Partial<FileStorageOptions> = {},
 ): Generator<void> {
-  writeRoster(fs, rosterPath(directory), record);
+  writeMembersFile(fs, membersFilePath(directory), record);
   writeIdentity(fs, directory, { ...identity, state: 'founding' });
   const directoryId = directoryIdOf(identity.clusterId, identity.nodeId);
   const options = { directory, directoryId, logBytesMax: 2 ** 22 };
@@ -103,16 +103,16 @@ export function* deleteNode(
   signposts: readonly string[],
 ): Generator<void> {
   const identity = orNothing(() => readIdentity(fs, directory));
-  const record = orNothing(() => readRoster(fs, rosterPath(directory)));
+  const record = orNothing(() => readMembersFile(fs, membersFilePath(directory)));
   const owner = identity ?? (record && { ...record, nodeId });
-  const last = [identityPath(directory), rosterPath(directory)];
+  const last = [identityPath(directory), membersFilePath(directory)];
   const paths = fs
     .list(directory)
     .filter((name) => isNodeFile(name) || name === ballastName)
     .map((name) => join(directory, name))
     .filter((path) => !signposts.includes(path));
   // A founding that was cut off may have left nothing but the draft of the roster.
-  const isDraft = paths.join() === `${rosterPath(directory)}.new`;
+  const isDraft = paths.join() === `${membersFilePath(directory)}.new`;
   if (!isDraft && (owner?.clusterId !== clusterId || owner.nodeId !== nodeId)) return;
   for (const path of paths) if (!last.includes(path)) fs.remove(path);
   fs.syncDirectory(directory);

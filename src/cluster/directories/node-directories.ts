@@ -25,7 +25,7 @@ import { dataFormat, sharedFormat } from '../../storage/format.js';
 import { type FileStorageOptions, openFileStorage } from '../../storage/index.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 import { attempt, removed, storageFailure, withRepair } from '../../storage/storage-error.js';
-import type { Roster } from '../membership/roster.js';
+import type { MembershipRecord } from '../membership/roster.js';
 import { type Decision, decide, judge, look, type NodeVerdict, type Verdicts } from './decision.js';
 import { sweepFormerNodes } from './former-nodes.js';
 import { inSteps } from './in-steps.js';
@@ -33,7 +33,7 @@ import { commonParentOf, type Directories, type Layout, type Places, pathIn } fr
 import { hasChanged, isKnown } from './logged-members.js';
 import { assertUnchanged, surveyAt } from './lookup.js';
 import { assertUnused, newDirectoryOf } from './member-files.js';
-import { RosterKeeper } from './roster-keeper.js';
+import { MembershipRecorder } from './roster-keeper.js';
 import { isCodecOf, recordedCodec } from './stored-codec.js';
 import { initialLimitsOf, replayFormatOf } from './stored-limits.js';
 import { findingIn, readLogs, type Survey } from './survey.js';
@@ -84,7 +84,7 @@ export class NodeDirectories {
   onLost: (nodeId: NodeId, error: RaftError) => void = () => {};
   readonly #options: NodeDirectoryOptions;
   readonly #layout: Layout;
-  readonly #keeper: RosterKeeper;
+  readonly #keeper: MembershipRecorder;
   readonly #removal = new GradualRemoval();
   readonly #nodes = new Map<NodeId, NodeDirectory>();
   readonly #locks = new Map<NodeId, DirectoryLock>();
@@ -102,7 +102,7 @@ export class NodeDirectories {
   constructor(options: NodeDirectoryOptions) {
     this.#options = options;
     this.#layout = options.layout ?? { founders: options.directories, isPerNode: true };
-    this.#keeper = new RosterKeeper(this.#layout, options.directories, options.storage);
+    this.#keeper = new MembershipRecorder(this.#layout, options.directories, options.storage);
     this.#keeper.onDeleted = (nodeId, directory) => this.#forget(nodeId, directory);
   }
 
@@ -197,13 +197,17 @@ export class NodeDirectories {
    * Records the roster, which has the new node, and founds the directory of that node. Rejects as
    * `checkNew` and `record` do, and with `RAFT_STORAGE_LOCKED`. Then the node has no directory.
    */
-  add(nodeId: NodeId, dataDir: string | undefined, roster: Roster): Promise<void> {
+  add(
+    nodeId: NodeId,
+    dataDir: string | undefined,
+    membershipRecord: MembershipRecord,
+  ): Promise<void> {
     return this.#inTurn(async () => {
       const directory = newDirectoryOf({ nodeId, dataDir }, this.#layout, this.directories);
       try {
         await this.#lock(nodeId, directory);
         assertUnused(directory);
-        await this.#asOwner((fs) => this.#keeper.add(fs, { nodeId, directory }, roster));
+        await this.#asOwner((fs) => this.#keeper.add(fs, { nodeId, directory }, membershipRecord));
       } catch (error) {
         this.#forget(nodeId, directory);
         throw error;
@@ -214,17 +218,17 @@ export class NodeDirectories {
   }
 
   /** Rejects with `RAFT_STORAGE_FAILED` unless a majority of the voters has stored the roster. */
-  record(roster: Roster): Promise<void> {
-    return this.#inTurn(() => this.#asOwner((fs) => this.#keeper.record(fs, roster)));
+  record(membershipRecord: MembershipRecord): Promise<void> {
+    return this.#inTurn(() => this.#asOwner((fs) => this.#keeper.record(fs, membershipRecord)));
   }
 
   /** Records the roster, and deletes the files of a node that has ended. Rejects as `record`. */
-  remove(nodeId: NodeId, roster: Roster): Promise<void> {
+  remove(nodeId: NodeId, membershipRecord: MembershipRecord): Promise<void> {
     return this.#inTurn(async () => {
       await Promise.allSettled([this.#taking.get(nodeId)]);
       const directory = pathIn(this.directories, nodeId);
       const remove = (): Promise<void> =>
-        this.#asOwner((fs) => this.#keeper.remove(fs, nodeId, roster));
+        this.#asOwner((fs) => this.#keeper.remove(fs, nodeId, membershipRecord));
       if (directory === undefined) await remove();
       else
         await this.#removal.run(directory, remove).finally(() => this.#forget(nodeId, directory));

@@ -6,7 +6,7 @@ import { refuseNewerFiles } from '../../storage/directory/newer-files.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { mostUpToDate } from '../../storage/node-contents.js';
 import { votersMax } from '../membership/plan.js';
-import type { Roster } from '../membership/roster.js';
+import type { MembershipRecord } from '../membership/roster.js';
 import { decide } from './decision.js';
 import { type FoundCluster, foldersOf } from './found-clusters.js';
 import { type Directories, pathIn } from './layout.js';
@@ -33,7 +33,7 @@ export interface RecoveryPlan {
   /** Whether the cluster opens and elects a leader as it is. */
   readonly hasMajority: boolean;
   /** The members of the new cluster. */
-  readonly roster: Roster;
+  readonly membershipRecord: MembershipRecord;
 }
 
 /**
@@ -87,8 +87,8 @@ export function planRecovery(remains: Remains): RecoveryPlan {
   const named = [...votersOf(configuration), ...configuration.learners, ...folders.map(idOf)];
   const gone = [...former, ...lost.keys(), ...named].filter((id) => !ids.includes(id));
   const members = membersOf(ids, configuration, tentative);
-  const roster = { founders, ...members, former: [...new Set(gone)] };
-  return { remains, survivors, source, lost, hasMajority, roster };
+  const membershipRecord = { founders, ...members, former: [...new Set(gone)] };
+  return { remains, survivors, source, lost, hasMajority, membershipRecord };
 }
 
 function idOf({ identity }: Known): NodeId {
@@ -100,7 +100,7 @@ function membersOf(
   nodes: readonly NodeId[],
   { voters: incoming, outgoing = [] }: Configuration,
   wasTentative: readonly NodeId[],
-): Omit<Roster, 'founders' | 'former'> {
+): Omit<MembershipRecord, 'founders' | 'former'> {
   const old = nodes.filter((id) => incoming.includes(id) || outgoing.includes(id));
   const voters = (old.length > 0 ? old : nodes).slice(0, votersMax);
   const learners = nodes.filter((id) => !voters.includes(id));

@@ -52,7 +52,7 @@ interface NewIdentity {
  */
 export function* recover(
   fs: FileSystem,
-  { remains, survivors, source, roster }: RecoveryPlan,
+  { remains, survivors, source, membershipRecord }: RecoveryPlan,
   { clusterId, calendarMs, segmentBytes }: NewIdentity,
 ): Generator<void> {
   // A node that has missed a start may lack a machine, or its name.
@@ -70,5 +70,9 @@ export function* recover(
     ...[source, ...survivors].map(({ contents }) => contents.currentTerm),
   );
   const skip = skipEntry({ index: source.contents.last.index, term: currentTerm + 1 }, calendarMs);
-  yield* refound(fs, { layout: remains, roster, nodes }, endingWith(source.contents, skip));
+  yield* refound(
+    fs,
+    { layout: remains, membershipRecord, nodes },
+    endingWith(source.contents, skip),
+  );
 }

@@ -9,18 +9,18 @@
  */
 import { encodeConfiguration } from '../../protocol/configuration-entry.js';
 import type { Configuration, Entry } from '../../raft/index.js';
-import type { RosterRecord } from '../../storage/directory/roster-file.js';
+import type { StoredMembership } from '../../storage/directory/roster-file.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import type { NodeContents } from '../../storage/node-contents.js';
-import type { Roster } from '../membership/roster.js';
+import type { MembershipRecord } from '../membership/roster.js';
 import { type Directories, type Layout, recordedPlaces, signpostsOf } from './layout.js';
 import { putSignpost } from './roster-keeper.js';
-import { rosterOf } from './stored-roster.js';
+import { membershipRecordOf } from './stored-roster.js';
 import { failureOf, type NodeReplacement, replaceNodes } from './upgrade.js';
 
 export interface Refounding {
   readonly layout: Pick<Layout, 'founders' | 'stored'>;
-  readonly roster: Roster;
+  readonly membershipRecord: MembershipRecord;
   /** One for each node of the roster. All have the new id, and the old one as the former. */
   readonly nodes: readonly NodeReplacement[];
 }
@@ -28,7 +28,7 @@ export interface Refounding {
 /** The caller locks the directories. Throws `RAFT_STORAGE_FAILED`. */
 export function* refound(
   fs: FileSystem,
-  { layout: { founders, stored }, roster, nodes }: Refounding,
+  { layout: { founders, stored }, membershipRecord, nodes }: Refounding,
   contents: NodeContents,
 ): Generator<void> {
   const { clusterId = '', formerClusterId = stored?.clusterId } = nodes[0]?.identity ?? {};
@@ -37,18 +37,22 @@ export function* refound(
   const directories: Directories = Object.fromEntries(
     nodes.map(({ identity, directory }) => [identity.nodeId, directory]),
   );
-  const record: RosterRecord = {
+  const record: StoredMembership = {
     clusterId,
     supersedes,
     version: (stored?.version ?? 0) + 1,
     ...recordedPlaces(founders, directories),
     leaving: [],
-    ...rosterOf(roster),
+    ...membershipRecordOf(membershipRecord),
   };
   const replacements = nodes.map((node) => {
-    return { ...node, record, identity: { ...node.identity, nodes: roster.founders, supersedes } };
+    return {
+      ...node,
+      record,
+      identity: { ...node.identity, nodes: membershipRecord.founders, supersedes },
+    };
   });
-  const entry = configurationEntry(contents, roster.configuration);
+  const entry = configurationEntry(contents, membershipRecord.configuration);
   yield* replaceNodes(fs, replacements, endingWith(contents, entry));
   // The old signposts lead to the same directories, and the next start writes these again.
   for (const signpost of signpostsOf(founders)) {

@@ -13,7 +13,7 @@ export function rivalRecoveries(
   survey: Survey,
   founders: readonly NodeId[],
 ): RaftError | undefined {
-  const traces = seedsOf(survey).flatMap(({ directory, rosters: [file] }) => {
+  const traces = seedsOf(survey).flatMap(({ directory, membershipRecords: [file] }) => {
     const record = file?.record;
     return record && listOf(record.founders) === listOf(founders) ? { directory, ...record } : [];
   });

@@ -17,22 +17,22 @@ import { hasQuorum } from '../../raft/quorum.js';
 import type { Identity } from '../../storage/descriptions.js';
 import { readIdentity } from '../../storage/directory/identity.js';
 import {
-  type RosterRecord,
-  readRoster,
-  rosterPath,
-  writeRoster,
+  membersFilePath,
+  readMembersFile,
+  type StoredMembership,
+  writeMembersFile,
 } from '../../storage/directory/roster-file.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import type { FileStorageOptions } from '../../storage/index.js';
 import { storageFailure } from '../../storage/storage-error.js';
-import type { Roster } from '../membership/roster.js';
+import type { MembershipRecord } from '../membership/roster.js';
 import { type Directories, type Layout, recordedPlaces, signpostsOf } from './layout.js';
-import { foundingRoster } from './logged-members.js';
+import { initialMembershipRecord } from './logged-members.js';
 import { deleteNode, foundNode } from './member-files.js';
-import { rosterOf } from './stored-roster.js';
+import { membershipRecordOf } from './stored-roster.js';
 import { failureOf } from './upgrade.js';
 
-export class RosterKeeper {
+export class MembershipRecorder {
   clusterId = '';
   /** Called when the files of a node are gone, while the roster still leads to its directory. */
   onDeleted: (nodeId: NodeId, directory: string) => void = () => {};
@@ -41,7 +41,7 @@ export class RosterKeeper {
   readonly #storage: Partial<FileStorageOptions> | undefined;
   readonly #nodes: Map<NodeId, string>;
   readonly #leaving: Map<NodeId, string>;
-  #record: RosterRecord | undefined;
+  #record: StoredMembership | undefined;
   /** The highest version that may be in a directory. */
   #version: number;
 
@@ -56,7 +56,7 @@ export class RosterKeeper {
   }
 
   /** The last record that a majority has. */
-  get recorded(): RosterRecord | undefined {
+  get recorded(): StoredMembership | undefined {
     return this.#record;
   }
 
@@ -74,8 +74,8 @@ export class RosterKeeper {
   }
 
   /** Throws `RAFT_STORAGE_FAILED` unless a majority of the voters has it afterwards. */
-  *record(fs: FileSystem, roster: Roster): Generator<void> {
-    yield* this.#write(fs, roster);
+  *record(fs: FileSystem, membershipRecord: MembershipRecord): Generator<void> {
+    yield* this.#write(fs, membershipRecord);
     // Files may go only when no start can find a roster that has their node.
     if (this.#leaving.size === 0) return;
     const kept = signpostsOf(this.#layout.founders);
@@ -84,17 +84,17 @@ export class RosterKeeper {
       this.onDeleted(nodeId, directory);
     }
     this.#leaving.clear();
-    yield* failureOf(this.#write(fs, roster));
+    yield* failureOf(this.#write(fs, membershipRecord));
   }
 
   /** Records the founders of a cluster that has no roster yet. A disk that fails is passed over. */
   *showFounders(fs: FileSystem): Generator<void> {
     if (this.#record !== undefined || this.#layout.isTemporary) return;
-    yield* failureOf(this.#write(fs, foundingRoster(this.founders)));
+    yield* failureOf(this.#write(fs, initialMembershipRecord(this.founders)));
   }
 
-  *#write(fs: FileSystem, roster: Roster): Generator<void> {
-    const record = this.#recordOf(roster);
+  *#write(fs: FileSystem, membershipRecord: MembershipRecord): Generator<void> {
+    const record = this.#recordOf(membershipRecord);
     this.#version = record.version;
     const failures = new Map<NodeId, unknown>();
     for (const [nodeId, directory] of this.#nodes) {
@@ -104,14 +104,20 @@ export class RosterKeeper {
     for (const signpost of signpostsOf(this.#layout.founders)) {
       yield* failureOf(putSignpost(fs, signpost, record));
     }
-    if (!hasQuorum(roster.configuration, (id) => this.#nodes.has(id) && !failures.has(id))) {
+    if (
+      !hasQuorum(membershipRecord.configuration, (id) => this.#nodes.has(id) && !failures.has(id))
+    ) {
       throw withoutMajority([...failures.values()]);
     }
     this.#record = record;
   }
 
   /** Throws `RAFT_STORAGE_FAILED`. Then the node is taken out again, as far as the disks allow. */
-  *add(fs: FileSystem, { nodeId, directory }: Place, roster: Roster): Generator<void> {
+  *add(
+    fs: FileSystem,
+    { nodeId, directory }: Place,
+    membershipRecord: MembershipRecord,
+  ): Generator<void> {
     const identities = [...this.#nodes].flatMap(([id, path]) => {
       return this.#identityAt(fs, { nodeId: id, directory: path }) ?? [];
     });
@@ -120,8 +126,8 @@ export class RosterKeeper {
     this.#nodes.set(nodeId, directory);
     this.#leaving.delete(nodeId);
     try {
-      yield* this.record(fs, roster);
-      const record = this.#record as RosterRecord;
+      yield* this.record(fs, membershipRecord);
+      const record = this.#record as StoredMembership;
       // Without its signpost, a `dataDir` would found an empty cluster once its nodes are gone.
       const signposts = this.#layout.isPerNode ? [] : signpostsOf(this.#layout.founders);
       for (const signpost of signposts) yield* putSignpost(fs, signpost, record);
@@ -129,9 +135,9 @@ export class RosterKeeper {
     } catch (error) {
       const others = (ids: readonly NodeId[]): NodeId[] => ids.filter((id) => id !== nodeId);
       const before = {
-        ...roster,
-        nodes: others(roster.nodes),
-        tentative: others(roster.tentative),
+        ...membershipRecord,
+        nodes: others(membershipRecord.nodes),
+        tentative: others(membershipRecord.tentative),
       };
       yield* failureOf(this.remove(fs, nodeId, before));
       throw storageFailure(error, 'founding its node', directory);
@@ -139,15 +145,15 @@ export class RosterKeeper {
   }
 
   /** Throws as `record` does. Files that cannot be deleted stay, and disturb nothing. */
-  *remove(fs: FileSystem, nodeId: NodeId, roster: Roster): Generator<void> {
+  *remove(fs: FileSystem, nodeId: NodeId, membershipRecord: MembershipRecord): Generator<void> {
     const directory = this.#nodes.get(nodeId);
     if (directory !== undefined) this.#leaving.set(nodeId, directory);
     this.#nodes.delete(nodeId);
-    yield* this.record(fs, roster);
+    yield* this.record(fs, membershipRecord);
   }
 
   /** The version stays if nothing has changed, so that a start writes nothing. */
-  #recordOf(roster: Roster): RosterRecord {
+  #recordOf(membershipRecord: MembershipRecord): StoredMembership {
     const nodes = Object.fromEntries([...this.#leaving, ...this.#nodes]);
     const record = {
       clusterId: this.clusterId,
@@ -155,16 +161,16 @@ export class RosterKeeper {
       version: this.#version,
       ...recordedPlaces(this.#layout.founders, nodes),
       leaving: [...this.#leaving.keys()],
-      ...rosterOf(roster),
+      ...membershipRecordOf(membershipRecord),
     };
     return isEqual(record, this.#record) ? record : { ...record, version: this.#version + 1 };
   }
 
-  *#writeTo(fs: FileSystem, node: Place, record: RosterRecord): Generator<void> {
+  *#writeTo(fs: FileSystem, node: Place, record: StoredMembership): Generator<void> {
     if (this.#identityAt(fs, node) === undefined) {
       throw new Error(`it does not have the identity of ${node.nodeId}`);
     }
-    yield* update(fs, rosterPath(node.directory), record);
+    yield* update(fs, membersFilePath(node.directory), record);
   }
 
   /** `undefined` unless the directory is that of this node. */
@@ -186,7 +192,11 @@ const writing = 'recording the members';
  * Makes its directory if that is gone. A node of another cluster keeps its own roster, unless that
  * cluster was superseded: then the signpost keeps it from ever serving again.
  */
-export function* putSignpost(fs: FileSystem, path: string, record: RosterRecord): Generator<void> {
+export function* putSignpost(
+  fs: FileSystem,
+  path: string,
+  record: StoredMembership,
+): Generator<void> {
   const directory = dirname(path);
   const { clusterId = record.clusterId } = orNothing(() => readIdentity(fs, directory)) ?? {};
   if (clusterId !== record.clusterId && !record.supersedes.includes(clusterId)) return;
@@ -194,19 +204,19 @@ export function* putSignpost(fs: FileSystem, path: string, record: RosterRecord)
   yield* update(fs, path, record);
 }
 
-function* update(fs: FileSystem, path: string, record: RosterRecord): Generator<void> {
+function* update(fs: FileSystem, path: string, record: StoredMembership): Generator<void> {
   if (
     isEqual(
-      orNothing(() => readRoster(fs, path)),
+      orNothing(() => readMembersFile(fs, path)),
       record,
     )
   )
     return;
-  writeRoster(fs, path, record);
+  writeMembersFile(fs, path, record);
   yield;
 }
 
-function isEqual(one: RosterRecord | undefined, other: RosterRecord | undefined): boolean {
+function isEqual(one: StoredMembership | undefined, other: StoredMembership | undefined): boolean {
   return JSON.stringify(one) === JSON.stringify(other);
 }
 

@@ -18,7 +18,7 @@ import { isKnown, type Known } from './logged-members.js';
 import { type Lookup, lookUp } from './lookup.js';
 import { recordedCodec } from './stored-codec.js';
 import { recordedLimits } from './stored-limits.js';
-import { type Finding, findingIn, rosterIn, type Survey } from './survey.js';
+import { type Finding, findingIn, membershipRecordIn, type Survey } from './survey.js';
 
 export interface StoredCluster {
   /** Its founders and limits, and a stand-in for each custom machine (`absent-machine.ts`). */
@@ -40,7 +40,7 @@ export interface StoredCluster {
 export function lookUpForCommand(path: string): Lookup & { dataDir: string | Directories } {
   const direct = lookUp(fs, path);
   const own = findingIn(direct.survey, resolve(path));
-  const { founders = [], paths = {} } = rosterIn(own)?.record ?? {};
+  const { founders = [], paths = {} } = membershipRecordIn(own)?.record ?? {};
   const isPerNode = founders.every((id) => isAbsolute(pathIn(paths, id) ?? ''));
   const isHere = (one: string): boolean => findingIn(direct.survey, one).place === own.place;
   if (!isPerNode || !Object.values(paths).some(isHere)) return { ...direct, dataDir: path };

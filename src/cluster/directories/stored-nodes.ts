@@ -2,7 +2,7 @@
 import { orNothing } from '../../base/errors.js';
 import { checkOption, whole } from '../../base/options/options.js';
 import { hasData } from '../../storage/directory/restore.js';
-import type { RosterRecord } from '../../storage/directory/roster-file.js';
+import type { StoredMembership } from '../../storage/directory/roster-file.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { withinProcess } from '../fitting.js';
 import {
@@ -17,7 +17,7 @@ import { type Directories, homeOf, listOf } from './layout.js';
 import { lookUp } from './lookup.js';
 import { findingIn } from './survey.js';
 
-type ChangedCluster = FoundCluster & { readonly stored: RosterRecord };
+type ChangedCluster = FoundCluster & { readonly stored: StoredMembership };
 
 /** A cluster has no more nodes. A program may state the threads of a size that it once had. */
 const threadsMax = 16;

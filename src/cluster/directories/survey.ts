@@ -14,17 +14,21 @@ import type { Identity } from '../../storage/descriptions.js';
 import { identityPath, readIdentity } from '../../storage/directory/identity.js';
 import { placeOf } from '../../storage/directory/real-directories.js';
 import { finishedFiles, stagedIdentity } from '../../storage/directory/replacement.js';
-import { type RosterRecord, readRoster, rosterPath } from '../../storage/directory/roster-file.js';
+import {
+  membersFilePath,
+  readMembersFile,
+  type StoredMembership,
+} from '../../storage/directory/roster-file.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { type NodeContents, readContents } from '../../storage/node-contents.js';
 import { storageFailure } from '../../storage/storage-error.js';
 import { commonParentOf, type Directories, isSignpostName, pathIn } from './layout.js';
 
 /** A `members.json`, in the folder of a node or as a signpost. */
-export interface RosterFile {
+export interface MembersFile {
   readonly path: string;
   /** Absent: `error` says why. */
-  readonly record?: RosterRecord | undefined;
+  readonly record?: StoredMembership | undefined;
   readonly error?: RaftError;
 }
 
@@ -41,7 +45,7 @@ export interface Finding {
   readonly error?: RaftError | undefined;
   /** The identity of a complete replacement of its files that is not committed. */
   readonly staged?: Identity | undefined;
-  readonly rosters: readonly RosterFile[];
+  readonly membershipRecords: readonly MembersFile[];
   /** Present after `readLogs`, if it has an identity: one of the two. */
   readonly log?: StoredLog;
   readonly logError?: RaftError;
@@ -84,8 +88,8 @@ export function surveyOf(
   for (const directory of [...Object.values(given), ...more]) read(directory);
   const bases = [root ?? [], Object.values(given)[0] ?? []].flat();
   // The map grows meanwhile.
-  for (const { rosters } of findings.values()) {
-    for (const { record } of rosters) if (record) leadsOf(record, bases).forEach(read);
+  for (const { membershipRecords } of findings.values()) {
+    for (const { record } of membershipRecords) if (record) leadsOf(record, bases).forEach(read);
   }
   return { given, root, isPerNode, findings };
 }
@@ -115,12 +119,17 @@ export function* readLogs(
 }
 
 export function findingIn({ findings }: Survey, directory: string): Finding {
-  return findings.get(directory) ?? { directory, place: directory, names: [], rosters: [] };
+  return (
+    findings.get(directory) ?? { directory, place: directory, names: [], membershipRecords: [] }
+  );
 }
 
 /** The `members.json` of a folder. */
-export function rosterIn({ directory, rosters }: Finding): RosterFile | undefined {
-  return rosters.find(({ path }) => path === rosterPath(directory));
+export function membershipRecordIn({
+  directory,
+  membershipRecords,
+}: Finding): MembersFile | undefined {
+  return membershipRecords.find(({ path }) => path === membersFilePath(directory));
 }
 
 function findingAt(fs: FileSystem, directory: string): Finding {
@@ -142,23 +151,23 @@ function findingAt(fs: FileSystem, directory: string): Finding {
   const isStaging = names.some((name) => name.endsWith('.staged'));
   const staged = isStaging ? orNothing(() => stagedIdentity(fs, directory)) : undefined;
   const files = orNothing(() => finishedFiles(fs, directory, identity)) ?? fs;
-  const rosters = (files === fs ? names : files.list(directory))
+  const membershipRecords = (files === fs ? names : files.list(directory))
     .filter(isSignpostName)
-    .map((name) => rosterAt(files, join(directory, name)));
+    .map((name) => membershipRecordAt(files, join(directory, name)));
   const place = placeOf(directory);
-  return { directory, place, names, listError, identity, error, staged, rosters };
+  return { directory, place, names, listError, identity, error, staged, membershipRecords };
 }
 
-function rosterAt(fs: FileSystem, path: string): RosterFile {
+function membershipRecordAt(fs: FileSystem, path: string): MembersFile {
   try {
-    return { path, record: readRoster(fs, path) };
+    return { path, record: readMembersFile(fs, path) };
   } catch (error) {
     return { path, error: storageFailure(error, 'reading its members', path) };
   }
 }
 
 /** Where its nodes are, or would be if the `dataDir` had been moved or copied to one of `bases`. */
-function leadsOf(record: RosterRecord, bases: readonly string[]): string[] {
+function leadsOf(record: StoredMembership, bases: readonly string[]): string[] {
   const { home, paths, founders, nodes, leaving } = record;
   return [home, ...bases].flatMap((base) => [
     base,

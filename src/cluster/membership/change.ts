@@ -61,7 +61,7 @@ export class RunningChange {
     const { add } = this.#plan;
     const leaderId = await this.#line.leader(signal);
     list.isSettled = false;
-    if (add.length === 0) await directories?.record(list.roster);
+    if (add.length === 0) await directories?.record(list.membershipRecord);
     else await this.#addLearners(leaderId, signal);
     if (stepsOf(this.#plan).length > 0) await this.#changeVoters(signal);
     this.isInDoubt = true;
@@ -192,7 +192,7 @@ export async function settle(
     }
     const gone = learners.filter((id) => !list.has(id));
     if (gone.length === 0) {
-      await host.directories?.record({ ...list.roster, isSettled: true });
+      await host.directories?.record({ ...list.membershipRecord, isSettled: true });
       list.isSettled = true;
       return;
     }

@@ -6,7 +6,7 @@ import type { NodeId } from '../../raft/index.js';
 import type { NodeAnswer, NodeCall } from '../../replica/node/node-calls.js';
 import type { NodeState } from '../../status/status.js';
 import type { MemberList, ReportedMembership } from './member-list.js';
-import type { Roster } from './roster.js';
+import type { MembershipRecord } from './roster.js';
 
 export interface HostedNode {
   readonly id: NodeId;
@@ -29,9 +29,13 @@ export interface HostStatus extends Reach {
 /** The roster on disk, and the files of the nodes. `NodeDirectories` describes the methods. */
 export interface MemberDirectories {
   checkNew(nodeId: NodeId, dataDir: string | undefined): void;
-  add(nodeId: NodeId, dataDir: string | undefined, roster: Roster): Promise<void>;
-  record(roster: Roster): Promise<void>;
-  remove(nodeId: NodeId, roster: Roster): Promise<void>;
+  add(
+    nodeId: NodeId,
+    dataDir: string | undefined,
+    membershipRecord: MembershipRecord,
+  ): Promise<void>;
+  record(membershipRecord: MembershipRecord): Promise<void>;
+  remove(nodeId: NodeId, membershipRecord: MembershipRecord): Promise<void>;
 }
 
 export type ChangeCallName = 'leaderView' | 'proposeChange' | 'checkStorage';

@@ -4,7 +4,7 @@ import { invalidValue } from '../../base/options/options.js';
 import { isRole } from '../../network/selector.js';
 import { isVoter } from '../../raft/configuration.js';
 import type { Configuration, NodeId, RaftMembership } from '../../raft/index.js';
-import type { Roster } from './roster.js';
+import type { MembershipRecord } from './roster.js';
 
 /** A configuration, with the term of the leader that counts with it. */
 export interface ReportedMembership extends RaftMembership {
@@ -14,7 +14,7 @@ export interface ReportedMembership extends RaftMembership {
 export interface MemberListOptions {
   readonly nodes: readonly NodeId[];
   /** What an earlier run has left. Without it, all nodes are founders. */
-  readonly roster?: Roster | undefined;
+  readonly membershipRecord?: MembershipRecord | undefined;
   /** Whether a client has this name, or may get it. */
   readonly isClient: (name: string) => boolean;
 }
@@ -25,7 +25,7 @@ export function isRoleOrGroup(name: string): boolean {
 }
 
 export class MemberList {
-  /** See `Roster`. */
+  /** See `MembershipRecord`. */
   readonly founders: readonly NodeId[];
   readonly tentative: Set<NodeId>;
   isSettled: boolean;
@@ -37,14 +37,14 @@ export class MemberList {
   /** The voters after the last change that is known to be complete. */
   #voters: readonly NodeId[];
 
-  constructor({ nodes, roster, isClient }: MemberListOptions) {
-    this.founders = roster?.founders ?? nodes;
-    this.tentative = new Set(roster?.tentative);
-    this.isSettled = roster?.isSettled ?? true;
+  constructor({ nodes, membershipRecord, isClient }: MemberListOptions) {
+    this.founders = membershipRecord?.founders ?? nodes;
+    this.tentative = new Set(membershipRecord?.tentative);
+    this.isSettled = membershipRecord?.isSettled ?? true;
     this.#nodes = new Set(nodes);
-    this.#former = new Set(roster?.former);
+    this.#former = new Set(membershipRecord?.former);
     this.#isClient = isClient;
-    const configuration = roster?.configuration ?? { voters: nodes, learners: [] };
+    const configuration = membershipRecord?.configuration ?? { voters: nodes, learners: [] };
     this.#reported = { term: 0, index: 0, configuration };
     this.#voters = configuration.outgoing ?? configuration.voters;
   }
@@ -64,7 +64,7 @@ export class MemberList {
     return { ...configuration, learners };
   }
 
-  get roster(): Roster {
+  get membershipRecord(): MembershipRecord {
     const { founders, configuration, isSettled } = this;
     const names = { nodes: this.ids, tentative: [...this.tentative], former: [...this.#former] };
     return { founders, ...names, configuration, isSettled };

@@ -16,18 +16,21 @@ export async function createNode(
   leaderId: NodeId,
 ): Promise<void> {
   const { list, directories } = host;
-  const { roster } = list;
-  const [nodes, tentative] = [roster.nodes.concat(id), roster.tentative.concat(id)];
+  const { membershipRecord } = list;
+  const [nodes, tentative] = [
+    membershipRecord.nodes.concat(id),
+    membershipRecord.tentative.concat(id),
+  ];
   let admitted: Promise<void>;
   try {
-    await directories?.add(id, dataDir, { ...roster, nodes, tentative });
+    await directories?.add(id, dataDir, { ...membershipRecord, nodes, tentative });
     host.closing.throwIfAborted();
     // A client may have taken the name meanwhile.
     list.checkName(id);
     admitted = host.create(id, leaderId);
   } catch (error) {
     // The next start removes what is left, because the roster on disk calls it tentative.
-    if (!list.has(id)) await directories?.remove(id, roster).catch(() => undefined);
+    if (!list.has(id)) await directories?.remove(id, membershipRecord).catch(() => undefined);
     throw error;
   }
   host.emit('node-added', id);
@@ -41,7 +44,7 @@ export async function retireNode(
 ): Promise<void> {
   try {
     await host.end(id, options);
-    await host.directories?.remove(id, host.list.roster);
+    await host.directories?.remove(id, host.list.membershipRecord);
   } finally {
     if (!host.list.has(id)) host.emit('node-removed', id);
   }

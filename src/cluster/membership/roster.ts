@@ -1,7 +1,7 @@
 /** What a cluster knows of its nodes outside their logs. With a `dataDir` it is on disk. */
 import type { Configuration, NodeId } from '../../raft/index.js';
 
-export interface Roster {
+export interface MembershipRecord {
   /** The voters that the cluster began with. */
   readonly founders: readonly NodeId[];
   /** The nodes that exist. Every voter of a configuration that may still count is among them. */

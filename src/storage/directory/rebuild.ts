@@ -22,7 +22,7 @@ import { lockDirectories } from './directory-lock.js';
 import { directoryIdOf, isFounded, readIdentity, writeIdentity } from './identity.js';
 import { refuseNewerFiles } from './newer-files.js';
 import { finishedFiles } from './replacement.js';
-import { type RosterRecord, readRoster, rosterPath } from './roster-file.js';
+import { membersFilePath, readMembersFile, type StoredMembership } from './roster-file.js';
 
 export interface Rebuilt {
   readonly nodeId: string;
@@ -80,9 +80,9 @@ interface Plan {
 function planRebuild(fs: FileSystem, directory: string, paths: readonly string[]): Plan {
   refuseNewerFiles(fs, [directory, ...paths]);
   const others = paths.map((path) => ({ directory: path, identity: identityOf(fs, path) }));
-  const roster = newestRoster(fs, others);
-  const nodeId = missingNode(others, directory, roster);
-  if (roster !== undefined) assertWitnessed(roster, nodeId);
+  const membershipRecord = newestMembershipRecord(fs, others);
+  const nodeId = missingNode(others, directory, membershipRecord);
+  if (membershipRecord !== undefined) assertWitnessed(membershipRecord, nodeId);
   fs.makeDirectory(directory);
   assertNobodyElses(fs, directory, others[0]?.identity, nodeId);
   return { nodeId, others };
@@ -130,15 +130,20 @@ function identityOf(fs: FileSystem, directory: string): Identity {
   );
 }
 
-function newestRoster(fs: FileSystem, others: readonly Other[]): RosterRecord | undefined {
+function newestMembershipRecord(
+  fs: FileSystem,
+  others: readonly Other[],
+): StoredMembership | undefined {
   const records = others.flatMap(({ directory, identity }) => {
-    return readRoster(finishedFiles(fs, directory, identity), rosterPath(directory)) ?? [];
+    return (
+      readMembersFile(finishedFiles(fs, directory, identity), membersFilePath(directory)) ?? []
+    );
   });
   return records.toSorted((a, b) => b.version - a.version)[0];
 }
 
 /** A node that may have been the only voter has committed entries without the others. */
-function assertWitnessed({ configuration, isSettled }: RosterRecord, nodeId: string): void {
+function assertWitnessed({ configuration, isSettled }: StoredMembership, nodeId: string): void {
   if (isSettled && configuration.voters.some((id) => id !== nodeId)) return;
   const found = isSettled
     ? 'has only learners'
@@ -150,12 +155,16 @@ function assertWitnessed({ configuration, isSettled }: RosterRecord, nodeId: str
 }
 
 /** The missing node. All others must be there, each once. */
-function missingNode(others: readonly Other[], directory: string, roster?: RosterRecord): string {
+function missingNode(
+  others: readonly Other[],
+  directory: string,
+  membershipRecord?: StoredMembership,
+): string {
   const [first] = others;
   if (first === undefined)
     throw invalidOption('others', 'is empty', 'the directories of all other nodes');
   const { clusterId } = first.identity;
-  const { nodes } = roster ?? first.identity;
+  const { nodes } = membershipRecord ?? first.identity;
   const found = others.map(({ identity }) => identity.nodeId);
   const isOneCluster = others.every(({ identity }) => identity.clusterId === clusterId);
   const missing = nodes.filter((node) => !found.includes(node));

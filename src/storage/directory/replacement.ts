@@ -17,7 +17,7 @@ import type { FileSystem } from '../file-system/file-system.js';
 import { type NodeContents, writeContents } from '../node-contents.js';
 import { segmentPath } from '../wal/wal-segment.js';
 import { directoryIdOf, readIdentity, writeIdentity } from './identity.js';
-import { type RosterRecord, rosterPath, writeRoster } from './roster-file.js';
+import { membersFilePath, type StoredMembership, writeMembersFile } from './roster-file.js';
 
 const suffix = '.staged';
 const identityName = 'identity.json';
@@ -27,7 +27,7 @@ export interface Replacement {
   readonly directory: string;
   readonly identity: Identity;
   /** Absent: the members are the founders. */
-  readonly record?: RosterRecord;
+  readonly record?: StoredMembership;
   readonly segmentBytes?: number | undefined;
 }
 
@@ -40,7 +40,7 @@ export function* stage(
   yield* discardStaged(fs, directory);
   const directoryId = directoryIdOf(identity.clusterId, identity.nodeId);
   yield* writeContents(stagedFiles(fs), { directory, directoryId, segmentBytes }, contents);
-  if (record !== undefined) writeRoster(stagedFiles(fs), rosterPath(directory), record);
+  if (record !== undefined) writeMembersFile(stagedFiles(fs), membersFilePath(directory), record);
   writeIdentity(stagedFiles(fs), directory, { ...identity, state: 'replacing' });
   yield;
 }

@@ -23,7 +23,7 @@ import type { Storage } from '../storage.js';
 import { storageFailure } from '../storage-error.js';
 import { directoryIdOf, readIdentity, writeIdentity } from './identity.js';
 import { refuseNewerFiles } from './newer-files.js';
-import { rosterPath } from './roster-file.js';
+import { membersFilePath } from './roster-file.js';
 
 /** What a new cluster begins with. */
 export interface RestoredState extends BackupState {
@@ -142,7 +142,7 @@ export function* fillStorages(
  * count.
  */
 export function assertNew(fs: FileSystem, directory: string): void {
-  if (fs.exists(rosterPath(directory))) throw hasData(directory);
+  if (fs.exists(membersFilePath(directory))) throw hasData(directory);
   if (filesIn(fs, directory).length === 0) return;
   if (readIdentity(fs, directory)?.state === 'restoring') return;
   throw hasData(directory);

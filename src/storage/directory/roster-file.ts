@@ -13,7 +13,7 @@ import { corrupt } from '../wal/wal-segment.js';
 import { checksumOf, readMembers, writeChecked } from './checked-json.js';
 
 /** `cluster/membership/roster.ts` describes the members from `founders` on. */
-export interface RosterRecord {
+export interface StoredMembership {
   readonly clusterId: string;
   /** As in the identity. A signpost has no identity beside it. */
   readonly supersedes: readonly string[];
@@ -34,32 +34,32 @@ export interface RosterRecord {
 }
 
 /** Data format 4 has not changed this file, and a guest of format 3 must be able to read it. */
-const rosterFormat = 3;
+const membersFileFormat = 3;
 
-export const rosterName = 'members.json';
+export const membersFileName = 'members.json';
 /** The names of former nodes are kept for ever. This is room for a million of them. */
 const bytesMax = 2 ** 26;
 
-export function rosterPath(directory: string): string {
-  return join(directory, rosterName);
+export function membersFilePath(directory: string): string {
+  return join(directory, membersFileName);
 }
 
 /**
  * `undefined` if there is none. Throws `RAFT_STORAGE_CORRUPT` if the file is damaged,
  * `RAFT_STORAGE_NEWER`, and `RAFT_STORAGE_FAILED` if it cannot be read.
  */
-export function readRoster(fs: FileSystem, path: string): RosterRecord | undefined {
+export function readMembersFile(fs: FileSystem, path: string): StoredMembership | undefined {
   if (!fs.exists(path)) return undefined;
   const read = (): Record<string, unknown> => readMembers(fs, path, bytesMax);
   const { checksum, format, ...record } = attempt('reading its members', path, read);
-  const isSound = checksum === checksumOf({ format: rosterFormat, ...record });
-  if (isSound && format === rosterFormat) return record as unknown as RosterRecord;
+  const isSound = checksum === checksumOf({ format: membersFileFormat, ...record });
+  if (isSound && format === membersFileFormat) return record as unknown as StoredMembership;
   if (typeof format === 'number' && !(isSound && mayBeFlipped(format))) refuseNewer(path, format);
   throw corrupt(path, 0, 'the file does not say which nodes the cluster has');
 }
 
 /** Replaces the file, completely or not at all; durable on return. */
-export function writeRoster(fs: FileSystem, path: string, record: RosterRecord): void {
-  const members = { format: rosterFormat, ...record };
+export function writeMembersFile(fs: FileSystem, path: string, record: StoredMembership): void {
+  const members = { format: membersFileFormat, ...record };
   attempt('writing its members', path, () => writeChecked(fs, path, members));
 }

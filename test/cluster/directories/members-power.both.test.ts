@@ -7,9 +7,9 @@ import { lookUp } from '../../../src/cluster/directories/lookup.js';
 import { NodeDirectories } from '../../../src/cluster/directories/node-directories.js';
 import { recover } from '../../../src/cluster/directories/recovery.js';
 import { planRecovery, remainsIn } from '../../../src/cluster/directories/recovery-plan.js';
-import { RosterKeeper } from '../../../src/cluster/directories/roster-keeper.js';
+import { MembershipRecorder } from '../../../src/cluster/directories/roster-keeper.js';
 import { finishReplacement } from '../../../src/cluster/directories/upgrade.js';
-import type { Roster } from '../../../src/cluster/membership/roster.js';
+import type { MembershipRecord } from '../../../src/cluster/membership/roster.js';
 import { SimulatedDisk } from '../../../src/lab/sim/disk/simulated-disk.js';
 import { encodeConfiguration } from '../../../src/protocol/configuration-entry.js';
 import type { Configuration } from '../../../src/raft/index.js';
@@ -66,7 +66,7 @@ function cutsDuring(disk: SimulatedDisk, action: (note: (mark: number) => void) 
   );
 }
 
-function rosterWith(voters: string[], others: Partial<Roster> = {}): Roster {
+function rosterWith(voters: string[], others: Partial<MembershipRecord> = {}): MembershipRecord {
   const configuration = { voters, learners: [] };
   const lists = { founders: three, nodes: voters, tentative: [], former: [] };
   return { ...lists, configuration, isSettled: true, ...others };
@@ -90,7 +90,7 @@ function logAll(disk: FileSystem, index: number, configuration: Configuration): 
 /** Replaces n2 by n4, which has a disk of its own. `note` hears how many steps are complete. */
 function replace(disk: FileSystem, note: (steps: number) => void, logs = disk): void {
   const layout = { founders: inHome(three), isPerNode: false };
-  const keeper = new RosterKeeper(layout, layout.founders, onDisk(disk));
+  const keeper = new MembershipRecorder(layout, layout.founders, onDisk(disk));
   keeper.clusterId = 'old';
   const [nodes, voters] = [
     [...three, 'n4'],
@@ -186,7 +186,7 @@ sized('power lost while the last founder leaves its own path: that still leads o
   const [disk, founders] = [new SimulatedDisk(), { a: '/1' }];
   const storage = onDisk(disk);
   run(new NodeDirectories({ directories: founders, newClusterId: 'old', storage }).admitAll(disk));
-  const keeper = new RosterKeeper({ founders, isPerNode: true }, founders, storage);
+  const keeper = new MembershipRecorder({ founders, isPerNode: true }, founders, storage);
   keeper.clusterId = 'old';
   disk.makeDirectory('/2');
   const both = rosterWith(['a'], { founders: ['a'], nodes: ['a', 'b'] });

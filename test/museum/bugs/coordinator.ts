@@ -53,7 +53,9 @@ const bugs: readonly Exhibit[] = [
     id: 'removal-not-recorded',
     title: 'a removal is proposed while the roster on disk says that no change is open',
     seen: 'a danger of the roster',
-    edits: [{ file: change, find: 'await directories?.record(list.roster);', replace: ';' }],
+    edits: [
+      { file: change, find: 'await directories?.record(list.membershipRecord);', replace: ';' },
+    ],
   },
 ];
 

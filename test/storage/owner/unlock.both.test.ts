@@ -4,7 +4,7 @@ import * as fs from 'node:fs';
 import { createServer } from 'node:net';
 import { basename, join } from 'node:path';
 import { nodeSystem } from '../../../src/base/system/node-system.js';
-import { foundingRoster } from '../../../src/cluster/directories/logged-members.js';
+import { initialMembershipRecord } from '../../../src/cluster/directories/logged-members.js';
 import { NodeDirectories } from '../../../src/cluster/directories/node-directories.js';
 import { createCluster, openStore } from '../../../src/index.js';
 import { readFormat1Lock } from '../../../src/legacy/format-1-lock.js';
@@ -111,7 +111,7 @@ test.serial('a process without its claims records no members, and deletes no nod
   const data = new NodeDirectories({ directories, newClusterId: 'c' });
   t.teardown(() => data.close());
   await data.open();
-  const roster = { ...foundingRoster(['n1', 'n2']), founders: nodes, former: ['n3'] };
+  const roster = { ...initialMembershipRecord(['n1', 'n2']), founders: nodes, former: ['n3'] };
 
   for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
 

@@ -5,7 +5,7 @@ import { alignedLines, withoutEmpty } from '../../../base/format/table.js';
 import { printable } from '../../../base/runtime/printable.js';
 import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
 import { resolveStored } from '../../../cluster/directories/stored-nodes.js';
-import { storedRoster } from '../../../cluster/directories/stored-roster.js';
+import { storedMembershipRecord } from '../../../cluster/directories/stored-roster.js';
 import type { Configuration, NodeId } from '../../../raft/index.js';
 import { callGateway, type MembersView } from '../../../sharing/socket/operator-messages.js';
 import type { CommandMaker } from '../../command.js';
@@ -66,7 +66,7 @@ function closedList(dataDir: string): MemberList {
   const options = resolveStored(storedClusterIn(dataDir).options);
   const { nodes } = options;
   const { configuration = { voters: nodes, learners: [] }, isSettled = true } =
-    storedRoster(options) ?? {};
+    storedMembershipRecord(options) ?? {};
   const listed = nodes.map((id) => {
     const membership = standingOf(configuration, id);
     return { id, membership, state: 'closed', role: null, lastApplied: null };

@@ -87,7 +87,7 @@ async function carryOut(dataDir: string | Directories): Promise<string[]> {
   const plan = planRecovery(remainsIn(files, dataDir));
   if (plan.hasMajority && found.isUnfinished) {
     return [
-      `Finished what was cut off. The cluster has ${configurationText(plan.roster.configuration)}.`,
+      `Finished what was cut off. The cluster has ${configurationText(plan.membershipRecord.configuration)}.`,
     ];
   }
   if (plan.hasMajority) throw notNeeded(plan);
@@ -98,9 +98,12 @@ async function carryOut(dataDir: string | Directories): Promise<string[]> {
   return [...linesOf(plan, 'has'), '', next];
 }
 
-function linesOf({ survivors, source, lost, roster }: RecoveryPlan, has: string): string[] {
+function linesOf(
+  { survivors, source, lost, membershipRecord }: RecoveryPlan,
+  has: string,
+): string[] {
   const { index } = source.contents.last;
-  const members = configurationText(roster.configuration);
+  const members = configurationText(membershipRecord.configuration);
   const owner = survivors.includes(source) ? source.identity.nodeId : source.directory;
   return [
     ...survivors.map(({ identity, directory, contents: { last } }) => {

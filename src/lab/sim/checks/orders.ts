@@ -3,7 +3,7 @@
  * of each call with the configurations in the logs.
  */
 import type { MemberList } from '../../../cluster/membership/member-list.js';
-import type { Roster } from '../../../cluster/membership/roster.js';
+import type { MembershipRecord } from '../../../cluster/membership/roster.js';
 import { membersOf, votersOf } from '../../../raft/configuration.js';
 import type { Configuration } from '../../../raft/index.js';
 import { leadsTo, type Order } from '../coordinator/order.js';
@@ -46,11 +46,11 @@ export class OrderChecks {
   }
 
   /** Call it at each step of the coordinator, and when a run begins. */
-  look(list: MemberList, stored: Pick<Roster, 'nodes'> | undefined): void {
+  look(list: MemberList, stored: Pick<MembershipRecord, 'nodes'> | undefined): void {
     const world = this.#world;
-    const rosters = { memory: list.ids, disk: stored?.nodes ?? world.setup.nodes };
+    const membershipRecords = { memory: list.ids, disk: stored?.nodes ?? world.setup.nodes };
     for (const id of world.invariants.configurations.possible.flatMap(votersOf)) {
-      for (const [where, nodes] of Object.entries(rosters)) {
+      for (const [where, nodes] of Object.entries(membershipRecords)) {
         if (nodes.includes(id)) continue;
         const text = `${id} may vote, and the roster in ${where} has ${nodes.join(', ')}`;
         world.report('every voter is a node of the roster', text);

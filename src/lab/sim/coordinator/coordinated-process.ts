@@ -13,7 +13,7 @@ import { OrderChecks } from '../checks/orders.js';
 import type { SimulatedCluster } from '../cluster.js';
 import { FileDisk } from '../disk/file-disk.js';
 import { ProgramThread } from './program-thread.js';
-import { RosterDisk } from './roster-disk.js';
+import { MembershipDisk } from './roster-disk.js';
 import { SimulatedHost } from './simulated-host.js';
 
 /** One run of the process. */
@@ -27,7 +27,7 @@ export interface Run {
 const replayMs = [0, 2, 20, 100, 400];
 
 export class CoordinatedProcess {
-  readonly rosters: RosterDisk;
+  readonly membershipRecords: MembershipDisk;
   readonly checks: OrderChecks;
   /** The nodes whose files were damaged before a call. */
   readonly damaged: Set<string> = new Set();
@@ -42,7 +42,7 @@ export class CoordinatedProcess {
   constructor(world: SimulatedCluster) {
     this.#world = world;
     this.#prng = world.prng.fork('coordinator');
-    this.rosters = new RosterDisk(world.setup.nodes);
+    this.membershipRecords = new MembershipDisk(world.setup.nodes);
     this.checks = new OrderChecks(world);
     world.onProcess = () => {
       this.run?.thread.kill();
@@ -71,18 +71,18 @@ export class CoordinatedProcess {
     if (!this.#canSpare(id)) return;
     this.#world.reach('directory lost');
     this.#world.slots.withId(id)?.lose();
-    this.rosters.lose(id);
+    this.membershipRecords.lose(id);
   }
 
   look(): void {
-    if (this.run !== undefined) this.checks.look(this.run.list, this.rosters.stored);
+    if (this.run !== undefined) this.checks.look(this.run.list, this.membershipRecords.stored);
   }
 
   /** Whether every majority that a start may need is left without this node. */
   #canSpare(id: string): boolean {
     const { operators, slots } = this.#world;
     const without = [id, ...this.damaged];
-    const stored = this.rosters.stored?.configuration;
+    const stored = this.membershipRecords.stored?.configuration;
     const stays = (one: string): boolean =>
       !without.includes(one) && slots.withId(one)?.isRefused === false;
     return operators.hasDisks(without) && (stored === undefined || hasQuorum(stored, stays));
@@ -90,23 +90,23 @@ export class CoordinatedProcess {
 
   #open(): Run {
     const world = this.#world;
-    const roster = this.rosters.stored;
-    const nodes = roster?.nodes ?? world.setup.nodes;
-    const list = new MemberList({ nodes, roster, isClient: () => false });
-    this.checks.look(list, roster);
+    const membershipRecord = this.membershipRecords.stored;
+    const nodes = membershipRecord?.nodes ?? world.setup.nodes;
+    const list = new MemberList({ nodes, membershipRecord, isClient: () => false });
+    this.checks.look(list, membershipRecord);
     if (!list.isSettled) world.reach('start with an open change');
     this.#retireAllBut(list);
     for (const id of nodes) {
       const node = world.slots.withId(id) ?? world.makeNode(id);
       node.isShelved = false;
-      if (!this.rosters.isFounded(id)) node.lose();
+      if (!this.membershipRecords.isFounded(id)) node.lose();
     }
     const thread = new ProgramThread(world, this.#prng);
     thread.onStep = () => {
       this.look();
       this.onStep();
     };
-    const directories = this.rosters.open(thread, () => this.#retireAllBut(list));
+    const directories = this.membershipRecords.open(thread, () => this.#retireAllBut(list));
     const resolve = this.resolve.bind(this);
     const host = new SimulatedHost({ world, thread, list, directories, resolve });
     host.line.onProposal = (steps, voters) => this.#checkCopies(steps, voters);

@@ -72,7 +72,7 @@ export class Orderer {
   /** Ends all faults and orders. */
   heal(): void {
     this.#isHealed = true;
-    this.#process.rosters.fileSystem.faults = {};
+    this.#process.membershipRecords.fileSystem.faults = {};
     for (const nemesis of this.#nemeses) nemesis.stop();
   }
 
@@ -83,7 +83,8 @@ export class Orderer {
     const canGoOn = (): boolean => world.violation === undefined && world.operators.hasDisks();
     const isOpen = (): boolean => canGoOn() && (this.#isCalling || run?.list.isSettled !== true);
     await wait(isOpen);
-    if (isOpen()) world.report('every change is settled', JSON.stringify(run?.list.roster));
+    if (isOpen())
+      world.report('every change is settled', JSON.stringify(run?.list.membershipRecord));
     if (run === undefined || !canGoOn()) return;
     this.#askOutcomes();
     await wait(() => this.#unknown.length > 0);
@@ -178,7 +179,7 @@ export class Orderer {
 
   #inflict({ fault, forMs }: StepFault): void {
     const world = this.#world;
-    const { run, rosters } = this.#process;
+    const { run, membershipRecords } = this.#process;
     if (this.#isHealed || run === undefined) return;
     world.note(`fault at a step, for ${forMs} ms: ${JSON.stringify(fault)}`);
     world.reach(`fault at a step: ${fault.kind}`);
@@ -188,9 +189,9 @@ export class Orderer {
     } else if (fault.kind === 'lose') {
       for (const id of this.#nodesOf(fault.nodes)) this.#process.lose(id);
     } else if (fault.kind === 'roster-errors') {
-      rosters.fileSystem.faults = { errorChance: fault.errorChance, seed: this.#steps };
+      membershipRecords.fileSystem.faults = { errorChance: fault.errorChance, seed: this.#steps };
       world.time.setTimer(forMs, () => {
-        rosters.fileSystem.faults = {};
+        membershipRecords.fileSystem.faults = {};
       });
     } else if (fault.kind === 'freeze') {
       run.thread.freeze(forMs);

@@ -1,16 +1,16 @@
 /**
- * The `dataDir` of a simulated cluster: identities and rosters, which the real `RosterKeeper`
+ * The `dataDir` of a simulated cluster: identities and rosters, which the real `MembershipRecorder`
  * writes. The logs are on the disks of the nodes.
  */
 import { join, resolve } from 'node:path';
 import { invalidOption } from '../../../base/options/options.js';
 import { clustersIn } from '../../../cluster/directories/found-clusters.js';
 import type { Directories } from '../../../cluster/directories/layout.js';
-import { RosterKeeper } from '../../../cluster/directories/roster-keeper.js';
+import { MembershipRecorder } from '../../../cluster/directories/roster-keeper.js';
 import { surveyOf } from '../../../cluster/directories/survey.js';
 import type { MemberDirectories } from '../../../cluster/membership/host.js';
 import { identityPath, readIdentity, writeIdentity } from '../../../storage/directory/identity.js';
-import type { RosterRecord } from '../../../storage/directory/roster-file.js';
+import type { StoredMembership } from '../../../storage/directory/roster-file.js';
 import { FaultyFileSystem } from '../../../storage/file-system/faulty.js';
 import { dataFormat } from '../../../storage/format.js';
 import { SimulatedDisk } from '../disk/simulated-disk.js';
@@ -21,13 +21,13 @@ const clusterId = 'simulated';
 /** The log that a new directory gets is never used. */
 const storage = { segmentBytes: 1_024, entryBytesMax: 256 };
 
-export class RosterDisk {
+export class MembershipDisk {
   /** The keeper writes through this one. */
   readonly fileSystem: FaultyFileSystem;
   readonly #disk = new SimulatedDisk();
   readonly #founders: readonly string[];
   /** Undefined after a change of the disk. */
-  #newest: { readonly record: RosterRecord | undefined } | undefined;
+  #newest: { readonly record: StoredMembership | undefined } | undefined;
 
   constructor(founders: readonly string[]) {
     this.#founders = founders;
@@ -43,7 +43,7 @@ export class RosterDisk {
   }
 
   /** The roster that a start would find. Undefined if the members have never changed. */
-  get stored(): RosterRecord | undefined {
+  get stored(): StoredMembership | undefined {
     this.#newest ??= { record: clustersIn(surveyOf(this.#disk, home))[0]?.stored };
     return this.#newest.record;
   }
@@ -64,7 +64,7 @@ export class RosterDisk {
     const { stored, fileSystem: fs } = this;
     const [founders, leaving] = [placesOf(this.#founders), placesOf(stored?.leaving ?? [])];
     const nodes = stored ? placesOf(stored.nodes) : founders;
-    const keeper = new RosterKeeper(
+    const keeper = new MembershipRecorder(
       { founders, isPerNode: false, stored, leaving },
       nodes,
       storage,
@@ -85,13 +85,14 @@ export class RosterDisk {
         if (!this.#disk.exists(identityPath(join(home, id)))) return;
         throw invalidOption('dataDir', `of ${id} has data`, 'a new directory');
       },
-      add: (nodeId, _dataDir, roster) => {
+      add: (nodeId, _dataDir, membershipRecord) => {
         const directory = join(home, nodeId);
         this.#disk.makeDirectory(directory);
-        return inTurn(keeper.add(fs, { nodeId, directory }, roster));
+        return inTurn(keeper.add(fs, { nodeId, directory }, membershipRecord));
       },
-      record: (roster) => inTurn(keeper.record(fs, roster)).then(onRecorded),
-      remove: (id, roster) => inTurn(keeper.remove(fs, id, roster)).then(onRecorded),
+      record: (membershipRecord) => inTurn(keeper.record(fs, membershipRecord)).then(onRecorded),
+      remove: (id, membershipRecord) =>
+        inTurn(keeper.remove(fs, id, membershipRecord)).then(onRecorded),
     };
   }
 }

@@ -6,17 +6,17 @@
 import type { Directories, Layout } from '../../../../src/cluster/directories/layout.js';
 import { commonParentOf } from '../../../../src/cluster/directories/layout.js';
 import {
-  foundingRoster,
+  initialMembershipRecord,
   isKnown,
   type Readable,
   readableAmong,
 } from '../../../../src/cluster/directories/logged-members.js';
 import { surveyAt } from '../../../../src/cluster/directories/lookup.js';
 import { NodeDirectories } from '../../../../src/cluster/directories/node-directories.js';
-import { RosterKeeper } from '../../../../src/cluster/directories/roster-keeper.js';
+import { MembershipRecorder } from '../../../../src/cluster/directories/roster-keeper.js';
 import { resolveStored } from '../../../../src/cluster/directories/stored-nodes.js';
 import { findingIn, readLogs } from '../../../../src/cluster/directories/survey.js';
-import type { Roster } from '../../../../src/cluster/membership/roster.js';
+import type { MembershipRecord } from '../../../../src/cluster/membership/roster.js';
 import type { ClusterOptions } from '../../../../src/cluster/options.js';
 import { encodeConfiguration } from '../../../../src/protocol/configuration-entry.js';
 import type { Configuration, Entry } from '../../../../src/raft/index.js';
@@ -63,7 +63,7 @@ export class OpenCluster {
   readonly serving: Map<string, string>;
   voters: readonly string[];
   readonly #fs: FileSystem;
-  readonly #keeper: RosterKeeper;
+  readonly #keeper: MembershipRecorder;
   readonly #log: Entry[];
   readonly #term: number;
 
@@ -81,13 +81,13 @@ export class OpenCluster {
       return { ...entry, payload: Uint8Array.from(entry.payload) };
     });
     this.#term = 1 + Math.max(...logs.map(({ contents }) => contents.currentTerm));
-    this.#keeper = new RosterKeeper(layout, nodes, storage);
+    this.#keeper = new MembershipRecorder(layout, nodes, storage);
     this.#keeper.clusterId = this.clusterId;
     if (commonParentOf(layout.founders) === undefined) finish(this.#keeper.showFounders(fs));
   }
 
-  get roster(): Roster {
-    return this.#keeper.recorded ?? foundingRoster(this.#keeper.founders);
+  get roster(): MembershipRecord {
+    return this.#keeper.recorded ?? initialMembershipRecord(this.#keeper.founders);
   }
 
   write(): void {
