@@ -65,7 +65,7 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
   const startTicks = Math.ceil(options.startTimeoutMs / options.tickMs);
   const record: Omit<NodeRecord, 'storage' | 'startedAtMs'> = {
     self: { id: node.id, actor: node.actor },
-    founders: members.list.founders,
+    founders: members.list.initialMembers,
     members: members.table.memory,
     gauges: node.gaugeMemory,
     storeSize: members.storeSize,
@@ -73,7 +73,7 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
     seed: options.seed,
     isOneProcess: true,
     isShared: host !== undefined,
-    isFirst: isNew(options) && node.id === members.list.founders[0],
+    isFirst: isNew(options) && node.id === members.list.initialMembers[0],
     machines: options.machines,
     memory: node.storeMemory,
     ...gateway?.describeTo(node),

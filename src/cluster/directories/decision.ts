@@ -64,15 +64,15 @@ export function decide(survey: Survey, places: Places, failures: Failures = new 
   const leading = leadingNodes(current);
   const [first] = leading;
   if (first === undefined) return withoutNodes(survey, places, found);
-  const { clusterId, nodes: founders } = first.identity;
+  const { clusterId, nodes: initialMembers } = first.identity;
   const membershipRecord = stored ?? initialMembershipRecord(Object.keys(directories));
-  if (listOf(founders) !== listOf(membershipRecord.founders)) {
-    return refuse(otherNodes(Object.keys(directories), first.directory, founders));
+  if (listOf(initialMembers) !== listOf(membershipRecord.founders)) {
+    return refuse(otherNodes(Object.keys(directories), first.directory, initialMembers));
   }
   const logs = readableAmong(leading);
   const best = logs.length > 0 ? mostUpToDate(logs) : undefined;
   const present = best?.configuration ?? membershipRecord.configuration;
-  const nodes = judge(survey, found, { clusterId, founders, present });
+  const nodes = judge(survey, found, { clusterId, founders: initialMembers, present });
   const serves = (id: NodeId): boolean => nodes.some((one) => one.nodeId === id && !one.refusal);
   const hasMajority = [membershipRecord.configuration, present].every((one) =>
     hasQuorum(one, serves),
@@ -131,7 +131,7 @@ const strangerAdvice = 'Put the right directory there, or replace the node';
 function objectionTo(
   survey: Survey,
   { nodeId, directory, identity, logError }: NodeVerdict,
-  { clusterId, founders }: Expectation,
+  { clusterId, founders: initialMembers }: Expectation,
 ): RaftError | undefined {
   const details = { nodeId, directory };
   if (identity === undefined) {
@@ -146,7 +146,7 @@ function objectionTo(
   }
   const name = (id: string, cluster: string, nodes: readonly NodeId[]): string =>
     `${id} of cluster ${cluster} (${listOf(nodes)})`;
-  const expected = name(nodeId, clusterId, founders);
+  const expected = name(nodeId, clusterId, initialMembers);
   const other = name(identity.nodeId, identity.clusterId, identity.nodes);
   if (other !== expected) {
     const message = `${directory} belongs to ${other}; expected ${expected}. ${strangerAdvice}`;
@@ -177,17 +177,17 @@ const dataFile = /^(?:\d{10}\.wal|\d{16}-\d{16}\.snapshot)$/;
 /** A founding writes the identity first. So data without one is that of a cluster that has run. */
 function traceOf(
   survey: Survey,
-  { founders }: Places,
+  { founders: initialMembers }: Places,
   found: readonly NodeVerdict[],
 ): RaftError | undefined {
   for (const { directory, identity, names } of found) {
     const name = identity ? undefined : names.find(isOfNode);
     if (name !== undefined) return traceIn(directory, `${name}, but no identity.json`);
   }
-  const root = commonParentOf(founders);
+  const root = commonParentOf(initialMembers);
   if (root === undefined) return undefined;
   const home = findingIn(survey, root);
-  const ids = Object.keys(founders);
+  const ids = Object.keys(initialMembers);
   const signpost = home.membershipRecords.find(({ path }) => path === signpostIn(root, ids));
   if (signpost?.error !== undefined) return traceIn(root, `a damaged ${basename(signpost.path)}`);
   if (survey.isPerNode) return undefined;
@@ -242,8 +242,8 @@ function withoutOthers(error: RaftError): RaftError {
 }
 
 /** Only signposts are left of a cluster. */
-export function allLost({ founders, directories }: Places): RaftError {
-  const directory = homeOf(founders);
+export function allLost({ founders: initialMembers, directories }: Places): RaftError {
+  const directory = homeOf(initialMembers);
   const places = Object.entries(directories).map(([id, path]) => `${id} in ${path}`);
   const message =
     `the cluster in ${directory} has ${places.join(', ')}, and none of them has its files. ` +

@@ -11,12 +11,12 @@ import { findingIn, type Survey } from './survey.js';
  * about to remove. It has nothing but a claim. Never rejects.
  */
 export async function sweepFormerNodes(survey: Survey, places: Places): Promise<void> {
-  const { founders, directories, leaving = {} } = places;
+  const { founders: initialMembers, directories, leaving = {} } = places;
   const unnamed = foldersOf(survey).filter(({ names }) => {
     return names.length > 0 && names.every(isClaimName);
   });
   // The directory of a founder may stay, for its signpost.
-  const named = Object.values(founders)
+  const named = Object.values(initialMembers)
     .map((directory) => findingIn(survey, directory))
     .filter(({ identity, names }) => identity === undefined && names.some(isClaimName));
   const found = [...unnamed, ...named].map(({ directory }) => directory);

@@ -120,7 +120,7 @@ function clusterOf(
   return {
     clusterId,
     names,
-    ...(stored ? placesOf(survey, stored, { isCopy }) : foundersIn(survey, names)),
+    ...(stored ? placesOf(survey, stored, { isCopy }) : initialMembersIn(survey, names)),
     stored,
     folders: [...nodes, ...others.filter(isOwn)],
     isDisputed,
@@ -129,13 +129,13 @@ function clusterOf(
 }
 
 /** A founder for which the options have no path is left out. */
-function foundersIn({ root, given }: Survey, names: readonly NodeId[]): Places {
+function initialMembersIn({ root, given }: Survey, names: readonly NodeId[]): Places {
   const paths = names.flatMap((id) => {
     const path = pathIn(given, id) ?? (root && join(root, id));
     return path === undefined ? [] : [[id, path]];
   });
-  const founders = Object.fromEntries(paths);
-  return { founders, directories: founders, leaving: {} };
+  const initialMembers = Object.fromEntries(paths);
+  return { founders: initialMembers, directories: initialMembers, leaving: {} };
 }
 
 /** Adds the directories to which the rosters of this cluster lead. */
@@ -213,24 +213,24 @@ function placesOf(
   };
   const all = (ids: readonly NodeId[]): Directories =>
     Object.fromEntries(ids.map((id) => [id, placeOf(id)]));
-  const { founders, nodes, leaving } = record;
-  return { founders: all(founders), directories: all(nodes), leaving: all(leaving) };
+  const { founders: initialMembers, nodes, leaving } = record;
+  return { founders: all(initialMembers), directories: all(nodes), leaving: all(leaving) };
 }
 
 /** Whether the options name none of the recorded places, and the cluster is still in those. */
 function isCopyOf(survey: Survey, record: StoredMembership): boolean {
   const { given, root, isPerNode } = survey;
-  const { home, paths, founders, nodes, clusterId } = record;
+  const { home, paths, founders: initialMembers, nodes, clusterId } = record;
   const at = (path: string | undefined): Finding => findingIn(survey, path ?? '');
   const recordedAt = (id: NodeId): Finding => at(resolve(home, pathIn(paths, id) ?? id));
-  const named = [...founders, ...nodes].filter((id) => pathIn(given, id) !== undefined);
+  const named = [...initialMembers, ...nodes].filter((id) => pathIn(given, id) !== undefined);
   const isInPlace = isPerNode
     ? named.some((id) => at(pathIn(given, id)).place === recordedAt(id).place)
     : at(root).place === at(home).place;
   if (isInPlace) return false;
   const atHome = nodes.filter((id) => pathIn(paths, id) === undefined);
   const signpost = at(home).membershipRecords.find(
-    ({ path }) => path === signpostIn(home, founders),
+    ({ path }) => path === signpostIn(home, initialMembers),
   );
   const files = (isPerNode ? named : atHome).map((id) => membershipRecordIn(recordedAt(id)));
   return [...files, signpost].some((file) => isOf(file, clusterId));

@@ -44,8 +44,8 @@ export function listOf(nodes: readonly NodeId[]): string {
 }
 
 /** The `dataDir` of these founders. With a path for each, the directory of the first. */
-export function homeOf(founders: Directories): string {
-  return dirname(socketPlacesOf(founders)[0]);
+export function homeOf(initialMembers: Directories): string {
+  return dirname(socketPlacesOf(initialMembers)[0]);
 }
 
 /** The directory in which each of these has the name of its node, if there is one. */
@@ -63,12 +63,12 @@ export function pathIn(directories: Directories, id: NodeId): string | undefined
 
 /** What a roster records of these nodes. Paths inside one `dataDir` move with it. */
 export function recordedPlaces(
-  founders: Directories,
+  initialMembers: Directories,
   nodes: Directories,
 ): Pick<StoredMembership, 'home' | 'paths'> {
-  const home = homeOf(founders);
-  const isOne = commonParentOf(founders) !== undefined;
-  const paths = Object.entries({ ...founders, ...nodes })
+  const home = homeOf(initialMembers);
+  const isOne = commonParentOf(initialMembers) !== undefined;
+  const paths = Object.entries({ ...initialMembers, ...nodes })
     .filter(([id, path]) => path !== join(home, id))
     .map(([id, path]) => {
       const inside = relative(home, path);
@@ -78,8 +78,8 @@ export function recordedPlaces(
 }
 
 /** The signpost in a `dataDir`. Clusters whose nodes have different names can share that. */
-export function signpostIn(home: string, founders: readonly NodeId[]): string {
-  const [first] = founders.toSorted();
+export function signpostIn(home: string, initialMembers: readonly NodeId[]): string {
+  const [first] = initialMembers.toSorted();
   return first === 'n1' ? membersFilePath(home) : join(home, `members-${first}.json`);
 }
 
@@ -88,8 +88,8 @@ export function isSignpostName(name: string): boolean {
 }
 
 /** The files that lead from the options of the founding to the nodes: one on each of their paths. */
-export function signpostsOf(founders: Directories): string[] {
-  const parent = commonParentOf(founders);
-  if (parent !== undefined) return [signpostIn(parent, Object.keys(founders))];
-  return Object.values(founders).map(membersFilePath);
+export function signpostsOf(initialMembers: Directories): string[] {
+  const parent = commonParentOf(initialMembers);
+  if (parent !== undefined) return [signpostIn(parent, Object.keys(initialMembers))];
+  return Object.values(initialMembers).map(membersFilePath);
 }

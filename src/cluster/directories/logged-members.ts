@@ -32,16 +32,23 @@ export function votersOf({ voters, outgoing = [] }: Configuration): NodeId[] {
 }
 
 /** The roster of a cluster whose members have never changed. */
-export function initialMembershipRecord(founders: readonly NodeId[]): MembershipRecord {
-  const configuration = { voters: founders, learners: [] };
-  return { founders, nodes: founders, tentative: [], former: [], configuration, isSettled: true };
+export function initialMembershipRecord(initialMembers: readonly NodeId[]): MembershipRecord {
+  const configuration = { voters: initialMembers, learners: [] };
+  return {
+    founders: initialMembers,
+    nodes: initialMembers,
+    tentative: [],
+    former: [],
+    configuration,
+    isSettled: true,
+  };
 }
 
 /** Whether a change of members has ever begun. */
 export function hasChanged(membershipRecord: MembershipRecord | undefined): boolean {
   if (membershipRecord === undefined) return false;
-  const { founders, nodes, former, isSettled } = membershipRecord;
-  return !isSettled || former.length > 0 || listOf(nodes) !== listOf(founders);
+  const { founders: initialMembers, nodes, former, isSettled } = membershipRecord;
+  return !isSettled || former.length > 0 || listOf(nodes) !== listOf(initialMembers);
 }
 
 /**
@@ -63,8 +70,12 @@ export function recordFromLogs(
     if (members.every((id) => newest.nodes.includes(id))) return undefined;
     if (hasRemoved(newest, members)) return undefined;
   }
-  const { clusterId, supersedes = [], nodes: founders } = identity;
-  const names = [...founders, ...(newest ? [...newest.former, ...newest.nodes] : []), ...found];
+  const { clusterId, supersedes = [], nodes: initialMembers } = identity;
+  const names = [
+    ...initialMembers,
+    ...(newest ? [...newest.former, ...newest.nodes] : []),
+    ...found,
+  ];
   return {
     clusterId,
     supersedes,
@@ -72,7 +83,7 @@ export function recordFromLogs(
     home: newest?.home ?? home,
     paths: newest?.paths ?? {},
     leaving: [],
-    founders,
+    founders: initialMembers,
     nodes: members,
     tentative: [],
     former: [...new Set(names)].filter((id) => !members.includes(id)),

@@ -33,20 +33,20 @@ export function lookUp(
 
 /** The survey of a cluster whose options are known. */
 export function surveyAt(fs: FileSystem, layout: Layout, nodes: Directories): Survey {
-  const { founders, isPerNode } = layout;
-  const dataDir = isPerNode ? { ...founders, ...nodes } : homeOf(founders);
+  const { founders: initialMembers, isPerNode } = layout;
+  const dataDir = isPerNode ? { ...initialMembers, ...nodes } : homeOf(initialMembers);
   return surveyOf(fs, dataDir, Object.values(nodes));
 }
 
 /** Throws `RAFT_STORAGE_LOCKED` if another process has changed the members since the options. */
 export function assertUnchanged(survey: Survey, layout: Layout): void {
-  const { founders, stored, version = stored?.version ?? 0, isTemporary } = layout;
+  const { founders: initialMembers, stored, version = stored?.version ?? 0, isTemporary } = layout;
   if (isTemporary) return;
   const found = clustersIn(survey).find(({ names }) => {
-    return listOf(names) === listOf(Object.keys(founders));
+    return listOf(names) === listOf(Object.keys(initialMembers));
   });
   if ((found?.version ?? 0) <= version) return;
-  const directory = homeOf(founders);
+  const directory = homeOf(initialMembers);
   const message = `${directory} was in use by a process that has changed its members; open it again`;
   throw new RaftError('RAFT_STORAGE_LOCKED', message, { details: { directory } });
 }

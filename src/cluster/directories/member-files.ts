@@ -38,10 +38,10 @@ function isNodeFile(name: string): boolean {
 /** The directory that a new node gets. Throws `RAFT_INVALID_OPTION` if it may not have it. */
 export function newDirectoryOf(
   { nodeId, dataDir }: { readonly nodeId: NodeId; readonly dataDir: string | undefined },
-  { founders, isPerNode }: Layout,
+  { founders: initialMembers, isPerNode }: Layout,
   nodes: Directories,
 ): string {
-  const home = homeOf(founders);
+  const home = homeOf(initialMembers);
   if (dataDir === undefined && isPerNode) {
     const expected = 'a path for addNode or replaceNode, because each node has one of its own';
     throw invalidOption('dataDir', 'is missing', expected);
@@ -49,7 +49,7 @@ export function newDirectoryOf(
   // Its directory may be moved into the `dataDir` one day.
   if (!isPerNode) checkFolderName('name', nodeId);
   const directory = resolve(checkOption(text('a path'), 'dataDir', dataDir ?? join(home, nodeId)));
-  const taken = Object.entries({ ...founders, ...nodes });
+  const taken = Object.entries({ ...initialMembers, ...nodes });
   const [owner] = taken.find(([, path]) => isSameDirectory(path, directory)) ?? [];
   if (owner !== undefined) throw refusal(directory, `is the directory of ${owner}`);
   if (isSameDirectory(directory, home)) throw refusal(directory, 'is that of the whole cluster');

@@ -175,7 +175,7 @@ export class NodeDirectories {
    */
   async showPaths(): Promise<void> {
     if (commonParentOf(this.#layout.founders) !== undefined) return;
-    await this.#inTurn(() => this.#asOwner((fs) => this.#keeper.showFounders(fs)));
+    await this.#inTurn(() => this.#asOwner((fs) => this.#keeper.showInitialMembers(fs)));
   }
 
   /** Checks the directory of a node that is down again: somebody may have repaired it. */
@@ -363,14 +363,14 @@ export class NodeDirectories {
     // Release 0.2.0 cannot read the names of the nodes in a later identity. Unless one is `n1`, it
     // would found an empty cluster beside them. A roster leads it to this one.
     const isUpgrade = leading.some(({ identity }) => identity.format === sharedFormat);
-    if (isUpgrade && !this.#names.includes('n1')) yield* this.#keeper.showFounders(fs);
+    if (isUpgrade && !this.#names.includes('n1')) yield* this.#keeper.showInitialMembers(fs);
   }
 
   *#admitAgain(fs: FileSystem, nodeId: NodeId): Generator<void> {
     const directory = this.directories[nodeId] ?? '';
     let survey = yield* this.#resume(fs, this.#survey(fs), [nodeId]);
     survey = yield* this.#catchUp(fs, survey, [nodeId]);
-    const { clusterId, founders, recorded } = this.#keeper;
+    const { clusterId, initialMembers, recorded } = this.#keeper;
     const present =
       hasChanged(recorded) && recorded?.isSettled ? recorded.configuration : undefined;
     // Old copies are a danger together, so those that are still down count, too.
@@ -378,7 +378,7 @@ export class NodeDirectories {
     const paths = down.map((id) => this.directories[id] ?? '');
     if (present !== undefined) survey = yield* readLogs(fs, survey, paths);
     const found = down.map((id, at) => look(survey, id, paths[at] ?? '', this.#failures));
-    const nodes = judge(survey, found, { clusterId, founders, present });
+    const nodes = judge(survey, found, { clusterId, founders: initialMembers, present });
     for (const node of nodes) if (node.directory === directory) yield* this.#admit(fs, node);
   }
 

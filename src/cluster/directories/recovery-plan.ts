@@ -54,8 +54,8 @@ export function remainsIn(
   const [cluster] = meant;
   refuseNewerFiles(fs, new Set([...named, ...Object.values(cluster?.directories ?? {})]));
   if (cluster === undefined || meant.length > 1) throw notOneCluster(dataDir, meant.length);
-  const { names, founders, directories } = cluster;
-  const pathless = names.find((id) => pathIn(founders, id) === undefined);
+  const { names, founders: initialMembers, directories } = cluster;
+  const pathless = names.find((id) => pathIn(initialMembers, id) === undefined);
   if (pathless !== undefined) {
     const expected = `a path for each of ${names.join(', ')}, also for the lost ones`;
     throw invalidOption('dataDir', `has no path for ${pathless}`, expected);
@@ -66,10 +66,10 @@ export function remainsIn(
 
 /** It uses no disk. Throws `RAFT_STORAGE_LOST` if no node has a log, and as `rivalRecoveries`. */
 export function planRecovery(remains: Remains): RecoveryPlan {
-  const { survey, names: founders, directories, folders, stored } = remains;
+  const { survey, names: initialMembers, directories, folders, stored } = remains;
   const old = folders.find(({ identity }) => identity.format1Log !== undefined);
   if (old !== undefined) throw notUpgraded(old.directory);
-  const rivalry = rivalRecoveries(survey, founders);
+  const rivalry = rivalRecoveries(survey, initialMembers);
   if (rivalry !== undefined) throw rivalry;
   const readable = readableAmong(folders);
   const inPlace = readable.filter((node) => pathIn(directories, idOf(node)) === node.directory);
@@ -82,12 +82,12 @@ export function planRecovery(remains: Remains): RecoveryPlan {
   const absent = Object.entries(directories).filter(([id]) => !ids.includes(id));
   const lost = new Map(absent.map(([id, path]) => [id, absenceOf(findingIn(survey, path))]));
   const hasMajority = decide(survey, remains).kind === 'open';
-  const { tentative = [], former = founders } = stored ?? {};
+  const { tentative = [], former = initialMembers } = stored ?? {};
   const { configuration } = source;
   const named = [...votersOf(configuration), ...configuration.learners, ...folders.map(idOf)];
   const gone = [...former, ...lost.keys(), ...named].filter((id) => !ids.includes(id));
   const members = membersOf(ids, configuration, tentative);
-  const membershipRecord = { founders, ...members, former: [...new Set(gone)] };
+  const membershipRecord = { founders: initialMembers, ...members, former: [...new Set(gone)] };
   return { remains, survivors, source, lost, hasMajority, membershipRecord };
 }
 

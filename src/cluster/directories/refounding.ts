@@ -28,7 +28,7 @@ export interface Refounding {
 /** The caller locks the directories. Throws `RAFT_STORAGE_FAILED`. */
 export function* refound(
   fs: FileSystem,
-  { layout: { founders, stored }, membershipRecord, nodes }: Refounding,
+  { layout: { founders: initialMembers, stored }, membershipRecord, nodes }: Refounding,
   contents: NodeContents,
 ): Generator<void> {
   const { clusterId = '', formerClusterId = stored?.clusterId } = nodes[0]?.identity ?? {};
@@ -41,7 +41,7 @@ export function* refound(
     clusterId,
     supersedes,
     version: (stored?.version ?? 0) + 1,
-    ...recordedPlaces(founders, directories),
+    ...recordedPlaces(initialMembers, directories),
     leaving: [],
     ...membershipRecordOf(membershipRecord),
   };
@@ -55,7 +55,7 @@ export function* refound(
   const entry = configurationEntry(contents, membershipRecord.configuration);
   yield* replaceNodes(fs, replacements, endingWith(contents, entry));
   // The old signposts lead to the same directories, and the next start writes these again.
-  for (const signpost of signpostsOf(founders)) {
+  for (const signpost of signpostsOf(initialMembers)) {
     yield* failureOf(putSignpost(fs, signpost, record));
   }
 }

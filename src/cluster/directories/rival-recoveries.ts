@@ -11,11 +11,13 @@ import type { Survey } from './survey.js';
 /** The refusal, if the options lead to both. `details.rivals` has the paths of each by its id. */
 export function rivalRecoveries(
   survey: Survey,
-  founders: readonly NodeId[],
+  initialMembers: readonly NodeId[],
 ): RaftError | undefined {
   const traces = seedsOf(survey).flatMap(({ directory, membershipRecords: [file] }) => {
     const record = file?.record;
-    return record && listOf(record.founders) === listOf(founders) ? { directory, ...record } : [];
+    return record && listOf(record.founders) === listOf(initialMembers)
+      ? { directory, ...record }
+      : [];
   });
   const superseded = traces.flatMap(({ supersedes }) => supersedes);
   const heirs = traces.filter(({ clusterId }) => !superseded.includes(clusterId));

@@ -36,7 +36,7 @@ export class MembershipRecorder {
   clusterId = '';
   /** Called when the files of a node are gone, while the roster still leads to its directory. */
   onDeleted: (nodeId: NodeId, directory: string) => void = () => {};
-  readonly founders: readonly NodeId[];
+  readonly initialMembers: readonly NodeId[];
   readonly #layout: Layout;
   readonly #storage: Partial<FileStorageOptions> | undefined;
   readonly #nodes: Map<NodeId, string>;
@@ -46,7 +46,7 @@ export class MembershipRecorder {
   #version: number;
 
   constructor(layout: Layout, nodes: Directories, storage?: Partial<FileStorageOptions>) {
-    this.founders = layout.stored?.founders ?? Object.keys(nodes);
+    this.initialMembers = layout.stored?.founders ?? Object.keys(nodes);
     this.#layout = layout;
     this.#storage = storage;
     this.#nodes = new Map(Object.entries(nodes));
@@ -88,9 +88,9 @@ export class MembershipRecorder {
   }
 
   /** Records the founders of a cluster that has no roster yet. A disk that fails is passed over. */
-  *showFounders(fs: FileSystem): Generator<void> {
+  *showInitialMembers(fs: FileSystem): Generator<void> {
     if (this.#record !== undefined || this.#layout.isTemporary) return;
-    yield* failureOf(this.#write(fs, initialMembershipRecord(this.founders)));
+    yield* failureOf(this.#write(fs, initialMembershipRecord(this.initialMembers)));
   }
 
   *#write(fs: FileSystem, membershipRecord: MembershipRecord): Generator<void> {

@@ -40,11 +40,11 @@ export interface StoredCluster {
 export function lookUpForCommand(path: string): Lookup & { dataDir: string | Directories } {
   const direct = lookUp(fs, path);
   const own = findingIn(direct.survey, resolve(path));
-  const { founders = [], paths = {} } = membershipRecordIn(own)?.record ?? {};
-  const isPerNode = founders.every((id) => isAbsolute(pathIn(paths, id) ?? ''));
+  const { founders: initialMembers = [], paths = {} } = membershipRecordIn(own)?.record ?? {};
+  const isPerNode = initialMembers.every((id) => isAbsolute(pathIn(paths, id) ?? ''));
   const isHere = (one: string): boolean => findingIn(direct.survey, one).place === own.place;
   if (!isPerNode || !Object.values(paths).some(isHere)) return { ...direct, dataDir: path };
-  const dataDir = Object.fromEntries(founders.map((id) => [id, paths[id] ?? '']));
+  const dataDir = Object.fromEntries(initialMembers.map((id) => [id, paths[id] ?? '']));
   return { ...lookUp(fs, { ...paths }), dataDir };
 }
 
@@ -63,11 +63,11 @@ export function clusterIn(path: string): StoredCluster | undefined {
   const { survey, clusters, dataDir } = lookUpForCommand(path);
   const own = findingIn(survey, resolve(path));
   if (!survey.isPerNode && (own.identity ?? own.error)) return joinedAt(path, own);
-  const founded = clusters.filter(({ clusterId }) => clusterId !== '');
-  const [cluster] = founded;
+  const bootstrapped = clusters.filter(({ clusterId }) => clusterId !== '');
+  const [cluster] = bootstrapped;
   if (cluster === undefined) return assertEmpty(path, survey);
-  if (founded.length > 1) {
-    const found = founded.map(({ names, clusterId }) => `${names.join(' ')} of ${clusterId}`);
+  if (bootstrapped.length > 1) {
+    const found = bootstrapped.map(({ names, clusterId }) => `${names.join(' ')} of ${clusterId}`);
     throw noCluster(path, `holds the nodes of several clusters (${found.join(', ')})`);
   }
   refuseNewerFiles(fs, Object.values(cluster.directories));

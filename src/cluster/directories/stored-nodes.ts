@@ -48,11 +48,11 @@ export function resolveStored(
 }
 
 function withPresentNodes(given: ClusterOptions, changed: ChangedCluster): ResolvedOptions {
-  const { stored, founders, directories, leaving } = changed;
-  if (given.restoreFrom != null) throw hasData(homeOf(founders));
+  const { stored, founders: initialMembers, directories, leaving } = changed;
+  if (given.restoreFrom != null) throw hasData(homeOf(initialMembers));
   const { nodes } = stored;
-  const founding = { nodes: stored.founders, size: undefined, threads: undefined };
-  const options = withDefaults(overlaid(given, { ...founding, dataDir: founders }));
+  const bootstrapping = { nodes: stored.founders, size: undefined, threads: undefined };
+  const options = withDefaults(overlaid(given, { ...bootstrapping, dataDir: initialMembers }));
   const threads = whole({ min: 0, max: threadsMax, default: nodes.length });
   const { syncPolicy, syncIntervalMs } = options;
   const present = {
@@ -61,7 +61,12 @@ function withPresentNodes(given: ClusterOptions, changed: ChangedCluster): Resol
     threads: Math.min(nodes.length, checkOption(threads, 'threads', given.threads ?? undefined)),
     dataDir: directories,
     durability: { directories, syncPolicy, syncIntervalMs },
-    layout: { founders, isPerNode: typeof given.dataDir !== 'string', stored, leaving },
+    layout: {
+      founders: initialMembers,
+      isPerNode: typeof given.dataDir !== 'string',
+      stored,
+      leaving,
+    },
   };
   return withinProcess({ ...options, ...present }, given);
 }
@@ -94,8 +99,8 @@ function changedClusterOf(
     ...(size != null && { size }),
     ...(nodes != null && { nodes }),
   }).nodes;
-  const founded = all.find(({ stored }) => listOf(stored.founders) === listOf(named));
-  if (founded !== undefined) return founded;
+  const bootstrapped = all.find(({ stored }) => listOf(stored.founders) === listOf(named));
+  if (bootstrapped !== undefined) return bootstrapped;
   // Clusters whose nodes have different names can share a directory.
   const near = all.find(({ stored }) => {
     return [...stored.founders, ...stored.nodes].some((id) => named.includes(id));
@@ -119,9 +124,9 @@ function withStoredNodes(
   const isOpen = orNothing(() => {
     return [options.size, options.nodes, options.restoreFrom].every((given) => given == null);
   });
-  const founded = clusters.filter(({ folders }) => folders.length > 0);
+  const bootstrapped = clusters.filter(({ folders }) => folders.length > 0);
   // Clusters whose nodes have different names can share a directory. The default names come first.
-  const meant = founded.find(({ names }) => names.includes('n1')) ?? founded[0];
+  const meant = bootstrapped.find(({ names }) => names.includes('n1')) ?? bootstrapped[0];
   return isOpen && meant ? overlaid(options, { nodes: meant.names }) : options;
 }
 

@@ -9,6 +9,6 @@ export function storedMembershipRecord({ layout }: ResolvedOptions): MembershipR
 
 /** Only the members of a roster, in a fixed order. */
 export function membershipRecordOf(record: MembershipRecord): MembershipRecord {
-  const { founders, nodes, tentative, former, configuration, isSettled } = record;
-  return { founders, nodes, tentative, former, configuration, isSettled };
+  const { founders: initialMembers, nodes, tentative, former, configuration, isSettled } = record;
+  return { founders: initialMembers, nodes, tentative, former, configuration, isSettled };
 }

@@ -168,10 +168,10 @@ function membershipRecordAt(fs: FileSystem, path: string): MembersFile {
 
 /** Where its nodes are, or would be if the `dataDir` had been moved or copied to one of `bases`. */
 function leadsOf(record: StoredMembership, bases: readonly string[]): string[] {
-  const { home, paths, founders, nodes, leaving } = record;
+  const { home, paths, founders: initialMembers, nodes, leaving } = record;
   return [home, ...bases].flatMap((base) => [
     base,
-    ...[...founders, ...nodes, ...leaving].flatMap((id) => [
+    ...[...initialMembers, ...nodes, ...leaving].flatMap((id) => [
       join(base, id),
       resolve(base, pathIn(paths, id) ?? id),
     ]),

@@ -26,7 +26,7 @@ export function isRoleOrGroup(name: string): boolean {
 
 export class MemberList {
   /** See `MembershipRecord`. */
-  readonly founders: readonly NodeId[];
+  readonly initialMembers: readonly NodeId[];
   readonly tentative: Set<NodeId>;
   isSettled: boolean;
   readonly #nodes: Set<NodeId>;
@@ -38,7 +38,7 @@ export class MemberList {
   #voters: readonly NodeId[];
 
   constructor({ nodes, membershipRecord, isClient }: MemberListOptions) {
-    this.founders = membershipRecord?.founders ?? nodes;
+    this.initialMembers = membershipRecord?.founders ?? nodes;
     this.tentative = new Set(membershipRecord?.tentative);
     this.isSettled = membershipRecord?.isSettled ?? true;
     this.#nodes = new Set(nodes);
@@ -65,9 +65,9 @@ export class MemberList {
   }
 
   get membershipRecord(): MembershipRecord {
-    const { founders, configuration, isSettled } = this;
+    const { initialMembers, configuration, isSettled } = this;
     const names = { nodes: this.ids, tentative: [...this.tentative], former: [...this.#former] };
-    return { founders, ...names, configuration, isSettled };
+    return { founders: initialMembers, ...names, configuration, isSettled };
   }
 
   has(id: NodeId): boolean {

@@ -13,14 +13,14 @@ import type { Directories } from '../directories/layout.js';
 import { ensureWorkingDirectory } from './working-directory.js';
 
 /**
- * The directories of the `founders` place the sockets, also those that are gone. `present` reads
+ * The directories of the `initialMembers` place the sockets, also those that are gone. `present` reads
  * the nodes anew, because a host may have changed the members.
  */
 export function sharedDirectoryOf(
-  founders: Directories,
+  initialMembers: Directories,
   present: () => Directories,
 ): SharedDirectory {
-  const folder = new SocketFolder(socketPlacesOf(founders));
+  const folder = new SocketFolder(socketPlacesOf(initialMembers));
   return {
     folder,
     isInUse: async () => {

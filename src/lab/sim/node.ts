@@ -183,13 +183,18 @@ export class SimNode {
   /** What this incarnation is started with. */
   #nextRecord(): ReplicaRecord {
     const { setup, slots, prng } = this.#world;
-    const { seed, nodes: founders } = setup;
+    const { seed, nodes: initialMembers } = setup;
     const { restarts = [] } = setup.options;
-    const isChanged = restarts.length > 0 && (this.incarnation > 1 || !founders.includes(this.id));
+    const isChanged =
+      restarts.length > 0 && (this.incarnation > 1 || !initialMembers.includes(this.id));
     const changes = isChanged && prng.fork(`options ${this.id} ${this.incarnation}`).pick(restarts);
     if (isChanged) this.#world.reach('other options');
     const options = { ...setup.options, ...changes };
-    return { ...recordOf(this.row, { seed, options }), founders, shortages: slots.shortages };
+    return {
+      ...recordOf(this.row, { seed, options }),
+      founders: initialMembers,
+      shortages: slots.shortages,
+    };
   }
 
   /** Gives the memory back. The node never runs again. */

@@ -135,7 +135,7 @@ export class World implements NodeWorld, ClientWorld {
       return new SimClient(this, self, { isMain: position === 0 && options.hasCalendar === true });
     });
     this.invariants = new Invariants({
-      founders: options.nodes,
+      initialMembers: options.nodes,
       nodes: this.nodes,
       report: (invariant, text) => this.report(invariant, text),
       reach: (what) => this.reach(what),

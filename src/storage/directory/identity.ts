@@ -134,7 +134,7 @@ export function checkCodec(
 }
 
 /** Whether the cluster of a node may have run. */
-export function isFounded({ state }: Identity): boolean {
+export function isBootstrapped({ state }: Identity): boolean {
   return state === 'founded' || state === 'replacing';
 }
 
@@ -147,7 +147,7 @@ export function leadingNodes<T extends { readonly identity: Identity }>(nodes: r
   const superseded = nodes.flatMap(({ identity }) => identity.supersedes ?? []);
   const ids = nodes
     .map(({ identity }) => identity)
-    .filter((identity) => isFounded(identity))
+    .filter((identity) => isBootstrapped(identity))
     .filter(({ clusterId, format1Log }) => !(format1Log && formerIds.includes(clusterId)))
     .map(({ clusterId }) => clusterId)
     .filter((clusterId) => !superseded.includes(clusterId));

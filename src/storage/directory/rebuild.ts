@@ -19,7 +19,7 @@ import { type FileSystem, nodeFileSystem } from '../file-system/file-system.js';
 import { mostUpToDate, type NodeContents, readContents, writeContents } from '../node-contents.js';
 import { attempt, withRepair } from '../storage-error.js';
 import { lockDirectories } from './directory-lock.js';
-import { directoryIdOf, isFounded, readIdentity, writeIdentity } from './identity.js';
+import { directoryIdOf, isBootstrapped, readIdentity, writeIdentity } from './identity.js';
 import { refuseNewerFiles } from './newer-files.js';
 import { finishedFiles } from './replacement.js';
 import { membersFilePath, readMembersFile, type StoredMembership } from './roster-file.js';
@@ -122,7 +122,7 @@ function contentsOf(fs: FileSystem, { directory, identity }: Other): NodeContent
 
 function identityOf(fs: FileSystem, directory: string): Identity {
   const identity = readIdentity(fs, directory);
-  if (identity !== undefined && isFounded(identity)) return identity;
+  if (identity !== undefined && isBootstrapped(identity)) return identity;
   throw invalidOption(
     'others',
     `names ${directory}, which is not the directory of a node`,

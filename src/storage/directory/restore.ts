@@ -69,7 +69,7 @@ function* found(
   const { machines, codec } = backup.description;
   const nodes = Object.keys(directories);
   const storages: Storage[] = [];
-  let isFounded = false;
+  let isBootstrapped = false;
   const say = (state: Identity['state'], nodeId: string, directory: string): void =>
     writeIdentity(fs, directory, {
       format: dataFormat,
@@ -95,9 +95,9 @@ function* found(
       say('founded', nodeId, directory);
     }
     yield;
-    isFounded = true;
+    isBootstrapped = true;
   } finally {
-    if (!isFounded) {
+    if (!isBootstrapped) {
       for (const storage of storages) yield* tryTo(() => storage.close());
       for (const directory of Object.values(directories)) {
         yield* tryTo(() => removeFiles(fs, directory));

@@ -11,7 +11,7 @@ const bugs: readonly Exhibit[] = [
     edits: [
       {
         file: `${folder}/layout.js`,
-        find: 'return Object.values(founders).map(membersFilePath);',
+        find: 'return Object.values(initialMembers).map(membersFilePath);',
         replace: 'return [];',
       },
     ],

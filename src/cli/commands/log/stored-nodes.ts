@@ -94,6 +94,6 @@ function elsewhere(survey: Survey): Places[] {
     const own = numbered.find(({ identity }) => identity.nodeId === id);
     return [id, own?.directory ?? join(survey.root ?? '', id)];
   });
-  const founders = Object.fromEntries(paths);
-  return paths.length === 0 ? [] : [{ founders, directories: founders }];
+  const initialMembers = Object.fromEntries(paths);
+  return paths.length === 0 ? [] : [{ founders: initialMembers, directories: initialMembers }];
 }

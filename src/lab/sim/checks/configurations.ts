@@ -15,7 +15,7 @@ interface Known extends RaftMembership {
 }
 
 export interface ConfigurationsOptions {
-  readonly founders: readonly string[];
+  readonly initialMembers: readonly string[];
   /** The nodes that exist. The list may change. */
   readonly nodes: readonly SimNode[];
   readonly clusterHistory: ClusterHistory;
@@ -29,18 +29,24 @@ export class Configurations {
   /** How many entries were committed or taken back. */
   decided = 0;
   readonly #options: ConfigurationsOptions;
-  readonly #founding: Known;
+  readonly #bootstrapping: Known;
   /** The highest index first. */
   readonly #entries: Known[] = [];
   #pending: Known[] = [];
   #committed: Known;
 
   constructor(options: ConfigurationsOptions) {
-    const configuration = { voters: options.founders, learners: [] };
+    const configuration = { voters: options.initialMembers, learners: [] };
     this.#options = options;
-    this.#founding = { index: 0, term: 0, configuration, fate: 'committed', isProposed: false };
-    this.#committed = this.#founding;
-    this.everMembers = new Set(options.founders);
+    this.#bootstrapping = {
+      index: 0,
+      term: 0,
+      configuration,
+      fate: 'committed',
+      isProposed: false,
+    };
+    this.#committed = this.#bootstrapping;
+    this.everMembers = new Set(options.initialMembers);
   }
 
   /** The newest one that is committed. */
@@ -106,7 +112,7 @@ export class Configurations {
       report('a node counts with the newest configuration in its log', text);
     }
     const applied = this.#newestAt(node, replica.lastApplied);
-    const saved = machine.membership ?? this.#founding;
+    const saved = machine.membership ?? this.#bootstrapping;
     if (!isSame(saved, applied)) {
       const where = `after entry ${replica.lastApplied} ${id} has ${textOf(saved)}`;
       report('a state has the members of its index', `${where}, not ${textOf(applied)}`);
@@ -197,7 +203,7 @@ export class Configurations {
   /** The newest configuration up to an index, in the log or the snapshot of a node. */
   #newestAt(node: SimNode, through = Number.POSITIVE_INFINITY): Known {
     const found = this.#entries.find((entry) => entry.index <= through && this.#has(node, entry));
-    return found ?? this.#founding;
+    return found ?? this.#bootstrapping;
   }
 
   #has({ booted, storage }: SimNode, { index, term }: Known): boolean {

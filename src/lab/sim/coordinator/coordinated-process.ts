@@ -99,7 +99,7 @@ export class CoordinatedProcess {
     for (const id of nodes) {
       const node = world.slots.withId(id) ?? world.makeNode(id);
       node.isShelved = false;
-      if (!this.membershipRecords.isFounded(id)) node.lose();
+      if (!this.membershipRecords.isBootstrapped(id)) node.lose();
     }
     const thread = new ProgramThread(world, this.#prng);
     thread.onStep = () => {

@@ -25,18 +25,18 @@ export class MembershipDisk {
   /** The keeper writes through this one. */
   readonly fileSystem: FaultyFileSystem;
   readonly #disk = new SimulatedDisk();
-  readonly #founders: readonly string[];
+  readonly #initialMembers: readonly string[];
   /** Undefined after a change of the disk. */
   #newest: { readonly record: StoredMembership | undefined } | undefined;
 
-  constructor(founders: readonly string[]) {
-    this.#founders = founders;
+  constructor(initialMembers: readonly string[]) {
+    this.#initialMembers = initialMembers;
     this.fileSystem = new FaultyFileSystem(this.#disk, () => {});
     this.#disk.onChange = () => {
       this.#newest = undefined;
     };
-    for (const nodeId of founders) {
-      const identity = { format: dataFormat, clusterId, nodeId, nodes: founders } as const;
+    for (const nodeId of initialMembers) {
+      const identity = { format: dataFormat, clusterId, nodeId, nodes: initialMembers } as const;
       this.#disk.makeDirectory(join(home, nodeId));
       writeIdentity(this.#disk, join(home, nodeId), { ...identity, state: 'founded' });
     }
@@ -49,7 +49,7 @@ export class MembershipDisk {
   }
 
   /** Whether a node can start from its directory. */
-  isFounded(id: string): boolean {
+  isBootstrapped(id: string): boolean {
     return readIdentity(this.#disk, join(home, id))?.state === 'founded';
   }
 
@@ -62,10 +62,13 @@ export class MembershipDisk {
   /** Opens the directories for a run. `onRecorded` hears that a majority has a new roster. */
   open(thread: ProgramThread, onRecorded: () => void): MemberDirectories {
     const { stored, fileSystem: fs } = this;
-    const [founders, leaving] = [placesOf(this.#founders), placesOf(stored?.leaving ?? [])];
-    const nodes = stored ? placesOf(stored.nodes) : founders;
+    const [initialMembers, leaving] = [
+      placesOf(this.#initialMembers),
+      placesOf(stored?.leaving ?? []),
+    ];
+    const nodes = stored ? placesOf(stored.nodes) : initialMembers;
     const keeper = new MembershipRecorder(
-      { founders, isPerNode: false, stored, leaving },
+      { founders: initialMembers, isPerNode: false, stored, leaving },
       nodes,
       storage,
     );

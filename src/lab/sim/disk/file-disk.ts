@@ -53,7 +53,7 @@ export class FileDisk implements Disk {
   /** What the last incarnation had not synced. */
   #unsynced: readonly Write[] = [];
   #incarnation: StorageIncarnation | undefined;
-  #isFounded = false;
+  #isBootstrapped = false;
   #isPowerless = false;
   /** Changes of the disk until the power fails. */
   #changesLeft = Number.POSITIVE_INFINITY;
@@ -77,10 +77,10 @@ export class FileDisk implements Disk {
       directoryId: 1,
       segmentBytes,
       logGrows: true,
-      mustExist: this.#isFounded,
+      mustExist: this.#isBootstrapped,
       fileSystem: this.#fileSystem,
     });
-    this.#isFounded = true;
+    this.#isBootstrapped = true;
     this.#compare(StorageSummary.of(live.log));
     watch.recovered(live.log);
     return this.#begin(live);
@@ -157,7 +157,7 @@ export class FileDisk implements Disk {
     if (this.#isPowerless) return true;
     this.#options.watch.reached(`refused: ${isRaftError(error) ? error.code : 'another error'}`);
     // A new node has no ballast yet, and cannot write its first segment to a full disk.
-    const isTooFull = !this.#isFounded && this.#wasFilled;
+    const isTooFull = !this.#isBootstrapped && this.#wasFilled;
     return isSpoiled || ((this.#isLoud || isTooFull) && isRaftError(error, 'RAFT_STORAGE_FAILED'));
   }
 

@@ -32,9 +32,9 @@ export class NodeSlots {
   #version = 0;
   #reported: RaftMembership;
 
-  constructor(founders: readonly string[]) {
-    this.table = createMemberTable(founders.map((id, slot) => ({ id, actor: slot + 1 })));
-    this.shortages = new SharedArrayBuffer(4 * Math.max(slotsMax, founders.length));
+  constructor(initialMembers: readonly string[]) {
+    this.table = createMemberTable(initialMembers.map((id, slot) => ({ id, actor: slot + 1 })));
+    this.shortages = new SharedArrayBuffer(4 * Math.max(slotsMax, initialMembers.length));
     this.#reported = { index: 0, configuration: this.table.configuration };
   }
 

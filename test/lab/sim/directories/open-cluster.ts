@@ -83,11 +83,11 @@ export class OpenCluster {
     this.#term = 1 + Math.max(...logs.map(({ contents }) => contents.currentTerm));
     this.#keeper = new MembershipRecorder(layout, nodes, storage);
     this.#keeper.clusterId = this.clusterId;
-    if (commonParentOf(layout.founders) === undefined) finish(this.#keeper.showFounders(fs));
+    if (commonParentOf(layout.founders) === undefined) finish(this.#keeper.showInitialMembers(fs));
   }
 
   get roster(): MembershipRecord {
-    return this.#keeper.recorded ?? initialMembershipRecord(this.#keeper.founders);
+    return this.#keeper.recorded ?? initialMembershipRecord(this.#keeper.initialMembers);
   }
 
   write(): void {
