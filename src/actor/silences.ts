@@ -19,13 +19,13 @@ export interface ClientSilence {
   /** How long it has been silent; 0 if it is not. */
   readonly silentMs: number;
   /** Its leases with tickets up to this one are revoked. */
-  readonly revokedTicket: number;
+  readonly revokedLocalLeaseId: number;
 }
 
 /** A row has two words, and then four floats. The row after the last counts all changes. */
 const rowBytes = 40;
 const word = { isSilent: 0, longestMs: 1 } as const;
-const float = { sinceMs: 1, lastTicket: 2, revokedTicket: 3, noticedTicket: 4 } as const;
+const float = { sinceMs: 1, lastTicket: 2, revokedLocalLeaseId: 3, noticedTicket: 4 } as const;
 const wordMax = 2 ** 31 - 1;
 
 export function allocateSilences(actorsMax: number): SharedArrayBuffer {
@@ -59,8 +59,8 @@ export class Silences {
     return this.#affected.map((row) => {
       // In this order, the next client with this id never gets the silence of the last one.
       const incarnation = space.incarnation(row.actor);
-      const { actor, silentMs, revokedTicket } = row;
-      return { actor, incarnation, silentMs, revokedTicket };
+      const { actor, silentMs, revokedLocalLeaseId } = row;
+      return { actor, incarnation, silentMs, revokedLocalLeaseId };
     });
   }
 
@@ -72,7 +72,7 @@ export class Silences {
     for (let actor = 0; actor < this.#memory.byteLength / rowBytes - 1; actor += 1) {
       const isSilent = Atomics.load(words, (actor * rowBytes) / 4 + word.isSilent) !== 0;
       const at = (actor * rowBytes) / 8;
-      const isRevoked = floats[at + float.revokedTicket] !== floats[at + float.noticedTicket];
+      const isRevoked = floats[at + float.revokedLocalLeaseId] !== floats[at + float.noticedTicket];
       if (isSilent || isRevoked) affected.push(this.of(actor));
     }
     this.#affected = affected;
@@ -112,8 +112,8 @@ export class Silence {
     return Math.max(0, nowMs - (this.#floats[float.sinceMs] ?? 0));
   }
 
-  get revokedTicket(): number {
-    return this.#floats[float.revokedTicket] ?? 0;
+  get revokedLocalLeaseId(): number {
+    return this.#floats[float.revokedLocalLeaseId] ?? 0;
   }
 
   // ── for the thread that makes the faults ──
@@ -134,26 +134,26 @@ export class Silence {
 
   /** Revokes all leases that the client has asked for until now. */
   revoke(): void {
-    this.#floats[float.revokedTicket] = this.#floats[float.lastTicket] ?? 0;
+    this.#floats[float.revokedLocalLeaseId] = this.#floats[float.lastTicket] ?? 0;
     addFenced(this.#changes, 0, 1);
   }
 
   /** The client has ended. */
   clear(): void {
-    const wasAffected = this.isSilent || this.revokedTicket !== 0;
+    const wasAffected = this.isSilent || this.revokedLocalLeaseId !== 0;
     this.#words.fill(0);
     if (wasAffected) addFenced(this.#changes, 0, 1);
   }
 
   // ── for the client ──
 
-  noteTicket(ticket: number): void {
-    this.#floats[float.lastTicket] = ticket;
+  recordLocalLeaseId(localLeaseId: number): void {
+    this.#floats[float.lastTicket] = localLeaseId;
   }
 
   /** The client releases the revoked leases itself from now on. */
-  noteRevoked(ticket: number): void {
-    this.#floats[float.noticedTicket] = ticket;
+  noteRevoked(localLeaseId: number): void {
+    this.#floats[float.noticedTicket] = localLeaseId;
     addFenced(this.#changes, 0, 1);
   }
 

@@ -45,7 +45,7 @@ import type { ImportStep } from './import-step.js';
 import { Holdings } from './leases/holdings.js';
 import { listLocks } from './leases/lock-list.js';
 import { checkLockName } from './leases/lock-name.js';
-import { Tickets } from './leases/tickets.js';
+import { LocalLeases } from './leases/tickets.js';
 import { readTimeLeft } from './leases/time-left.js';
 import { machineClient, noMachine } from './machine-client.js';
 import { unreadable } from './reads/memory-reads.js';
@@ -69,7 +69,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   readonly #messages: MessageReads;
   readonly #commits: CommitSender;
   readonly #leave: () => Promise<void>;
-  readonly #tickets: Tickets;
+  readonly #localLeases: LocalLeases;
   readonly #holdings: Holdings;
   readonly #calendar: CalendarWatch | undefined;
   readonly #keepAlive: ClientSetup['keepAlive'];
@@ -97,9 +97,9 @@ export class EmbeddedClient extends StoreMethods implements Client {
     });
     this.decider = this.#commits;
     const { clock } = this.common;
-    const tickets = isHandle ? origin.#tickets : new Tickets(core, clock);
-    this.#tickets = tickets;
-    this.#holdings = new Holdings({ core, tickets, clock });
+    const localLeases = isHandle ? origin.#localLeases : new LocalLeases(core, clock);
+    this.#localLeases = localLeases;
+    this.#holdings = new Holdings({ core, localLeases, clock });
     this.#calendar = isHandle
       ? origin.#calendar
       : origin.calendar && new CalendarWatch(core, clock.steady ?? clock, origin.calendar);
@@ -405,7 +405,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     this.#core.isStopped = true;
     for (const batcher of [writes, reads]) batcher.reject(stopped('rejected'));
     requests.close();
-    this.#tickets.stop();
+    this.#localLeases.stop();
     this.#core.memory.close();
   }
 

@@ -7,31 +7,31 @@
 import type { ByteRange } from './bytes.js';
 
 /** A ticket goes through these in their order, and may skip some. */
-export const ticketState = { waiting: 0, held: 1, ended: 2 } as const;
-export type TicketState = (typeof ticketState)[keyof typeof ticketState];
+export const localLeaseState = { waiting: 0, held: 1, ended: 2 } as const;
+export type LocalLeaseState = (typeof localLeaseState)[keyof typeof localLeaseState];
 
-export interface TicketUpdate {
+export interface LeaseUpdate {
   /** The number that the thread has given to its request. */
-  readonly ticket: number;
+  readonly localLeaseId: number;
   readonly token: number;
-  readonly state: TicketState;
+  readonly state: LocalLeaseState;
 }
 
 const updateBytes = 24;
 
-export function writeTicketUpdates(updates: readonly TicketUpdate[]): Buffer {
+export function writeLeaseUpdates(updates: readonly LeaseUpdate[]): Buffer {
   const bytes = Buffer.allocUnsafe(updateBytes * updates.length);
-  for (const [at, { ticket, token, state }] of updates.entries()) {
-    bytes.writeDoubleLE(ticket, updateBytes * at);
+  for (const [at, { localLeaseId, token, state }] of updates.entries()) {
+    bytes.writeDoubleLE(localLeaseId, updateBytes * at);
     bytes.writeDoubleLE(token, updateBytes * at + 8);
     bytes.writeDoubleLE(state, updateBytes * at + 16);
   }
   return bytes;
 }
 
-export function* readTicketUpdates({ bytes, start, end }: ByteRange): Generator<TicketUpdate> {
+export function* readLeaseUpdates({ bytes, start, end }: ByteRange): Generator<LeaseUpdate> {
   for (let at = start; at + updateBytes <= end; at += updateBytes) {
-    const state = bytes.readDoubleLE(at + 16) as TicketState;
-    yield { ticket: bytes.readDoubleLE(at), token: bytes.readDoubleLE(at + 8), state };
+    const state = bytes.readDoubleLE(at + 16) as LocalLeaseState;
+    yield { localLeaseId: bytes.readDoubleLE(at), token: bytes.readDoubleLE(at + 8), state };
   }
 }

@@ -147,8 +147,8 @@ export class Replica {
     const onReadable = (): void => this.changes.publish();
     this.#gate = new ReadGate({ ...options, expiry, proposer: this.#proposer, onReadable });
     this.#lockNotifier = new LockNotifier(this.#replies, options.clock.run, gateway, bounds);
-    machine.onLockUpdate = (ticket, state) => {
-      if (this.#isLeader) this.#lockNotifier.add(ticket, state);
+    machine.onLockUpdate = (localLeaseId, state) => {
+      if (this.#isLeader) this.#lockNotifier.add(localLeaseId, state);
     };
     this.#sender = new PeerSender(options, this.#wakes, pace);
   }

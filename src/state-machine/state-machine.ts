@@ -403,7 +403,7 @@ export class StateMachine {
     // Readers may still look at the state before it: of an earlier incarnation, or a deposed leader.
     publishTerm(this.#memory, undefined);
     const contents = new Contents(this.#memory, this.#initial.keysMax, this.bounds);
-    contents.leases.onUpdate = (ticket, state) => this.onLockUpdate?.(ticket, state);
+    contents.leases.onUpdate = (localLeaseId, state) => this.onLockUpdate?.(localLeaseId, state);
     return contents;
   }
 }

@@ -13,7 +13,7 @@ import {
   op,
 } from '../../src/protocol/command.js';
 import { outcomeName } from '../../src/protocol/outcome.js';
-import { readTicketUpdates } from '../../src/protocol/ticket.js';
+import { readLeaseUpdates } from '../../src/protocol/ticket.js';
 import { decodeValue, type Value } from '../../src/protocol/value.js';
 import type { EntryPosition } from '../../src/state-machine/entry-applier.js';
 import type { StateMachine } from '../../src/state-machine/state-machine.js';
@@ -174,7 +174,7 @@ function resultOf(kind: Command['kind'] | undefined, outcome: string, bytes: Buf
   ) {
     return [...new Float64Array(Uint8Array.from(bytes).buffer)];
   }
-  if (kind === 'lock') return [...readTicketUpdates({ bytes, start: 0, end: bytes.length })][0];
+  if (kind === 'lock') return [...readLeaseUpdates({ bytes, start: 0, end: bytes.length })][0];
   if (kind === 'page') return bytes;
   if (kind === 'move') {
     return { moved: entriesOf(bytes, codecs.balsa, 8), hasMore: bytes.readDoubleLE() === 1 };

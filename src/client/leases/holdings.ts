@@ -16,17 +16,17 @@ import { isRaftError } from '../../base/errors.js';
 import { type Clock, sleep, type Timer } from '../../base/time/clock.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import { op } from '../../protocol/command.js';
-import { ticketState } from '../../protocol/ticket.js';
+import { localLeaseState } from '../../protocol/ticket.js';
 import { EncodedValue } from '../../protocol/value.js';
 import type { CommandAnswer } from '../batches/answers.js';
 import type { BatchOptions } from '../batches/batch.js';
 import type { ClientCore } from '../core.js';
 import { Holding, ThreadLease, ThreadLock } from './lease.js';
-import type { Tickets } from './tickets.js';
+import type { LocalLeases } from './tickets.js';
 
 export interface HoldingsParts {
   readonly core: ClientCore;
-  readonly tickets: Tickets;
+  readonly localLeases: LocalLeases;
   readonly clock: Clock;
 }
 
@@ -63,9 +63,9 @@ export class Holdings {
 
   lease(request: HoldingRequest): Promise<Lease> {
     const { options, ttlMs } = request;
-    const { core, tickets, clock } = this.#parts;
-    const ticket = tickets.take();
-    const holding = this.#holdingOf(ticket);
+    const { core, localLeases, clock } = this.#parts;
+    const localLeaseId = localLeases.take();
+    const holding = this.#holdingOf(localLeaseId);
     const own = withoutSignal(options);
     const sinceMs = options.sinceMs ?? clock.nowMs();
     const again = (): Promise<Lease> =>
@@ -77,9 +77,15 @@ export class Holdings {
         hasLapsed = true;
         if (isAnswered) giveUp(holding);
       };
-      core.lapses.watch(ticket, { ttlMs, onLapse });
+      core.lapses.watch(localLeaseId, { ttlMs, onLapse });
       const send = (): Promise<CommandAnswer> =>
-        core.writes.add(own, op.lease, core.owner, undefined, this.#argumentsOf(request, ticket));
+        core.writes.add(
+          own,
+          op.lease,
+          core.owner,
+          undefined,
+          this.#argumentsOf(request, localLeaseId),
+        );
       this.#opened(holding, send).then(({ bytes }) => {
         core.lapses.look();
         isAnswered = true;
@@ -96,9 +102,9 @@ export class Holdings {
    */
   lock(name: string, request: HoldingRequest): Promise<Lock> {
     const { options, ttlMs, timeoutMs } = request;
-    const { core, tickets, clock } = this.#parts;
-    const ticket = tickets.take();
-    const holding = this.#holdingOf(ticket);
+    const { core, localLeases, clock } = this.#parts;
+    const localLeaseId = localLeases.take();
+    const holding = this.#holdingOf(localLeaseId);
     const own = withoutSignal(options);
     const isPatient = timeoutMs === undefined;
     const sinceMs = isPatient ? undefined : (options.sinceMs ?? clock.nowMs());
@@ -121,10 +127,10 @@ export class Holdings {
         if (hasLapsed && !holding.hasEnded) succeed(this.#again(holding, again));
         return !hasLapsed;
       };
-      core.lapses.watch(ticket, { ttlMs, onLapse });
-      tickets.follow(ticket, ({ token, state }) => {
+      core.lapses.watch(localLeaseId, { ttlMs, onLapse });
+      localLeases.follow(localLeaseId, ({ token, state }) => {
         if (!core.isStopped && !mayGoOn()) return;
-        if (state === ticketState.held) {
+        if (state === localLeaseState.held) {
           // The news of the lock may overtake the answer to the write.
           this.#open.add(holding);
           succeed(new ThreadLock(name, token, holding));
@@ -134,11 +140,11 @@ export class Holdings {
         fail(core.isStopped ? stopped('rejected') : lockLost(name));
       });
       const send = (): Promise<CommandAnswer> =>
-        core.writes.add(own, op.lock, name, this.#owner, this.#argumentsOf(request, ticket));
+        core.writes.add(own, op.lock, name, this.#owner, this.#argumentsOf(request, localLeaseId));
       this.#opened(holding, send, isPatient).then(
         ({ bytes }) => {
           if (!mayGoOn()) return;
-          tickets.hear({ bytes, start: 0, end: bytes.length });
+          localLeases.hear({ bytes, start: 0, end: bytes.length });
           if (!isPatient) failAfter(Math.max(0, endMs - clock.nowMs()), late);
         },
         (error) => fail(!isPatient && isRaftError(error, 'RAFT_TIMEOUT') ? late() : error),
@@ -165,20 +171,21 @@ export class Holdings {
   }
 
   /** An old host gets no reserve, because a later release may replay its log. */
-  #argumentsOf({ ttlMs, reserveBytes }: HoldingRequest, ticket: number): number[] {
+  #argumentsOf({ ttlMs, reserveBytes }: HoldingRequest, localLeaseId: number): number[] {
     const hasReserve = reserveBytes !== undefined && !this.#parts.core.hasOldHost();
-    return hasReserve ? [ttlMs, ticket, reserveBytes] : [ttlMs, ticket];
+    return hasReserve ? [ttlMs, localLeaseId, reserveBytes] : [ttlMs, localLeaseId];
   }
 
-  #holdingOf(ticket: number): Holding {
-    const { core, tickets } = this.#parts;
+  #holdingOf(localLeaseId: number): Holding {
+    const { core, localLeases } = this.#parts;
     const holding: Holding = new Holding({
-      release: () => tickets.release(ticket).finally(() => this.#releasing.delete(holding)),
+      release: () =>
+        localLeases.release(localLeaseId).finally(() => this.#releasing.delete(holding)),
       onClose: () => this.#releasing.add(holding),
       onEnd: () => {
         this.#open.delete(holding);
-        tickets.forget(ticket);
-        core.lapses.forget(ticket);
+        localLeases.forget(localLeaseId);
+        core.lapses.forget(localLeaseId);
       },
     });
     return holding;
@@ -231,7 +238,7 @@ export class Holdings {
         this.#confirm(holding);
         return answer;
       } catch (error) {
-        const settling = this.#parts.tickets.settle(error).then((mayBeDone) => {
+        const settling = this.#parts.localLeases.settle(error).then((mayBeDone) => {
           if (mayBeDone) this.#confirm(holding);
         });
         if (!isPatient || !isRaftError(error, 'RAFT_TIMEOUT')) throw error;

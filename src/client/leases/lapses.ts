@@ -20,7 +20,7 @@ export class Lapses {
   readonly #watched = new Map<number, Watched>();
   /** No watched ticket has a shorter `ttlMs`. */
   #shortestMs = Number.POSITIVE_INFINITY;
-  #revokedTicket = 0;
+  #revokedLocalLeaseId = 0;
   #timer: Timer | undefined;
 
   constructor(silence: Silence | undefined, clock: Clock) {
@@ -33,18 +33,18 @@ export class Lapses {
   }
 
   /** Calls back once if the ticket lapses before `forget`, but never during this call. */
-  watch(ticket: number, watched: Watched): void {
+  watch(localLeaseId: number, watched: Watched): void {
     if (this.#silence === undefined) return;
     // A silence that is over must not count for this ticket.
     this.look();
-    this.#silence.noteTicket(ticket);
-    this.#watched.set(ticket, watched);
+    this.#silence.recordLocalLeaseId(localLeaseId);
+    this.#watched.set(localLeaseId, watched);
     this.#shortestMs = Math.min(this.#shortestMs, watched.ttlMs);
     this.#plan(this.#silence);
   }
 
-  forget(ticket: number): void {
-    this.#watched.delete(ticket);
+  forget(localLeaseId: number): void {
+    this.#watched.delete(localLeaseId);
     if (this.#watched.size === 0) this.#timer?.[Symbol.dispose]();
   }
 
@@ -55,10 +55,10 @@ export class Lapses {
     const { isSilent } = silence;
     const silentMs = Math.max(isSilent ? silence.silentMs : 0, silence.takeLongestMs());
     // No news reaches a silent client.
-    const revokedTicket = isSilent ? this.#revokedTicket : silence.revokedTicket;
-    const isRevoked = revokedTicket !== this.#revokedTicket;
-    this.#revokedTicket = revokedTicket;
-    if (isRevoked) silence.noteRevoked(revokedTicket);
+    const revokedLocalLeaseId = isSilent ? this.#revokedLocalLeaseId : silence.revokedLocalLeaseId;
+    const isRevoked = revokedLocalLeaseId !== this.#revokedLocalLeaseId;
+    this.#revokedLocalLeaseId = revokedLocalLeaseId;
+    if (isRevoked) silence.noteRevoked(revokedLocalLeaseId);
     if (isRevoked || silentMs >= this.#shortestMs) this.#lapse(silentMs);
     this.#plan(silence);
   };
@@ -72,11 +72,11 @@ export class Lapses {
   #lapse(silentMs: number): void {
     const lapsed: Watched[] = [];
     this.#shortestMs = Number.POSITIVE_INFINITY;
-    for (const [ticket, watched] of this.#watched) {
-      if (watched.ttlMs > silentMs && ticket > this.#revokedTicket) {
+    for (const [localLeaseId, watched] of this.#watched) {
+      if (watched.ttlMs > silentMs && localLeaseId > this.#revokedLocalLeaseId) {
         this.#shortestMs = Math.min(this.#shortestMs, watched.ttlMs);
       } else {
-        this.#watched.delete(ticket);
+        this.#watched.delete(localLeaseId);
         lapsed.push(watched);
       }
     }

@@ -15,10 +15,10 @@ import type { ByteRange } from '../../protocol/bytes.js';
 import { op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import {
-  readTicketUpdates,
-  type TicketState,
-  type TicketUpdate,
-  ticketState,
+  type LeaseUpdate,
+  type LocalLeaseState,
+  localLeaseState,
+  readLeaseUpdates,
 } from '../../protocol/ticket.js';
 import type { CommandAnswer } from '../batches/answers.js';
 import type { ClientCore } from '../core.js';
@@ -32,11 +32,11 @@ const askMs = { waiting: 1_000, holding: 5_000 } as const;
 interface Position {
   /** 0 until a node has confirmed it. */
   token: number;
-  state: TicketState;
-  readonly onNews: (news: TicketUpdate) => void;
+  state: LocalLeaseState;
+  readonly onNews: (news: LeaseUpdate) => void;
 }
 
-export class Tickets {
+export class LocalLeases {
   readonly #core: ClientCore;
   readonly #clock: Clock;
   readonly #positions = new Map<number, Position>();
@@ -63,44 +63,44 @@ export class Tickets {
   }
 
   /** Passes on each step of a ticket for a lock, until its end or `forget`. */
-  follow(ticket: number, onNews: Position['onNews']): void {
-    this.#positions.set(ticket, { token: 0, state: ticketState.waiting, onNews });
+  follow(localLeaseId: number, onNews: Position['onNews']): void {
+    this.#positions.set(localLeaseId, { token: 0, state: localLeaseState.waiting, onNews });
   }
 
-  forget(ticket: number): void {
-    if (this.#positions.get(ticket)?.state === ticketState.held) this.#held -= 1;
-    this.#positions.delete(ticket);
+  forget(localLeaseId: number): void {
+    if (this.#positions.get(localLeaseId)?.state === localLeaseState.held) this.#held -= 1;
+    this.#positions.delete(localLeaseId);
     // Any other timer may run out by itself. So a row of short locks does not set one for each.
     if (this.#positions.size === 0 && this.#isTimerForWaiting) this.#plan();
   }
 
   /** Reads what a node says. It may come twice, late, or out of order. */
   hear(body: ByteRange): void {
-    for (const news of readTicketUpdates(body)) this.#note(news);
+    for (const news of readLeaseUpdates(body)) this.#note(news);
     if (this.#timer === undefined || this.#isTimerForWaiting !== this.#isWaiting) this.#plan();
   }
 
   /** The client has stopped. */
   stop(): void {
     this.#core.lapses.stop();
-    for (const ticket of [...this.#positions.keys()])
-      this.#note({ ticket, token: 0, state: ticketState.ended });
+    for (const localLeaseId of [...this.#positions.keys()])
+      this.#note({ localLeaseId, token: 0, state: localLeaseState.ended });
     this.#plan();
   }
 
   /** Ends a ticket. If this attempt fails, others follow by themselves. */
-  async release(ticket: number): Promise<Settled> {
+  async release(localLeaseId: number): Promise<Settled> {
     const { writes, owner } = this.#core;
     try {
       const answer = await writes.add<CommandAnswer>(writes.options, op.release, owner, undefined, [
-        ticket,
+        localLeaseId,
       ]);
       this.#repeat(2);
       return { done: true, revision: answer.revision };
     } catch (error) {
-      this.#later(() => void this.release(ticket).catch(() => undefined));
+      this.#later(() => void this.release(localLeaseId).catch(() => undefined));
       // Whatever became of this attempt, a later one may end the ticket.
-      throw failureOf(error, 'unknown', () => this.release(ticket));
+      throw failureOf(error, 'unknown', () => this.release(localLeaseId));
     }
   }
 
@@ -143,12 +143,12 @@ export class Tickets {
     return this.#positions.size > this.#held;
   }
 
-  #note(news: TicketUpdate): void {
-    const position = this.#positions.get(news.ticket);
+  #note(news: LeaseUpdate): void {
+    const position = this.#positions.get(news.localLeaseId);
     if (position === undefined) return;
     position.token = news.token;
     if (news.state <= position.state) return;
-    if (news.state === ticketState.ended) this.forget(news.ticket);
+    if (news.state === localLeaseState.ended) this.forget(news.localLeaseId);
     else this.#held += 1;
     position.state = news.state;
     position.onNews(news);
@@ -173,14 +173,14 @@ export class Tickets {
     if (this.#positions.size === 0 || this.#core.isStopped || this.#isAsking) return;
     this.#isAsking = true;
     try {
-      const tickets: number[] = [];
+      const localLeases: number[] = [];
       let differs = true;
-      for (const ticket of this.#positions.keys()) {
-        if (tickets.push(ticket) < this.#core.requests.bounds.askedTicketsMax) continue;
-        differs = await this.#askAbout(tickets.splice(0));
+      for (const localLeaseId of this.#positions.keys()) {
+        if (localLeases.push(localLeaseId) < this.#core.requests.bounds.queriedLeasesMax) continue;
+        differs = await this.#askAbout(localLeases.splice(0));
         if (!differs) break;
       }
-      if (differs && tickets.length > 0) await this.#askAbout(tickets);
+      if (differs && localLeases.length > 0) await this.#askAbout(localLeases);
     } catch {
       // The next question follows.
     }
@@ -189,26 +189,26 @@ export class Tickets {
   }
 
   /** False if the node counts as many tickets as this thread does. Then no other has changed. */
-  async #askAbout(tickets: readonly number[]): Promise<boolean> {
+  async #askAbout(localLeases: readonly number[]): Promise<boolean> {
     const { reads, owner } = this.#core;
     const options = { ...reads.ownOptions, consistency: 'stale' } as const;
-    const numbers = [this.#positions.size, this.#held, ...tickets];
+    const numbers = [this.#positions.size, this.#held, ...localLeases];
     const answer = await reads.add<CommandAnswer>(options, op.tickets, owner, undefined, numbers);
-    if (answer.outcome === outcome.ok) this.#compare(tickets, answer);
+    if (answer.outcome === outcome.ok) this.#compare(localLeases, answer);
     return answer.outcome === outcome.ok;
   }
 
   /** A ticket that a node lacks has ended, if that node has applied the revision of its token. */
-  #compare(tickets: readonly number[], { bytes, revision }: CommandAnswer): void {
+  #compare(localLeases: readonly number[], { bytes, revision }: CommandAnswer): void {
     const known = new Set<number>();
-    for (const news of readTicketUpdates({ bytes, start: 0, end: bytes.length })) {
-      known.add(news.ticket);
+    for (const news of readLeaseUpdates({ bytes, start: 0, end: bytes.length })) {
+      known.add(news.localLeaseId);
       this.#note(news);
     }
-    for (const ticket of tickets) {
-      const token = this.#positions.get(ticket)?.token ?? 0;
-      const hasEnded = token !== 0 && token <= revision && !known.has(ticket);
-      if (hasEnded) this.#note({ ticket, token, state: ticketState.ended });
+    for (const localLeaseId of localLeases) {
+      const token = this.#positions.get(localLeaseId)?.token ?? 0;
+      const hasEnded = token !== 0 && token <= revision && !known.has(localLeaseId);
+      if (hasEnded) this.#note({ localLeaseId, token, state: localLeaseState.ended });
     }
   }
 }

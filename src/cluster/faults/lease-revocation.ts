@@ -25,7 +25,7 @@ export async function endLeases(parts: Parts, who: unknown, options: WaitOptions
   if (actor === undefined) throw unknownNode(id, members.clients.keys());
   const silence = supervisor.space.silences.of(actor);
   silence.revoke();
-  const question = [networkFaults.ownerOf(id), silence.revokedTicket];
+  const question = [networkFaults.ownerOf(id), silence.revokedLocalLeaseId];
   for (const woken of [...members.table.actors, actor]) supervisor.space.remind(woken);
 
   const endMs = clock.nowMs() + timeoutMs;

@@ -1,7 +1,7 @@
 /** Finds out that a program will never end, and says what it waits for. */
 import { RaftError } from '../../base/errors.js';
 import { ownerOf } from '../../protocol/frames.js';
-import { isTicket } from '../../state-machine/leases/lease-row.js';
+import { isLocalLeaseId } from '../../state-machine/leases/lease-row.js';
 import { type BegunCall, featureOf, placedText } from './calls/call.js';
 import { roundedText } from './faults/fault-log.js';
 import type { TestBed } from './test-bed.js';
@@ -76,7 +76,7 @@ const unknownWait = 'waits for a promise that nothing inside the simulation sett
 /** `, which a has not released`, if this is a wait for a lock. */
 function holderText({ method, args }: BegunCall, { leader, threads }: TestBed): string {
   const rows = method === 'lock' ? (leader?.machine.leases.rows ?? []) : [];
-  const line = rows.filter(isTicket).filter(({ lock }) => lock === args[0]);
+  const line = rows.filter(isLocalLeaseId).filter(({ lock }) => lock === args[0]);
   const [first] = line.sort((one, other) => one.token - other.token);
   const holder = first && threads.find((one) => one.owns(ownerOf(first.owner).actor));
   return holder === undefined ? '' : `, which ${holder.id} has not released`;

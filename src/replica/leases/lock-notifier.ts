@@ -4,8 +4,12 @@
  */
 import type { ActorId } from '../../actor/space.js';
 import { clientFrame, gatewayFrame, isPeerOwner, ownerOf } from '../../protocol/frames.js';
-import { type TicketState, type TicketUpdate, writeTicketUpdates } from '../../protocol/ticket.js';
-import type { TicketRow } from '../../state-machine/leases/lease-row.js';
+import {
+  type LeaseUpdate,
+  type LocalLeaseState,
+  writeLeaseUpdates,
+} from '../../protocol/ticket.js';
+import type { LocalLeaseRow } from '../../state-machine/leases/lease-row.js';
 import type { NodeBounds } from '../bounds.js';
 import type { Replies } from '../replies.js';
 
@@ -14,7 +18,7 @@ export class LockNotifier {
   readonly #run: string;
   readonly #gateway: ActorId | undefined;
   readonly #updatesMax: number;
-  readonly #byOwner = new Map<string, TicketUpdate[]>();
+  readonly #byOwner = new Map<string, LeaseUpdate[]>();
 
   constructor(replies: Replies, run: string, gateway: ActorId | undefined, bounds: NodeBounds) {
     this.#updatesMax = bounds.lockUpdatesMax;
@@ -23,9 +27,9 @@ export class LockNotifier {
     this.#run = run;
   }
 
-  add({ owner, ticket = 0, token }: TicketRow, state: TicketState): void {
+  add({ owner, ticket: localLeaseId = 0, token }: LocalLeaseRow, state: LocalLeaseState): void {
     const updates = this.#byOwner.get(owner) ?? [];
-    updates.push({ ticket, token, state });
+    updates.push({ localLeaseId, token, state });
     this.#byOwner.set(owner, updates);
   }
 
@@ -34,7 +38,7 @@ export class LockNotifier {
     if (this.#byOwner.size === 0) return;
     for (const [owner, updates] of this.#byOwner) {
       for (let at = 0; at < updates.length; at += this.#updatesMax) {
-        this.#tell(owner, writeTicketUpdates(updates.slice(at, at + this.#updatesMax)));
+        this.#tell(owner, writeLeaseUpdates(updates.slice(at, at + this.#updatesMax)));
       }
     }
     this.#byOwner.clear();

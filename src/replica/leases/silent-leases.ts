@@ -12,7 +12,7 @@ const graceMs = 50;
 interface Search {
   /** The newest lease and the revocation that it knew of. */
   readonly leaseId: number;
-  readonly revokedTicket: number;
+  readonly revokedLocalLeaseId: number;
   /** At this length of the silence, the next lease ends. */
   readonly nextMs: number;
   /** The leases that were found, and are still in the table. */
@@ -61,12 +61,12 @@ export class SilentLeases {
     this.#due = [];
   }
 
-  #dueMsOf({ actor, incarnation, silentMs, revokedTicket }: ClientSilence): number {
+  #dueMsOf({ actor, incarnation, silentMs, revokedLocalLeaseId }: ClientSilence): number {
     const owner = ownerName(this.#run, actor, incarnation);
     const leaseId = this.#machine.leases.newestOf(owner);
     if (leaseId === 0) return Number.POSITIVE_INFINITY;
     const last = this.#searches.get(owner);
-    if (last?.leaseId !== leaseId || last.revokedTicket !== revokedTicket) return 0;
+    if (last?.leaseId !== leaseId || last.revokedLocalLeaseId !== revokedLocalLeaseId) return 0;
     return last.nextMs - silentMs;
   }
 
@@ -81,13 +81,13 @@ export class SilentLeases {
     this.#searches = searches;
   }
 
-  #search(owner: string, { silentMs, revokedTicket }: ClientSilence, last?: Search): Search {
+  #search(owner: string, { silentMs, revokedLocalLeaseId }: ClientSilence, last?: Search): Search {
     const { leases } = this.#machine;
     const found = new Set<number>();
     let nextMs = Number.POSITIVE_INFINITY;
     for (const lease of leases.of(owner)) {
-      const { leaseId, ticket = 0, ttlMs } = lease;
-      const endMs = ticket <= revokedTicket ? 0 : ttlMs + graceMs;
+      const { leaseId, ticket: localLeaseId = 0, ttlMs } = lease;
+      const endMs = localLeaseId <= revokedLocalLeaseId ? 0 : ttlMs + graceMs;
       if (last?.found.has(leaseId)) found.add(leaseId);
       else if (endMs > silentMs || this.#due.length >= this.#foundMax)
         nextMs = Math.min(nextMs, endMs);
@@ -96,6 +96,6 @@ export class SilentLeases {
         this.#due.push(lease);
       }
     }
-    return { leaseId: leases.newestOf(owner), revokedTicket, nextMs, found };
+    return { leaseId: leases.newestOf(owner), revokedLocalLeaseId, nextMs, found };
   }
 }

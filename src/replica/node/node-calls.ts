@@ -22,7 +22,7 @@ export interface NodeCalls {
   /** Pieces with pairs of numbers: a lease, and the ms until it ends. */
   leases(): Promise<Float64Array[]>;
   /** Whether a thread has a lease with this ticket or an earlier one. */
-  hasLeases(owner: string, lastTicket: number): boolean;
+  hasLeases(owner: string, lastLocalLeaseId: number): boolean;
   report(name: keyof Reports, query: ReportQuery): Promise<Reports[keyof Reports]>;
   /** The last entries of the log, at most so many. */
   logTail(entriesMax: number): LogTail;

@@ -282,9 +282,10 @@ class Node implements Behavior {
     ping: () => {},
     inspect: () => this.#inPieces(this.#booted.replica.inspect()),
     leases: () => this.#inPieces(this.#booted.machine.timesLeft()),
-    hasLeases: (owner: string, lastTicket: number) => {
+    hasLeases: (owner: string, lastLocalLeaseId: number) => {
       const { leases } = this.#booted.machine;
-      for (const { ticket = 0 } of leases.of(owner)) if (ticket <= lastTicket) return true;
+      for (const { ticket: localLeaseId = 0 } of leases.of(owner))
+        if (localLeaseId <= lastLocalLeaseId) return true;
       return false;
     },
     report: (name, query) => {

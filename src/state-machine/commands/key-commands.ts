@@ -13,7 +13,7 @@ import { numberAt, writeNumberLike } from '../../protocol/number.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
 import { type Contents, stateBytesMax } from '../contents.js';
 import { revisionOf, valueBytesOf, valueStartOf } from '../keys/version.js';
-import { isTicket } from '../leases/lease-row.js';
+import { isLocalLeaseId } from '../leases/lease-row.js';
 import type { StoreTime } from '../store-time.js';
 import type { Budget, Work } from '../work.js';
 
@@ -183,7 +183,7 @@ export function isOfOneKey(span: BatchReader): boolean {
 
 function isHeld({ leases }: Contents, command: BatchReader): boolean {
   const holder = leases.get(leases.locks.holderOf(command.key()));
-  return holder !== undefined && isTicket(holder) && holder.token === command.argument(0);
+  return holder !== undefined && isLocalLeaseId(holder) && holder.token === command.argument(0);
 }
 
 /** A deadline counts as long as a key has it. */

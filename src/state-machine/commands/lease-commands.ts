@@ -8,9 +8,9 @@ import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import { type BatchReader, op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import { readUtf8 } from '../../protocol/text.js';
-import { ticketState, writeTicketUpdates } from '../../protocol/ticket.js';
+import { localLeaseState, writeLeaseUpdates } from '../../protocol/ticket.js';
 import { endLease } from '../expiry.js';
-import type { LeaseRow, TicketRow } from '../leases/lease-row.js';
+import type { LeaseRow, LocalLeaseRow } from '../leases/lease-row.js';
 import type { LeaseTable } from '../leases/lease-table.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
@@ -50,9 +50,9 @@ export function doForLeases(
   else if (command.op === op.leave) return leave(state, command, answer);
   else if (command.op === op.breakLock) return breakLock(state, command, answer);
   else {
-    const isByTicket = command.op === op.release;
+    const isByLocalId = command.op === op.release;
     const number = command.argument(0);
-    const lease = isByTicket ? leases.byTicket(command.key(), number) : leases.get(number);
+    const lease = isByLocalId ? leases.byLocalId(command.key(), number) : leases.get(number);
     if (lease === undefined) answer.push(number === 0 ? outcome.done : outcome.leaseEnded);
     else if (command.op !== op.renew) return endOne(state, lease, answer);
     else {
@@ -94,9 +94,14 @@ function openLease(
   nowMs: number,
   answer: AnswerWriter,
 ): void {
-  const [owner, ttlMs, ticket] = [command.key(), command.argument(0), command.argument(1)];
-  const opening = { ttlMs, owner, isOfWrite: false, ...(ticket !== 0 && { ticket }) };
-  const { leaseId } = leases.byTicket(owner, ticket) ?? leases.open(nowMs, opening);
+  const [owner, ttlMs, localLeaseId] = [command.key(), command.argument(0), command.argument(1)];
+  const opening = {
+    ttlMs,
+    owner,
+    isOfWrite: false,
+    ...(localLeaseId !== 0 && { ticket: localLeaseId }),
+  };
+  const { leaseId } = leases.byLocalId(owner, localLeaseId) ?? leases.open(nowMs, opening);
   answer.push(outcome.done, numbersAsBytes(leaseId));
 }
 
@@ -106,32 +111,32 @@ function openLease(
 function joinLine({ contents, time }: State, command: BatchReader, answer: AnswerWriter): void {
   const { leases, records } = contents;
   const owner = readUtf8(command.bytes, command.keyEnd, command.valueEnd);
-  const ticket = command.argument(1);
-  const known = leases.byTicket(owner, ticket) as TicketRow | undefined;
+  const localLeaseId = command.argument(1);
+  const known = leases.byLocalId(owner, localLeaseId) as LocalLeaseRow | undefined;
   if (known === undefined) records.revision += 1;
   const row =
     known ??
-    leases.open<TicketRow>(time.nowMs, {
+    leases.open<LocalLeaseRow>(time.nowMs, {
       ttlMs: command.argument(0),
       owner,
       isOfWrite: false,
-      ticket,
+      ticket: localLeaseId,
       lock: command.key(),
       token: records.revision,
     });
-  answer.push(known ? outcome.done : outcome.ok, writeTicketUpdates([leases.locks.updateOf(row)]));
+  answer.push(known ? outcome.done : outcome.ok, writeLeaseUpdates([leases.locks.updateOf(row)]));
 }
 
 function* breakLock(state: State, command: BatchReader, answer: AnswerWriter): Work {
   const { leases } = state.contents;
-  const holder = leases.get(leases.locks.holderOf(command.key())) as TicketRow | undefined;
+  const holder = leases.get(leases.locks.holderOf(command.key())) as LocalLeaseRow | undefined;
   const token = command.argument(0);
   if (holder === undefined || (token !== 0 && token !== holder.token)) {
     answer.push(outcome.absent);
     return;
   }
   // The holder hears of it before the next one.
-  leases.onUpdate?.(holder, ticketState.ended);
+  leases.onUpdate?.(holder, localLeaseState.ended);
   yield* end(state, [holder], answer);
 }
 

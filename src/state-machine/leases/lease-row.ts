@@ -15,12 +15,12 @@ export interface LeaseRow {
 }
 
 /** A lease that stands in the line of a lock. */
-export interface TicketRow extends LeaseRow {
+export interface LocalLeaseRow extends LeaseRow {
   readonly lock: string;
   /** The revision at which it joined. */
   readonly token: number;
 }
 
-export function isTicket(lease: LeaseRow): lease is TicketRow {
+export function isLocalLeaseId(lease: LeaseRow): lease is LocalLeaseRow {
   return 'lock' in lease;
 }

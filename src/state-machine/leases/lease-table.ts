@@ -9,9 +9,9 @@
 import { type Due, DueHeap } from '../../base/time/due-heap.js';
 import { firstDeadlineId } from '../../protocol/entry.js';
 import { isPeerOwner } from '../../protocol/frames.js';
-import { type TicketState, ticketState } from '../../protocol/ticket.js';
+import { type LocalLeaseState, localLeaseState } from '../../protocol/ticket.js';
 import type { Budget, Work } from '../work.js';
-import { isTicket, type LeaseRow, type TicketRow } from './lease-row.js';
+import { isLocalLeaseId, type LeaseRow, type LocalLeaseRow } from './lease-row.js';
 import { LockTable } from './lock-table.js';
 
 const leaseIdMax = firstDeadlineId - 1;
@@ -23,7 +23,7 @@ interface Holdings {
   /** The id of each lease by its ticket. A lease without a ticket stands under its negative id. */
   readonly leaseIds: Map<number, number>;
   /** Its tickets for locks, and how many of them hold their lock. */
-  tickets: number;
+  localLeaseIds: number;
   held: number;
   /** The lease that it got last. */
   newest: number;
@@ -35,7 +35,7 @@ export class LeaseTable {
   /** Rises whenever a thread without leases gets one. */
   ownersAdded = 0;
   /** Hears when a ticket gets its lock after a wait, or loses it by force. */
-  onUpdate: ((ticket: TicketRow, state: TicketState) => void) | undefined;
+  onUpdate: ((localLeaseId: LocalLeaseRow, state: LocalLeaseState) => void) | undefined;
   /** In the order in which they were opened. */
   readonly #leases = new Map<number, LeaseRow>();
   readonly #owners = new Map<string, Holdings>();
@@ -76,8 +76,8 @@ export class LeaseTable {
     return this.#leases.get(leaseId);
   }
 
-  byTicket(owner: string, ticket: number): LeaseRow | undefined {
-    return this.#leases.get(this.#owners.get(owner)?.leaseIds.get(ticket) ?? 0);
+  byLocalId(owner: string, localLeaseId: number): LeaseRow | undefined {
+    return this.#leases.get(this.#owners.get(owner)?.leaseIds.get(localLeaseId) ?? 0);
   }
 
   /** The leases of a thread, the oldest first. They may be ended while they are read. */
@@ -88,8 +88,8 @@ export class LeaseTable {
   }
 
   /** How many tickets for locks a thread has, and how many of them hold their lock. */
-  countsOf(owner: string): Readonly<Pick<Holdings, 'tickets' | 'held'>> {
-    return this.#owners.get(owner) ?? { tickets: 0, held: 0 };
+  countsOf(owner: string): Readonly<Pick<Holdings, 'localLeaseIds' | 'held'>> {
+    return this.#owners.get(owner) ?? { localLeaseIds: 0, held: 0 };
   }
 
   /** The id of the lease that a thread got last; 0 if it has no leases. */
@@ -100,7 +100,7 @@ export class LeaseTable {
   /** Adds a lease. The tickets of a lock must come in the order of their line. */
   restore(lease: LeaseRow): void {
     this.#leases.set(lease.leaseId, lease);
-    if (isTicket(lease)) this.locks.join(lease);
+    if (isLocalLeaseId(lease)) this.locks.join(lease);
     this.#own(lease);
     this.#addEnd(lease);
   }
@@ -148,7 +148,7 @@ export class LeaseTable {
    * Its owner is gone, and nobody saw when. If it waited for a lock, it leaves the line at once.
    */
   orphan(sinceMs: number, lease: LeaseRow): void {
-    if (isTicket(lease) && !this.locks.isHolder(lease)) this.end(lease.leaseId);
+    if (isLocalLeaseId(lease) && !this.locks.isHolder(lease)) this.end(lease.leaseId);
     else if (lease.owner !== '') this.renew(sinceMs, lease.leaseId, '');
   }
 
@@ -158,12 +158,12 @@ export class LeaseTable {
     if (lease === undefined) return;
     this.#disown(lease);
     this.#leases.delete(leaseId);
-    if (!isTicket(lease)) return;
+    if (!isLocalLeaseId(lease)) return;
     const next = this.#leases.get(this.locks.leave(lease));
     if (next === undefined) return;
     const holdings = this.#owners.get(next.owner);
     if (holdings) holdings.held += 1;
-    this.onUpdate?.(next as TicketRow, ticketState.held);
+    this.onUpdate?.(next as LocalLeaseRow, localLeaseState.held);
   }
 
   #firstEnd(): Due | undefined {
@@ -182,11 +182,11 @@ export class LeaseTable {
     this.#leases.get(sequence)?.endsAtMs === dueMs;
 
   #own(lease: LeaseRow): void {
-    const { owner, ticket, leaseId } = lease;
+    const { owner, ticket: localLeaseId, leaseId } = lease;
     if (owner === '') return;
     const holdings = this.#owners.get(owner) ?? {
       leaseIds: new Map(),
-      tickets: 0,
+      localLeaseIds: 0,
       held: 0,
       newest: 0,
     };
@@ -195,7 +195,7 @@ export class LeaseTable {
       this.#owners.set(owner, holdings);
       this.ownersAdded += 1;
     }
-    holdings.leaseIds.set(ticket ?? -leaseId, leaseId);
+    holdings.leaseIds.set(localLeaseId ?? -leaseId, leaseId);
     this.#count(holdings, lease, 1);
   }
 
@@ -208,8 +208,8 @@ export class LeaseTable {
   }
 
   #count(holdings: Holdings, lease: LeaseRow, change: 1 | -1): void {
-    if (!isTicket(lease)) return;
-    holdings.tickets += change;
+    if (!isLocalLeaseId(lease)) return;
+    holdings.localLeaseIds += change;
     if (this.locks.isHolder(lease)) holdings.held += change;
   }
 }

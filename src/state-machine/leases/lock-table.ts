@@ -4,8 +4,8 @@
  * A ticket is a lease without keys (`lease-table.ts`), so it ends as a lease does. Joining and
  * leaving take the same time however long the line is.
  */
-import { type TicketUpdate, ticketState } from '../../protocol/ticket.js';
-import type { TicketRow } from './lease-row.js';
+import { type LeaseUpdate, localLeaseState } from '../../protocol/ticket.js';
+import type { LocalLeaseRow } from './lease-row.js';
 
 /** A held lock: its name, the token of its holder, and the number of those who wait. */
 export type LockRow = readonly [name: string, token: number, waiters: number];
@@ -71,18 +71,18 @@ export class LockTable {
     return { token: line.first.token, length: line.length, leaseIds };
   }
 
-  isHolder({ leaseId }: TicketRow): boolean {
+  isHolder({ leaseId }: LocalLeaseRow): boolean {
     const link = this.#links.get(leaseId);
     return link !== undefined && link.before === undefined;
   }
 
   /** What the thread of a ticket is told about it. */
-  updateOf(row: TicketRow): TicketUpdate {
-    const state = this.isHolder(row) ? ticketState.held : ticketState.waiting;
-    return { ticket: row.ticket ?? 0, token: row.token, state };
+  updateOf(row: LocalLeaseRow): LeaseUpdate {
+    const state = this.isHolder(row) ? localLeaseState.held : localLeaseState.waiting;
+    return { localLeaseId: row.ticket ?? 0, token: row.token, state };
   }
 
-  join({ lock, leaseId, token }: TicketRow): void {
+  join({ lock, leaseId, token }: LocalLeaseRow): void {
     const lines = this.#linesBeside(lock);
     const line = lines.get(lock);
     const link: Link = { leaseId, token, before: line?.last, after: undefined };
@@ -97,7 +97,7 @@ export class LockTable {
   }
 
   /** Returns the lease that gets the lock by this, or 0. */
-  leave({ lock, leaseId }: TicketRow): number {
+  leave({ lock, leaseId }: LocalLeaseRow): number {
     const lines = this.#linesBeside(lock);
     const line = lines.get(lock) as Line;
     const { before, after } = this.#links.get(leaseId) as Link;

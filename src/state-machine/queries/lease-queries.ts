@@ -3,9 +3,9 @@ import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import type { BatchReader } from '../../protocol/command.js';
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
 import { outcome } from '../../protocol/outcome.js';
-import { type TicketUpdate, writeTicketUpdates } from '../../protocol/ticket.js';
+import { type LeaseUpdate, writeLeaseUpdates } from '../../protocol/ticket.js';
 import type { Contents } from '../contents.js';
-import { isTicket } from '../leases/lease-row.js';
+import { isLocalLeaseId } from '../leases/lease-row.js';
 import type { LeaseTable } from '../leases/lease-table.js';
 import type { StoreTime } from '../store-time.js';
 
@@ -22,20 +22,24 @@ export function readLocks(
   );
 }
 
-/** Answers `op.tickets`. */
-export function readTickets(leases: LeaseTable, question: BatchReader, answer: AnswerWriter): void {
+/** Answers `op.localLeaseIds`. */
+export function readLocalLeases(
+  leases: LeaseTable,
+  question: BatchReader,
+  answer: AnswerWriter,
+): void {
   const owner = question.key();
-  const { tickets, held } = leases.countsOf(owner);
-  if (tickets === question.argument(0) && held === question.argument(1)) {
+  const { localLeaseIds, held } = leases.countsOf(owner);
+  if (localLeaseIds === question.argument(0) && held === question.argument(1)) {
     answer.push(outcome.done);
     return;
   }
-  const updates: TicketUpdate[] = [];
+  const updates: LeaseUpdate[] = [];
   for (let at = 2; question.argument(at) !== 0; at += 1) {
-    const row = leases.byTicket(owner, question.argument(at));
-    if (row !== undefined && isTicket(row)) updates.push(leases.locks.updateOf(row));
+    const row = leases.byLocalId(owner, question.argument(at));
+    if (row !== undefined && isLocalLeaseId(row)) updates.push(leases.locks.updateOf(row));
   }
-  answer.push(outcome.ok, writeTicketUpdates(updates));
+  answer.push(outcome.ok, writeLeaseUpdates(updates));
 }
 
 /** Answers `op.timeLeft` at a time of the store. It is 0 only for a lease that has ended. */

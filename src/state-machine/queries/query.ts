@@ -14,7 +14,7 @@ import { valueBytesOf, valueStartOf } from '../keys/version.js';
 import type { State } from '../state.js';
 import { beginOf, touchesDueKey } from './expired-keys.js';
 import { explain } from './explain.js';
-import { readLocks, readTickets, readTimeLeft } from './lease-queries.js';
+import { readLocalLeases, readLocks, readTimeLeft } from './lease-queries.js';
 import { readPage } from './range-read.js';
 
 /** A client that asks for more than this at once is refused. */
@@ -95,7 +95,7 @@ function read(
   }
   if (question.op === op.locks || question.op === op.tickets) {
     if (question.op === op.locks) readLocks(leases, question, answer, bounds.leaseRowsWanted);
-    else readTickets(leases, question, answer);
+    else readLocalLeases(leases, question, answer);
     return;
   }
   const problem = problemWithRevision(contents, question);

@@ -1,6 +1,6 @@
 /** Locks in the state machine. */
 import fc from 'fast-check';
-import { ticketState } from '../../../src/protocol/ticket.js';
+import { localLeaseState } from '../../../src/protocol/ticket.js';
 import { EncodedValue } from '../../../src/protocol/value.js';
 import { StateMachine } from '../../../src/state-machine/state-machine.js';
 import { apply, type Command, clock, set } from '../../protocol/batches.js';
@@ -30,7 +30,7 @@ sized('the lines are those of a plain list, and each new holder is told once @sl
     let places: Place[] = [];
     const told = new Set<number>();
     machine.onLockUpdate = ({ token }, state) => {
-      if (state !== ticketState.held) return;
+      if (state !== localLeaseState.held) return;
       t.false(told.has(token));
       told.add(token);
     };
@@ -75,7 +75,7 @@ test('a token is above that of a lock that data format 2 kept in a key', (t) => 
 
   const [, joined] = apply(machine, 2, { commands: [clock('first'), lock('report', 'x', 1)] });
 
-  t.like(joined?.result, { token: (old?.revision ?? 0) + 1, state: ticketState.held });
+  t.like(joined?.result, { token: (old?.revision ?? 0) + 1, state: localLeaseState.held });
 });
 
 test('in a new run the old waiters are gone, and the old holder ends after its time', (t) => {
