@@ -12,19 +12,19 @@ const jumpMsMin = 20;
 const lookEveryMs = 1_000;
 
 /** The calendar minus a monotonic clock, in ms. */
-export function calendarOffset(calendar: () => number, clock: Pick<Clock, 'nowMs'>): number {
+export function wallClockOffset(wallClock: () => number, clock: Pick<Clock, 'nowMs'>): number {
   // The thread may stall between two readings.
   for (let tries = 1; ; tries += 1) {
     const beforeMs = clock.nowMs();
-    const offsetMs = calendar() - beforeMs;
+    const offsetMs = wallClock() - beforeMs;
     if (clock.nowMs() - beforeMs < 1 || tries === 3) return offsetMs;
   }
 }
 
-export class CalendarWatch {
+export class WallClockWatch {
   readonly #core: ClientCore;
   readonly #clock: Clock;
-  readonly #calendar: () => number;
+  readonly #wallClock: () => number;
   /** The offset that the store knows, as far as this client can tell. */
   #toldMs: number;
   /** The wall-clock time at the last check before a command. */
@@ -32,16 +32,16 @@ export class CalendarWatch {
   #telling: Promise<void> | undefined;
   #timer: Timer | undefined;
 
-  constructor(core: ClientCore, clock: Clock, calendar: () => number) {
+  constructor(core: ClientCore, clock: Clock, wallClock: () => number) {
     this.#core = core;
     this.#clock = clock;
-    this.#calendar = calendar;
-    this.#toldMs = calendarOffset(calendar, clock);
+    this.#wallClock = wallClock;
+    this.#toldMs = wallClockOffset(wallClock, clock);
   }
 
   /** If there was a jump, the store hears of it before the next write of this client. */
   check(): void {
-    const offsetMs = calendarOffset(this.#calendar, this.#clock);
+    const offsetMs = wallClockOffset(this.#wallClock, this.#clock);
     if (Math.abs(offsetMs - this.#toldMs) >= jumpMsMin) this.#telling = this.#tell(offsetMs);
   }
 
@@ -50,9 +50,9 @@ export class CalendarWatch {
    * repeated when the wall clock has changed, because it costs more than encoding a command.
    */
   checkBeforeCommand(): void {
-    const calendarMs = this.#calendar();
-    if (calendarMs === this.#checkedAtMs && this.#core.writes.hasOpenBatch) return;
-    this.#checkedAtMs = calendarMs;
+    const wallClockMs = this.#wallClock();
+    if (wallClockMs === this.#checkedAtMs && this.#core.writes.hasOpenBatch) return;
+    this.#checkedAtMs = wallClockMs;
     this.check();
   }
 

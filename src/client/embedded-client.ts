@@ -36,7 +36,7 @@ import { EncodedValue, type Value } from '../protocol/value.js';
 import type { CommandAnswer } from './batches/answers.js';
 import type { BatchOptions } from './batches/batch.js';
 import type { Batcher } from './batches/batcher.js';
-import { CalendarWatch } from './calendar.js';
+import { WallClockWatch } from './calendar.js';
 import type { Client, ClientCounters, MachineClient } from './client.js';
 import { clientName } from './client-name.js';
 import { CommandEncoder } from './command-encoder.js';
@@ -71,7 +71,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   readonly #leave: () => Promise<void>;
   readonly #localLeases: LocalLeases;
   readonly #holdings: Holdings;
-  readonly #calendar: CalendarWatch | undefined;
+  readonly #wallClock: WallClockWatch | undefined;
   readonly #keepAlive: ClientSetup['keepAlive'];
   readonly #size: ClientSetup['size'];
   readonly #machines = new Map<string, MachineClient>();
@@ -100,12 +100,12 @@ export class EmbeddedClient extends StoreMethods implements Client {
     const localLeases = isHandle ? origin.#localLeases : new LocalLeases(core, clock);
     this.#localLeases = localLeases;
     this.#holdings = new Holdings({ core, localLeases, clock });
-    this.#calendar = isHandle
-      ? origin.#calendar
-      : origin.calendar && new CalendarWatch(core, clock.steady ?? clock, origin.calendar);
+    this.#wallClock = isHandle
+      ? origin.#wallClock
+      : origin.wallClock && new WallClockWatch(core, clock.steady ?? clock, origin.wallClock);
     this.#leave = async () => {
       this.closing.abort(stopped('rejected'));
-      await Promise.all([this.#holdings.close(), isHandle || this.#calendar?.close()]);
+      await Promise.all([this.#holdings.close(), isHandle || this.#wallClock?.close()]);
       if (isHandle) return;
       this.stop();
       await origin.leave();
@@ -359,7 +359,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
       check: (options) => checkOption(write, '', options),
       writeOptions: (call) => {
         // A command may look at `context.nowMs`.
-        if (!this.isClosed) this.#calendar?.checkBeforeCommand();
+        if (!this.isClosed) this.#wallClock?.checkBeforeCommand();
         return call ? this.#optionsOf(call, false) : this.#usual(writes);
       },
       readOptions: (options) =>
@@ -384,8 +384,8 @@ export class EmbeddedClient extends StoreMethods implements Client {
   }
 
   /** Tells the store of jumps of the calendar until it is closed. */
-  watchCalendar(): void {
-    this.#calendar?.watch();
+  watchWallClock(): void {
+    this.#wallClock?.watch();
   }
 
   /** A node has died: its requests are sent elsewhere at once. */

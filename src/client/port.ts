@@ -5,7 +5,7 @@ import { isRaftError, RaftError } from '../base/errors.js';
 import { MemberTable } from '../base/memory/member-table.js';
 import { SizeBoard } from '../base/memory/size-board.js';
 import { flag, type Option, type OptionTable } from '../base/options/options.js';
-import { calendarMs, limitClock, sleep } from '../base/time/clock.js';
+import { limitClock, sleep, wallClockMs } from '../base/time/clock.js';
 import { joinBudget, type SharedBudget } from './batches/call-board.js';
 import { EmbeddedClient } from './embedded-client.js';
 import type { ClientOptions } from './options.js';
@@ -100,7 +100,7 @@ async function openOnce(
       stores: clientPort.memoryReads === false ? undefined : (feed ?? fixed),
       machines,
       run,
-      calendar: calendarMs,
+      wallClock: wallClockMs,
       leave: () => guest.close(),
     });
     client = opened;

@@ -56,7 +56,7 @@ export interface ClientSetup {
   /** The time of a host of an earlier release goes on in steps of this length. */
   readonly tickMs?: number | undefined;
   /** Reads the calendar, in ms since 1970. Default: the store hears of no jump. */
-  readonly calendar?: () => number;
+  readonly wallClock?: () => number;
   /** What keeps the process alive for this client. Default: nothing does. */
   readonly keepAlive?: Refable | undefined;
   /** Gives the actor of the client back. */

@@ -15,9 +15,9 @@ import { checkCallbackOptions } from '../base/options/callback-options.js';
 import { EventHub } from '../base/runtime/events.js';
 import { atExit } from '../base/runtime/exit.js';
 import { allSettled } from '../base/runtime/promises.js';
-import { type Clock, calendarMs, systemClock } from '../base/time/clock.js';
+import { type Clock, systemClock, wallClockMs } from '../base/time/clock.js';
 import { shareBudget } from '../client/batches/call-board.js';
-import { calendarOffset } from '../client/calendar.js';
+import { wallClockOffset } from '../client/calendar.js';
 import { type ClientPort, type PortOptions, portOptions } from '../client/port.js';
 import { FailureBoard } from '../client/routing/failure-board.js';
 import type { NodeId } from '../raft/index.js';
@@ -231,13 +231,13 @@ export class Assembly implements AsyncDisposable {
     const inheritance = await inheritanceOf(this.options);
     const worker = threadOf(this.options);
     this.#hosts = hostsOf(this.options, worker, this.supervisor);
-    const calendarOffsetMs = calendarOffset(calendarMs, this.supervisor.space.clock);
+    const wallClockOffsetMs = wallClockOffset(wallClockMs, this.supervisor.space.clock);
     this.#shared = {
       members: this.members,
       data: this.#data,
       hosts: this.#hosts,
       worker,
-      calendarOffsetMs,
+      calendarOffsetMs: wallClockOffsetMs,
       gateway: this.#gateway,
       inheritance,
       capacity: this.#capacity,

@@ -5,7 +5,7 @@ import type { Inheritance } from '../actor/supervisor/preloads.js';
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { isRaftError } from '../base/errors.js';
 import type { MemberRow } from '../base/memory/member-table.js';
-import { calendarMs } from '../base/time/clock.js';
+import { wallClockMs } from '../base/time/clock.js';
 import type { NodeId } from '../raft/index.js';
 import type { NodeRecord } from '../replica/node/node.js';
 import { allocateTimeline, RevisionTimeline } from '../replica/node/revision-timeline.js';
@@ -120,7 +120,7 @@ export class GatewayThread {
   /** The last of the two steps of a start ends the downtime that operators see. */
   noteDone(step: 'replay' | 'election'): void {
     if (!this.#awaited.delete(step) || this.#awaited.size > 0) return;
-    const readyAt = calendarMs();
+    const readyAt = wallClockMs();
     this.#host = { ...this.#host, readyAt };
     this.#send('noteReady', () => readyAt).catch(() => undefined);
   }

@@ -5,7 +5,7 @@ import type { Host } from '../actor/host.js';
 import type { ChildSpec } from '../actor/supervisor/child-spec.js';
 import type { Inheritance } from '../actor/supervisor/preloads.js';
 import { packError } from '../base/errors.js';
-import { calendarMs } from '../base/time/clock.js';
+import { wallClockMs } from '../base/time/clock.js';
 import { isAbsentMachine } from '../replica/node/absent-machine.js';
 import type { NodeRecord } from '../replica/node/node.js';
 import type { NodeStorage } from '../replica/node/node-storage.js';
@@ -57,7 +57,15 @@ export interface SharedParts {
 }
 
 export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedOptions): ChildSpec {
-  const { members, data, hosts, worker, calendarOffsetMs = 0, gateway, inheritance } = shared;
+  const {
+    members,
+    data,
+    hosts,
+    worker,
+    calendarOffsetMs: wallClockOffsetMs = 0,
+    gateway,
+    inheritance,
+  } = shared;
   const isIncomplete = Object.values(options.machines).some(isAbsentMachine);
   const corruptionCheck = isIncomplete ? undefined : shared.corruption?.schedule;
   const host = hosts[node.slot % hosts.length];
@@ -78,7 +86,7 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
     memory: node.storeMemory,
     ...gateway?.describeTo(node),
     run: newClusterId,
-    calendarOffsetMs,
+    calendarOffsetMs: wallClockOffsetMs,
     tickMs: options.tickMs,
     ...(recordTo === undefined ? {} : { recordTo: { directory: recordTo, run: newClusterId } }),
     raft: raftOptionsOf(options),
@@ -117,7 +125,7 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
       // A node that is ready first may be an old copy. The newest log must get the first election.
       ...(shared.isOpening?.() && { raft: { ...record.raft, startTicks } }),
       storage: storageOf(node, shared, options),
-      startedAtMs: calendarMs(),
+      startedAtMs: wallClockMs(),
     }),
     // A thread with a large heap takes longer to end, and a new election starts only after that.
     resourceLimits: { maxYoungGenerationSizeMb: 8, ...threadLimits() },

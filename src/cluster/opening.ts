@@ -83,7 +83,7 @@ export async function startParts(
     await changes.coordinator.resume();
     // Only a later run and custom machines look at the calendar.
     const hasMachines = Object.keys(options.machines).length > 0;
-    if (options.dataDir !== undefined || hasMachines) client.watchCalendar();
+    if (options.dataDir !== undefined || hasMachines) client.watchWallClock();
     openClusters().announce({ name: options.name, port, client, isListed });
     return { assembly, observer, changes, client };
   } catch (error) {

@@ -43,24 +43,24 @@ export class StoreTime {
   /** `undefined` as long as the log is one of data format 2. */
   run: string | undefined;
   #shiftMs: number;
-  #calendarShiftMs: number;
+  #wallClockShiftMs: number;
   #unprovenMs: number;
-  #calendarMs: number;
+  #wallClockMs: number;
 
   constructor(row: TimeRow = { nowMs: 0 }) {
     this.nowMs = row.nowMs;
     this.run = row.run;
     this.#shiftMs = row.shiftMs ?? 0;
-    this.#calendarShiftMs = row.calendarShiftMs ?? 0;
+    this.#wallClockShiftMs = row.calendarShiftMs ?? 0;
     this.#unprovenMs = row.unprovenMs ?? 0;
-    this.#calendarMs = row.calendarMs ?? row.nowMs;
+    this.#wallClockMs = row.calendarMs ?? row.nowMs;
   }
 
   get row(): TimeRow {
     const { nowMs, run } = this;
     if (run === undefined) return { nowMs };
-    const shifts = { shiftMs: this.#shiftMs, calendarShiftMs: this.#calendarShiftMs };
-    return { nowMs, run, ...shifts, unprovenMs: this.#unprovenMs, calendarMs: this.#calendarMs };
+    const shifts = { shiftMs: this.#shiftMs, calendarShiftMs: this.#wallClockShiftMs };
+    return { nowMs, run, ...shifts, unprovenMs: this.#unprovenMs, calendarMs: this.#wallClockMs };
   }
 
   /** `nowMs` minus the clock of the leaders. */
@@ -74,7 +74,7 @@ export class StoreTime {
 
   /** Whole ms since 1970. */
   get calendarMs(): number {
-    return this.run === undefined ? this.nowMs : Math.floor(this.#calendarMs);
+    return this.run === undefined ? this.nowMs : Math.floor(this.#wallClockMs);
   }
 
   /** The time of the store when the leaders of this run read `clockMs`. */
@@ -82,9 +82,9 @@ export class StoreTime {
     return Math.max(this.nowMs, clockMs + this.#shiftMs);
   }
 
-  /** The time that a new run would begin with if the calendar showed `calendarMs`. */
-  atCalendar(calendarMs: number): number {
-    return Math.max(this.nowMs, calendarMs - this.#calendarShiftMs);
+  /** The time that a new run would begin with if the calendar showed `wallClockMs`. */
+  atWallClock(wallClockMs: number): number {
+    return Math.max(this.nowMs, wallClockMs - this.#wallClockShiftMs);
   }
 
   /** A batch has this time. The batch before it may have come from a clock that was ahead. */
@@ -92,15 +92,15 @@ export class StoreTime {
     const nowMs = clockMs + this.#shiftMs;
     if (!(nowMs > this.nowMs)) return;
     // After the calendar was set back a little, half speed lets it catch up.
-    const aheadMs = this.#calendarMs - (this.nowMs + this.#calendarShiftMs);
+    const aheadMs = this.#wallClockMs - (this.nowMs + this.#wallClockShiftMs);
     const passedMs = (nowMs - this.nowMs) * (aheadMs > aheadMsMax ? 1 : 0.5);
     this.nowMs = nowMs;
-    this.#calendarMs = Math.max(this.#calendarMs + passedMs, nowMs + this.#calendarShiftMs);
+    this.#wallClockMs = Math.max(this.#wallClockMs + passedMs, nowMs + this.#wallClockShiftMs);
   }
 
   /** Another run begins. Only the calendar can tell how long the store was closed. */
   beginRun({ run, clockMs, offsetMs }: ClockReading): void {
-    const nowMs = this.atCalendar(clockMs + offsetMs);
+    const nowMs = this.atWallClock(clockMs + offsetMs);
     const closedMs = nowMs - this.nowMs;
     // A clock that shows less than before has been switched on since.
     const lastClockMs = this.nowMs - this.#shiftMs;
@@ -109,12 +109,12 @@ export class StoreTime {
     this.run = run;
     this.nowMs = nowMs;
     this.#shiftMs = nowMs - clockMs;
-    this.correctCalendar(offsetMs);
+    this.correctWallClock(offsetMs);
   }
 
   /** The calendar minus the clock of the leaders is `offsetMs` from now on. */
-  correctCalendar(offsetMs: number): void {
-    this.#calendarShiftMs = offsetMs - this.#shiftMs;
-    this.#calendarMs = Math.max(this.#calendarMs, this.nowMs + this.#calendarShiftMs);
+  correctWallClock(offsetMs: number): void {
+    this.#wallClockShiftMs = offsetMs - this.#shiftMs;
+    this.#wallClockMs = Math.max(this.#wallClockMs, this.nowMs + this.#wallClockShiftMs);
   }
 }

@@ -51,7 +51,7 @@ export function virtualize({ world, clock, fail }: Simulation): Testbed['run'] {
   };
   const surroundings: Surroundings = {
     nowMs: clock.nowMs,
-    calendarMs: () => world.host.calendarMs,
+    wallClockMs: () => world.host.wallClockMs,
     random: () => prng.next(),
     setTimer: (delayMs, callback) =>
       clock.setTimer(delayMs || immediateMs, () => {

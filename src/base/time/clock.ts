@@ -50,7 +50,7 @@ export interface TimerOptions {
 export type Timer = Disposable;
 
 /** The time of the calendar, in ms since 1970. It may jump. */
-export function calendarMs(): number {
+export function wallClockMs(): number {
   return Date.now();
 }
 

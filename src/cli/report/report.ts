@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { invalidValue, oneOf, optional, text } from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
-import { calendarMs } from '../../base/time/clock.js';
+import { wallClockMs } from '../../base/time/clock.js';
 import { clusterSeed, resolveOptions } from '../../cluster/options.js';
 import { describeCommit, describeMachine } from '../../lab/measure/machine.js';
 import { type CommandMaker, exitCode } from '../command.js';
@@ -121,7 +121,7 @@ async function run(
   const origin = await originOfFigures();
   const chapters = await write(chosen, { effort: efforts[length], length, seed, origin }, terminal);
   const command = ['balsa report', ...names, `--length ${length} --seed ${seed}`].join(' ');
-  const front = { version: version(), atMs: calendarMs(), command, origin };
+  const front = { version: version(), atMs: wallClockMs(), command, origin };
   const page = documentOf(chapters, front);
   await writeOutput('--html', html, page);
   terminal.stdout.write(`${html} is written\n`);

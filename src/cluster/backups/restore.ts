@@ -2,7 +2,7 @@
 
 import { isRaftError, RaftError } from '../../base/errors.js';
 import { invalidOption } from '../../base/options/options.js';
-import { calendarMs } from '../../base/time/clock.js';
+import { wallClockMs } from '../../base/time/clock.js';
 import { readableSnapshot } from '../../legacy/format-2-snapshot.js';
 import { commandRoomOf, snapshotBytesFor, withReserve } from '../../state-machine/capacity.js';
 import { skipEntry } from '../../state-machine/commands/revision-skip.js';
@@ -162,7 +162,7 @@ export async function openBackup(
       }
     });
     const { name, description } = reader;
-    const next = skipEntry(name, calendarMs());
+    const next = skipEntry(name, wallClockMs());
     return { name, description, byteLength, parts, next, [Symbol.dispose]: close };
   } catch (error) {
     close();

@@ -42,7 +42,7 @@ export async function lockRemains({ folders }: Remains): Promise<Disposable> {
 interface NewIdentity {
   readonly clusterId: string;
   /** The present. Its revisions go on from a number that grows with it. */
-  readonly calendarMs: number;
+  readonly wallClockMs: number;
   readonly segmentBytes?: number;
 }
 
@@ -53,7 +53,7 @@ interface NewIdentity {
 export function* recover(
   fs: FileSystem,
   { remains, survivors, source, membershipRecord }: RecoveryPlan,
-  { clusterId, calendarMs, segmentBytes }: NewIdentity,
+  { clusterId, wallClockMs, segmentBytes }: NewIdentity,
 ): Generator<void> {
   // A node that has missed a start may lack a machine, or its name.
   const named = survivors.flatMap(({ identity }) => Object.entries(identity.machines ?? {}));
@@ -69,7 +69,7 @@ export function* recover(
   const currentTerm = Math.max(
     ...[source, ...survivors].map(({ contents }) => contents.currentTerm),
   );
-  const skip = skipEntry({ index: source.contents.last.index, term: currentTerm + 1 }, calendarMs);
+  const skip = skipEntry({ index: source.contents.last.index, term: currentTerm + 1 }, wallClockMs);
   yield* refound(
     fs,
     { layout: remains, membershipRecord, nodes },

@@ -4,7 +4,7 @@ import type { Value } from '../../api/store.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
 import { checkOption, checkOptions, text } from '../../base/options/options.js';
 import type { EventSource } from '../../base/runtime/events.js';
-import { calendarMs } from '../../base/time/clock.js';
+import { wallClockMs } from '../../base/time/clock.js';
 import { type WaitOptions, waitOptions } from '../../base/time/waiting.js';
 import type { Client } from '../../client/client.js';
 import { EmbeddedClient } from '../../client/embedded-client.js';
@@ -62,7 +62,7 @@ export class SharedClient extends EmbeddedClient implements SharedStore {
 
   /** `name` is the label of its metrics. */
   constructor(setup: ClientSetup, peer: PeerView, name?: string) {
-    super({ ...setup, clock: socketClock, calendar: calendarMs });
+    super({ ...setup, clock: socketClock, wallClock: wallClockMs });
     this.#peer = peer;
     this.#name = name;
   }

@@ -1,6 +1,6 @@
 /** A connection of gRPC, as the store sees it, and the plain one of this thread. */
 import type { Client as GrpcClient, Metadata } from '@grpc/grpc-js';
-import { calendarMs } from '../../base/time/clock.js';
+import { wallClockMs } from '../../base/time/clock.js';
 import { asIs } from './protocol.js';
 
 export type Ended = (failure: unknown, answer?: Buffer) => void;
@@ -69,5 +69,5 @@ export class LocalChannel implements GrpcChannel {
 }
 
 function limitOf({ timeoutMs }: GrpcRequest): { deadline?: number } {
-  return timeoutMs === undefined ? {} : { deadline: calendarMs() + timeoutMs };
+  return timeoutMs === undefined ? {} : { deadline: wallClockMs() + timeoutMs };
 }

@@ -17,7 +17,7 @@ import {
   invalidOption,
   type Option,
 } from '../../base/options/options.js';
-import { calendarMs } from '../../base/time/clock.js';
+import { wallClockMs } from '../../base/time/clock.js';
 import { checkFramework } from './framework-version.js';
 import { KeyQueues } from './key-queues.js';
 import {
@@ -197,7 +197,7 @@ export class RateLimitStore {
     const entry = await opened.store.entry(this.#windowKey(name));
     const window = entry && this.#windowOf(name, entry, opened);
     // etcd deletes a key late.
-    return window && window.endsAt > calendarMs() ? window : undefined;
+    return window && window.endsAt > wallClockMs() ? window : undefined;
   }
 
   async #openWindow(opened: OpenedStore, name: string): Promise<Window> {
@@ -206,10 +206,10 @@ export class RateLimitStore {
     const key = this.#windowKey(name);
     let entry = await store.entry(key);
     const found = entry && this.#windowOf(name, entry, opened);
-    if (found && found.endsAt > calendarMs()) return found;
+    if (found && found.endsAt > wallClockMs()) return found;
     // This ends in the second round at the latest: without a key, a write succeeds or finds one.
     for (;;) {
-      const value = jsonToValue(Math.min(Math.ceil(calendarMs() + windowMs), dateMsMax), codec);
+      const value = jsonToValue(Math.min(Math.ceil(wallClockMs() + windowMs), dateMsMax), codec);
       const condition = { ifRevision: entry?.revision ?? 0, ...expiryAfter(windowMs) };
       const { succeeded, revision, entry: other } = await store.set(key, value, condition);
       if (succeeded) return this.#windowOf(name, { value, revision }, opened);
@@ -257,7 +257,7 @@ async function count(
 }
 
 async function add({ store }: OpenedStore, window: Window, by: number): Promise<number> {
-  const leftMs = Math.max(0, window.endsAt - calendarMs());
+  const leftMs = Math.max(0, window.endsAt - wallClockMs());
   return await store.increment(window.counterKey, by, expiryAfter(leftMs + counterGraceMs));
 }
 

@@ -10,7 +10,7 @@ import {
   invalidValue,
   refuseExtra,
 } from '../../base/options/options.js';
-import { calendarMs } from '../../base/time/clock.js';
+import { wallClockMs } from '../../base/time/clock.js';
 import type { Entries } from './entries/entries.js';
 import { Placement, type PlacementOptions, placementOptions } from './entries/placement.js';
 import { checkFramework } from './framework-version.js';
@@ -213,7 +213,7 @@ export class KeyvStore extends EventEmitter {
   // biome-ignore lint/suspicious/noExplicitAny: the versions of Keyv declare different results.
   async set(key: string, value: unknown, ttl?: number): Promise<any> {
     // A program may still pass a TTL beside Keyv 6. No TTL is half as long as the time since 1970.
-    const isTime = this.#isKeyv6 && typeof ttl === 'number' && ttl > calendarMs() / 2;
+    const isTime = this.#isKeyv6 && typeof ttl === 'number' && ttl > wallClockMs() / 2;
     const write = isTime ? { key, value, expires: ttl } : { key, value, ttl };
     checkWrite(write);
     const isKept = await this.#use((entries) => writeTo(entries, write));
@@ -291,7 +291,7 @@ export class KeyvStore extends EventEmitter {
 /** Resolves to false if the value is too large for the cache. */
 async function writeTo(entries: Entries<unknown>, write: KeyvWrite): Promise<boolean> {
   const { key, value, ttl, expires } = write;
-  const ttlMs = ttl ?? (expires == null ? 0 : expires - calendarMs() || -1);
+  const ttlMs = ttl ?? (expires == null ? 0 : expires - wallClockMs() || -1);
   if (ttlMs >= 0) return await entries.write(key, value, ttlMs || Infinity);
   await entries.remove([key]);
   return true;

@@ -6,7 +6,7 @@ import type { CodecName } from '../../api/codec.js';
 import type { Store, Transaction } from '../../api/store.js';
 import { sizeLimitsOf } from '../../api/write-limits.js';
 import { checkOptions, invalidValue } from '../../base/options/options.js';
-import { calendarMs } from '../../base/time/clock.js';
+import { wallClockMs } from '../../base/time/clock.js';
 import { KeyQueues } from './key-queues.js';
 import {
   boundTo,
@@ -197,7 +197,7 @@ export class Sessions<S extends Session> {
     const session = jsonCopyOf(given, this.#valueBytesMax);
     const expires = session.cookie?.expires;
     const end = typeof expires === 'number' ? expires : Date.parse(expires);
-    return { id, expiresAt: Number.isNaN(end) ? calendarMs() + this.#ttlMs : end, session };
+    return { id, expiresAt: Number.isNaN(end) ? wallClockMs() + this.#ttlMs : end, session };
   }
 
   async *#records(call: Call): AsyncGenerator<SessionRecord> {
@@ -273,13 +273,13 @@ function isSame(one: unknown, other: unknown): boolean {
 }
 
 function write(tx: Transaction, key: string, record: SessionRecord, codec: CodecName): void {
-  const leftMs = record.expiresAt - calendarMs();
+  const leftMs = record.expiresAt - wallClockMs();
   if (leftMs > 0) tx.set(key, jsonToValue(record, codec), expiryAfter(leftMs));
   else tx.delete(key);
 }
 
 function isAlive(record: SessionRecord | undefined): record is SessionRecord {
-  return record !== undefined && record.expiresAt > calendarMs();
+  return record !== undefined && record.expiresAt > wallClockMs();
 }
 
 /** Calls back once, also if the callback throws. An error that it gets counts as handled. */

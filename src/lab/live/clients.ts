@@ -4,7 +4,7 @@
  */
 
 import type { Store } from '../../api/store.js';
-import { calendarMs, systemClock } from '../../base/time/clock.js';
+import { systemClock, wallClockMs } from '../../base/time/clock.js';
 import type { HistoryEvent } from '../check/event.js';
 import { checkHistory, type KeyResult } from '../check/history-check.js';
 import { fullLabelOf } from '../check/label.js';
@@ -34,7 +34,7 @@ export class LiveClients implements AsyncDisposable {
   readonly #onChange: (areRunning: boolean) => void;
   readonly #startedMs: number = systemClock.nowMs();
   /** Ends all keys. So nobody else has them, not even an earlier dashboard of this cluster. */
-  readonly #suffix = `~${calendarMs().toString(36)}`;
+  readonly #suffix = `~${wallClockMs().toString(36)}`;
   readonly #histories = new Map<string, KeyHistory>();
   #ending: AbortController | undefined;
   #runs = 0;

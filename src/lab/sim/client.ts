@@ -151,14 +151,14 @@ export class SimClient {
         ...limits,
       },
       clock: this.clock,
-      calendar: () => world.host.calendarMs,
+      wallClock: () => world.host.wallClockMs,
       whenTickEnds: (callback) => {
         this.#tickEnds.push(callback);
         world.stir();
       },
       leave: () => {},
     });
-    if (isMain) client.watchCalendar();
+    if (isMain) client.watchWallClock();
     return client;
   }
 

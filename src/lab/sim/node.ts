@@ -131,12 +131,12 @@ export class SimNode {
     this.#guard(() => {
       const storage = this.disk.open();
       this.#storage = storage;
-      const { run, calendarOffsetMs } = host;
+      const { run, calendarOffsetMs: wallClockOffsetMs } = host;
       const record = {
         ...this.#nextRecord(),
         startedAtMs: this.clock.nowMs(),
         run,
-        calendarOffsetMs,
+        calendarOffsetMs: wallClockOffsetMs,
         ...(this.#world.gateway && { gateway: this.#world.gateway }),
       };
       const machines = [...(setup.machines ?? [])];

@@ -2,7 +2,7 @@
 import type { VirtualTime } from './virtual-time.js';
 
 /** The calendar when a scenario begins, in ms since 1970. It can be set back by years. */
-export const firstCalendarMs = 1_800_000_000_000;
+export const firstWallClockMs = 1_800_000_000_000;
 
 /** A change of the calendar. Times are virtual. */
 export interface Jump {
@@ -20,10 +20,10 @@ export class ProcessHost {
   readonly jumps: Jump[] = [];
   readonly downtimes: Downtime[] = [];
   /** The calendar minus the monotonic clock when the present run began. */
-  calendarOffsetMs: number = firstCalendarMs;
+  calendarOffsetMs: number = firstWallClockMs;
   readonly #time: VirtualTime;
   readonly #seed: number;
-  #aheadMs = firstCalendarMs;
+  #aheadMs = firstWallClockMs;
   #bootMs = 0;
 
   constructor(time: VirtualTime, seed: number) {
@@ -46,7 +46,7 @@ export class ProcessHost {
   }
 
   /** In ms since 1970. */
-  get calendarMs(): number {
+  get wallClockMs(): number {
     return this.#time.nowMs() + this.#aheadMs;
   }
 

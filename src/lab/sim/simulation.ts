@@ -134,7 +134,7 @@ class Simulation {
       clients,
       options,
       clockRates,
-      hasCalendar: faults.some(({ fault }) => fault.kind === 'calendar-jump'),
+      hasWallClock: faults.some(({ fault }) => fault.kind === 'calendar-jump'),
       trace,
       probe,
     });

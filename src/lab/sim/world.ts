@@ -55,7 +55,7 @@ export interface WorldOptions {
   /** How fast the clock of the node in each slot runs; default: right. */
   readonly clockRates?: readonly number[];
   /** Whether the first client watches the calendar. Its timer never ends. Default false. */
-  readonly hasCalendar?: boolean;
+  readonly hasWallClock?: boolean;
   /** Default: one of its own, at 0. */
   readonly time?: VirtualTime;
   /** Gets a line for everything that happens. */
@@ -132,7 +132,7 @@ export class World implements NodeWorld, ClientWorld {
     this.wiring = this.#connect();
     for (const row of this.members.all) this.#createNode(row);
     this.clients = clients.map((self, position) => {
-      return new SimClient(this, self, { isMain: position === 0 && options.hasCalendar === true });
+      return new SimClient(this, self, { isMain: position === 0 && options.hasWallClock === true });
     });
     this.invariants = new Invariants({
       initialMembers: options.nodes,

@@ -159,7 +159,7 @@ export class TestBed implements ThreadHost {
     this.polls = new Polls(this.world.time, this.world.wiring.network);
     this.limits = new ProgramLimits({
       requestTimeoutMs,
-      calendarMs: () => this.world.host.calendarMs,
+      wallClockMs: () => this.world.host.wallClockMs,
       leases: () => this.leader?.machine.leases.rows ?? [],
       onFirstTtl: () => this.faults.firstUse(this.test, 'late-expiry'),
     });

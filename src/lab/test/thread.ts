@@ -144,7 +144,7 @@ export class SimThread extends SimClient implements Surroundings {
     return Math.round(this.#host.world.time.nowMs() * partsPerMs) / partsPerMs;
   }
 
-  calendarMs(): number {
+  wallClockMs(): number {
     if (this.skewMs === undefined) {
       this.skewMs = 0;
       this.#host.faults.firstUse(this, 'clock-skew');

@@ -2,7 +2,7 @@
  * Turns the state of an export into the payload that `state-machine/commands/import-commands.ts` applies.
  */
 
-import { calendarMs, nextTurn } from '../../base/time/clock.js';
+import { nextTurn, wallClockMs } from '../../base/time/clock.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import { anyRevision, op } from '../../protocol/command.js';
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
@@ -108,7 +108,7 @@ function* setsOf(
   time: StoreTime,
   { ofCommands }: { readonly ofCommands: boolean },
 ): Generator<Command> {
-  const nowMs = time.run === undefined ? time.nowMs : time.atCalendar(calendarMs());
+  const nowMs = time.run === undefined ? time.nowMs : time.atWallClock(wallClockMs());
   const { all, memory } = records;
   for (let key = records.next(all); key !== 0; key = records.next(all)) {
     const version = records.newest(key);

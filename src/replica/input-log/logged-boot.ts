@@ -23,7 +23,15 @@ export function bootWithInputLog(
   own: Incarnation,
   { directory, run }: InputLogDestination,
 ): LoggedReplica {
-  const { self, seed, raft, store, limits, tickMs, calendarOffsetMs = 0 } = record;
+  const {
+    self,
+    seed,
+    raft,
+    store,
+    limits,
+    tickMs,
+    calendarOffsetMs: wallClockOffsetMs = 0,
+  } = record;
   const { incarnation, storage } = own;
   const write = openInputLogFile(directory, inputLogName(self.id, incarnation));
   const inputLog = new InputLog(write, () => systemClock.nowMs());
@@ -34,7 +42,12 @@ export function bootWithInputLog(
   const exchange = inputLog.exchange(own.exchange);
   const booted = bootReplica(record, { ...own, clients, exchange });
   const members = own.members.all.map(({ id, actor }) => ({ id, actor }));
-  const time = { tickMs, calendarOffsetMs, startedAtMs: booted.startedAtMs, run: record.run };
+  const time = {
+    tickMs,
+    calendarOffsetMs: wallClockOffsetMs,
+    startedAtMs: booted.startedAtMs,
+    run: record.run,
+  };
   const { initialLimits, replayFormat, bounds } = record;
   const logged = { self, members, seed, raft, store, initialLimits, replayFormat, limits, ...time };
   const whole = bounds ? { ...logged, bounds } : logged;

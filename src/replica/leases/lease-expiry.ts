@@ -97,10 +97,10 @@ export class LeaseExpiry {
 
   /** What has to come before all other batches of a leader. */
   clockBatch(settings: StoreSettings): ByteRange {
-    const { run, calendarOffsetMs = 0 } = this.#options;
+    const { run, calendarOffsetMs: wallClockOffsetMs = 0 } = this.#options;
     const bytes = Buffer.alloc(commandBytes + Buffer.byteLength(run) + valueByteLength(settings));
     this.#writer.reset(bytes);
-    this.#writer.add(op.clock, run, settings, [this.timeMs, calendarOffsetMs]);
+    this.#writer.add(op.clock, run, settings, [this.timeMs, wallClockOffsetMs]);
     return this.#finish(bytes);
   }
 

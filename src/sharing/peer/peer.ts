@@ -9,7 +9,7 @@ import { isRaftError, packError } from '../../base/errors.js';
 import { EventHub } from '../../base/runtime/events.js';
 import { inMicrotask } from '../../base/runtime/promises.js';
 import { ExponentialBackoff } from '../../base/time/backoff.js';
-import { type Clock, calendarMs, sleep } from '../../base/time/clock.js';
+import { type Clock, sleep, wallClockMs } from '../../base/time/clock.js';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
 import { lostHost } from '../../client/failure.js';
 import type { ClientOptions } from '../../client/options.js';
@@ -209,7 +209,7 @@ export class Peer<Store extends EmbeddedClient> {
     await attached.catch(() => first.close());
     for (let connection: HostConnection | undefined = first; connection !== undefined; ) {
       const refusal = await connection.closed;
-      this.#noteOfHost({ lostAt: calendarMs() });
+      this.#noteOfHost({ lostAt: wallClockMs() });
       this.#detach();
       if (!signal.aborted) this.events.emit({ kind: 'host-lost', at: this.#steady.nowMs() });
       // A gateway that ends each connection must not be asked without a pause.

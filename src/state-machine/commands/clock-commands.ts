@@ -16,7 +16,7 @@ export function* setClock(state: State, command: BatchReader, answer: AnswerWrit
   const { contents, time, budget } = state;
   answer.push(outcome.done);
   if (command.op === op.calendar) {
-    time.correctCalendar(command.argument(0));
+    time.correctWallClock(command.argument(0));
     return;
   }
   // The limit was that of the last leader (`quota.ts`).

@@ -21,11 +21,11 @@ const targetMax = 2 ** 53 - 2 ** 50;
 const step = 2 ** 40;
 
 /** The entry that follows `last` in the log of a cluster that is made at this time. */
-export function skipEntry(last: Pick<Entry, 'index' | 'term'>, calendarMs: number): Entry {
+export function skipEntry(last: Pick<Entry, 'index' | 'term'>, wallClockMs: number): Entry {
   const bytes = Buffer.alloc(batchHeaderBytes + 32);
   const writer = new BatchWriter();
   writer.reset(bytes);
-  writer.add(op.skip, '', undefined, [Math.floor(calendarMs - epochMs) * revisionsPerMs, 1]);
+  writer.add(op.skip, '', undefined, [Math.floor(wallClockMs - epochMs) * revisionsPerMs, 1]);
   const payload = bytes.subarray(
     0,
     writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 }),

@@ -228,7 +228,7 @@ function recoverAs(disk: SimulatedDisk, clusterId: string): void {
   run(finishReplacement(disk, remainsIn(disk, inHome(five)).directories));
   const plan = planRecovery(remainsIn(disk, inHome(five)));
   if (!plan.hasMajority)
-    run(recover(disk, plan, { clusterId, calendarMs: 0, segmentBytes: 2 ** 14 }));
+    run(recover(disk, plan, { clusterId, wallClockMs: 0, segmentBytes: 2 ** 14 }));
 }
 
 /** The cluster and the end of the log of each node after a start, or why there is no start. */

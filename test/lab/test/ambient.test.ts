@@ -13,11 +13,11 @@ import { Worker } from 'node:worker_threads';
 import { gzip, gzipSync } from 'node:zlib';
 import test from 'ava';
 import {
-  calendarMs,
   nextTick,
   nextTurn,
   sleep,
   systemClock,
+  wallClockMs,
 } from '../../../src/base/time/clock.js';
 import { inside, installAmbient } from '../../../src/lab/test/ambient/ambient.js';
 import { fakeAsNodeTest, fakeAsSinon } from '../../host/fixtures/fakes.js';
@@ -91,7 +91,7 @@ test.serial('code beside a simulation keeps real time, timers and chance', async
 
   t.true(Math.random() >= 0);
   const date = new Date();
-  t.true(Math.min(Date.now(), date.getTime(), calendarMs()) > Date.UTC(2020, 0));
+  t.true(Math.min(Date.now(), date.getTime(), wallClockMs()) > Date.UTC(2020, 0));
   await wait(1);
   t.is(world.timers.size, 0);
   t.deepEqual(globals(), before, 'between seeds, nothing is covered');

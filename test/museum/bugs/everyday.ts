@@ -90,8 +90,8 @@ export const everyday: readonly Exhibit[] = [
     edits: [
       {
         file: 'state-machine/store-time.js',
-        find: 'const nowMs = this.atCalendar(clockMs + offsetMs);',
-        replace: 'const nowMs = this.nowMs || this.atCalendar(clockMs + offsetMs);',
+        find: 'const nowMs = this.atWallClock(clockMs + offsetMs);',
+        replace: 'const nowMs = this.nowMs || this.atWallClock(clockMs + offsetMs);',
       },
     ],
   },
@@ -140,8 +140,8 @@ export const everyday: readonly Exhibit[] = [
     edits: [
       {
         file: 'state-machine/store-time.js',
-        find: 'this.#calendarShiftMs = offsetMs - this.#shiftMs;',
-        replace: 'this.#shiftMs = Math.max(this.#shiftMs, offsetMs - this.#calendarShiftMs);',
+        find: 'this.#wallClockShiftMs = offsetMs - this.#shiftMs;',
+        replace: 'this.#shiftMs = Math.max(this.#shiftMs, offsetMs - this.#wallClockShiftMs);',
       },
     ],
   },

@@ -27,7 +27,7 @@ test('a correction moves only the calendar, and is not counted again by the next
   const offsetMs = epochMs + dayMs;
 
   t.deepEqual(
-    movesOf(time, () => time.correctCalendar(offsetMs)),
+    movesOf(time, () => time.correctWallClock(offsetMs)),
     [0, 0, dayMs],
   );
   const next = { run: 'second', clockMs: 2_500, offsetMs };
@@ -68,7 +68,7 @@ test('a run whose calendar is behind goes on where the last one ended', (t) => {
 
 test('a calendar that was set back a little is met again at half speed', (t) => {
   const time = running();
-  time.correctCalendar(epochMs - 400);
+  time.correctWallClock(epochMs - 400);
 
   t.deepEqual(
     movesOf(time, () => time.advance(2_600)),
@@ -89,7 +89,7 @@ test('no time ever goes back, and a snapshot has all that decides it', (t) => {
       const [moves = [], copyMoves = []] = [time, copy].map((one) =>
         movesOf(one, () => {
           if (kind === 'batch') one.advance(clockMs);
-          else if (kind === 'jump') one.correctCalendar(offsetMs);
+          else if (kind === 'jump') one.correctWallClock(offsetMs);
           else one.beginRun({ run: `${at}`, clockMs, offsetMs });
         }),
       );

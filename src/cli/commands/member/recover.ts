@@ -3,7 +3,7 @@
 import { flag, invalidOption, invalidValue } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import { printable } from '../../../base/runtime/printable.js';
-import { calendarMs } from '../../../base/time/clock.js';
+import { wallClockMs } from '../../../base/time/clock.js';
 import { inSteps } from '../../../cluster/directories/in-steps.js';
 import type { Directories } from '../../../cluster/directories/layout.js';
 import { assertClosed, lockRemains, recover } from '../../../cluster/directories/recovery.js';
@@ -92,7 +92,7 @@ async function carryOut(dataDir: string | Directories): Promise<string[]> {
   }
   if (plan.hasMajority) throw notNeeded(plan);
   const { newClusterId: clusterId } = resolveOptions();
-  await inSteps((fs) => recover(fs, plan, { clusterId, calendarMs: calendarMs() }));
+  await inSteps((fs) => recover(fs, plan, { clusterId, wallClockMs: wallClockMs() }));
   const next =
     'Start the program as before. Then add nodes: cluster.resize(), or balsa member add.';
   return [...linesOf(plan, 'has'), '', next];

@@ -7,7 +7,7 @@
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import type { Readable } from 'node:stream';
-import { calendarMs, sleep, systemClock } from '../../../base/time/clock.js';
+import { sleep, systemClock, wallClockMs } from '../../../base/time/clock.js';
 import { exitCode } from '../../command.js';
 import { divertSignals } from '../../terminal/interruption.js';
 import { JobProcesses } from './job-processes.js';
@@ -54,7 +54,7 @@ export async function runInGroup(
   const { signal, waitChildren } = options;
   if (signal.aborted) return { exitCode: exitCode.failed };
   // The name is what differs, so a job within a job has both marks.
-  const mark = `BALSA_JOB_${process.pid}_${Math.floor(calendarMs())}`;
+  const mark = `BALSA_JOB_${process.pid}_${Math.floor(wallClockMs())}`;
   using guard = new Guard(mark);
   let onSignal: ((name: NodeJS.Signals) => void) | undefined;
   // Before the start, or an early Ctrl-Z would stop only this process.

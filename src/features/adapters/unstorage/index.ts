@@ -8,7 +8,7 @@ import {
   checkOptions,
   invalidValue,
 } from '../../../base/options/options.js';
-import { calendarMs } from '../../../base/time/clock.js';
+import { wallClockMs } from '../../../base/time/clock.js';
 import type { Entries } from '../entries/entries.js';
 import { inGroups } from '../namespace.js';
 import { Connection } from './connection.js';
@@ -169,5 +169,5 @@ function textOf(item: Item | undefined): string | null {
 function metaOf({ updatedAt, expiresAt }: Item): { mtime: Date; ttl?: number } {
   const mtime = new Date(updatedAt);
   if (expiresAt === undefined) return { mtime };
-  return { mtime, ttl: Math.max(1, Math.ceil((expiresAt - calendarMs()) / 1_000)) };
+  return { mtime, ttl: Math.max(1, Math.ceil((expiresAt - wallClockMs()) / 1_000)) };
 }

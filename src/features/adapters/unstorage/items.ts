@@ -10,7 +10,7 @@ import { isAnyArrayBuffer } from 'node:util/types';
 import type { Value } from '../../../api/store.js';
 import { infoOf } from '../../../api/write-limits.js';
 import { invalidValue } from '../../../base/options/options.js';
-import { calendarMs } from '../../../base/time/clock.js';
+import { wallClockMs } from '../../../base/time/clock.js';
 import { valueTooLarge } from '../../../protocol/encoding/refusal.js';
 import {
   type CacheNames,
@@ -143,7 +143,7 @@ export class Items implements PlainEntries<Item>, WatchedKeys {
 /** The item that a write stores. */
 export function itemOf({ value, ttlMs }: Write): Item {
   const expiry = expiryAfter(ttlMs);
-  const updatedAt = Math.floor(calendarMs());
+  const updatedAt = Math.floor(wallClockMs());
   return {
     ...(typeof value === 'string' ? { text: value } : { bytes: value }),
     updatedAt,
@@ -167,5 +167,5 @@ export function checkContent(value: unknown): string | Buffer {
 }
 
 function isAlive(item: Item | undefined): item is Item {
-  return item !== undefined && (item.expiresAt ?? Number.POSITIVE_INFINITY) > calendarMs();
+  return item !== undefined && (item.expiresAt ?? Number.POSITIVE_INFINITY) > wallClockMs();
 }

@@ -18,7 +18,7 @@ import {
   type Member,
   type MemberTable,
 } from '../../../base/memory/member-table.js';
-import { type Clock, calendarMs, type Timer } from '../../../base/time/clock.js';
+import { type Clock, type Timer, wallClockMs } from '../../../base/time/clock.js';
 import type { Leadership } from '../../../raft/index.js';
 import { bootReplica } from '../../../replica/boot.js';
 import { TickCounter } from '../../../replica/node/timekeeper.js';
@@ -193,7 +193,7 @@ export class BrokerNode implements Disposable {
       store: {},
       limits,
       tickMs,
-      startedAtMs: calendarMs(),
+      startedAtMs: wallClockMs(),
       run: `${incarnation}`,
     };
     const { replica } = bootReplica(record, {

@@ -1,7 +1,7 @@
 /** Chooses the node that answers a question about the store, and asks it. */
 import { RaftError } from '../../../base/errors.js';
 import { allSettled } from '../../../base/runtime/promises.js';
-import { calendarMs } from '../../../base/time/clock.js';
+import { wallClockMs } from '../../../base/time/clock.js';
 import type { Presence } from '../../../sharing/socket/presence.js';
 import type { NodeStatus, ReportQuery, Reports } from '../../../status/status.js';
 import { isSettledLeader, type LiveCluster } from '../live-cluster.js';
@@ -13,7 +13,7 @@ const lagMax = 64;
 
 export class NodeReports {
   readonly #cluster: LiveCluster;
-  readonly #since = calendarMs() - 1_000 * process.uptime();
+  readonly #since = wallClockMs() - 1_000 * process.uptime();
 
   constructor(cluster: LiveCluster) {
     this.#cluster = cluster;

@@ -30,7 +30,7 @@ const slackMs = 1.001;
 /** At rest nobody writes. The leader has to commit an entry of its own. */
 const restSlackMs = 300;
 /** The main thread looks at the calendar so often. */
-const calendarLookMs = 1_000;
+const wallClockCheckMs = 1_000;
 const prefix = 'token/';
 const notEarly = 'a key never ends early';
 const notLate = 'a key is gone soon after its time';
@@ -172,8 +172,8 @@ class DeadlineJudge {
     const unseen = jumps.filter(({ atMs }) => {
       const next = downtimes.find(({ untilMs }) => untilMs >= atMs);
       if (next === undefined || (downtimes.at(-1)?.untilMs ?? 0) < calledMs) return false;
-      const told = this.probes.find((probe) => probe.calledMs > atMs + calendarLookMs);
-      return told === undefined || told.doneMs + calendarLookMs > next.atMs;
+      const told = this.probes.find((probe) => probe.calledMs > atMs + wallClockCheckMs);
+      return told === undefined || told.doneMs + wallClockCheckMs > next.atMs;
     });
     return unseen.reduce((sum, { byMs }) => sum + Math.max(0, sign * byMs), 0);
   }

@@ -14,7 +14,7 @@ export interface Surroundings {
   /** Monotonic, from 0: `performance.now`, `process.hrtime` and `process.uptime`. */
   nowMs(): number;
   /** For `Date`. It may have a fraction. */
-  calendarMs(): number;
+  wallClockMs(): number;
   /** In [0, 1): `Math.random` and `crypto.randomUUID`. */
   random(): number;
   /**

@@ -42,7 +42,7 @@ export const readings: readonly Place[] = [
 ];
 
 function dateMs(surroundings: Surroundings): number {
-  return Math.floor(surroundings.calendarMs());
+  return Math.floor(surroundings.wallClockMs());
 }
 
 function nanoseconds(surroundings: Surroundings): bigint {

@@ -65,7 +65,7 @@ class Trial implements Surroundings {
   }
 
   readonly nowMs = (): number => 0;
-  readonly calendarMs = (): number => 0;
+  readonly wallClockMs = (): number => 0;
   readonly random = (): number => 0;
   readonly stir = (): void => {};
   readonly outside = (): Disposable => ({ [Symbol.dispose]: () => {} });

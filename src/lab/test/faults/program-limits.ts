@@ -3,7 +3,7 @@
 /** What is known of the seed. */
 export interface LimitSources {
   readonly requestTimeoutMs: number;
-  readonly calendarMs: () => number;
+  readonly wallClockMs: () => number;
   readonly leases: () => readonly { readonly ttlMs: number }[];
   readonly onFirstTtl: () => void;
 }
@@ -68,11 +68,13 @@ export class ProgramLimits {
   noteDeadlines(value: unknown): boolean {
     const isRecord = typeof value === 'object' && value?.constructor === Object;
     const fields = isRecord ? Object.keys(value).slice(0, fieldsMax) : [];
-    const calendarMs = this.#sources.calendarMs();
+    const wallClockMs = this.#sources.wallClockMs();
     // A getter must run only once, when the value is encoded.
     const values = fields.map((name) => Object.getOwnPropertyDescriptor(value, name)?.value);
     const deadlines = [value, ...values]
-      .map((one) => (typeof one === 'number' || one instanceof Date ? Number(one) - calendarMs : 0))
+      .map((one) =>
+        typeof one === 'number' || one instanceof Date ? Number(one) - wallClockMs : 0,
+      )
       .filter((leftMs) => leftMs > etcdTtl.unitMs && leftMs <= yearMs);
     for (const leftMs of deadlines) this.#note(leftMs);
     return deadlines.length > 0;

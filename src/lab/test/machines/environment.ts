@@ -5,7 +5,7 @@
 import { orNothing } from '../../../base/errors.js';
 import { Prng } from '../../../base/prng.js';
 import type { MachineFunction } from '../../../protocol/synchronous.js';
-import { firstCalendarMs } from '../../sim/process-host.js';
+import { firstWallClockMs } from '../../sim/process-host.js';
 import { type Surroundings, within } from '../ambient/context.js';
 
 /** An input that does not come from the log, and can therefore differ between nodes. */
@@ -45,8 +45,8 @@ export class Environment implements Surroundings {
   readonly #inputs: Inputs;
   readonly #timers = new Set<() => void>();
   #caller: MachineFunction = 'createStateMachine';
-  #logTimeMs = firstCalendarMs;
-  #latestLogTimeMs = firstCalendarMs;
+  #logTimeMs = firstWallClockMs;
+  #latestLogTimeMs = firstWallClockMs;
   #pinnedRandom: Prng | undefined;
 
   constructor(inputs: Inputs, clockOffsetMs: number = defaultOffsetMs) {
@@ -58,7 +58,7 @@ export class Environment implements Surroundings {
    * Calls a function of the state machine in this environment. The clock never goes back, except
    * that all queries see the same time, so that their results may include it.
    */
-  run<T>(caller: MachineFunction, call: () => T, logTimeMs: number = firstCalendarMs): T {
+  run<T>(caller: MachineFunction, call: () => T, logTimeMs: number = firstWallClockMs): T {
     this.#caller = caller;
     this.#latestLogTimeMs = Math.max(this.#latestLogTimeMs, logTimeMs);
     this.#logTimeMs = caller === 'query' ? logTimeMs : this.#latestLogTimeMs;
@@ -78,10 +78,10 @@ export class Environment implements Surroundings {
   }
 
   nowMs(): number {
-    return this.#logTimeMs - firstCalendarMs + Math.max(0, this.#offsetMs());
+    return this.#logTimeMs - firstWallClockMs + Math.max(0, this.#offsetMs());
   }
 
-  calendarMs(): number {
+  wallClockMs(): number {
     return this.#logTimeMs + this.#offsetMs();
   }
 

@@ -32,7 +32,7 @@ export function withRandom<T>(random: () => number, call: () => T): T {
     {
       random,
       nowMs: () => outer.nowMs(),
-      calendarMs: () => outer.calendarMs(),
+      wallClockMs: () => outer.wallClockMs(),
       setTimer: (delayMs, callback, isRef) => outer.setTimer(delayMs, callback, isRef),
       stir: () => outer.stir(),
       fail: (error) => outer.fail(error),

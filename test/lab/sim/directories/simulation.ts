@@ -125,7 +125,7 @@ class Life {
       const writes = writesIn(plan.source);
       this.#story.push(`recovered as ${clusterId} from ${plan.source.directory}: ${writes} writes`);
       this.#require(writes >= this.#writes || !this.#hasWitness, 'a recovery takes the newest log');
-      finish(recover(fs, plan, { clusterId, calendarMs: 0, segmentBytes: storage.segmentBytes }));
+      finish(recover(fs, plan, { clusterId, wallClockMs: 0, segmentBytes: storage.segmentBytes }));
       const options = { dataDir: this.#dataDir, size: this.#founders.length };
       this.#last = finish(open(fs, options, this.#newId()));
       this.#require(this.#last.clusterId === clusterId, 'the advice of an error works');

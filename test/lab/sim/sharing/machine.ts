@@ -116,7 +116,7 @@ export class SharingMachine {
         new EmbeddedClient({
           ...setup,
           clock: process.clock,
-          calendar: () => world.host.calendarMs,
+          wallClock: () => world.host.wallClockMs,
           whenTickEnds: (callback) => process.later(callback),
         }),
       requestTimeoutMs,

@@ -33,7 +33,7 @@ export class SmallWorld implements Surroundings {
   }
 
   nowMs = (): number => this.#nowMs;
-  calendarMs = (): number => startMs + this.#nowMs + 0.5;
+  wallClockMs = (): number => startMs + this.#nowMs + 0.5;
   random = (): number => this.#prng.next();
   fail = (error: unknown): void => void this.failures.push(error);
 
