@@ -2,7 +2,7 @@
 
 import { Prng } from '../../src/base/prng.js';
 import { nextTurn } from '../../src/base/time/clock.js';
-import { type FaultNews, type FaultTarget, Nemesis } from '../../src/lab/faults/nemesis.js';
+import { type FaultTarget, type FaultUpdate, Nemesis } from '../../src/lab/faults/nemesis.js';
 import { faultSentence } from '../../src/lab/faults/sentence.js';
 import type { LoadReport } from '../../src/lab/load/load.js';
 import { summarizeTimeline, type TimelineStep } from '../../src/lab/load/timeline.js';
@@ -49,7 +49,7 @@ export async function underFaults(
     clock,
     plan: faultPlanOf(point),
     prng: new Prng(seed),
-    onFault: (news) => note(eventOf(news)),
+    onFault: (update) => note(eventOf(update)),
   });
   const [reports] = await Promise.all([
     measure().finally(() => end.abort()),
@@ -65,7 +65,7 @@ export async function underFaults(
   };
 }
 
-function eventOf({ what, planned, victims, details }: FaultNews): Omit<TimelineEvent, 'atMs'> {
+function eventOf({ what, planned, victims, details }: FaultUpdate): Omit<TimelineEvent, 'atMs'> {
   const { name, endName = 'heal', fault } = planned as NamedFault;
   if (what === 'begins') return { kind: 'fault', name, text: faultSentence(fault, victims) };
   if (what === 'ends') return { kind: 'heal', name: endName, text: `${name} ends` };

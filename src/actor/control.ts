@@ -25,7 +25,7 @@ export interface ControlCallOptions extends AskOptions {
    * News that its runtime has to hear, however many calls wait: of peers that come, go and die. An
    * id is used again only when all of them have been heard, so there are at most a few for each.
    */
-  readonly isNews?: boolean;
+  readonly isUpdate?: boolean;
 }
 
 /** This many calls may wait for their answer. */
@@ -86,11 +86,11 @@ export class ControlClient {
   async call(
     method: string,
     args: readonly unknown[] = [],
-    { isNews = false, ...options }: ControlCallOptions = {},
+    { isUpdate = false, ...options }: ControlCallOptions = {},
   ): Promise<unknown> {
     if (this.#closed) throw this.#closed;
     options.signal?.throwIfAborted();
-    if (!isNews && this.#pending.size >= callsMax) {
+    if (!isUpdate && this.#pending.size >= callsMax) {
       throw new RaftError('RAFT_OVERLOADED', `${callsMax} calls to ${this.#name} wait already`);
     }
     const wait = new Wait({

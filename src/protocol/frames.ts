@@ -42,7 +42,7 @@ export const clientFrame = {
  *     owner-news      node -> gateway   the name of an owner, then the body of a `lock-news`
  *     watches-ended   gateway -> node   empty; the correlation id is the first topic of a client
  */
-export const gatewayFrame = { started: 96, owner: 97, ownerNews: 98, watchesEnded: 99 } as const;
+export const gatewayFrame = { started: 96, owner: 97, ownerUpdates: 98, watchesEnded: 99 } as const;
 
 /** `asked`: the gateway has not answered yet. `lost`: nobody can tell whether it lives. */
 export const ownerState = { asked: 0, alive: 1, dead: 2, lost: 3 } as const;

@@ -136,7 +136,7 @@ function accept(
 ): void {
   const { matchIndex } = message;
   assert(matchIndex <= lastIndex(state.log), 'a follower acknowledges only what this leader sent');
-  const isNews = matchIndex > peer.matchIndex;
+  const hasAdvanced = matchIndex > peer.matchIndex;
   recordAcknowledgement(peer, message);
   // A stale acknowledgement, delayed or doubled, changes nothing.
   if (matchIndex < peer.matchIndex) return;
@@ -146,7 +146,7 @@ function accept(
   // snapshot meanwhile, the next thing that the peer gets is a newer one.
   const isInstalled = matchIndex >= (peer.transfer?.index ?? Number.POSITIVE_INFINITY);
   if (peer.state === 'probe' || isInstalled) becomeReplicate(peer);
-  if (!isNews) return;
+  if (!hasAdvanced) return;
   advanceCommit(state);
   orderTakeover(state, peer);
 }

@@ -129,7 +129,7 @@ test('only so many calls may wait, but news comes through', async (t) => {
   const waiting = Array.from({ length: 1_024 }, () => ends.client.call('never'));
 
   await t.throwsAsync(ends.client.call('never'), { code: 'RAFT_OVERLOADED' });
-  t.is(await ends.client.call('now', [], { isNews: true }), 1);
+  t.is(await ends.client.call('now', [], { isUpdate: true }), 1);
   ends.client.close(stopped('n1'));
 
   const settled = await Promise.allSettled(waiting);

@@ -160,13 +160,13 @@ export class Children {
   }
 
   #ended(child: ManagedChild, notice: DownNotice): void {
-    const { actor: _, ...news } = notice;
+    const { actor: _, ...update } = notice;
     const { group } = child;
     child.thread = undefined;
     child.death = notice;
     if (!this.#awaited.has(child)) this.#warnIfUnwatched(child, notice);
     this.#options.onDown(notice, { announce: !this.#unannounced.delete(child) });
-    this.#report(child, news);
+    this.#report(child, update);
     if (this.#isClosing || !child.isWanted || !child.isAdopted) return;
     if (!group.isRestarting && !isRestarted(child.spec.restart, notice.reason)) return;
     // A death that was ordered says nothing about the child's health, nor does a sibling's.
@@ -227,8 +227,8 @@ export class Children {
     if (!this.#options.isWatched(actor)) this.#warnings.report(id, notice);
   }
 
-  #report({ id, actor }: ManagedChild, news: ChildNews): void {
-    this.#options.onEvent({ ...news, id, actor, at: this.#options.clock.nowMs() });
+  #report({ id, actor }: ManagedChild, update: ChildNews): void {
+    this.#options.onEvent({ ...update, id, actor, at: this.#options.clock.nowMs() });
   }
 }
 

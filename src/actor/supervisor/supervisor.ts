@@ -473,10 +473,10 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /** Calls a living actor's runtime. One that is dead, or dies, has no need of the news. */
-  async #call(actor: ActorId, method: string, news: unknown): Promise<void> {
+  async #call(actor: ActorId, method: string, update: unknown): Promise<void> {
     const callee = this.#guests.get(actor) ?? this.#children.find(actor)?.thread;
     try {
-      await callee?.call(method, [news], { isNews: true });
+      await callee?.call(method, [update], { isUpdate: true });
     } catch (error) {
       const isGone = isRaftError(error, 'RAFT_NODE_DOWN') || isRaftError(error, 'RAFT_STOPPED');
       if (!isGone) throw error;

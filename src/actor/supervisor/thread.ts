@@ -180,7 +180,7 @@ export class Thread implements Refable {
       this.#space.resume(this.record.id);
       if (wasReady) {
         const { shutdownTimeoutMs: timeoutMs } = this.#spec;
-        const closing = this.#control.call('close', [], { timeoutMs, isNews: true });
+        const closing = this.#control.call('close', [], { timeoutMs, isUpdate: true });
         this.#space.remind(this.record.id);
         await closing.catch((error: unknown) => {
           if (!isRaftError(error, 'RAFT_NODE_DOWN')) this.#error ??= error;

@@ -80,7 +80,7 @@ export class Requests {
   /** The newest revision that an answer has named. */
   newestRevision = 0;
   /** Gets the body of each `lock-news` frame. The bytes are valid only during the call. */
-  onLockNews: ((body: ByteRange) => void) | undefined;
+  onLeaseUpdates: ((body: ByteRange) => void) | undefined;
   /** Called when a node has named a new leader, or a new term of the same leader. */
   onLeaderChange: (() => void) | undefined;
   background: Background | undefined;
@@ -252,7 +252,7 @@ export class Requests {
       return;
     }
     if (frame.kind === clientFrame.lockNews) {
-      this.onLockNews?.(frame);
+      this.onLeaseUpdates?.(frame);
       return;
     }
     if (frame.kind === clientFrame.watch || frame.kind === clientFrame.hold) {

@@ -33,7 +33,7 @@ interface Position {
   /** 0 until a node has confirmed it. */
   token: number;
   state: LocalLeaseState;
-  readonly onNews: (news: LeaseUpdate) => void;
+  readonly onUpdate: (update: LeaseUpdate) => void;
 }
 
 export class LocalLeases {
@@ -53,7 +53,7 @@ export class LocalLeases {
   constructor(core: ClientCore, clock: Clock) {
     this.#core = core;
     this.#clock = clock;
-    core.requests.onLockNews = (body) => this.hear(body);
+    core.requests.onLeaseUpdates = (body) => this.hear(body);
     core.requests.onLeaderChange = () => void this.#ask();
   }
 
@@ -63,8 +63,8 @@ export class LocalLeases {
   }
 
   /** Passes on each step of a ticket for a lock, until its end or `forget`. */
-  follow(localLeaseId: number, onNews: Position['onNews']): void {
-    this.#positions.set(localLeaseId, { token: 0, state: localLeaseState.waiting, onNews });
+  follow(localLeaseId: number, onUpdate: Position['onUpdate']): void {
+    this.#positions.set(localLeaseId, { token: 0, state: localLeaseState.waiting, onUpdate });
   }
 
   forget(localLeaseId: number): void {
@@ -76,7 +76,7 @@ export class LocalLeases {
 
   /** Reads what a node says. It may come twice, late, or out of order. */
   hear(body: ByteRange): void {
-    for (const news of readLeaseUpdates(body)) this.#note(news);
+    for (const update of readLeaseUpdates(body)) this.#note(update);
     if (this.#timer === undefined || this.#isTimerForWaiting !== this.#isWaiting) this.#plan();
   }
 
@@ -143,15 +143,15 @@ export class LocalLeases {
     return this.#positions.size > this.#held;
   }
 
-  #note(news: LeaseUpdate): void {
-    const position = this.#positions.get(news.localLeaseId);
+  #note(update: LeaseUpdate): void {
+    const position = this.#positions.get(update.localLeaseId);
     if (position === undefined) return;
-    position.token = news.token;
-    if (news.state <= position.state) return;
-    if (news.state === localLeaseState.ended) this.forget(news.localLeaseId);
+    position.token = update.token;
+    if (update.state <= position.state) return;
+    if (update.state === localLeaseState.ended) this.forget(update.localLeaseId);
     else this.#held += 1;
-    position.state = news.state;
-    position.onNews(news);
+    position.state = update.state;
+    position.onUpdate(update);
   }
 
   /** Sets the timer for the next question. Only a thread that waits stays alive for it. */
@@ -201,9 +201,9 @@ export class LocalLeases {
   /** A ticket that a node lacks has ended, if that node has applied the revision of its token. */
   #compare(localLeases: readonly number[], { bytes, revision }: CommandAnswer): void {
     const known = new Set<number>();
-    for (const news of readLeaseUpdates({ bytes, start: 0, end: bytes.length })) {
-      known.add(news.localLeaseId);
-      this.#note(news);
+    for (const update of readLeaseUpdates({ bytes, start: 0, end: bytes.length })) {
+      known.add(update.localLeaseId);
+      this.#note(update);
     }
     for (const localLeaseId of localLeases) {
       const token = this.#positions.get(localLeaseId)?.token ?? 0;

@@ -21,8 +21,8 @@ import { fieldsOf, frameName } from '../../replica/wire.js';
 const raftKinds: readonly string[] = Object.keys(fieldsOf);
 
 /** Nodes never send these to each other. */
-const { write, read, leaderHint, lockNews, watch, hold } = clientFrame;
-const clientKinds: readonly string[] = [write, read, leaderHint, lockNews, watch, hold].map(
+const { write, read, leaderHint, lockNews: leaseUpdates, watch, hold } = clientFrame;
+const clientKinds: readonly string[] = [write, read, leaderHint, leaseUpdates, watch, hold].map(
   frameName,
 );
 

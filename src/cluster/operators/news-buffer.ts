@@ -1,6 +1,6 @@
 /** Keeps the elections and the messages of a cluster until an operator looks again. */
 import { isRaftError } from '../../base/errors.js';
-import type { ClusterNews } from '../../sharing/socket/operator-messages.js';
+import type { ClusterUpdates } from '../../sharing/socket/operator-messages.js';
 import type { ClusterEvent } from '../../status/event.js';
 import type { SeenMessage } from '../../status/network-status.js';
 import type { Assembly } from '../assembly.js';
@@ -12,10 +12,10 @@ const messageBytes = 512;
 /** A longer message is not read: the values in it could be large. */
 const readBytesMax = 16_384;
 
-export class NewsBuffer implements Disposable {
+export class UpdateBuffer implements Disposable {
   readonly #listeners: readonly Disposable[];
   #events: ClusterEvent[] = [];
-  #messages: ClusterNews['messages'][number][] = [];
+  #messages: ClusterUpdates['messages'][number][] = [];
 
   constructor({ events, networkFaults, options }: Assembly) {
     const most = Math.min(messagesMax, options.entryBytesMax / 2 / messageBytes);
@@ -29,11 +29,11 @@ export class NewsBuffer implements Disposable {
     ];
   }
 
-  take(): Pick<ClusterNews, 'events' | 'messages'> {
-    const news = { events: this.#events, messages: this.#messages };
+  take(): Pick<ClusterUpdates, 'events' | 'messages'> {
+    const updates = { events: this.#events, messages: this.#messages };
     this.#events = [];
     this.#messages = [];
-    return news;
+    return updates;
   }
 
   [Symbol.dispose](): void {
@@ -41,7 +41,7 @@ export class NewsBuffer implements Disposable {
   }
 }
 
-function shortened(message: SeenMessage): ClusterNews['messages'][number] {
+function shortened(message: SeenMessage): ClusterUpdates['messages'][number] {
   const { source, destination, kind, byteLength, at, arrivesAt } = message;
   const envelope = { source, destination, kind, byteLength, at, arrivesAt };
   if (byteLength > readBytesMax) return envelope;

@@ -12,7 +12,7 @@ import type { Assembly } from '../assembly.js';
 import type { Fault } from '../faults/network-faults.js';
 import type { MemberChanges } from '../membership/member-changes.js';
 import type { ClusterObserver } from '../observer.js';
-import { NewsBuffer } from './news-buffer.js';
+import { UpdateBuffer } from './news-buffer.js';
 import { busyTooLong, carryOutChange } from './ordered-change.js';
 import { OrderedFaults } from './ordered-faults.js';
 
@@ -21,7 +21,7 @@ const sessionsMax = 32;
 const idleMsMax = 30_000;
 
 interface Session {
-  readonly news: NewsBuffer;
+  readonly updates: UpdateBuffer;
   readonly faults: OrderedFaults;
   idle: Timer | undefined;
 }
@@ -54,12 +54,12 @@ export class OperatorSessions {
     if (message.kind === 'operator-change') {
       return await carryOutChange(this.#assembly, this.#changes, message);
     }
-    const { news, faults } = this.#session(message.id);
+    const { updates, faults } = this.#session(message.id);
     if (message.kind === 'operator-look') {
       const traffic = this.#observer.traffic().map(({ source, destination, messages }) => {
         return [source, destination, messages];
       });
-      return { condition: this.#condition(), traffic, ...news.take() };
+      return { condition: this.#condition(), traffic, ...updates.take() };
     }
     if (systemClock.nowMs() > message.untilMs) throw busyTooLong();
     const fault = await faults.carryOut(message.order);
@@ -82,7 +82,7 @@ export class OperatorSessions {
     const faultOf = (number: number): Fault | undefined =>
       assembly.networkFaults.all.find((fault) => this.#numbers.get(fault) === number);
     const faults = new OrderedFaults({ assembly, observer: this.#observer, faultOf });
-    const session = { news: new NewsBuffer(assembly), faults, idle: undefined };
+    const session = { updates: new UpdateBuffer(assembly), faults, idle: undefined };
     this.#sessions.set(id, session);
     return session;
   }
@@ -92,7 +92,7 @@ export class OperatorSessions {
     if (session === undefined) return;
     this.#sessions.delete(id);
     session.idle?.[Symbol.dispose]();
-    session.news[Symbol.dispose]();
+    session.updates[Symbol.dispose]();
     void session.faults.undo();
   }
 

@@ -3,7 +3,7 @@ import { parentPort } from 'node:worker_threads';
 import { Dialer } from '../connection/dialer.js';
 import { type GrpcPackage, loadGrpc } from '../connection/grpc.js';
 import type { GrpcStream, LocalChannel } from './channel.js';
-import { bufferOf, type ChannelFailure, type ChannelNews, type ChannelOrder } from './protocol.js';
+import { bufferOf, type ChannelEvent, type ChannelFailure, type ChannelOrder } from './protocol.js';
 
 /** Serves the parent thread, until that ends this one. */
 export async function serveChannels(): Promise<void> {
@@ -13,11 +13,11 @@ export async function serveChannels(): Promise<void> {
 
 class ChannelServer {
   readonly #grpc: GrpcPackage;
-  readonly #tell: (news: ChannelNews) => void;
+  readonly #tell: (news: ChannelEvent) => void;
   readonly #channels = new Map<number, LocalChannel>();
   readonly #requests = new Map<number, Partial<GrpcStream>>();
 
-  constructor(grpc: GrpcPackage, tell: (news: ChannelNews) => void) {
+  constructor(grpc: GrpcPackage, tell: (news: ChannelEvent) => void) {
     this.#grpc = grpc;
     this.#tell = tell;
   }

@@ -27,7 +27,7 @@ export type ChannelOrder =
   | { readonly kind: 'write'; readonly id: number; readonly bytes: Uint8Array }
   | { readonly kind: 'end' | 'cancel' | 'close'; readonly id: number };
 
-export type ChannelNews =
+export type ChannelEvent =
   | { readonly kind: 'state'; readonly id: number; readonly isConnected: boolean }
   | { readonly kind: 'data'; readonly id: number; readonly bytes: Uint8Array }
   | { readonly kind: 'over'; readonly id: number; readonly failure: ChannelFailure | undefined };

@@ -7,7 +7,7 @@ import { entryFor } from '../../actor/supervisor/thread-entry.js';
 import { newThread } from '../../base/runtime/new-thread.js';
 import { builtFile } from '../../built-file.js';
 import type { Ended, GrpcChannel, GrpcRequest, GrpcStream } from './channel.js';
-import { bufferOf, type ChannelNews, type ChannelOrder, type Target } from './protocol.js';
+import { bufferOf, type ChannelEvent, type ChannelOrder, type Target } from './protocol.js';
 
 const threadFile = 'workers/etcd-channels.js';
 
@@ -21,7 +21,7 @@ class ChannelThread {
     const preloads = Preloads.ofThisThread();
     const inheritance = preloads.only(preloads.essential);
     this.#worker = newThread(entryFor(builtFile(threadFile), inheritance), inheritance);
-    this.#worker.on('message', (news: ChannelNews) => this.#hear(news));
+    this.#worker.on('message', (news: ChannelEvent) => this.#hear(news));
     this.#worker.on('error', (error) => this.#fail(error));
     this.#worker.unref();
   }
@@ -31,7 +31,7 @@ class ChannelThread {
     this.#adjust();
   }
 
-  #hear(news: ChannelNews): void {
+  #hear(news: ChannelEvent): void {
     const request = this.requests.get(news.id);
     if (news.kind === 'data') request?.emit('data', bufferOf(news.bytes));
     else if (news.kind === 'state') {

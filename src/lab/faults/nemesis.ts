@@ -72,10 +72,10 @@ export interface NemesisOptions {
   /** Draws the nodes that a fault means by role. */
   readonly prng: Prng;
   /** Hears what becomes of each fault. Default: nobody does. */
-  readonly onFault?: (news: FaultNews) => void;
+  readonly onFault?: (news: FaultUpdate) => void;
 }
 
-export interface FaultNews {
+export interface FaultUpdate {
   readonly what: 'begins' | 'ends' | 'has nobody';
   readonly planned: PlannedFault;
   /** With the leader of the moment when the fault began. */

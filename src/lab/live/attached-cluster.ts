@@ -10,7 +10,7 @@ import type { WaitOptions } from '../../base/time/waiting.js';
 import {
   type ChangeOrder,
   type ChangeOutcome,
-  type ClusterNews,
+  type ClusterUpdates,
   callGateway,
   changeMembers,
   type FaultCondition,
@@ -279,10 +279,10 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   async #look(): Promise<void> {
     const askedAtMs = systemClock.nowMs();
     const limit = { timeoutMs: lookMsMax, signal: this.#ending.signal };
-    const { nowMs, news, ...members } = await callGateway(this.#attached, ['look'], limit);
+    const { nowMs, news: updates, ...members } = await callGateway(this.#attached, ['look'], limit);
     this.absence = undefined;
     this.#see(members, askedAtMs);
-    if (news !== undefined) this.#hear(news, systemClock.nowMs() - nowMs);
+    if (updates !== undefined) this.#hear(updates, systemClock.nowMs() - nowMs);
   }
 
   /** The answer to a look may be overtaken by that of an order. */
@@ -293,7 +293,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   }
 
   /** `shiftMs` turns a time of the other process into one of this process. */
-  #hear({ condition, traffic, events, messages }: ClusterNews, shiftMs: number): void {
+  #hear({ condition, traffic, events, messages }: ClusterUpdates, shiftMs: number): void {
     this.#adopt(condition);
     this.#traffic = traffic.map(([source, destination, count]) => {
       return { source, destination, messages: count };

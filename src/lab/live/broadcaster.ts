@@ -68,8 +68,8 @@ export class Broadcaster implements Disposable {
   }
 
   /** Adds something that happens now. If nobody records, it is forgotten. */
-  add(news: News): void {
-    if (this.#recorder !== undefined) this.#add([{ at: this.nowMs, ...news } as RecordedEvent]);
+  add(updates: Update): void {
+    if (this.#recorder !== undefined) this.#add([{ at: this.nowMs, ...updates } as RecordedEvent]);
   }
 
   [Symbol.dispose](): void {
@@ -109,7 +109,7 @@ export class Broadcaster implements Disposable {
   }
 }
 
-type News = RecordedEvent extends infer One
+type Update = RecordedEvent extends infer One
   ? One extends RecordedEvent
     ? Omit<One, 'at'>
     : never

@@ -195,11 +195,11 @@ class Recorder implements Disposable {
     this.#fresh.push({ kind: 'message', at: at - this.#startedMs, from, to, ...words, until });
   }
 
-  #tellIfNew(name: string, at: number, news: News): void {
-    const text = JSON.stringify(news);
+  #tellIfNew(name: string, at: number, updates: Update): void {
+    const text = JSON.stringify(updates);
     if (this.#told.get(name) === text) return;
     this.#told.set(name, text);
-    this.#fresh.push({ at, ...news });
+    this.#fresh.push({ at, ...updates });
   }
 
   /** Asks a running node for the end of its log if that may have changed since the last answer. */
@@ -264,7 +264,7 @@ function inMicros(ms: number): number {
 }
 
 /** What is told when it differs from what was told before. */
-type News = MembersEvent | NodeEvent | LogEvent | PaceEvent;
+type Update = MembersEvent | NodeEvent | LogEvent | PaceEvent;
 
 const electionSteps = new Map<ClusterEvent['kind'], 'campaigned' | 'won' | 'stepped down'>([
   ['campaign-started', 'campaigned'],

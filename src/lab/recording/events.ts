@@ -2,7 +2,7 @@
 import { groupBy } from '../check/groups.js';
 import { clientOf, fullLabelOf } from '../check/label.js';
 import type { Operation } from '../check/operation.js';
-import type { FaultNews } from '../faults/nemesis.js';
+import type { FaultUpdate } from '../faults/nemesis.js';
 import { faultSentence } from '../faults/sentence.js';
 import type { CallEvent, FaultEvent, LoadEvent, RecordedEvent } from './recording.js';
 
@@ -10,7 +10,7 @@ type At = { readonly at: number };
 
 /** `undefined` for a fault that found nobody. */
 export function faultEvent(
-  { what, planned, victims }: FaultNews,
+  { what, planned, victims }: FaultUpdate,
   at: number,
 ): RecordedEvent | undefined {
   if (what === 'has nobody') return undefined;

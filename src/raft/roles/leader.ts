@@ -35,8 +35,8 @@ export function tickLeader(state: RaftState, leadership: LeaderState): void {
   }
   for (const peer of leadership.progress.values()) {
     if (isHeartbeatDue) scheduleRetry(state, peer);
-    const isCommitNews = peer.commitSent < Math.min(peer.matchIndex, state.commitIndex);
-    if (isHeartbeatDue || isCommitNews) sendHeartbeat(state, peer);
+    const isCommitUnsent = peer.commitSent < Math.min(peer.matchIndex, state.commitIndex);
+    if (isHeartbeatDue || isCommitUnsent) sendHeartbeat(state, peer);
   }
 }
 

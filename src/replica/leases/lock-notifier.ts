@@ -52,7 +52,7 @@ export class LockNotifier {
     } else if (this.#gateway !== undefined && isPeerOwner(owner)) {
       const origin = { actor: this.#gateway, incarnation: 0, requestId: 0 };
       const named = Buffer.concat([Buffer.from(owner), body]);
-      this.#replies.send(origin, 'control', gatewayFrame.ownerNews, named);
+      this.#replies.send(origin, 'control', gatewayFrame.ownerUpdates, named);
     }
   }
 }

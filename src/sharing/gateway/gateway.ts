@@ -350,7 +350,7 @@ class Gateway implements Behavior, ConnectionOwner {
     else if (kind === clientFrame.hold) this.#holds.answer(frame.source);
     else if (kind === clientFrame.leaderHint) this.#hinted(frame);
     else if (kind === gatewayFrame.owner) this.#owners.ask(bytes.toString('latin1', start, end));
-    else if (kind === gatewayFrame.ownerNews) {
+    else if (kind === gatewayFrame.ownerUpdates) {
       const at = start + peerOwnerBytes;
       const head = { ...headOf(frame, 0), kind: clientFrame.lockNews };
       const client = this.#clients.get(bytes.toString('latin1', start, at));

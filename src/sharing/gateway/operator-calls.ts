@@ -31,7 +31,7 @@ import { type NodeFacts, nodeStatusOf } from '../../status/reading.js';
 import type { NodeStatus, ReportQuery, Reports } from '../../status/status.js';
 import type {
   ChangeOrder,
-  ClusterNews,
+  ClusterUpdates,
   FaultOrder,
   MembersView,
   OperatorHandlers,
@@ -64,14 +64,14 @@ interface Caller {
   hasSession: boolean;
   /** The look that the supervisor has not answered yet, and an answer that was not fetched. */
   asking: Promise<void> | undefined;
-  news: ClusterNews | undefined;
+  news: ClusterUpdates | undefined;
 }
 
 const supervisor = actorRef<OperatorHandlers>(supervisorId);
 /** The operator has its own time limits. This one ends what it has left behind. */
 const askMsMax = 86_400_000;
 /** A look waits so long for the thread of the program, and then does without it. */
-const newsMsMax = 250;
+const updatesWaitMsMax = 250;
 /** An order that the thread of the program has not begun by then is dropped. */
 const orderMsMax = 5_000;
 const logLength = 20;
@@ -240,16 +240,16 @@ export class OperatorCalls {
   async #look(caller: Caller, signal: AbortSignal): Promise<ReturnType<OperatorMethods['look']>> {
     // One question at a time: the ring of a program that is blocked must not fill up.
     if (caller.asking === undefined && caller.news === undefined) {
-      caller.asking = this.#askForNews(caller, signal);
-      await sleep(systemClock, newsMsMax, { until: caller.asking });
+      caller.asking = this.#requestUpdates(caller, signal);
+      await sleep(systemClock, updatesWaitMsMax, { until: caller.asking });
     }
-    const { news } = caller;
+    const { news: updates } = caller;
     caller.news = undefined;
-    return { nowMs: systemClock.nowMs(), ...this.#view(), ...(news && { news }) };
+    return { nowMs: systemClock.nowMs(), ...this.#view(), ...(updates && { news: updates }) };
   }
 
   /** Without news, the operator still sees the nodes. */
-  async #askForNews(caller: Caller, signal: AbortSignal): Promise<void> {
+  async #requestUpdates(caller: Caller, signal: AbortSignal): Promise<void> {
     caller.hasSession = true;
     const limit = { timeoutMs: askMsMax, signal };
     const asking = this.#context.ask(supervisor, { kind: 'operator-look', id: caller.id }, limit);

@@ -42,7 +42,7 @@ export interface OperatorMethods {
   /** A connection has one export at a time. */
   readExport(): { name: SnapshotName; base64: string; isLast: boolean };
   /** `news` is absent while the thread of the program is busy. */
-  look(): MembersView & { nowMs: number; news?: ClusterNews };
+  look(): MembersView & { nowMs: number; news?: ClusterUpdates };
   /** Its fault is taken back when the connection ends. */
   order(order: FaultOrder): OrderOutcome;
   /** Rejects as the method of `Cluster` does. Use `changeMembers`, which waits long enough. */
@@ -109,7 +109,7 @@ export interface FaultCondition {
 }
 
 /** The condition now, and what has happened since the last look. */
-export interface ClusterNews {
+export interface ClusterUpdates {
   readonly condition: FaultCondition;
   readonly traffic: readonly (readonly [source: NodeId, destination: NodeId, messages: number])[];
   readonly events: readonly ClusterEvent[];
@@ -120,7 +120,7 @@ export interface ClusterNews {
 /** What the gateway asks the supervisor. An `id` stands for a connection. */
 export type OperatorHandlers = {
   readonly 'operator-metrics': (message: object) => ClusterMetrics;
-  readonly 'operator-look': (message: { readonly id: string }) => ClusterNews;
+  readonly 'operator-look': (message: { readonly id: string }) => ClusterUpdates;
   /** After `untilMs` nobody waits for the order, and it is not carried out. */
   readonly 'operator-order': (message: {
     readonly id: string;

@@ -202,8 +202,8 @@ async function record(
     clock: systemClock,
     plan: drawPlan({ seed, names: flags.nemesis, durationMs, size: flags.nodes }),
     prng: new Prng(seed).fork('nemesis'),
-    onFault: (news) => {
-      const event = faultEvent(news, systemClock.nowMs());
+    onFault: (updates) => {
+      const event = faultEvent(updates, systemClock.nowMs());
       if (event !== undefined) faultEvents.push(event);
     },
   });

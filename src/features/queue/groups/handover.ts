@@ -34,7 +34,7 @@ export class Handover {
   readonly #parts: HandoverParts;
   #hints: Hints = noHints;
   /** A notice was written since the last claim. */
-  #hasNews = false;
+  #hasUpdates = false;
   /** Its last job had a negative priority, so a group can be urgent without a hint. */
   #isLow = false;
   /** The ids of its jobs that have ended since then, and have a successor. */
@@ -51,7 +51,7 @@ export class Handover {
   /** Whether a claim has to call `settle` first. */
   get isOpen(): boolean {
     // The watch may report an urgent job later than its `add` resolves.
-    return this.#hasNews || this.#isLow || this.#hints.priority > 0 || this.#ids.size > 0;
+    return this.#hasUpdates || this.#isLow || this.#hints.priority > 0 || this.#ids.size > 0;
   }
 
   /** The groups that wait for a handler which has ended. */
@@ -76,7 +76,7 @@ export class Handover {
   async freeStopped(): Promise<void> {
     const { stopped } = this;
     await Promise.all(stopped.map((mark) => freeIfEnded(this.#parts.jobStore, mark.group, mark)));
-    this.#hasNews = true;
+    this.#hasUpdates = true;
     this.#stopping = this.#stopping.filter((mark) => !stopped.includes(mark));
   }
 
@@ -99,7 +99,7 @@ export class Handover {
   /** The job is no longer active. */
   noteEnd({ id, rank }: StoredJob): void {
     const { successors } = this.#parts;
-    if (groupIn(rank) !== undefined) this.#hasNews = true;
+    if (groupIn(rank) !== undefined) this.#hasUpdates = true;
     if (successors.has(id)) this.#ids.add(id);
     successors.check(id);
   }
@@ -107,7 +107,7 @@ export class Handover {
   /** A step of the admission ends by deleting its notices. */
   handleNotice(isDeleted: boolean): void {
     if (isDeleted) this.#waiting?.abort();
-    else this.#hasNews = true;
+    else this.#hasUpdates = true;
   }
 
   /** Whether these endings must commit without a claim. Plain jobs need no promise. */
@@ -122,16 +122,16 @@ export class Handover {
   async settle(): Promise<void> {
     const { jobStore, successors } = this.#parts;
     const ids = [...this.#ids];
-    const hadNews = this.#hasNews;
+    const hadUpdates = this.#hasUpdates;
     this.#ids.clear();
-    this.#hasNews = false;
+    this.#hasUpdates = false;
     await Promise.all(ids.map((id) => successors.replace(id)));
     // The read that is more likely to end it comes first. Without news, there is seldom a notice.
     const mayPass = async (): Promise<boolean> =>
       this.#isLow || (await this.#mayBePassed(this.#hints.priority));
-    if (hadNews && !(await mayPass())) return;
+    if (hadUpdates && !(await mayPass())) return;
     const noticed = [...(await readNotices(jobStore, true)).groups];
-    if (noticed.length === 0 || (!hadNews && !(await mayPass()))) return;
+    if (noticed.length === 0 || (!hadUpdates && !(await mayPass()))) return;
     await this.#awaitOffers(await freeAmong(jobStore, noticed));
   }
 
@@ -154,9 +154,9 @@ export class Handover {
 
   async #hasUrgent(groups: readonly string[]): Promise<boolean> {
     // This read also answers for the notices, so `settle` need not repeat it.
-    this.#hasNews = false;
+    this.#hasUpdates = false;
     if (!(await this.#mayBePassed(this.#hints.priority))) return false;
-    this.#hasNews = true;
+    this.#hasUpdates = true;
     return (await this.#urgentAmong(groups)).length > 0;
   }
 
