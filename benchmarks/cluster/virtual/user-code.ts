@@ -12,7 +12,7 @@ import type { World } from '../../../src/lab/sim/world.js';
 import {
   inside,
   installAmbient,
-  type Surroundings,
+  type SimulationContext,
 } from '../../../src/lab/test/ambient/ambient.js';
 import { assertTimersAreVirtual } from '../../../src/lab/test/ambient/self-check.js';
 import type { Testbed } from '../testbed.js';
@@ -49,7 +49,7 @@ export function virtualize({ world, clock, fail }: Simulation): Testbed['run'] {
     const found = `has left an error unhandled: ${thrownText(cause)}`;
     fail(invalidOption('--workload', found, 'an await for each of its calls', cause));
   };
-  const surroundings: Surroundings = {
+  const simulationContext: SimulationContext = {
     nowMs: clock.nowMs,
     wallClockMs: () => world.host.wallClockMs,
     random: () => prng.next(),
@@ -73,8 +73,8 @@ export function virtualize({ world, clock, fail }: Simulation): Testbed['run'] {
   return async (work) => {
     using _ = installAmbient();
     assertTimersAreVirtual();
-    const result = await inside(surroundings, work);
-    const [rejection] = surroundings.unhandled;
+    const result = await inside(simulationContext, work);
+    const [rejection] = simulationContext.unhandled;
     if (rejection !== undefined) failWith(rejection[1]);
     return result;
   };

@@ -11,7 +11,7 @@ import { SimClient, type SimClientOptions } from '../sim/client.js';
 import type { SimFrame } from '../sim/inbox.js';
 import type { End } from '../sim/wire.js';
 import type { World } from '../sim/world.js';
-import { inside, type Surroundings } from './ambient/ambient.js';
+import { inside, type SimulationContext } from './ambient/ambient.js';
 import type { BegunCall } from './calls/call.js';
 import { HeldCalls } from './calls/held-calls.js';
 
@@ -26,7 +26,7 @@ export interface StoreSettings {
 export interface ThreadHost {
   readonly world: World;
   activeAtMs: number;
-  readonly unhandled: Surroundings['unhandled'];
+  readonly unhandled: SimulationContext['unhandled'];
   readonly faults: {
     /** A thread is about to send or to hear something, or has got a lock, a lease or a claim. */
     moment(thread: SimThread, what: 'sends' | 'hears' | 'holds'): void;
@@ -51,7 +51,7 @@ const news: ReadonlySet<number> = new Set([
   clientFrame.watch,
 ]);
 
-export class SimThread extends SimClient implements Surroundings {
+export class SimThread extends SimClient implements SimulationContext {
   /** Of the store that `sim.run` gives. */
   readonly settings: StoreSettings;
   readonly held: HeldCalls = new HeldCalls(this.clock);
@@ -180,7 +180,7 @@ export class SimThread extends SimClient implements Surroundings {
     this.#host.fail(error);
   }
 
-  get unhandled(): Surroundings['unhandled'] {
+  get unhandled(): SimulationContext['unhandled'] {
     return this.#host.unhandled;
   }
 

@@ -110,11 +110,11 @@ async function copyAndVerify(
   { stderr, signal }: Terminal,
 ): Promise<{ readonly copied: CopyResult; readonly found: Totals | undefined }> {
   using progress = createProgress(stderr);
-  const surroundings = { signal, tell: progress.update };
-  const copied = await copyStore({ ...stores, ...surroundings });
+  const environment = { signal, tell: progress.update };
+  const copied = await copyStore({ ...stores, ...environment });
   const { target, isDryRun } = stores;
   if (target === undefined || isDryRun) return { copied, found: undefined };
-  return { copied, found: await totalsOf(target, surroundings) };
+  return { copied, found: await totalsOf(target, environment) };
 }
 
 function summary({ from, to, dryRun }: Flags, copied: CopyResult): string {

@@ -210,8 +210,8 @@ class Story {
     this.#open('A benchmark');
     const outstanding = 1_024;
     const valueBytes = 100;
-    const surroundings = { seed: this.#cluster.options.seed, signal: this.#signal };
-    const load = clientHere(this.#cluster, { outstanding, valueBytes }, surroundings);
+    const environment = { seed: this.#cluster.options.seed, signal: this.#signal };
+    const load = clientHere(this.#cluster, { outstanding, valueBytes }, environment);
     const windows = new Windows(load);
     await windows.warmUp(seconds / 3);
     await windows.measure(seconds);

@@ -8,7 +8,13 @@ import { isNodeJs } from '../../../base/runtime/engine.js';
 import { mainProcess } from '../../../base/time/clock.js';
 import { areTimersFake } from '../../../base/time/fake-time.js';
 import { type Simulations, simulations, simulationsKey } from '../../../base/time/real-timers.js';
-import { current, type Owned, type Surroundings, surroundingsKey, within } from './context.js';
+import {
+  current,
+  type Owned,
+  type SimulationContext,
+  simulationContextKey,
+  within,
+} from './context.js';
 import { CoverSet, coverForGood, unlessCovered } from './covers.js';
 import { fakes } from './fakes.js';
 import { LiveStores } from './live-stores.js';
@@ -24,7 +30,7 @@ import {
   unpark,
 } from './timers.js';
 
-export type { Surroundings } from './context.js';
+export type { SimulationContext } from './context.js';
 
 /** Prepares the thread for `inside`. The last disposal undoes it. */
 export function installAmbient(): Disposable {
@@ -45,12 +51,12 @@ export function installAmbient(): Disposable {
  * Runs code, and all that it starts, in these surroundings. It needs an installation. It is
  * cheapest if the caller is inside, too.
  */
-export function inside<T>(surroundings: Surroundings, run: () => T): T {
-  if (current() !== undefined) return within(surroundings, run);
+export function inside<T>(simulationContext: SimulationContext, run: () => T): T {
+  if (current() !== undefined) return within(simulationContext, run);
   const installation = simulations() as Installation | undefined;
   installation?.cover();
   try {
-    return within(surroundings, run);
+    return within(simulationContext, run);
   } finally {
     installation?.uncover();
   }
@@ -108,26 +114,26 @@ class Installation implements Simulations {
   }
 
   #made(id: number, type: string, resource: Owned): void {
-    const surroundings = current();
-    if (surroundings === undefined) return;
+    const simulationContext = current();
+    if (simulationContext === undefined) return;
     // A real timer that is refreshed keeps its owner.
     if (type === 'Timeout' && typeof (resource as NodeTimeout)._idleStart === 'number') return;
-    resource[surroundingsKey] = surroundings;
+    resource[simulationContextKey] = simulationContext;
     if (type === 'PROMISE' || resource instanceof AsyncResource) return;
     try {
-      if (type === 'TickObject') followTick(resource as NodeTick, surroundings);
-      else if (type === 'Timeout') takeTimeout(resource as NodeTimeout, surroundings);
-      else if (type === 'Immediate') takeImmediate(resource as NodeImmediate, surroundings);
-      else this.#realWork.notice(id, type, resource as object, surroundings);
+      if (type === 'TickObject') followTick(resource as NodeTick, simulationContext);
+      else if (type === 'Timeout') takeTimeout(resource as NodeTimeout, simulationContext);
+      else if (type === 'Immediate') takeImmediate(resource as NodeImmediate, simulationContext);
+      else this.#realWork.notice(id, type, resource as object, simulationContext);
     } catch (error) {
       // An exception in a hook would end the process.
-      surroundings.fail(error);
+      simulationContext.fail(error);
     }
   }
 
   #entered(): void {
     const resource: Owned = executionAsyncResource();
-    if (resource[surroundingsKey] !== undefined) {
+    if (resource[simulationContextKey] !== undefined) {
       if (!this.#isCovered) this.cover();
     } else if ('callback' in resource || resource instanceof AsyncResource) {
       // The driver waits for a tick after each step, and a scope may return to simulated code.
@@ -147,10 +153,10 @@ function divertRejections(): Disposable {
     const [event] = args;
     const isRejection = event === 'unhandledRejection' || event === 'rejectionHandled';
     const promise = isRejection && simulations() ? (args.at(-1) as Owned) : undefined;
-    const surroundings = promise?.[surroundingsKey];
-    if (!promise || !surroundings) return Reflect.apply(emit, this, args);
-    if (event === 'unhandledRejection') surroundings.unhandled.set(promise, args[1]);
-    else surroundings.unhandled.delete(promise);
+    const simulationContext = promise?.[simulationContextKey];
+    if (!promise || !simulationContext) return Reflect.apply(emit, this, args);
+    if (event === 'unhandledRejection') simulationContext.unhandled.set(promise, args[1]);
+    else simulationContext.unhandled.delete(promise);
     return true;
   }
   Reflect.set(mainProcess, 'emit', divert);

@@ -10,7 +10,7 @@ import { executionAsyncResource } from 'node:async_hooks';
  * What the code of one thread of a simulation sees. A seed has one for the test and one for each
  * named client. Async hooks call these methods, so none may throw.
  */
-export interface Surroundings {
+export interface SimulationContext {
   /** Monotonic, from 0: `performance.now`, `process.hrtime` and `process.uptime`. */
   nowMs(): number;
   /** For `Date`. It may have a fraction. */
@@ -37,26 +37,26 @@ export interface Surroundings {
 }
 
 /** All copies of balsa in a process use the same key. */
-export const surroundingsKey: unique symbol = Symbol.for('balsa.surroundings');
+export const simulationContextKey: unique symbol = Symbol.for('balsa.surroundings');
 
 /** A promise, a timer, a request, or whatever else has callbacks. */
 export interface Owned {
-  [surroundingsKey]?: Surroundings | undefined;
+  [simulationContextKey]?: SimulationContext | undefined;
 }
 
 /** The surroundings of the running code, if it is simulated. */
-export function current(): Surroundings | undefined {
-  return (executionAsyncResource() as Owned)[surroundingsKey];
+export function current(): SimulationContext | undefined {
+  return (executionAsyncResource() as Owned)[simulationContextKey];
 }
 
 /** Gives `run`, and all that it starts, these surroundings. */
-export function within<T>(surroundings: Surroundings | undefined, run: () => T): T {
+export function within<T>(simulationContext: SimulationContext | undefined, run: () => T): T {
   const resource: Owned = executionAsyncResource();
-  const outer = resource[surroundingsKey];
-  resource[surroundingsKey] = surroundings;
+  const outer = resource[simulationContextKey];
+  resource[simulationContextKey] = simulationContext;
   try {
     return run();
   } finally {
-    resource[surroundingsKey] = outer;
+    resource[simulationContextKey] = outer;
   }
 }

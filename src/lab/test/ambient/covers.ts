@@ -6,7 +6,7 @@
  */
 import { promisify } from 'node:util';
 import { coveredKey, simulations } from '../../../base/time/real-timers.js';
-import { current, type Surroundings } from './context.js';
+import { current, type SimulationContext } from './context.js';
 import type { Callback } from './timers.js';
 
 /** Where a function is, and what simulated code gets instead. */
@@ -14,9 +14,13 @@ export interface Place {
   /** Fake timers replace some owners, too. */
   readonly owner: () => object | undefined;
   readonly name: string;
-  readonly call: (surroundings: Surroundings, args: unknown[], covered: Callback) => unknown;
+  readonly call: (
+    simulationContext: SimulationContext,
+    args: unknown[],
+    covered: Callback,
+  ) => unknown;
   /** For a class: the arguments that its constructor gets. */
-  readonly construct?: (surroundings: Surroundings, args: unknown[]) => unknown[];
+  readonly construct?: (simulationContext: SimulationContext, args: unknown[]) => unknown[];
   /** What `util.promisify` makes of it. */
   readonly promisified?: Place['call'];
   /** Whether this function can stay as it is. */
@@ -99,17 +103,19 @@ function cover(found: Callback, { call, construct, promisified }: Place): Callba
     get(target, key, receiver): unknown {
       // A subclass inherits from the cover, but is none.
       if (key === coveredKey) return receiver === proxy ? target : undefined;
-      const surroundings = key === promisify.custom && simulations() && current();
-      if (!surroundings || !promisified) return Reflect.get(target, key);
-      return (...args: unknown[]) => promisified(surroundings, args, target);
+      const simulationContext = key === promisify.custom && simulations() && current();
+      if (!simulationContext || !promisified) return Reflect.get(target, key);
+      return (...args: unknown[]) => promisified(simulationContext, args, target);
     },
     apply(target, self, args): unknown {
-      const surroundings = simulations() && current();
-      return surroundings ? call(surroundings, args, target) : Reflect.apply(target, self, args);
+      const simulationContext = simulations() && current();
+      return simulationContext
+        ? call(simulationContext, args, target)
+        : Reflect.apply(target, self, args);
     },
     construct(target, args, subclass): object {
-      const surroundings = simulations() && current();
-      const given = surroundings && construct ? construct(surroundings, args) : args;
+      const simulationContext = simulations() && current();
+      const given = simulationContext && construct ? construct(simulationContext, args) : args;
       return Reflect.construct(target, given, subclass === proxy ? target : subclass);
     },
   });

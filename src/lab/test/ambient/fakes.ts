@@ -9,7 +9,7 @@ import promises from 'node:timers/promises';
 import { inMicrotask } from '../../../base/runtime/promises.js';
 import { mainProcess } from '../../../base/time/clock.js';
 import { afterDelay, afterInput, realScheduler, unfaked } from '../../../base/time/real-timers.js';
-import type { Surroundings } from './context.js';
+import type { SimulationContext } from './context.js';
 import type { Place } from './covers.js';
 import { processes } from './readings.js';
 import type { Callback } from './timers.js';
@@ -133,7 +133,7 @@ function checked(callback: unknown): Callback {
   throw Object.assign(error, { code: 'ERR_INVALID_ARG_TYPE' });
 }
 
-function clear(_: Surroundings, [timer]: unknown[], fake: Callback): void {
+function clear(_: SimulationContext, [timer]: unknown[], fake: Callback): void {
   const { Timeout, Immediate } = classes();
   if (timer instanceof Timeout || timer instanceof Immediate) timer[Symbol.dispose]();
   // It passes `this` to the real `clearTimeout`, which knows the numbers of timers.
@@ -141,20 +141,20 @@ function clear(_: Surroundings, [timer]: unknown[], fake: Callback): void {
   else fake(timer);
 }
 
-function timeoutSignal(_: Surroundings, [delayMs]: unknown[]): AbortSignal {
+function timeoutSignal(_: SimulationContext, [delayMs]: unknown[]): AbortSignal {
   const controller = new AbortController();
   const abort = (): void => controller.abort(new DOMException('The time is up', 'TimeoutError'));
   newTimeout([abort, delayMs], { repeats: false }).unref();
   return controller.signal;
 }
 
-function microtask(surroundings: Surroundings, [callback]: unknown[]): void {
+function microtask(simulationContext: SimulationContext, [callback]: unknown[]): void {
   const run = checked(callback);
   void inMicrotask(() => {
     try {
       run();
     } catch (error) {
-      surroundings.fail(error);
+      simulationContext.fail(error);
     }
   });
 }

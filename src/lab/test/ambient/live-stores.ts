@@ -69,8 +69,8 @@ export class LiveStores {
 
 /** Fails the seed, also if the program catches the error. Other code may go on. */
 function refuse(call: string, entry: Callback): void {
-  const surroundings = current();
-  if (surroundings === undefined) return;
+  const simulationContext = current();
+  if (simulationContext === undefined) return;
   const { line } = callSiteOf(entry);
   const error = new RaftError(
     'RAFT_SIMULATION_STUCK',
@@ -78,6 +78,6 @@ function refuse(call: string, entry: Callback): void {
       'open the store inside sim.run, or use the one that sim.run gives',
     { details: { outcome: 'rejected' } },
   );
-  surroundings.fail(error);
+  simulationContext.fail(error);
   throw error;
 }

@@ -1,32 +1,32 @@
 /** The random functions of `crypto`, and their answers in a simulation. */
 import crypto from 'node:crypto';
 import { unfaked } from '../../../base/time/real-timers.js';
-import type { Surroundings } from './context.js';
+import type { SimulationContext } from './context.js';
 import type { Place } from './covers.js';
 import type { Callback } from './timers.js';
 
-type Draw = (surroundings: Surroundings, args: unknown[], real: Callback) => unknown;
+type Draw = (simulationContext: SimulationContext, args: unknown[], real: Callback) => unknown;
 
 /** A test may mock it later. */
 const randomFillSync = unfaked(crypto, 'randomFillSync');
 
 // Each calls the real function first, which checks the arguments.
 
-const bytes: Draw = (surroundings, args, real) => fill(surroundings, real(...args));
+const bytes: Draw = (simulationContext, args, real) => fill(simulationContext, real(...args));
 
-const part: Draw = (surroundings, args) => {
+const part: Draw = (simulationContext, args) => {
   const [target, offset = 0, size] = args as [ArrayBufferView, number?, number?];
   Reflect.apply(randomFillSync, crypto, args);
   const unit = (target as Partial<Uint8Array>).BYTES_PER_ELEMENT ?? 1;
   const end = size === undefined ? undefined : (offset + size) * unit;
-  fill(surroundings, bytesOf(target).subarray(offset * unit, end));
+  fill(simulationContext, bytesOf(target).subarray(offset * unit, end));
   return target;
 };
 
-const whole: Draw = (surroundings, args, real) => {
+const whole: Draw = (simulationContext, args, real) => {
   real(...args);
   const [min, max] = (args[1] === undefined ? [0, args[0]] : args) as [number, number];
-  return min + Math.floor(surroundings.random() * (max - min));
+  return min + Math.floor(simulationContext.random() * (max - min));
 };
 
 export const draws: readonly Place[] = [
@@ -38,26 +38,28 @@ export const draws: readonly Place[] = [
     // The function of this name in `node:crypto` calls this one.
     owner: () => crypto.webcrypto,
     name: 'getRandomValues',
-    call: (surroundings, args, real) => fill(surroundings, real.apply(crypto.webcrypto, args)),
+    call: (simulationContext, args, real) =>
+      fill(simulationContext, real.apply(crypto.webcrypto, args)),
   },
 ];
 
 /** The form with a callback would use the thread pool, for which virtual time cannot wait. */
 function withCallback(draw: Draw): Place['call'] {
-  return (surroundings, args, real) => {
+  return (simulationContext, args, real) => {
     const callback = args.at(-1);
-    if (typeof callback !== 'function') return draw(surroundings, args, real);
-    const result = draw(surroundings, args.slice(0, -1), real);
+    if (typeof callback !== 'function') return draw(simulationContext, args, real);
+    const result = draw(simulationContext, args.slice(0, -1), real);
     process.nextTick(callback, null, result);
     return undefined;
   };
 }
 
-function fill(surroundings: Surroundings, target: unknown): unknown {
+function fill(simulationContext: SimulationContext, target: unknown): unknown {
   // A mock may return anything.
   if (!ArrayBuffer.isView(target)) return target;
   const view = bytesOf(target);
-  for (let at = 0; at < view.length; at += 1) view[at] = Math.floor(surroundings.random() * 256);
+  for (let at = 0; at < view.length; at += 1)
+    view[at] = Math.floor(simulationContext.random() * 256);
   return target;
 }
 

@@ -2,7 +2,7 @@
 import crypto from 'node:crypto';
 import { performance as mainPerformance } from 'node:perf_hooks';
 import { mainProcess } from '../../../base/time/clock.js';
-import type { Surroundings } from './context.js';
+import type { SimulationContext } from './context.js';
 import type { Place } from './covers.js';
 import { draws } from './random-bytes.js';
 
@@ -13,11 +13,11 @@ export const processes: readonly NodeJS.Process[] = [...new Set([process, mainPr
 const firstDate = Date;
 
 const date: Pick<Place, 'call' | 'construct'> = {
-  call: (surroundings) => new firstDate(dateMs(surroundings)).toString(),
-  construct: (surroundings, args) => (args.length === 0 ? [dateMs(surroundings)] : args),
+  call: (simulationContext) => new firstDate(dateMs(simulationContext)).toString(),
+  construct: (simulationContext, args) => (args.length === 0 ? [dateMs(simulationContext)] : args),
 };
 
-const nowMs = (surroundings: Surroundings): number => surroundings.nowMs();
+const nowMs = (simulationContext: SimulationContext): number => simulationContext.nowMs();
 
 /** Covered only during a simulation: a module may compare a constructor with the `Date` it knows. */
 export const dateClass: readonly Place[] = [
@@ -30,35 +30,39 @@ export const readings: readonly Place[] = [
   { owner: () => firstDate, name: 'now', call: dateMs },
   { owner: () => globalThis.performance, name: 'now', call: nowMs },
   { owner: () => mainPerformance, name: 'now', call: nowMs },
-  { owner: () => Math, name: 'random', call: (surroundings) => surroundings.random() },
+  { owner: () => Math, name: 'random', call: (simulationContext) => simulationContext.random() },
   { owner: () => crypto, name: 'randomUUID', call: uuid },
   { owner: () => crypto.webcrypto, name: 'randomUUID', call: uuid },
   ...draws,
   ...processes.flatMap((owner): Place[] => [
     { owner: () => owner, name: 'hrtime', call: timePair },
     { owner: () => owner.hrtime, name: 'bigint', call: nanoseconds },
-    { owner: () => owner, name: 'uptime', call: (surroundings) => surroundings.nowMs() / 1_000 },
+    {
+      owner: () => owner,
+      name: 'uptime',
+      call: (simulationContext) => simulationContext.nowMs() / 1_000,
+    },
   ]),
 ];
 
-function dateMs(surroundings: Surroundings): number {
-  return Math.floor(surroundings.wallClockMs());
+function dateMs(simulationContext: SimulationContext): number {
+  return Math.floor(simulationContext.wallClockMs());
 }
 
-function nanoseconds(surroundings: Surroundings): bigint {
-  return BigInt(Math.round(surroundings.nowMs() * 1e6));
+function nanoseconds(simulationContext: SimulationContext): bigint {
+  return BigInt(Math.round(simulationContext.nowMs() * 1e6));
 }
 
-function timePair(surroundings: Surroundings, [since]: unknown[]): [number, number] {
+function timePair(simulationContext: SimulationContext, [since]: unknown[]): [number, number] {
   const [seconds, rest] = (since ?? [0, 0]) as [number, number];
-  const passed = nanoseconds(surroundings) - BigInt(seconds) * 1_000_000_000n - BigInt(rest);
+  const passed = nanoseconds(simulationContext) - BigInt(seconds) * 1_000_000_000n - BigInt(rest);
   return [Number(passed / 1_000_000_000n), Number(passed % 1_000_000_000n)];
 }
 
 /** Of version 4 (RFC 9562, section 5.4). */
-function uuid(surroundings: Surroundings): string {
+function uuid(simulationContext: SimulationContext): string {
   const digit = (from: number, count: number): string =>
-    (from + Math.floor(surroundings.random() * count)).toString(16);
+    (from + Math.floor(simulationContext.random() * count)).toString(16);
   const digits = (length: number): string => Array.from({ length }, () => digit(0, 16)).join('');
   return `${digits(8)}-${digits(4)}-4${digits(3)}-${digit(8, 4)}${digits(3)}-${digits(12)}`;
 }

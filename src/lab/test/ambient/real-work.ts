@@ -1,7 +1,7 @@
 /** Notices the real work that simulated code begins, such as reading a file, and its end. */
 import { createHook } from 'node:async_hooks';
 import { afterDelay, type Cancel, nextTick } from '../../../base/time/real-timers.js';
-import type { Surroundings } from './context.js';
+import type { SimulationContext } from './context.js';
 
 /** The fields of a request or handle of Node.js that say whether it is at work. */
 interface Native {
@@ -57,17 +57,17 @@ export class RealWork {
   #cancel: Cancel | undefined;
 
   /** Looks at a resource that is being made. */
-  notice(id: number, type: string, native: Native, surroundings: Surroundings): void {
+  notice(id: number, type: string, native: Native, simulationContext: SimulationContext): void {
     const kind = kinds.find(({ types }) => types.test(type));
     if (kind === undefined) return;
     const trace = deepTrace();
     // A synchronous call makes a resource, too. Only a tick later can they be told apart.
-    surroundings.stir();
+    simulationContext.stir();
     nextTick(() => {
-      surroundings.stir();
+      simulationContext.stir();
       if (!kind.isBusy(native, false)) return;
       const isBusy = (): boolean => kind.isBusy(native, work.wasCalled);
-      const wait = surroundings.outside(describe(kind.what, String(trace.stack)));
+      const wait = simulationContext.outside(describe(kind.what, String(trace.stack)));
       const work: Work = { isBusy, wait, wasCalled: false };
       this.#works.set(id, work);
       this.#hook.enable();

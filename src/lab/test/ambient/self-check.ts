@@ -4,7 +4,7 @@
  */
 import { RaftError } from '../../../base/errors.js';
 import { inside } from './ambient.js';
-import { type Owned, type Surroundings, surroundingsKey } from './context.js';
+import { type Owned, type SimulationContext, simulationContextKey } from './context.js';
 
 /** Throws `RAFT_SIMULATION_FAILED` if they cannot. It needs an installation. */
 export function assertTimersAreVirtual(): void {
@@ -24,7 +24,7 @@ export function assertTimersAreVirtual(): void {
   );
 }
 
-class Trial implements Surroundings {
+class Trial implements SimulationContext {
   error: unknown;
   readonly unhandled = new Map<object, unknown>();
   readonly #timers = new Set<{ readonly delayMs: number; readonly callback: () => void }>();
@@ -49,7 +49,7 @@ class Trial implements Surroundings {
       clearInterval(interval);
       clearImmediate(immediate);
     }
-    const isFollowed = (Promise.resolve() as Owned)[surroundingsKey] === this;
+    const isFollowed = (Promise.resolve() as Owned)[simulationContextKey] === this;
     const isInOrder = seen.join() === '20,timeout,30,interval,0,immediate,1';
     return isFollowed && isInOrder && this.#timers.size === 0 && this.error === undefined;
   }

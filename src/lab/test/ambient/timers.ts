@@ -6,7 +6,7 @@
  * relies on fields with an underscore, which Node.js 20 and 24 both have.
  */
 import { AsyncResource } from 'node:async_hooks';
-import type { Surroundings } from './context.js';
+import type { SimulationContext } from './context.js';
 
 export type Callback = (...args: unknown[]) => unknown;
 
@@ -47,7 +47,7 @@ export function unpark(): void {
   parked = undefined;
 }
 
-export function takeTimeout(timeout: NodeTimeout, surroundings: Surroundings): void {
+export function takeTimeout(timeout: NodeTimeout, simulationContext: SimulationContext): void {
   const scope = new AsyncResource('balsa.timer');
   const delayMs = Math.trunc(timeout._idleTimeout);
   const args = timeout._timerArgs ?? [];
@@ -59,7 +59,7 @@ export function takeTimeout(timeout: NodeTimeout, surroundings: Surroundings): v
     pending?.[Symbol.dispose]();
     if (!callback) return timeout;
     timeout._destroyed = false;
-    pending = surroundings.setTimer(delayMs, fire, () => isRef);
+    pending = simulationContext.setTimer(delayMs, fire, () => isRef);
     return timeout;
   };
   const fire = (): void => {
@@ -100,7 +100,10 @@ export function takeTimeout(timeout: NodeTimeout, surroundings: Surroundings): v
   arm();
 }
 
-export function takeImmediate(immediate: NodeImmediate, surroundings: Surroundings): void {
+export function takeImmediate(
+  immediate: NodeImmediate,
+  simulationContext: SimulationContext,
+): void {
   const scope = new AsyncResource('balsa.timer');
   const { _onImmediate: callback, _argv: args = [] } = immediate;
   // It stays in the real queue. If the event loop comes first, that is not its end.
@@ -115,7 +118,7 @@ export function takeImmediate(immediate: NodeImmediate, surroundings: Surroundin
   // Node.js refs it only after the hook.
   const isRef = (): boolean => isPassed || pending === undefined || immediate.hasRef();
   let pending: Disposable | undefined;
-  pending = surroundings.setTimer(0, fire, isRef);
+  pending = simulationContext.setTimer(0, fire, isRef);
   Object.defineProperty(immediate, '_onImmediate', {
     get: () => pass,
     set(): void {
@@ -136,15 +139,15 @@ export function takeImmediate(immediate: NodeImmediate, surroundings: Surroundin
 }
 
 /** A tick stays real, but the simulation must wait for it. */
-export function followTick(tick: NodeTick, surroundings: Surroundings): void {
+export function followTick(tick: NodeTick, simulationContext: SimulationContext): void {
   const { callback } = tick;
-  surroundings.stir();
+  simulationContext.stir();
   tick.callback = (...args): void => {
-    surroundings.stir();
+    simulationContext.stir();
     try {
       callback(...args);
     } catch (error) {
-      surroundings.fail(error);
+      simulationContext.fail(error);
     }
   };
 }

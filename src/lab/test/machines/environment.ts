@@ -6,7 +6,7 @@ import { orNothing } from '../../../base/errors.js';
 import { Prng } from '../../../base/prng.js';
 import type { MachineFunction } from '../../../protocol/synchronous.js';
 import { firstWallClockMs } from '../../sim/process-host.js';
-import { type Surroundings, within } from '../ambient/context.js';
+import { type SimulationContext, within } from '../ambient/context.js';
 
 /** An input that does not come from the log, and can therefore differ between nodes. */
 export type Input = 'clock' | 'random' | 'timer';
@@ -33,7 +33,7 @@ const defaultOffsetMs = 3 * yearMs;
 
 const nothing: Disposable = { [Symbol.dispose]: () => {} };
 
-export class Environment implements Surroundings {
+export class Environment implements SimulationContext {
   /**
    * How far the clock is ahead of the log. Set large offsets at creation: metrics with a rolling
    * window would loop once for each interval that the clock has jumped.

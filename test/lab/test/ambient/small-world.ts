@@ -5,7 +5,7 @@ import { nextTick, nextTurn } from '../../../../src/base/time/clock.js';
 import {
   inside,
   installAmbient,
-  type Surroundings,
+  type SimulationContext,
 } from '../../../../src/lab/test/ambient/ambient.js';
 
 export const startMs = Date.UTC(2001, 0, 1);
@@ -17,7 +17,7 @@ interface Pending {
   readonly isRef: () => boolean;
 }
 
-export class SmallWorld implements Surroundings {
+export class SmallWorld implements SimulationContext {
   readonly timers = new Set<Pending>();
   readonly failures: unknown[] = [];
   readonly unhandled = new Map<object, unknown>();
