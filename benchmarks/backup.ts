@@ -12,7 +12,7 @@ import { setting } from '../src/base/options/setting.js';
 import { verifyLoad } from '../src/lab/load/ledger.js';
 import { writeKeys } from '../src/lab/load/load.js';
 import { SteadyLoad } from '../src/lab/load/steady-load.js';
-import { judge } from '../src/lab/load/verdict.js';
+import { verifyRun } from '../src/lab/load/verdict.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
 import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
@@ -92,7 +92,7 @@ export const backup: Benchmark = benchmark({
         exporting: writesOf('exporting'),
         importing: writesOf('importing'),
       },
-      verified: await judge(cluster, [writeRecord], signal),
+      verified: await verifyRun(cluster, [writeRecord], signal),
       errors,
     };
   },

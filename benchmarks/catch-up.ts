@@ -12,7 +12,7 @@ import type { Cluster } from '../src/cluster/cluster.js';
 import { statusOf } from '../src/lab/load/end-leader.js';
 import { writeKeys } from '../src/lab/load/load.js';
 import { SteadyLoad } from '../src/lab/load/steady-load.js';
-import { judge } from '../src/lab/load/verdict.js';
+import { verifyRun } from '../src/lab/load/verdict.js';
 import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
 import type { NodeId } from '../src/raft/index.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
@@ -89,7 +89,7 @@ export const catchUp: Benchmark = benchmark({
         after: load.figures('after'),
       },
       elections: elections - electionsBefore,
-      verified: await judge(cluster, [written.writeRecord, writeRecord], signal),
+      verified: await verifyRun(cluster, [written.writeRecord, writeRecord], signal),
       ...{ errors, disk: subject.disk },
     };
   },

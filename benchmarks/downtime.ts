@@ -7,7 +7,7 @@ import { setting } from '../src/base/options/setting.js';
 import { createCluster } from '../src/cluster/create-cluster.js';
 import { endLeader, leaderOf } from '../src/lab/load/end-leader.js';
 import { SteadyLoad, steadyKeys } from '../src/lab/load/steady-load.js';
-import { judge } from '../src/lab/load/verdict.js';
+import { verifyRun } from '../src/lab/load/verdict.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import type { NodeId } from '../src/raft/index.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
@@ -84,7 +84,7 @@ export const downtime: Benchmark = benchmark({
       cases.push({ fault, silenceMs, spread: spreadOf(silenceMs) });
     }
     const { writeRecord, errors } = await load.end();
-    return { cases, errors, verified: await judge(cluster, [writeRecord], signal) };
+    return { cases, errors, verified: await verifyRun(cluster, [writeRecord], signal) };
   },
   rows: ({ cases }) => cases,
   columns: [

@@ -10,7 +10,7 @@ import type { ValuesOf } from '../src/base/options/setting.js';
 import { loadGrpc } from '../src/etcd/connection/grpc.js';
 import { clientHere } from '../src/lab/load/clients.js';
 import type { WriteRecord } from '../src/lab/load/ledger.js';
-import { judge } from '../src/lab/load/verdict.js';
+import { verifyRun } from '../src/lab/load/verdict.js';
 import { Windows } from '../src/lab/load/windows.js';
 import { pause } from '../src/lab/measure/stopwatch.js';
 import {
@@ -148,8 +148,8 @@ async function run(
     });
   }
   context.tell(1, 'counting the writes');
-  const ours = await judge(cluster, writeRecords.balsa, signal);
-  const found = await theirs.judge(writeRecords.etcd);
+  const ours = await verifyRun(cluster, writeRecords.balsa, signal);
+  const found = await theirs.verifyRun(writeRecords.etcd);
   const { acknowledged, done, problem } = found;
   const verified = { ...ours, ...(problem !== undefined && { problem }), balsa: ours, etcd: found };
   return {

@@ -5,7 +5,7 @@ import { spreadOf } from '../src/base/format/spread.js';
 import { flag, whole } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { SteadyLoad, steadyKeys } from '../src/lab/load/steady-load.js';
-import { judge } from '../src/lab/load/verdict.js';
+import { verifyRun } from '../src/lab/load/verdict.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
@@ -55,7 +55,7 @@ export const failover: Benchmark = benchmark({
       spread,
       electionTimeoutMs,
       electionTimeouts: spread.median / electionTimeoutMs,
-      verified: await judge(cluster, [writeRecord], signal),
+      verified: await verifyRun(cluster, [writeRecord], signal),
       elections: (await cluster.metrics()).elections,
       ...{ disk, errors },
     };

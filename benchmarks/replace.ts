@@ -7,7 +7,7 @@
 import { micros, ms, ratioText } from '../src/base/format/figures.js';
 import { writeKeys } from '../src/lab/load/load.js';
 import { SteadyLoad } from '../src/lab/load/steady-load.js';
-import { judge } from '../src/lab/load/verdict.js';
+import { verifyRun } from '../src/lab/load/verdict.js';
 import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
@@ -76,7 +76,7 @@ export const replace: Benchmark = benchmark({
       ratio: stages.during.latencyMicros.p99 / Math.max(1, stages.before.latencyMicros.p99),
       failed: Object.values(errors).reduce((sum, count) => sum + count, 0),
       elections: elections - electionsBefore,
-      verified: await judge(cluster, [written.writeRecord, writeRecord], signal),
+      verified: await verifyRun(cluster, [written.writeRecord, writeRecord], signal),
     };
   },
   columns: [

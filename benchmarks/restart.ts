@@ -6,7 +6,7 @@ import { spreadOf } from '../src/base/format/spread.js';
 import { optional, whole } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { writeKeys } from '../src/lab/load/load.js';
-import { judge, type LoadVerdict } from '../src/lab/load/verdict.js';
+import { type LoadVerdict, verifyRun } from '../src/lab/load/verdict.js';
 import { type Elapsed, stopwatch } from '../src/lab/measure/stopwatch.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
@@ -63,7 +63,7 @@ export const restart: Benchmark = benchmark({
       );
       await using cluster = store;
       served.push(elapsed);
-      verified = await judge(cluster, [written.writeRecord], signal);
+      verified = await verifyRun(cluster, [written.writeRecord], signal);
       const closing = stopwatch();
       await cluster.close();
       closed.push(closing());

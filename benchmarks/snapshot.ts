@@ -13,7 +13,7 @@ import {
   summarizeLatencies,
 } from '../src/lab/load/latency.js';
 import { runLoad, writeKeys } from '../src/lab/load/load.js';
-import { judge } from '../src/lab/load/verdict.js';
+import { verifyRun } from '../src/lab/load/verdict.js';
 import type { LongTurns, Save, TurnReport, TurnTimes } from '../src/replica/node/turn-meter.js';
 import { type Benchmark, benchmark, type Context, latencyColumns } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
@@ -131,7 +131,11 @@ async function run(
     snapshotMs: saved.length === 0 ? undefined : savingMs / saved.length,
     saving: { ...join(reports.map(({ saving }) => saving)), ...writes.saving },
     otherwise: { ...join(reports.map(({ otherwise }) => otherwise)), ...writes.otherwise },
-    verified: await judge(cluster, [written.writeRecord, warm.writeRecord, writeRecord], signal),
+    verified: await verifyRun(
+      cluster,
+      [written.writeRecord, warm.writeRecord, writeRecord],
+      signal,
+    ),
     elections: (await cluster.metrics()).elections,
     ...{ disk, errors },
   };

@@ -5,7 +5,7 @@ import { clientHere } from '../../src/lab/load/clients.js';
 import { verifyLoad } from '../../src/lab/load/ledger.js';
 import { type LoadReport, writeKeys } from '../../src/lab/load/load.js';
 import type { LoadSpec } from '../../src/lab/load/load-task.js';
-import { judge, type LoadVerdict } from '../../src/lab/load/verdict.js';
+import { type LoadVerdict, verifyRun } from '../../src/lab/load/verdict.js';
 import { sum, Windows, type WindowsSummary } from '../../src/lab/load/windows.js';
 import { createBaseline } from '../harness/baseline.js';
 import type { Context } from '../harness/benchmark.js';
@@ -181,14 +181,14 @@ async function verify(
   const { signal, urls } = context;
   cluster.heal();
   if (point.syncMs) await setSyncMs(0);
-  // The corruption check stops a node that differs, and `judge` compares only those that run.
+  // The corruption check stops a node that differs, and `verifyRun` compares only those that run.
   const stopped = (): string[] =>
     cluster
       .status()
       .nodes.flatMap(({ id, failure }) => (failure ? `${id} has stopped: ${failure.message}` : []));
   const timeoutMs = 6 * requestTimeoutOf(point);
   if (stopped().length === 0) await cluster.waitForLeader({ signal, timeoutMs });
-  const verdict = await judge(cluster, urls.workload === undefined ? writeRecords : [], signal);
+  const verdict = await verifyRun(cluster, urls.workload === undefined ? writeRecords : [], signal);
   const [problem] = stopped();
   return problem === undefined ? verdict : { ...verdict, digestsEqual: false, problem };
 }

@@ -9,7 +9,7 @@ import type { ClusterMethods, NodeReport } from '../../src/lab/faults/nemesis.js
 import type { Clients } from '../../src/lab/load/clients.js';
 import type { LoadSize, LoadTarget } from '../../src/lab/load/load.js';
 import type { LoadSpec, VirtualLoad } from '../../src/lab/load/load-task.js';
-import type { JudgedCluster } from '../../src/lab/load/verdict.js';
+import type { VerifiedCluster } from '../../src/lab/load/verdict.js';
 import type { Subject } from '../harness/subject.js';
 import { clusterOptionsOf } from './cluster-options.js';
 import type { Point } from './point.js';
@@ -17,7 +17,7 @@ import type { Point } from './point.js';
 /** The methods of `Cluster` that a run uses for faults, events, traffic and verification. */
 export interface TestedCluster
   extends ClusterMethods,
-    JudgedCluster,
+    VerifiedCluster,
     Pick<Cluster, 'heal' | 'onAny' | 'traffic' | 'transferLeadership' | 'waitForLeader'> {
   readonly client: LoadTarget;
   status(): {

@@ -199,18 +199,18 @@ class Runs<T> implements RunOwner {
     // What a key lock has told may be what has led the run into the past.
     if (run.isOutdated) return alone;
     const lacking = this.#lackingLocks(run);
-    return lacking.length > 0 ? this.#lockFirst(run, lacking) : this.#judge(run);
+    return lacking.length > 0 ? this.#lockFirst(run, lacking) : this.#evaluateRun(run);
   }
 
   async #lockFirst(run: TransactionRun, lacking: readonly string[]): Promise<Known | undefined> {
     for (const name of lacking) await this.locker.takeToWrite(name);
     // The caller may have heard meanwhile that nothing is done.
     this.#interruption.throwIfReached();
-    return await this.#judge(run);
+    return await this.#evaluateRun(run);
   }
 
   /** Commits the run, unless this client knows that it would fail, or that it need not. */
-  #judge(run: TransactionRun): Step {
+  #evaluateRun(run: TransactionRun): Step {
     const { reads, ranges, writes } = run;
     // A run that writes nothing has its place in the order at the revision that it has read.
     const guards = writes.size > 0 && ranges.length > 0 ? guardsOf(ranges) : noGuards;

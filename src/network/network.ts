@@ -123,7 +123,7 @@ export class Network<T> extends Installer {
     }
     const actingRules = actingRulesOf(frame, link.rules);
     link.counters.submitted += 1;
-    const arrivesMs = this.#judge(link, frame, actingRules);
+    const arrivesMs = this.#evaluateRules(link, frame, actingRules);
     if (actingRules.some(({ rule }) => hasTurned(rule))) this.#changed();
     return arrivesMs;
   }
@@ -310,7 +310,7 @@ export class Network<T> extends Installer {
     if (nowMs > this.#nowMs) this.#nowMs = nowMs;
   }
 
-  #judge(
+  #evaluateRules(
     link: LinkState,
     frame: NetworkFrame<T>,
     actingRules: readonly ActingRule[],

@@ -20,7 +20,7 @@ export interface EtcdVerdict extends Omit<Verification, 'samples'> {
 export interface EtcdLoad extends AsyncDisposable {
   clients(size: Pick<LoadSize, 'keys' | 'valueBytes' | 'outstanding'>, loadId: number): Clients;
   /** Compares the ledgers of all loads with what etcd has. */
-  judge(writeRecords: readonly WriteRecord[]): Promise<EtcdVerdict>;
+  verifyRun(writeRecords: readonly WriteRecord[]): Promise<EtcdVerdict>;
 }
 
 interface EtcdLoadOptions extends Pick<Context, 'seed' | 'signal'> {
@@ -39,7 +39,7 @@ export async function openEtcdLoad(
   const port = async (): Promise<number> => (await members.leader(signal)).port;
   return {
     clients: (size) => h2load({ ...size, directory, port, signal }),
-    judge: async (writeRecords) => {
+    verifyRun: async (writeRecords) => {
       const acknowledged = writeRecords.reduce(
         (sum, writeRecord) => sum + writeRecord.acknowledged,
         0,
@@ -62,7 +62,7 @@ async function fromThisThread(members: EtcdMembers, options: EtcdLoadOptions): P
   const store = await openEtcdStore(`etcd://${members.addresses.join()}`, { codec: 'bytes' });
   return {
     clients: (size, loadId) => clientHere(store, size, options, loadId),
-    judge: async (writeRecords) => {
+    verifyRun: async (writeRecords) => {
       const { samples, ...found } = await verifyLoad(store, writeRecords, signal);
       let done = 0;
       for await (const { version } of store.entries({}, { signal })) done += version;

@@ -3,10 +3,10 @@ import { fixed } from '../../base/format/figures.js';
 import { escaped as xml } from '../../base/format/markup.js';
 import { spreadOf } from '../../base/format/spread.js';
 import { alignedLines } from '../../base/format/table.js';
-import type { JudgedRun } from './batch-run.js';
+import type { CheckedRun } from './batch-run.js';
 
 /** What came of each script that was run, in the order of their names. */
-function outcomesOf(runs: readonly JudgedRun[]) {
+function outcomesOf(runs: readonly CheckedRun[]) {
   const names = [...new Set(runs.map(({ script }) => script.name))].sort();
   return names.map((name) => {
     const own = runs.filter(({ script }) => script.name === name);
@@ -40,7 +40,7 @@ function rangeOf(values: readonly number[]) {
 }
 
 /** The table, and under it each failed run with its reason and its seed. */
-export function batchText(runs: readonly JudgedRun[]): string {
+export function batchText(runs: readonly CheckedRun[]): string {
   const head = ['script', 'runs', 'passed', 'transcripts', 'errors', 'elections', 'median', 'max'];
   const rows = outcomesOf(runs).map((outcome) => [
     outcome.hasExpectation ? outcome.name : `${outcome.name} (no expectation)`,
@@ -61,7 +61,7 @@ function shown({ min, max }: Range): string {
   return min === max ? String(min) : `${min}–${max}`;
 }
 
-export function batchJson(runs: readonly JudgedRun[]): string {
+export function batchJson(runs: readonly CheckedRun[]): string {
   const failures = failedRuns(runs).map(({ script, number, failure, run }) => {
     return { script: script.name, run: number, seed: run?.seed, failure };
   });
@@ -71,7 +71,7 @@ export function batchJson(runs: readonly JudgedRun[]): string {
 }
 
 /** Version 14 of the Test Anything Protocol, one test point for each run. */
-export function batchTap(runs: readonly JudgedRun[]): string {
+export function batchTap(runs: readonly CheckedRun[]): string {
   const lines = ['TAP version 14', `1..${runs.length}`];
   for (const [at, run] of inOrder(runs).entries()) {
     const isOk = run.failure === undefined;
@@ -82,7 +82,7 @@ export function batchTap(runs: readonly JudgedRun[]): string {
 }
 
 /** JUnit's XML, as continuous integration reads it: a suite for each script. */
-export function batchJunit(runs: readonly JudgedRun[]): string {
+export function batchJunit(runs: readonly CheckedRun[]): string {
   const failed = failedRuns(runs).length;
   const lines = [
     '<?xml version="1.0" encoding="UTF-8"?>',
@@ -98,7 +98,7 @@ export function batchJunit(runs: readonly JudgedRun[]): string {
   return `${[...lines, '</testsuites>'].join('\n')}\n`;
 }
 
-function testCase(name: string, run: JudgedRun): string[] {
+function testCase(name: string, run: CheckedRun): string[] {
   const time = (run.durationMs / 1_000).toFixed(3);
   const head = `<testcase classname="${xml(name)}" name="${xml(titleOf(run))}" time="${time}"`;
   if (run.failure === undefined) return [`    ${head}/>`];
@@ -111,16 +111,16 @@ function testCase(name: string, run: JudgedRun): string[] {
   ];
 }
 
-function titleOf({ script, number, run }: JudgedRun): string {
+function titleOf({ script, number, run }: CheckedRun): string {
   const seed = run?.seed === undefined ? '' : ` (seed ${run.seed})`;
   return `${script.name}, run ${number}${seed}`;
 }
 
-function failedRuns(runs: readonly JudgedRun[]): JudgedRun[] {
+function failedRuns(runs: readonly CheckedRun[]): CheckedRun[] {
   return inOrder(runs).filter(({ failure }) => failure !== undefined);
 }
 
-function inOrder(runs: readonly JudgedRun[]): JudgedRun[] {
+function inOrder(runs: readonly CheckedRun[]): CheckedRun[] {
   return [...runs].sort(
     (one, other) => one.number - other.number || (one.script.name < other.script.name ? -1 : 1),
   );

@@ -25,7 +25,7 @@ export interface BatchScript {
 }
 
 /** One run, judged. */
-export interface JudgedRun {
+export interface CheckedRun {
   readonly script: BatchScript;
   /** From 1, for each script. */
   readonly number: number;
@@ -112,26 +112,26 @@ export async function runBatch(
   scripts: readonly BatchScript[],
   flags: RunFlags,
   signal: AbortSignal,
-  onRun: (run: JudgedRun) => void,
-): Promise<JudgedRun[]> {
+  onRun: (run: CheckedRun) => void,
+): Promise<CheckedRun[]> {
   const { repeat, parallel, transcripts, virtualTime } = flags;
   // All scripts once, then all of them again, so that a script that always fails is seen early.
   const waiting = Array.from({ length: repeat }, (_, at) =>
     scripts.map((script) => ({ script, number: at + 1 })),
   ).flat();
-  const judged: JudgedRun[] = [];
+  const checkedRuns: CheckedRun[] = [];
   const lane = async (): Promise<void> => {
     await using thread = new RunThread(virtualTime ? virtualRunsPerThread : 1);
     for (let next = waiting.shift(); next && !signal.aborted; next = waiting.shift()) {
       const run = await runOnce(next, flags, thread, signal);
       if (signal.aborted) return;
       if (transcripts !== undefined) await store(transcripts, run, repeat);
-      judged.push(run);
+      checkedRuns.push(run);
       onRun(run);
     }
   };
   await Promise.all(Array.from({ length: parallel }, lane));
-  return judged;
+  return checkedRuns;
 }
 
 /** A thread takes several times as long to get ready as a run in virtual time takes. */
@@ -183,7 +183,7 @@ async function runOnce(
   { timeout, virtualTime, seed }: RunFlags,
   thread: RunThread,
   signal: AbortSignal,
-): Promise<JudgedRun> {
+): Promise<CheckedRun> {
   const limitMs = timeout * 1_000;
   // Under virtual time runs differ by nothing but their seeds.
   const firstSeed = virtualTime ? (seed ?? 0) : seed;
@@ -247,7 +247,7 @@ function overTime(limitMs: number): string {
 /** `NAME.7.out`, and `NAME.7.err` where something went to standard error. */
 async function store(
   folder: string,
-  { script, number, run }: JudgedRun,
+  { script, number, run }: CheckedRun,
   of: number,
 ): Promise<void> {
   if (run === undefined) return;

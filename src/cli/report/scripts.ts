@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { seconds } from '../../base/format/figures.js';
 import { type Markup, markup } from '../../base/format/markup.js';
 import { builtFile } from '../../built-file.js';
-import type { JudgedRun } from '../chi/batch-run.js';
+import type { CheckedRun } from '../chi/batch-run.js';
 import {
   type Chapter,
   figureOf,
@@ -86,7 +86,7 @@ function partsOf(text: string): { readonly about: string; readonly commands: str
   return { about, commands: text.slice(comment.length).trim() };
 }
 
-function transcript({ script, run, failure }: JudgedRun, commands: string): Markup {
+function transcript({ script, run, failure }: CheckedRun, commands: string): Markup {
   const problem = failure === undefined ? '' : markup`<p class="bad">✗ ${failure}</p>\n`;
   return markup`<h3 id="${script.name}">${script.name}</h3>
 ${problem}<div class="transcript"><pre>${commands}</pre>

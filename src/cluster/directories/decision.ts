@@ -72,7 +72,7 @@ export function decide(survey: Survey, places: Places, failures: Failures = new 
   const logs = readableAmong(leading);
   const best = logs.length > 0 ? mostUpToDate(logs) : undefined;
   const present = best?.configuration ?? membershipRecord.configuration;
-  const nodes = judge(survey, found, { clusterId, founders: initialMembers, present });
+  const nodes = evaluate(survey, found, { clusterId, founders: initialMembers, present });
   const serves = (id: NodeId): boolean => nodes.some((one) => one.nodeId === id && !one.refusal);
   const hasMajority = [membershipRecord.configuration, present].every((one) =>
     hasQuorum(one, serves),
@@ -109,7 +109,7 @@ export function look(
   return { ...finding, nodeId, refusal, ...(refusal && { identity: undefined }) };
 }
 
-export function judge(
+export function evaluate(
   survey: Survey,
   found: readonly NodeVerdict[],
   expected: Expectation,

@@ -26,7 +26,14 @@ import { type FileStorageOptions, openFileStorage } from '../../storage/index.js
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 import { attempt, removed, storageFailure, withRepair } from '../../storage/storage-error.js';
 import type { MembershipRecord } from '../membership/roster.js';
-import { type Decision, decide, judge, look, type NodeVerdict, type Verdicts } from './decision.js';
+import {
+  type Decision,
+  decide,
+  evaluate,
+  look,
+  type NodeVerdict,
+  type Verdicts,
+} from './decision.js';
 import { sweepFormerNodes } from './former-nodes.js';
 import { inSteps } from './in-steps.js';
 import { commonParentOf, type Directories, type Layout, type Places, pathIn } from './layout.js';
@@ -378,7 +385,7 @@ export class NodeDirectories {
     const paths = down.map((id) => this.directories[id] ?? '');
     if (present !== undefined) survey = yield* readLogs(fs, survey, paths);
     const found = down.map((id, at) => look(survey, id, paths[at] ?? '', this.#failures));
-    const nodes = judge(survey, found, { clusterId, founders: initialMembers, present });
+    const nodes = evaluate(survey, found, { clusterId, founders: initialMembers, present });
     for (const node of nodes) if (node.directory === directory) yield* this.#admit(fs, node);
   }
 

@@ -24,7 +24,7 @@ interface KeyHistory {
   usedMs: number;
 }
 
-export interface Judgement extends Omit<VerdictEvent, 'kind' | 'since'> {
+export interface CheckResult extends Omit<VerdictEvent, 'kind' | 'since'> {
   /** When the part that was checked began, on the clock of the machine. */
   readonly sinceMs: number;
 }
@@ -67,7 +67,7 @@ export class LiveClients implements AsyncDisposable {
   }
 
   /** Judges the keys that were used in the last minute. `undefined`: there are none. */
-  async check(signal: AbortSignal): Promise<Judgement | undefined> {
+  async check(signal: AbortSignal): Promise<CheckResult | undefined> {
     this.#forget();
     const events = [...this.#histories.values()].flatMap((history) => history.events);
     events.sort((a, b) => compare(a.time, b.time));

@@ -253,14 +253,14 @@ export class Controls implements AsyncDisposable {
   }
 
   async #check(): Promise<string> {
-    const judgement = await this.#clients.check(this.#ending.signal);
-    if (judgement === undefined) {
+    const checkResult = await this.#clients.check(this.#ending.signal);
+    if (checkResult === undefined) {
       throw new RaftError(
         'RAFT_INVALID_OPTION',
         'No clients have read or written. Start them first.',
       );
     }
-    const { sinceMs, ...verdict } = judgement;
+    const { sinceMs, ...verdict } = checkResult;
     const since = Math.max(0, sinceMs - this.#broadcaster.startedMs);
     this.#broadcaster.add({ kind: 'verdict', ...verdict, since });
     return `${verdict.verdict}: ${verdict.operations} operations`;

@@ -12,7 +12,7 @@ export interface LoadVerdict extends Omit<Verification, 'samples'> {
 }
 
 /** The methods of `Cluster` that the verification uses. */
-export interface JudgedCluster extends Pick<Cluster, 'getMany'> {
+export interface VerifiedCluster extends Pick<Cluster, 'getMany'> {
   waitForConverged(options: { signal: AbortSignal; timeoutMs: number }): Promise<unknown>;
 }
 
@@ -20,8 +20,8 @@ export interface JudgedCluster extends Pick<Cluster, 'getMany'> {
 const compareMsMax = 300_000;
 
 /** Reads everything back and compares all nodes. The loads must have ended. */
-export async function judge(
-  cluster: JudgedCluster,
+export async function verifyRun(
+  cluster: VerifiedCluster,
   writeRecords: readonly WriteRecord[],
   signal: AbortSignal,
 ): Promise<LoadVerdict> {
@@ -42,7 +42,7 @@ export async function judge(
 
 /** How the nodes differ, or why that cannot be told; `undefined` if they are equal. */
 async function findDisagreement(
-  cluster: JudgedCluster,
+  cluster: VerifiedCluster,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   try {

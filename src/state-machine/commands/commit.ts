@@ -66,7 +66,7 @@ export function doCommit(state: State, batch: BatchReader, answer: AnswerWriter)
     answer.repeat(outcome.done, partCount);
     return setAll(state, batch, progress) ? undefined : setRest(state, batch, progress);
   }
-  if (!judge(state, batch, progress)) return judgeRest(state, batch, answer, progress);
+  if (!evaluate(state, batch, progress)) return evaluateRest(state, batch, answer, progress);
   return carryOut(state, batch, answer, progress);
 }
 
@@ -75,7 +75,7 @@ function* setRest(state: State, batch: BatchReader, progress: Progress): Work {
   while (!setAll(state, batch, progress));
 }
 
-function* judgeRest(
+function* evaluateRest(
   state: State,
   batch: BatchReader,
   answer: AnswerWriter,
@@ -88,10 +88,10 @@ function* judgeRest(
       progress.problem = outcome.mismatch;
     }
     if (isMoveOf(batch, progress) && progress.problem === undefined) {
-      judgeMove(contents, batch, progress, yield* headOf(contents, batch, budget));
+      evaluateMove(contents, batch, progress, yield* headOf(contents, batch, budget));
     }
     if (budget.spend()) yield;
-  } while (!judge(state, batch, progress));
+  } while (!evaluate(state, batch, progress));
   const rest = carryOut(state, batch, answer, progress);
   if (rest) yield* rest;
 }
@@ -106,7 +106,7 @@ function carryOut(
   const { place, commandsLeft } = progress;
   batch.returnTo(place, commandsLeft);
   if (progress.needsReserve && progress.problem === undefined) {
-    judgeReserve(state, batch, progress);
+    evaluateReserve(state, batch, progress);
     batch.returnTo(place, commandsLeft);
   }
   if (progress.problem !== undefined) return refuseAll(state, batch, answer, progress);
@@ -202,19 +202,19 @@ function setAll({ contents, budget }: State, batch: BatchReader, progress: Progr
   return true;
 }
 
-function judge({ contents, budget }: State, batch: BatchReader, progress: Progress): boolean {
+function evaluate({ contents, budget }: State, batch: BatchReader, progress: Progress): boolean {
   while (nextPart(batch, progress)) {
     if (batch.op === op.checkSpan || isMoveOf(batch, progress)) return false;
-    if (isOnceOf(batch, progress)) judgeOnce(contents, batch, progress);
+    if (isOnceOf(batch, progress)) evaluateOnce(contents, batch, progress);
     // It may stand for `op.once`, so a failed guard is no result either.
     else if (batch.op === op.full) progress.problem = outcome.full;
-    else if (progress.problem === undefined) judgePart(contents, batch, progress);
+    else if (progress.problem === undefined) evaluatePart(contents, batch, progress);
     if (budget.spend()) return false;
   }
   return true;
 }
 
-function judgePart(contents: Contents, part: BatchReader, progress: Progress): void {
+function evaluatePart(contents: Contents, part: BatchReader, progress: Progress): void {
   progress.problem = problemWithPart(contents, part, progress.added);
   if (!progress.hasRoom && isNew(contents, part)) progress.added += 1;
   if (progress.problem === outcome.full) lackRoom(progress);
@@ -223,7 +223,7 @@ function judgePart(contents: Contents, part: BatchReader, progress: Progress): v
   if (isCheck(part)) progress.failedKey = contents.keyOf(part);
 }
 
-function judgeMove(
+function evaluateMove(
   { records, bytesMax }: Contents,
   move: BatchReader,
   progress: Progress,
@@ -244,7 +244,7 @@ function lackRoom(progress: Progress): void {
   progress.problem = progress.needsReserve ? undefined : outcome.full;
 }
 
-function judgeReserve(state: State, batch: BatchReader, progress: Progress): void {
+function evaluateReserve(state: State, batch: BatchReader, progress: Progress): void {
   const { contents, budget } = state;
   const growth = { bytes: 0, keys: 0, writes: 0 };
   while (nextPart(batch, progress)) {
@@ -255,11 +255,11 @@ function judgeReserve(state: State, batch: BatchReader, progress: Progress): voi
 }
 
 /** A repeat gets the first result, whatever has become of the keys since. */
-function judgeOnce(contents: Contents, once: BatchReader, progress: Progress): void {
+function evaluateOnce(contents: Contents, once: BatchReader, progress: Progress): void {
   const { problem } = progress;
   if (progress.isLockLost) return;
   if (isUsed(contents, once)) progress.problem = outcome.repeated;
-  else if (problem === undefined) judgePart(contents, once, progress);
+  else if (problem === undefined) evaluatePart(contents, once, progress);
   else if (isFailedGuard(problem) && notes(once, onceNotes.failure)) {
     const record = recordOfFailure(contents, once, progress.failedKey);
     const wanted = contents.records.countedBytes + (record?.length ?? Number.POSITIVE_INFINITY);

@@ -14,7 +14,7 @@ import type { System } from '../../base/system/system.js';
 import { type Format1Lock, readFormat1Lock, takeFormat1Lock } from '../../legacy/format-1-lock.js';
 import { type Claim, claimsIn, type Place, placeOf, removeClaim, straysIn } from './claim.js';
 import { type OwnClaim, showClaim } from './own-claim.js';
-import { ask, judge } from './verdict.js';
+import { ask, evaluateClaim } from './verdict.js';
 
 export interface DirectoryLock extends Disposable {
   /** The process owns the directory for as long as this file exists (`fence.ts`). */
@@ -79,7 +79,7 @@ export async function whyLocked(
   if (!system.files.exists(directory)) return undefined;
   const place = placeOf(system, directory);
   for (const claim of claimsIn(place)) {
-    const verdict = await judge(place, claim);
+    const verdict = await evaluateClaim(place, claim);
     if (verdict !== 'dead') return lockedBy(place, { claim, verdict });
   }
   return undefined;
@@ -90,7 +90,7 @@ export async function rivalsIn(place: Place, own?: Claim): Promise<Rival[]> {
   const rivals: Rival[] = [];
   for (const claim of claimsIn(place)) {
     if (claim.name === own?.name) continue;
-    const verdict = await judge(place, claim);
+    const verdict = await evaluateClaim(place, claim);
     if (verdict === 'alive') rivals.unshift({ claim, verdict });
     else if (verdict === 'unknown') rivals.push({ claim, verdict });
     else if (claim.kind === 'file') removeClaim(place, claim);

@@ -4,7 +4,7 @@ import { codeOf } from '../../base/system/system.js';
 import { lookUp, type Verdict } from '../directory/process-mark.js';
 import type { Claim, Place } from './claim.js';
 
-export async function judge(place: Place, claim: Claim): Promise<Verdict> {
+export async function evaluateClaim(place: Place, claim: Claim): Promise<Verdict> {
   const { system, directory, disk, scopeId, placeId } = place;
   const { kind, id, mark } = claim;
   const answer = await ask(place, claim.socket);

@@ -1,14 +1,18 @@
 import test from 'ava';
 import { RaftError } from '../../../src/base/errors.js';
 import type { Cluster } from '../../../src/cluster/cluster.js';
-import { judge } from '../../../src/lab/load/verdict.js';
+import { verifyRun } from '../../../src/lab/load/verdict.js';
 
 test('nodes that need a minute for the digest of a big store do not differ', async (t) => {
   const waitForConverged = async ({ timeoutMs = 10_000 }) => {
     if (timeoutMs < 60_000) throw new RaftError('RAFT_TIMEOUT', 'gave up');
   };
 
-  const verdict = await judge({ waitForConverged } as unknown as Cluster, [], AbortSignal.any([]));
+  const verdict = await verifyRun(
+    { waitForConverged } as unknown as Cluster,
+    [],
+    AbortSignal.any([]),
+  );
 
   t.like(verdict, { digestsEqual: true, problem: undefined });
 });

@@ -12,7 +12,7 @@ import { clientHere } from '../../../lab/load/clients.js';
 import { type EndedLeader, endLeader, leaderOf, statusOf } from '../../../lab/load/end-leader.js';
 import { verifyLoad, type WriteRecord } from '../../../lab/load/ledger.js';
 import { SteadyLoad } from '../../../lab/load/steady-load.js';
-import { judge } from '../../../lab/load/verdict.js';
+import { verifyRun } from '../../../lab/load/verdict.js';
 import { Windows } from '../../../lab/load/windows.js';
 import { stopwatch } from '../../../lab/measure/stopwatch.js';
 import type { NodeId } from '../../../raft/index.js';
@@ -82,13 +82,13 @@ export async function demonstrate(options: DemonstrationOptions): Promise<boolea
   const lost = checked.lost + measured.lost;
   const { undead } = checked;
   const isWell = lost === 0 && undead === 0;
-  const judgement = isWell ? green('Nothing was lost') : red(`LOST ${lost}, UNDEAD ${undead}`);
+  const checkResult = isWell ? green('Nothing was lost') : red(`LOST ${lost}, UNDEAD ${undead}`);
   const acknowledged = checked.acknowledged + measured.acknowledged;
   const { elections } = await cluster.metrics();
   const tookMs = elapsed().ms;
   say.event('summary', { acknowledged, lost, undead, elections, tookMs });
   const sums = `${count(acknowledged)} acknowledged writes, ${counted(elections, 'election')}`;
-  say.line(`\n${judgement}: ${sums}, ${seconds(tookMs / 1_000)}.`);
+  say.line(`\n${checkResult}: ${sums}, ${seconds(tookMs / 1_000)}.`);
   if (open) await untilEnded(forPeople);
   return isWell;
 }
@@ -215,7 +215,7 @@ class Story {
     const windows = new Windows(load);
     await windows.warmUp(seconds / 3);
     await windows.measure(seconds);
-    const verified = await judge(this.#cluster, windows.writeRecords, this.#signal);
+    const verified = await verifyRun(this.#cluster, windows.writeRecords, this.#signal);
     const { opsPerSecond, latencyMicros } = windows.summary();
     const late = { p50Micros: latencyMicros.p50, p99Micros: latencyMicros.p99 };
     this.#say.event('benchmark', { opsPerSecond, seconds, outstanding, valueBytes, ...late });

@@ -37,31 +37,31 @@ const notLate = 'a key is gone soon after its time';
 
 export async function deadlines(program: Program): Promise<void> {
   const { plan } = program;
-  const judge = new DeadlineJudge(program);
-  const watcher = new Watcher(program, { prefix, onChanges: (told) => judge.changed(told) });
+  const checker = new DeadlineChecker(program);
+  const watcher = new Watcher(program, { prefix, onChanges: (told) => checker.changed(told) });
 
   await Promise.all([
     program.repeat(plan.pauseMs, (store) => {
       const length = program.prng.int(1, plan.count);
-      return Promise.all(Array.from({ length }, () => judge.write(store)));
+      return Promise.all(Array.from({ length }, () => checker.write(store)));
     }),
     // A read waits for the delete of a key, even if nobody else writes.
-    program.repeat(plan.pauseMs / 4, (store, thread) => judge.read(store, thread)),
+    program.repeat(plan.pauseMs / 4, (store, thread) => checker.read(store, thread)),
     program.repeat(plan.pauseMs, async (store) => {
       const calledMs = program.nowMs;
       if (isRaftError(await program.attempt('probe', store.set('probe', 0)))) return;
       if (store === program.world.clients[0]?.store) {
-        judge.probes.push({ calledMs, doneMs: program.nowMs });
+        checker.probes.push({ calledMs, doneMs: program.nowMs });
       }
       const entries = await program.attempt('entries', listOf(store.entries({ prefix })));
-      if (!isRaftError(entries)) judge.found(entries, calledMs);
+      if (!isRaftError(entries)) checker.found(entries, calledMs);
     }),
     // What has ended while the store was closed is gone for the first read, without a write.
     program.repeat(plan.pauseMs / 4, async (store) => {
       const { atMs = 0, untilMs = 0 } = program.world.host.downtimes.at(-1) ?? {};
       if (atMs === 0 || program.nowMs > untilMs + plan.pauseMs / 2) return;
       const entries = await program.attempt('entries', listOf(store.entries({ prefix })));
-      if (!isRaftError(entries)) judge.found(entries, untilMs);
+      if (!isRaftError(entries)) checker.found(entries, untilMs);
     }),
   ]);
 
@@ -71,11 +71,11 @@ export async function deadlines(program: Program): Promise<void> {
   const entries = await program.demand('a cluster at rest serves reads', 'entries', () => {
     return listOf(thread.store.entries({ prefix }, patient));
   });
-  judge.found(entries, program.nowMs - restSlackMs);
+  checker.found(entries, program.nowMs - restSlackMs);
   await watcher.finish(entries.map((entry) => ({ ...entry, mark: markOf(entry.value) })));
 }
 
-class DeadlineJudge {
+class DeadlineChecker {
   /** Acknowledged writes of the main thread. It could have told the nodes of a jump as well. */
   readonly probes: { readonly calledMs: number; readonly doneMs: number }[] = [];
   readonly #program: Program;

@@ -26,7 +26,7 @@ const apart = 'locks never meet data';
 
 export async function locks(program: Program): Promise<void> {
   const { prng, plan } = program;
-  const judge = new LockJudge(program);
+  const checker = new LockChecker(program);
   const isData = (key: string): void => {
     if (!keys.includes(key)) program.report(apart, `nobody has written the key ${key}`);
   };
@@ -44,14 +44,14 @@ export async function locks(program: Program): Promise<void> {
     if (!isRaftError(found)) found.forEach(isData);
   };
   const crowd = (_store: Client, thread: SimClient): Promise<unknown> =>
-    Promise.all(Array.from({ length: prng.int(1, plan.count) }, () => judge.work(thread)));
+    Promise.all(Array.from({ length: prng.int(1, plan.count) }, () => checker.work(thread)));
 
   await Promise.all([
     program.repeat(plan.pauseMs, crowd),
     program.repeat(plan.pauseMs, crowd),
-    program.repeat(plan.pauseMs / 4, (_store, thread) => judge.work(thread)),
+    program.repeat(plan.pauseMs / 4, (_store, thread) => checker.work(thread)),
     program.repeat(plan.pauseMs, useData),
-    prng.chance(0.5) && program.repeat(plan.pauseMs, (store) => judge.breakOne(store)),
+    prng.chance(0.5) && program.repeat(plan.pauseMs, (store) => checker.breakOne(store)),
   ]);
 
   await program.healed;
@@ -66,7 +66,7 @@ export async function locks(program: Program): Promise<void> {
   await watcher.finish();
 }
 
-class LockJudge {
+class LockChecker {
   readonly #program: Program;
   readonly #holders = new Map<string, Holder>();
   /** The last token of each name. */

@@ -29,7 +29,7 @@ export async function sweeps(program: Program): Promise<void> {
   const groups: Group[] = [];
   const watcher = new Watcher(program, {
     prefix: 'group/',
-    onChanges: (told) => judgeChanges(program, groups, told),
+    onChanges: (told) => checkChanges(program, groups, told),
   });
 
   await program.repeat(plan.pauseMs, (_store, thread) => {
@@ -125,7 +125,7 @@ async function countOf(
 }
 
 /** Each key that expires takes a revision of its own. All other changes of a group share one. */
-function judgeChanges(
+function checkChanges(
   program: Program,
   groups: readonly Group[],
   { revision, changes }: RevisionChanges,

@@ -5,7 +5,7 @@ import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
 import type { SimClient } from '../client.js';
 import { markOf, type Program, patient } from './program.js';
-import { type Acknowledged, judgeCompaction } from './watcher.js';
+import { type Acknowledged, checkCompaction } from './watcher.js';
 
 /** What a scan has returned, without the values. */
 interface Scan {
@@ -35,7 +35,7 @@ export async function table(program: Program): Promise<void> {
     const result = await program.attempt('scan', readSlowly(program, thread, rows));
     if (!isRaftError(result)) scans.push({ rows, after });
     else if (result.code === 'RAFT_COMPACTED') {
-      judgeCompaction(program, 'a scan', Math.max(after, newestOf(rows)), result);
+      checkCompaction(program, 'a scan', Math.max(after, newestOf(rows)), result);
     }
   };
 
@@ -52,7 +52,7 @@ export async function table(program: Program): Promise<void> {
     await readSlowly(program, thread, rows);
     scans.push({ rows, after: newest });
   });
-  for (const one of scans) judge(program, one, writes);
+  for (const one of scans) checkScan(program, one, writes);
 }
 
 /** A scan takes about as long as the writer needs for three rounds. */
@@ -70,7 +70,7 @@ async function readSlowly(
 }
 
 /** Up to the newest revision that the scan shows, it has to show every write. */
-function judge(program: Program, { rows, after }: Scan, writes: readonly Acknowledged[]): void {
+function checkScan(program: Program, { rows, after }: Scan, writes: readonly Acknowledged[]): void {
   const shown = new Map(rows.map((row) => [row.key, row]));
   if (shown.size < rows.length) program.report(oneState, 'it has returned a key twice');
   const upTo = Math.max(after, newestOf(rows));

@@ -73,7 +73,7 @@ export class Watcher {
       const since = this.#position;
       try {
         for await (const changes of this.#thread.store.watch({ prefix }, { since, signal })) {
-          this.#judge(changes);
+          this.#checkRevision(changes);
           if (pauseMs > 0) await program.sleep(this.#thread, pauseMs * program.prng.next());
         }
       } catch (error) {
@@ -83,24 +83,24 @@ export class Watcher {
         else {
           this.#isLost = true;
           // Nobody has held the history while its thread was gone.
-          if (isFirst) judgeCompaction(program, `the watch of ${prefix}`, this.#position, error);
+          if (isFirst) checkCompaction(program, `the watch of ${prefix}`, this.#position, error);
         }
       }
     }
   }
 
-  #judge(told: RevisionChanges): void {
+  #checkRevision(told: RevisionChanges): void {
     const { revision, changes } = told;
     if (revision <= this.#position) {
       this.#program.report(everyChange, `revision ${revision} came after ${this.#position}`);
     }
     this.#position = revision;
-    for (const change of changes) this.#judgeChange(change);
+    for (const change of changes) this.#checkChange(change);
     this.#options.onChanges?.(told);
   }
 
   /** Versions show a gap also where nobody knows that a write was done. */
-  #judgeChange(change: Change): void {
+  #checkChange(change: Change): void {
     const { key, revision } = change;
     const before = this.#versions.get(key) ?? 0;
     const version = change.type === 'set' ? change.version : 0;
@@ -117,7 +117,7 @@ export class Watcher {
  * A reader that keeps reading was told that its revision is gone. No run writes as much as the
  * nodes hold for a reader. But a snapshot has only the last changes.
  */
-export function judgeCompaction(
+export function checkCompaction(
   program: Program,
   reader: string,
   revision: number,
