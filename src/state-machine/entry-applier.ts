@@ -199,7 +199,10 @@ export class EntryApplier {
     if (applied !== undefined) {
       entry.meter = new AnswerMeter(this.#state, this.#answer, Infinity);
       entry.meter.countMax = applied;
-    } else if (entry.note === 'always' && [...machines.values()].some((host) => host.isStandIn)) {
+    } else if (
+      entry.note === 'always' &&
+      [...machines.values()].some((host) => host.isPlaceholder)
+    ) {
       assertNeedsNoNote(this.#reader, entry.index);
     }
   }

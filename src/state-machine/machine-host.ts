@@ -78,7 +78,7 @@ export class MachineHost {
   /** Empty if the machine states none. */
   readonly name: string;
   readonly version: string;
-  readonly isStandIn: boolean;
+  readonly isPlaceholder: boolean;
   /** The version that wrote the snapshot which it has restored last. */
   restoredVersion = '';
   /** `undefined`: all versions. */
@@ -89,15 +89,18 @@ export class MachineHost {
   readonly #machine: Machine;
 
   /** A stand-in skips the commands of a machine whose code is not at hand. */
-  constructor(machine: Machine, { isStandIn = false }: { readonly isStandIn?: boolean } = {}) {
+  constructor(
+    machine: Machine,
+    { isPlaceholder = false }: { readonly isPlaceholder?: boolean } = {},
+  ) {
     const { name = '', version, replays } = machine;
     this.#machine = machine;
     this.name = name;
-    this.isStandIn = isStandIn;
+    this.isPlaceholder = isPlaceholder;
     // A machine of an earlier release may use these members for something else.
     this.version = ['string', 'number'].includes(typeof version) ? String(version) : '';
     const others = Array.isArray(replays) ? replays.map(String) : [];
-    this.#replays = isStandIn ? undefined : [this.version, '', ...others];
+    this.#replays = isPlaceholder ? undefined : [this.version, '', ...others];
   }
 
   /** Whether it may apply the commands of this version. A first version takes over from none. */

@@ -82,7 +82,12 @@ export function clusterIn(path: string): StoredCluster | undefined {
   const recorded = nodes.flatMap(({ identity }) => Object.entries(identity.machines ?? {}));
   const machines = Object.fromEntries(recorded.toSorted(([, a], [, b]) => a.length - b.length));
   return {
-    options: { dataDir, nodes: cluster.names, ...recordedLimits(nodes), ...standInsFor(machines) },
+    options: {
+      dataDir,
+      nodes: cluster.names,
+      ...recordedLimits(nodes),
+      ...placeholdersFor(machines),
+    },
     codec: recordedCodec(nodes),
     format: Math.max(...nodes.map(({ identity }) => identity.format)),
     hasMachines: recorded.length > 0,
@@ -109,7 +114,7 @@ function joinedAt(path: string, node: Finding): StoredCluster {
   throw noCluster(path, 'is the directory of one node');
 }
 
-function standInsFor({ '': unnamed, ...named }: MachineNames): ClusterOptions {
+function placeholdersFor({ '': unnamed, ...named }: MachineNames): ClusterOptions {
   const urls = Object.entries(named).map(([slot, name]) => [slot, absentMachineUrl(name)]);
   return {
     machines: Object.fromEntries(urls),

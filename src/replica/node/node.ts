@@ -440,8 +440,8 @@ class Node implements Behavior {
       hasFaults: () => this.#context.space.isWaiting(supervisorId),
     };
     const hosts = Array.from(machines, ([slot, machine]) => {
-      const isStandIn = isAbsentMachine(data.machines[slot] ?? '');
-      return [slot, new MachineHost(machine, { isStandIn })] as const;
+      const isPlaceholder = isAbsentMachine(data.machines[slot] ?? '');
+      return [slot, new MachineHost(machine, { isPlaceholder })] as const;
     });
     const nodeId = data.self.id;
     const own: Incarnation = {
