@@ -51,7 +51,7 @@ export interface PendingFrame<T> extends Arrival<T> {
   heldBy: ActiveRule | 'partition' | undefined;
 }
 
-type Question<T> = (frame: PendingFrame<T>) => boolean;
+type FramePredicate<T> = (frame: PendingFrame<T>) => boolean;
 
 /** All frames that wait. */
 export class Pending<T> {
@@ -114,7 +114,7 @@ export class Pending<T> {
   }
 
   /** Schedules held frames again. Those whose time has passed are due at once. */
-  release(isReleased: Question<T>): void {
+  release(isReleased: FramePredicate<T>): void {
     for (const frame of this.#takeHeld(isReleased)) {
       frame.heldBy = undefined;
       this.#schedule(frame);
@@ -122,21 +122,21 @@ export class Pending<T> {
   }
 
   /** Takes out frames that are held. */
-  removeHeld(isRemoved: Question<T>): PendingFrame<T>[] {
+  removeHeld(isRemoved: FramePredicate<T>): PendingFrame<T>[] {
     const removed = this.#takeHeld(isRemoved);
     this.#close(removed);
     return removed;
   }
 
   /** Takes out frames that are scheduled. */
-  removeScheduled(isRemoved: Question<T>): PendingFrame<T>[] {
+  removeScheduled(isRemoved: FramePredicate<T>): PendingFrame<T>[] {
     const removed = this.#takeScheduled(isRemoved);
     this.#close(removed);
     return removed;
   }
 
   /** Holds scheduled frames. `refused` are those for which there was no room; they are gone. */
-  catch(isCaught: Question<T>): { caught: PendingFrame<T>[]; refused: PendingFrame<T>[] } {
+  catch(isCaught: FramePredicate<T>): { caught: PendingFrame<T>[]; refused: PendingFrame<T>[] } {
     const caught: PendingFrame<T>[] = [];
     const refused: PendingFrame<T>[] = [];
     for (const frame of this.#takeScheduled(isCaught).sort(bySequence)) {
@@ -188,7 +188,7 @@ export class Pending<T> {
     frame.link.scheduled += 1;
   }
 
-  #takeScheduled(isTaken: Question<T>): PendingFrame<T>[] {
+  #takeScheduled(isTaken: FramePredicate<T>): PendingFrame<T>[] {
     const taken = this.#scheduled.split((frame) => !isTaken(frame));
     for (const frame of taken) this.#forgetScheduled(frame);
     return taken;
@@ -205,7 +205,7 @@ export class Pending<T> {
     frame.link.held += 1;
   }
 
-  #takeHeld(isTaken: Question<T>): PendingFrame<T>[] {
+  #takeHeld(isTaken: FramePredicate<T>): PendingFrame<T>[] {
     const kept: PendingFrame<T>[] = [];
     const taken: PendingFrame<T>[] = [];
     for (const frame of this.#held) (isTaken(frame) ? taken : kept).push(frame);

@@ -4,7 +4,7 @@
 
 import { takeUntaken, termAt } from './log.js';
 import { advanceChange, isChangeDue } from './membership/reconfiguration.js';
-import { askForReads, isQuestionDue } from './reads/read-index.js';
+import { askForReads, isReadRequestDue } from './reads/read-index.js';
 import type { Leadership, Ready } from './ready.js';
 import { advanceCommit, areAppendsDue, sendAppends } from './replication.js';
 import { recordOwnVote } from './roles/candidate.js';
@@ -25,7 +25,7 @@ export function isReadyDue(state: RaftState): boolean {
     isHardStateNew(state) ||
     isLeadershipNew(state) ||
     state.membership !== handed.membership ||
-    isQuestionDue(state) ||
+    isReadRequestDue(state) ||
     (leadership !== undefined &&
       (areAppendsDue(state, leadership) || isChangeDue(state, leadership)))
   );

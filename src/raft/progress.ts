@@ -48,7 +48,7 @@ export interface Progress {
   /** Tick of the leader at which the peer was last heard, for CheckQuorum. */
   lastContactAt: number;
   /** The newest question for reads that the peer has answered. */
-  answeredQuestion: number;
+  ackedReadId: number;
   /** Send time of the newest heartbeat that the peer has answered, on the leader's lease clock. */
   ackedSentAt: number;
 }
@@ -87,7 +87,7 @@ export function createProgress(id: NodeId, { nextIndex, now }: ProgressStart): P
     commitSent: 0,
     transfer: undefined,
     lastContactAt: now,
-    answeredQuestion: 0,
+    ackedReadId: 0,
     ackedSentAt: Number.NEGATIVE_INFINITY,
   };
 }

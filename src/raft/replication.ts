@@ -73,7 +73,7 @@ export function sendHeartbeat(state: RaftState, peer: Progress): void {
     kind: 'heartbeat',
     leaderCommit,
     replicatedByAll: state.replicatedByAll,
-    readId: state.reads.question,
+    readId: state.reads.pendingReadId,
     sentAt: state.timers.leaseNow,
     isResting: state.leadership?.announcedAt !== undefined,
   });

@@ -76,7 +76,7 @@ interface ReadQueue {
   /** Oldest first. */
   readonly waiting: WaitingRead[];
   /** Number of the question under way; 0 if there is none. */
-  question: number;
+  pendingReadId: number;
   /** Tick in which it was asked, and the commit index of that moment. */
   askedAt: number;
   index: number;
@@ -220,7 +220,7 @@ export function createState(options: ResolvedRaftOptions): RaftState {
     votes: new Map(),
     refusals: [],
     leadership: undefined,
-    reads: { waiting: [], question: 0, askedAt: 0, index: 0 },
+    reads: { waiting: [], pendingReadId: 0, askedAt: 0, index: 0 },
     nextReadId: options.incarnation * readIdsPerIncarnation + 1,
     outbox: createOutbox(),
     handed: {

@@ -356,12 +356,12 @@ test('a late answer to an earlier run with a higher incarnation confirms no read
     node.incarnation = incarnation;
     node.restart();
     node.step(append({ term: 1 }));
-    return { readId: node.read(), question: only(node.sent(), 'read-index')[0].readId };
+    return { readId: node.read(), pendingReadId: only(node.sent(), 'read-index')[0].readId };
   };
   const [earlier, later] = [ask(9), ask(3)];
 
-  node.step(readIndexAnswer({ term: 1, readId: earlier.question, readIndex: 1 }));
-  node.step(readIndexAnswer({ term: 1, readId: later.question, readIndex: 5 }));
+  node.step(readIndexAnswer({ term: 1, readId: earlier.pendingReadId, readIndex: 1 }));
+  node.step(readIndexAnswer({ term: 1, readId: later.pendingReadId, readIndex: 5 }));
 
   t.is(node.reads.get(later.readId), 5);
 });

@@ -4,7 +4,7 @@
 
 import type { Order, OrderResult } from '../../src/lab/recording/live.js';
 import type { RecordedEvent } from '../../src/lab/recording/recording.js';
-import type { Part, Questions, Reply } from '../../src/lab/recording/store-view.js';
+import type { Part, Reply, StoreQueries } from '../../src/lab/recording/store-view.js';
 
 export interface ConnectionListeners {
   /** `isNew`: these are all events that the server remembers, and older ones are void. */
@@ -27,7 +27,7 @@ export class ServerConnection {
     return post<OrderResult>('order', order);
   }
 
-  ask<Name extends Part>(part: Name, question: Questions[Name]): Promise<Reply<Name>> {
+  ask<Name extends Part>(part: Name, question: StoreQueries[Name]): Promise<Reply<Name>> {
     return post<Reply<Name>>('store', { part, ...question });
   }
 

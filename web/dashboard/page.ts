@@ -1,6 +1,6 @@
 /** The page of a cluster: live, recorded or simulated. It knows recordings only. */
 
-import { questionAbout } from '../../src/lab/recording/consequence.js';
+import { confirmationFor } from '../../src/lab/recording/consequence.js';
 import {
   headline,
   remarksOf,
@@ -165,7 +165,7 @@ async function send(order: Order): Promise<OrderResult> {
 
 /** If the cluster is that of a program, the person has to confirm what could hurt it. */
 function isWanted(...orders: Order[]): boolean {
-  const question = isAttached && questionAbout(orders, projector.sceneAt(projector.endsAt));
+  const question = isAttached && confirmationFor(orders, projector.sceneAt(projector.endsAt));
   return !question || confirm(question);
 }
 

@@ -56,7 +56,7 @@ export interface MessengerCounters {
   readonly unhandled: number;
 }
 
-interface Question {
+interface PendingRequest {
   readonly peer: ActorId;
   readonly incarnation: number;
   readonly wait: Wait;
@@ -84,7 +84,7 @@ export const askOptions: OptionTable<{ timeoutMs: number; signal: AbortSignal | 
 export class Messenger {
   readonly #clock: Clock;
   readonly #linkTo: (peer: ActorId) => LinkWriter | undefined;
-  readonly #questions = new Map<number, Question>();
+  readonly #pendingRequests = new Map<number, PendingRequest>();
   readonly #waiting = new Map<ActorId, Answer[]>();
   #receive: ((delivered: Delivered) => void) | undefined;
   #answersWaiting = 0;
@@ -106,7 +106,7 @@ export class Messenger {
   /** What it has counted. */
   get counters(): MessengerCounters {
     return {
-      asksPending: this.#questions.size,
+      asksPending: this.#pendingRequests.size,
       answersWaiting: this.#answersWaiting,
       answersDropped: this.#answersDropped,
       unhandled: this.#unhandled,
@@ -151,9 +151,9 @@ export class Messenger {
       timeoutMs,
       clock: this.#clock,
       name: `actor ${peer}`,
-      onEnd: () => this.#questions.delete(id),
+      onEnd: () => this.#pendingRequests.delete(id),
     });
-    this.#questions.set(id, { peer, incarnation: link.destinationIncarnation, wait });
+    this.#pendingRequests.set(id, { peer, incarnation: link.destinationIncarnation, wait });
     return (await wait.promise) as AnswerTo<H, M>;
   }
 
@@ -196,9 +196,9 @@ export class Messenger {
 
   /** Rejects the pending requests to an actor that has died. */
   peerDown({ actor, incarnation }: DownNotice): void {
-    for (const question of [...this.#questions.values()]) {
-      if (question.peer !== actor || question.incarnation > incarnation) continue;
-      question.wait.reject(nodeDown(`actor ${actor}`));
+    for (const pendingRequest of [...this.#pendingRequests.values()]) {
+      if (pendingRequest.peer !== actor || pendingRequest.incarnation > incarnation) continue;
+      pendingRequest.wait.reject(nodeDown(`actor ${actor}`));
     }
   }
 
@@ -206,7 +206,7 @@ export class Messenger {
   close(error: RaftError): void {
     if (this.#closed) return;
     this.#closed = error;
-    for (const { wait } of [...this.#questions.values()]) wait.reject(error);
+    for (const { wait } of [...this.#pendingRequests.values()]) wait.reject(error);
     this.#waiting.clear();
     this.#answersWaiting = 0;
   }
@@ -220,18 +220,18 @@ export class Messenger {
   }
 
   #nextId(): number {
-    if (this.#questions.size >= asksMax) {
+    if (this.#pendingRequests.size >= asksMax) {
       throw rejected('RAFT_OVERLOADED', `${asksMax} questions are open`);
     }
     do this.#lastId = this.#lastId >= 0x7fffffff ? 1 : this.#lastId + 1;
-    while (this.#questions.has(this.#lastId));
+    while (this.#pendingRequests.has(this.#lastId));
     return this.#lastId;
   }
 
   /** Who waits for this answer, unless the question was settled before. */
   #waitOf({ correlationId, source }: Frame): Wait | undefined {
-    const question = this.#questions.get(correlationId);
-    return question?.peer === source ? question.wait : undefined;
+    const pendingRequest = this.#pendingRequests.get(correlationId);
+    return pendingRequest?.peer === source ? pendingRequest.wait : undefined;
   }
 
   #deliver(frame: Frame): void {

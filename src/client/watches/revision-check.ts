@@ -13,7 +13,7 @@ export interface CheckParts {
   readonly requests: Pick<Requests, 'clock'>;
 }
 
-export interface RevisionQuestion {
+export interface RevisionRequest {
   readonly isWanted: () => boolean;
   /** Gets a revision that no change before the question exceeds. */
   readonly onAnswer: (present: number) => void;
@@ -27,7 +27,7 @@ const againMs = 250;
  * It first sends a write that changes nothing. That keeps its place before the next writes of this
  * client, whereas a read could count them. But a full disk refuses it, so reads follow.
  */
-export function askForRevision(parts: CheckParts, question: RevisionQuestion): void {
+export function askForRevision(parts: CheckParts, question: RevisionRequest): void {
   const { writes, reads, requests } = parts;
   const { clock } = requests;
   const ask = async (send: () => Promise<CommandAnswer | WholeRead>): Promise<void> => {

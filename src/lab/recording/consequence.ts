@@ -24,7 +24,7 @@ const effects = {
  * A question about orders of one kind that are given together. `undefined` if they cannot hurt:
  * they heal, only read, or change data, for which there are other questions.
  */
-export function questionAbout(orders: readonly Order[], scene: Scene): string | undefined {
+export function confirmationFor(orders: readonly Order[], scene: Scene): string | undefined {
   const [first] = orders;
   const action = first && actionOf(first, orders.length);
   return action && `${action}? ${consequenceOf(orders, scene)}`;

@@ -9,7 +9,7 @@ export type Access = 'read' | 'write' | 'control';
 export type JobState = 'waiting' | 'delayed' | 'active' | 'failed' | 'completed';
 
 /** By the name of a part. A `from` is the `next` of the page before. */
-export interface Questions {
+export interface StoreQueries {
   readonly overview: object;
   readonly prefixes: { readonly prefix: string };
   readonly keys: { readonly prefix: string; readonly from?: string | undefined };
@@ -41,7 +41,7 @@ export interface Answers {
   readonly caches: Rows<CacheRow>;
 }
 
-export type Part = keyof Questions;
+export type Part = keyof StoreQueries;
 
 export type Reply<Name extends Part> =
   | { readonly isDone: true; readonly answer: Answers[Name] }

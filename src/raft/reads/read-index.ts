@@ -35,7 +35,7 @@ export function handleReadIndex(state: RaftState, { from, readId }: MessageOf<'r
   const { reads, options, leadership } = state;
   // What a follower still wants of an older request, its newer one asks for as well.
   const older = reads.waiting.findIndex(
-    (read) => read.from === from && read.since > reads.question,
+    (read) => read.from === from && read.since > reads.pendingReadId,
   );
   if (older >= 0) reads.waiting.splice(older, 1);
   if (leadership === undefined || reads.waiting.length >= options.readsMax) {
@@ -51,8 +51,8 @@ export function refuseRead(state: RaftState, read: Asked): void {
 }
 
 /** True when a question should be asked now. */
-export function isQuestionDue({ reads, leadership, leaderId, commitIndex }: RaftState): boolean {
-  if (reads.question > 0 || reads.waiting.length === 0) return false;
+export function isReadRequestDue({ reads, leadership, leaderId, commitIndex }: RaftState): boolean {
+  if (reads.pendingReadId > 0 || reads.waiting.length === 0) return false;
   // §8: before an entry of its own term is committed a leader does not know what is committed.
   if (leadership !== undefined) return commitIndex >= leadership.termStartIndex;
   return leaderId !== undefined;
@@ -60,9 +60,9 @@ export function isQuestionDue({ reads, leadership, leaderId, commitIndex }: Raft
 
 /** Asks for all reads that wait, if a question is due. */
 export function askForReads(state: RaftState): void {
-  if (!isQuestionDue(state)) return;
+  if (!isReadRequestDue(state)) return;
   const { reads, leadership, leaderId, timers, configuration } = state;
-  reads.question = drawReadId(state);
+  reads.pendingReadId = drawReadId(state);
   reads.askedAt = timers.now;
   reads.index = state.commitIndex;
   if (leadership !== undefined) {
@@ -72,16 +72,16 @@ export function askForReads(state: RaftState): void {
     }
     confirmReads(state);
   } else if (leaderId !== undefined) {
-    send(state, leaderId, { kind: 'read-index', readId: reads.question });
+    send(state, leaderId, { kind: 'read-index', readId: reads.pendingReadId });
   }
 }
 
 /** Leader: ends the reads whose question a quorum has answered. */
 export function confirmReads(state: RaftState): void {
   const { reads, leadership, configuration, id } = state;
-  if (leadership === undefined || reads.question === 0) return;
+  if (leadership === undefined || reads.pendingReadId === 0) return;
   const answered = quorumValue(configuration, (voter) =>
-    voter === id ? reads.question : (leadership.progress.get(voter)?.answeredQuestion ?? 0),
+    voter === id ? reads.pendingReadId : (leadership.progress.get(voter)?.ackedReadId ?? 0),
   );
   endReads(state, answered, reads.index);
 }
@@ -101,7 +101,7 @@ export function handleReadIndexResponse(
 
 /** Not a leader: asks again when the answer is overdue. */
 export function repeatOverdue({ reads, timers, options }: RaftState): void {
-  if (timers.now - reads.askedAt >= options.heartbeatTicks) reads.question = 0;
+  if (timers.now - reads.askedAt >= options.heartbeatTicks) reads.pendingReadId = 0;
 }
 
 /** Nobody will answer: ends everything that waits here. */
@@ -110,11 +110,11 @@ export function abortReads(state: RaftState): void {
 }
 
 /** Ends the reads that a question has asked for, with the index to read at or without any. */
-function endReads(state: RaftState, question: number, index: number | undefined): void {
+function endReads(state: RaftState, pendingReadId: number, index: number | undefined): void {
   const { reads, outbox } = state;
-  const left = reads.waiting.findIndex(({ since }) => since > question);
+  const left = reads.waiting.findIndex(({ since }) => since > pendingReadId);
   const ended = reads.waiting.splice(0, left < 0 ? reads.waiting.length : left);
-  if (ended.length > 0) reads.question = 0;
+  if (ended.length > 0) reads.pendingReadId = 0;
   for (const { readId, from } of ended) {
     if (from !== undefined) answer(state, { readId, from }, index);
     else if (index === undefined) outbox.readsAborted.push(readId);

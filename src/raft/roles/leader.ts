@@ -102,7 +102,7 @@ export function handleHeartbeatResponse(
   const peer = recordPeerContact(state, message.from);
   if (peer === undefined) return;
   peer.ackedSentAt = Math.max(peer.ackedSentAt, message.sentAt);
-  peer.answeredQuestion = Math.max(peer.answeredQuestion, message.readId);
+  peer.ackedReadId = Math.max(peer.ackedReadId, message.readId);
   handleReachable(peer);
   confirmReads(state);
 }

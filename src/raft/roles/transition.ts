@@ -29,7 +29,7 @@ export function becomeFollower(state: RaftState, term: number, leaderId?: NodeId
   state.role = 'follower';
   state.votes.clear();
   // The next leader, once it is known, is asked for the reads that wait.
-  if (state.leaderId !== leaderId) state.reads.question = 0;
+  if (state.leaderId !== leaderId) state.reads.pendingReadId = 0;
   state.leaderId = leaderId;
 }
 

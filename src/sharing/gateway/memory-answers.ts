@@ -16,7 +16,7 @@ import type { GatewayBounds } from './bounds.js';
 export class MemoryAnswers {
   readonly #reader: StoreReader;
   readonly #bounds: GatewayBounds;
-  readonly #questions = new BatchReader();
+  readonly #queries = new BatchReader();
   readonly #answer = new AnswerWriter();
   readonly #page = new PieceBuffer(2 ** 12);
 
@@ -30,15 +30,15 @@ export class MemoryAnswers {
    * has to answer.
    */
   answer({ bytes, start, end }: ByteRange): Uint8Array | undefined {
-    const questions = this.#questions;
+    const queries = this.#queries;
     const batch = { bytes, start: start + readHeaderBytes, end };
-    const view = bytes === questions.bytes ? questions.view : viewOf(bytes);
+    const view = bytes === queries.bytes ? queries.view : viewOf(bytes);
     if (!isOneBatch(view, batch.start, end) || bytes.readUInt32LE(start + 4) !== 0)
       return undefined;
-    questions.reset(batch);
-    questions.nextBatch();
+    queries.reset(batch);
+    queries.nextBatch();
     // An empty batch asks for the index of the log, which only a node knows.
-    if (questions.count === 0 || questions.count > this.#bounds.memoryKeysMax) return undefined;
+    if (queries.count === 0 || queries.count > this.#bounds.memoryKeysMax) return undefined;
     if (!this.#readAll()) return undefined;
     const answer = this.#answer.finish(0, this.#reader.present);
     const at = answer.start - partHeaderBytes;
@@ -49,18 +49,18 @@ export class MemoryAnswers {
 
   /** All reads must be of one revision. */
   #readAll(): boolean {
-    const questions = this.#questions;
+    const queries = this.#queries;
     let first: number | undefined;
     this.#answer.begin();
-    while (this.#answer.byteLength < this.#bounds.memoryBytesWanted && questions.nextCommand()) {
-      const isPage = questions.op === op.page;
-      if (isPage ? !this.#isOfOneKey() : questions.op !== op.get) return false;
-      const past = questions.argument(isPage ? 1 : 0);
+    while (this.#answer.byteLength < this.#bounds.memoryBytesWanted && queries.nextCommand()) {
+      const isPage = queries.op === op.page;
+      if (isPage ? !this.#isOfOneKey() : queries.op !== op.get) return false;
+      const past = queries.argument(isPage ? 1 : 0);
       if (first === undefined && !(past >= 0 && this.#reader.begin(past))) return false;
       first ??= past;
       if (past !== first) return false;
-      this.#reader.isForPresent = isPage && questions.argument(2) !== 0;
-      const length = this.#reader.copy(questions, questions.keyStart, questions.keyEnd);
+      this.#reader.isForPresent = isPage && queries.argument(2) !== 0;
+      const length = this.#reader.copy(queries, queries.keyStart, queries.keyEnd);
       if (length < isAbsent) return false;
       if (isPage) this.#addPage(length);
       else if (length === isAbsent) this.#answer.push(outcome.absent);
@@ -73,15 +73,15 @@ export class MemoryAnswers {
    * Whether a page is that of `entry`: its span ends before its first key with a zero behind it.
    */
   #isOfOneKey(): boolean {
-    const { bytes, flags, keyStart, keyEnd, valueEnd } = this.#questions;
+    const { bytes, flags, keyStart, keyEnd, valueEnd } = this.#queries;
     const isPlain = (flags & ~(commandFlag.asciiKey | commandFlag.hasArguments)) === 0;
-    if (!isPlain || !(this.#questions.argument(0) >= 1)) return false;
+    if (!isPlain || !(this.#queries.argument(0) >= 1)) return false;
     if (valueEnd - keyEnd !== keyEnd - keyStart + 1 || bytes[valueEnd - 1] !== 0) return false;
     return bytes.compare(bytes, keyEnd, valueEnd - 1, keyStart, keyEnd) === 0;
   }
 
   #addPage(valueBytes: number): void {
-    const { bytes, keyStart: start, keyEnd: end } = this.#questions;
+    const { bytes, keyStart: start, keyEnd: end } = this.#queries;
     const page = this.#page;
     page.at = 0;
     if (valueBytes !== isAbsent) {

@@ -29,7 +29,7 @@ export interface ReadTime {
 
 export class Queries {
   readonly #state: State;
-  readonly #questions = new BatchReader();
+  readonly #queries = new BatchReader();
   readonly #answer = new AnswerWriter(readBytesMax);
 
   constructor(state: State) {
@@ -43,7 +43,7 @@ export class Queries {
     if (contents.records.leased.nextDeadlineMs > askedMs) return false;
     // `answer` refuses what is malformed.
     if (!isOneBatch(viewOf(request.bytes), request.start, request.end)) return false;
-    const reader = this.#questions;
+    const reader = this.#queries;
     reader.reset(request);
     reader.nextBatch();
     while (reader.nextCommand()) if (touchesDueKey(this.#state, reader, askedMs)) return true;
@@ -57,7 +57,7 @@ export class Queries {
     bytesWanted: number = readBytesMax,
     clock?: ReadTime,
   ): ByteRange {
-    const reader = this.#questions;
+    const reader = this.#queries;
     reader.reset(request);
     if (!reader.nextBatch()) throw new RaftError('RAFT_BROKEN_INVARIANT', 'an empty request');
     this.#answer.begin();

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import test from 'ava';
 import { Confirmation } from '../../../src/cli/commands/top/confirmation.js';
-import { NodeQuestion } from '../../../src/cli/commands/top/node-question.js';
+import { NodePrompt } from '../../../src/cli/commands/top/node-question.js';
 import { orderOf } from '../../../src/cli/commands/top/top.js';
 import { TopView } from '../../../src/cli/commands/top/top-view.js';
 import { Screen, type ScreenStreams } from '../../../src/cli/terminal/screen.js';
@@ -182,7 +182,7 @@ test('keys add nodes, and a number means a row of the table as it is now', (t) =
 });
 
 test('a node is removed, replaced or promoted only after its name and Enter', (t) => {
-  const question = new NodeQuestion();
+  const question = new NodePrompt();
   const type = (keys: string): unknown[] => [...keys].flatMap((key) => question.press(key) ?? []);
 
   t.false(question.takes('q'));

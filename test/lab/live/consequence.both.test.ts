@@ -5,7 +5,7 @@ import { createCluster } from '../../../src/index.js';
 import { Broadcaster } from '../../../src/lab/live/broadcaster.js';
 import { Controls } from '../../../src/lab/live/controls.js';
 import { faultsOf } from '../../../src/lab/live/faults-in-force.js';
-import { questionAbout } from '../../../src/lab/recording/consequence.js';
+import { confirmationFor } from '../../../src/lab/recording/consequence.js';
 import { leadersOf } from '../../../src/lab/recording/headline.js';
 import { Projector } from '../../../src/lab/recording/scene.js';
 import { directoryOf } from '../../support/directory.js';
@@ -43,8 +43,8 @@ test('the question before a fault says whether the writes stop, wait or go on', 
   ];
   const cures = [{ order: 'heal' }, { order: 'restart', node: 'n1' }, { order: 'pace', hopMs: 0 }];
 
-  for (const [scene, orders, expected] of cases) t.regex(questionAbout(orders, scene), expected);
-  for (const order of cures) t.is(questionAbout([order], sceneOf(three)), undefined);
+  for (const [scene, orders, expected] of cases) t.regex(confirmationFor(orders, scene), expected);
+  for (const order of cures) t.is(confirmationFor([order], sceneOf(three)), undefined);
 });
 
 for (let seed = 1; seed <= trials(4, 12); seed += 1) {
@@ -77,7 +77,7 @@ for (let seed = 1; seed <= trials(4, 12); seed += 1) {
         ...['full', 'failing'].map((fault) => ({ order: 'disk', node, fault })),
         ...(other === node ? [] : [{ order: 'link', between: [node, other], fault: 'cut' }]),
       ]);
-      question = questionAbout([order], scene());
+      question = confirmationFor([order], scene());
       t.log(question);
       t.like(await controls.carryOut(order), { isDone: true });
     }

@@ -33,8 +33,8 @@ export const clients: readonly Exhibit[] = [
     edits: [
       {
         file: 'raft/roles/leader.js',
-        find: 'peer.answeredQuestion = Math.max(peer.answeredQuestion, message.readId);',
-        replace: 'peer.answeredQuestion = state.reads.question;',
+        find: 'peer.ackedReadId = Math.max(peer.ackedReadId, message.readId);',
+        replace: 'peer.ackedReadId = state.reads.question;',
       },
     ],
   },
@@ -47,7 +47,7 @@ export const clients: readonly Exhibit[] = [
       {
         file: 'raft/reads/read-index.js',
         find: 'endReads(state, answered, reads.index);',
-        replace: 'endReads(state, reads.question, reads.index);',
+        replace: 'endReads(state, reads.pendingReadId, reads.index);',
       },
     ],
   },

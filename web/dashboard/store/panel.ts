@@ -1,11 +1,11 @@
 /** One part of the view of the store: it asks its question again and again, and has pages. */
 import type { StoreOrder } from '../../../src/lab/recording/live.js';
-import type { Answers, Part, Questions, Reply } from '../../../src/lab/recording/store-view.js';
+import type { Answers, Part, Reply, StoreQueries } from '../../../src/lab/recording/store-view.js';
 import { element, make, makeButton, put } from '../elements.js';
 
 export type Ask = <Name extends Part>(
   part: Name,
-  question: Questions[Name],
+  question: StoreQueries[Name],
 ) => Promise<Reply<Name>>;
 
 /** What the panels need of the page. */
@@ -20,7 +20,7 @@ export interface StoreContext {
 export interface PanelPlan<Name extends Part> {
   readonly part: Name;
   /** `undefined`: there is nothing to ask now. */
-  readonly question: () => Questions[Name] | undefined;
+  readonly question: () => StoreQueries[Name] | undefined;
   /** Returns a remark for below the table. */
   readonly show: (answer: Answers[Name], page: { readonly isFirst: boolean }) => string;
 }

@@ -1,5 +1,5 @@
 /** Asks before a fault in the cluster of a program, which one stray key must not stop. */
-import { questionAbout } from '../../../lab/recording/consequence.js';
+import { confirmationFor } from '../../../lab/recording/consequence.js';
 import type { Order } from '../../../lab/recording/live.js';
 import type { Scene } from '../../../lab/recording/scene.js';
 
@@ -10,7 +10,7 @@ export class Confirmation {
 
   /** Returns the order if it needs no question. */
   ask(order: Order, scene: Scene): Order | undefined {
-    this.line = questionAbout([order], scene);
+    this.line = confirmationFor([order], scene);
     this.#order = order;
     return this.line === undefined ? order : undefined;
   }

@@ -12,7 +12,7 @@ const backKeys = ['\u007f', '\b'];
 const escapeKey = '\u001b';
 const nameLengthMax = 200;
 
-export class NodeQuestion {
+export class NodePrompt {
   #question: (typeof questions)[keyof typeof questions] | undefined;
   #typed: string[] = [];
 

@@ -19,7 +19,7 @@ import { attach, controlFlag } from '../../running-cluster.js';
 import { Screen } from '../../terminal/screen.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { Confirmation } from './confirmation.js';
-import { NodeQuestion } from './node-question.js';
+import { NodePrompt } from './node-question.js';
 import { TopView, wrapped } from './top-view.js';
 
 const options = {
@@ -119,11 +119,11 @@ async function show(
   const quitting = new AbortController();
   const ending = AbortSignal.any([signal, quitting.signal]);
   let refusal = '';
-  const question = new NodeQuestion();
+  const question = new NodePrompt();
   const confirmation = new Confirmation();
   const draw = (): void => {
     const { columns } = screen.size;
-    const usual = question.line ? questionHelp : carryOut ? help : readOnlyHelp;
+    const usual = question.line ? promptHelp : carryOut ? help : readOnlyHelp;
     const offered = confirmation.line ? confirmationHelp : usual;
     const keys = wrapped(offered, { columns, gap: '   ' }).map(stdout.colours.dim);
     const said = wrapped(printable(confirmation.line ?? question.line ?? refusal).split(' '), {
@@ -172,7 +172,7 @@ const help = [
   'q quit',
 ];
 
-const questionHelp = ['type its name, and press Enter', 'Escape cancels'];
+const promptHelp = ['type its name, and press Enter', 'Escape cancels'];
 
 const confirmationHelp = ['y does it', 'any other key cancels'];
 

@@ -2,7 +2,7 @@
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { systemClock } from '../../../base/time/clock.js';
 import { cacheNamesFrom, cacheOverviewOf } from '../../../features/cache/overview.js';
-import type { Answers, CacheRow, Questions } from '../../recording/store-view.js';
+import type { Answers, CacheRow, StoreQueries } from '../../recording/store-view.js';
 import { Growth } from './growth.js';
 import { KeptAnswers } from './kept-answers.js';
 
@@ -13,7 +13,7 @@ export class CacheBrowser {
   readonly #rows = new KeptAnswers<CacheRow>();
   readonly #growth = new Growth();
 
-  async page(store: BalsaStore, { from }: Questions['caches']): Promise<Answers['caches']> {
+  async page(store: BalsaStore, { from }: StoreQueries['caches']): Promise<Answers['caches']> {
     const names: string[] = [];
     for await (const name of cacheNamesFrom(store, from)) if (names.push(name) > cachesMax) break;
     const rows = names.slice(0, cachesMax).map((name) => {

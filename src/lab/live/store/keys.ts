@@ -14,7 +14,7 @@ import {
 } from '../../../features/queue/keys.js';
 import { nameBelow } from '../../../features/shared/names.js';
 import type { Reports } from '../../../status/status.js';
-import type { Answers, KeyRow, PrefixRow, Questions } from '../../recording/store-view.js';
+import type { Answers, KeyRow, PrefixRow, StoreQueries } from '../../recording/store-view.js';
 import type { LiveStore } from '../live-cluster.js';
 import { KeptAnswers } from './kept-answers.js';
 import type { NodeReports } from './node-reports.js';
@@ -52,7 +52,7 @@ export class KeyBrowser {
     return { rows: all.filter(({ keys }) => keys > 0) };
   }
 
-  async page({ prefix, from = '' }: Questions['keys']): Promise<Answers['keys']> {
+  async page({ prefix, from = '' }: StoreQueries['keys']): Promise<Answers['keys']> {
     const { rows, next } = await this.#list(prefix, from);
     const shown = rows.map(async (facts): Promise<KeyRow> => {
       const key = keyOfBytes(facts.key);

@@ -8,9 +8,9 @@ import { queueOverviewOf, schedulesOf } from '../../../features/queue/overview.j
 import type {
   Answers,
   JobRow,
-  Questions,
   QueueRow,
   ScheduleRow,
+  StoreQueries,
   ValueText,
 } from '../../recording/store-view.js';
 import type { Growth } from './growth.js';
@@ -24,7 +24,7 @@ const errorLengthMax = 300;
 
 export async function queuesOf(
   { store, growth }: { readonly store: BalsaStore; readonly growth: Growth },
-  { from }: Questions['queues'],
+  { from }: StoreQueries['queues'],
 ): Promise<Answers['queues']> {
   const names: string[] = [];
   for await (const name of namesFrom(store, from)) if (names.push(name) > queuesMax) break;
@@ -39,7 +39,7 @@ export async function queuesOf(
 /** A cursor is the place of a queue in the question, a slash, and the name of a schedule. */
 export async function schedulePageOf(
   store: BalsaStore,
-  { queues, from = '0/' }: Questions['schedules'],
+  { queues, from = '0/' }: StoreQueries['schedules'],
 ): Promise<Answers['schedules']> {
   const start = Number.parseInt(from, 10);
   const rows: ScheduleRow[] = [];
@@ -57,7 +57,7 @@ export async function schedulePageOf(
 
 export async function jobsOf(
   store: BalsaStore,
-  { queue, state, from, reverse = false }: Questions['jobs'],
+  { queue, state, from, reverse = false }: StoreQueries['jobs'],
 ): Promise<Answers['jobs']> {
   const page = { limit: jobsMax, after: from, reverse };
   const { jobs, next } = await openQueue<unknown>(store, queue).jobs(state, page);

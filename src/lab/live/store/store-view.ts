@@ -12,7 +12,7 @@ import {
 import { anyStateOption } from '../../../features/queue/options.js';
 import { workersOf } from '../../../features/queue/overview.js';
 import { nameOption } from '../../../features/shared/arguments.js';
-import type { Answers, Overview, Part, Questions, Reply } from '../../recording/store-view.js';
+import type { Answers, Overview, Part, Reply, StoreQueries } from '../../recording/store-view.js';
 import { ownReads } from '../calls.js';
 import type { LiveCluster } from '../live-cluster.js';
 import { anyText } from '../orders.js';
@@ -26,7 +26,7 @@ import { jobsOf, queuesOf, schedulePageOf } from './queues.js';
 const prefix = { ...anyText, default: '' };
 const from = optional(anyText);
 
-const tables: { readonly [Name in Part]: OptionTable<Required<Questions[Name]>> } = {
+const tables: { readonly [Name in Part]: OptionTable<Required<StoreQueries[Name]>> } = {
   overview: {},
   prefixes: { prefix },
   keys: { prefix, from },
@@ -39,7 +39,9 @@ const tables: { readonly [Name in Part]: OptionTable<Required<Questions[Name]>> 
   caches: { from },
 };
 
-type Readers = { readonly [Name in Part]: (question: Questions[Name]) => Promise<Answers[Name]> };
+type Readers = {
+  readonly [Name in Part]: (question: StoreQueries[Name]) => Promise<Answers[Name]>;
+};
 
 export class StoreView {
   readonly #readers: Readers;

@@ -80,14 +80,14 @@ export async function sharingInFreshModule(
   url: string,
   script: Script,
 ): Promise<string | undefined> {
-  const { rounds, questions } = script;
+  const { rounds, queries } = script;
   let bytes = 0;
   const commands = rounds.flat().filter((command) => {
     bytes += command.bytes.length;
     return bytes <= commandBytesMax;
   });
   const look = (): Promise<Difference | undefined> =>
-    observe(url, commands, questions).then((seen) => firstDifference(seen, commands, questions));
+    observe(url, commands, queries).then((seen) => firstDifference(seen, commands, queries));
   const first = await look();
   // Its clocks stand still. A difference from another source, such as a UUID, does not repeat.
   const second = first && (await look());
@@ -100,11 +100,11 @@ export async function sharingInFreshModule(
 async function observe(
   url: string,
   commands: Command[],
-  questions: readonly Buffer[],
+  queries: readonly Buffer[],
 ): Promise<Seen> {
   const input = serialize({
     commands: commands.map(({ bytes, reply: _, ...rest }) => ({ ...rest, value: decode(bytes) })),
-    questions: questions.map(decode),
+    queries: queries.map(decode),
   });
   const body = `const [url, input] = ${JSON.stringify([url, input.toString('base64')])};${program}`;
   const preloads = Preloads.ofThisThread();
@@ -122,7 +122,7 @@ interface Difference {
 function firstDifference(
   seen: Seen,
   commands: Command[],
-  questions: readonly Buffer[],
+  queries: readonly Buffer[],
 ): Difference | undefined {
   const [before, again, after] = seen.idle;
   const [first, second] = seen.runs;
@@ -130,9 +130,7 @@ function firstDifference(
   if (last === undefined) return undefined;
   const idle = `An instance gets no command. Another one is after ${applyText(last)}.\nThen`;
   const next = `A second instance applies the same commands, up to ${applyText(last)}.\nThen`;
-  const steady = [...questions.entries()].filter(
-    ([at]) => !differenceOf('', again[at], before[at]),
-  );
+  const steady = [...queries.entries()].filter(([at]) => !differenceOf('', again[at], before[at]));
   return [
     ...steady.map(([at, one]) => differenceOf(`${idle} ${queryText(one)}`, after[at], before[at])),
     ...commands.map((one, at) =>

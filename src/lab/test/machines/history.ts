@@ -29,7 +29,7 @@ export class MachineHistory {
   /** In the order of the log, each once. */
   readonly commands: Command[] = [];
   /** Each once, by their checksums. */
-  readonly questions: Map<number, Buffer> = new Map();
+  readonly queries: Map<number, Buffer> = new Map();
   /** The first difference between two nodes, and the last command before it. */
   divergence: { readonly command: Command | undefined; readonly text: string } | undefined;
   /** Whether two nodes have serialized one state to different bytes. */
@@ -52,7 +52,7 @@ export class MachineHistory {
   /** The same for two seeds in which the machine has done the same. */
   get checksum(): number {
     const parts = this.commands.flatMap(({ bytes, reply }) => [bytes, reply]);
-    return [...parts, ...this.questions.values()].reduce((sum, part) => crc32(part, sum), 0);
+    return [...parts, ...this.queries.values()].reduce((sum, part) => crc32(part, sum), 0);
   }
 
   /** Creates the state machine of a node, in a wrapper that records its calls. */
@@ -82,7 +82,7 @@ export class MachineHistory {
       },
       query: (question: Value) => {
         const bytes = valueToBytes(question);
-        this.questions.set(crc32(bytes), bytes);
+        this.queries.set(crc32(bytes), bytes);
         // A query may return a random result to the test, so its numbers must repeat with the seed.
         return machine.query(question);
       },

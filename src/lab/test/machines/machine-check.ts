@@ -111,7 +111,7 @@ export class MachineCheck {
     prng: Prng,
     seed: 'passed' | 'failed',
   ): Promise<RaftError | undefined> {
-    const { commands, questions, checksum, divergence } = history;
+    const { commands, queries, checksum, divergence } = history;
     if (history.hasTwoForms) {
       this.#warn(
         'v8.serialize gives different bytes for equal states',
@@ -130,7 +130,7 @@ export class MachineCheck {
     const mistake = await this.#firstMistake(history, comparable, maker);
     this.#hasFailed ||= mistake !== undefined;
     const isComplete =
-      script.rounds.length > commands.length && script.questions.length >= questions.size;
+      script.rounds.length > commands.length && script.queries.length >= queries.size;
     // Clock offsets and random numbers vary with the seed, so the same history may fail next time.
     if (isComplete && this.#usedInputs.size === 0) this.#passed.add(checksum);
     return mistake;

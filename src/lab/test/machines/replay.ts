@@ -21,7 +21,7 @@ export interface Script {
   readonly rounds: readonly (readonly Command[])[];
   /** Some commands once more. Their results show what the last round has left behind. */
   readonly repeats: readonly Command[];
-  readonly questions: readonly Buffer[];
+  readonly queries: readonly Buffer[];
   /** A number in [0, 1) that varies the trials' clock offsets from seed to seed. */
   readonly jitter: number;
 }
@@ -84,7 +84,7 @@ export class Replay {
   }
 
   compareStates(): void {
-    for (const one of this.script.questions) this.expectAnswer(one, this.control.query(one));
+    for (const one of this.script.queries) this.expectAnswer(one, this.control.query(one));
     this.expectSnapshot(this.control.snapshot());
   }
 

@@ -7,7 +7,7 @@ import { Instance, type Maker } from './instance.js';
 import type { Script } from './replay.js';
 
 const roundsMax = 32;
-const questionsMax = 16;
+const queriesMax = 16;
 const repeatsMax = 16;
 /** The states that one trial compares have about so many bytes together. */
 const comparedBytes = 2 ** 20;
@@ -26,13 +26,13 @@ export function scriptOf(history: MachineHistory, stateBytes: number, prng: Prng
     .filter(({ reply }) => reply !== 'throws')
     .slice(-repeatsMax)
     .map((command, at) => ({ ...command, index: index + 1 + at, nowMs, draws: [] }));
-  const asked = [...history.questions.values()];
-  const questions = sample(asked, Math.min(questionsMax, affordable), prng, kindOf);
+  const asked = [...history.queries.values()];
+  const queries = sample(asked, Math.min(queriesMax, affordable), prng, kindOf);
   // Many machines have one answer for any question. Others throw, and do so on both instances.
   return {
     rounds,
     repeats,
-    questions: asked.length > 0 ? questions : [valueToBytes(undefined)],
+    queries: asked.length > 0 ? queries : [valueToBytes(undefined)],
     jitter: prng.next(),
   };
 }
@@ -45,27 +45,24 @@ export function withComparableQueries(script: Script, maker: Maker): Script {
   const one = new Instance(maker);
   if (!one.environment.hasDrawnRandom) return script;
   const other = new Instance(maker);
-  let { questions } = script;
+  let { queries } = script;
   for (const round of script.rounds) {
     for (const command of round) {
       one.apply(command);
       // From here on, a difference could be a mistake in `apply`.
-      if (one.environment.hasDrawnRandom) return { ...script, questions };
+      if (one.environment.hasDrawnRandom) return { ...script, queries };
       other.apply(command);
     }
-    questions = questions.filter(
+    queries = queries.filter(
       (question) => compareReplies(one.query(question), other.query(question)) === 'equal',
     );
   }
-  return { ...script, questions };
+  return { ...script, queries };
 }
 
 /** The kinds of commands and questions that a seed has had. */
-export function kindsOf({ commands, questions }: MachineHistory): string[] {
-  return [
-    ...commands.map(kindOfCommand),
-    ...[...questions.values()].map((one) => `?${kindOf(one)}`),
-  ];
+export function kindsOf({ commands, queries }: MachineHistory): string[] {
+  return [...commands.map(kindOfCommand), ...[...queries.values()].map((one) => `?${kindOf(one)}`)];
 }
 
 /** One of each kind comes first, so that a thousand alike do not hide a rare one. */

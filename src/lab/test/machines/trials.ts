@@ -80,7 +80,7 @@ export const trials: readonly Trial[] = [
   {
     mistake: 'query changes the state',
     advice: 'Only one node runs a query. Make the change in a command, or on a copy.',
-    run: answerQuestions,
+    run: answerQueries,
   },
   { ...lateChange, varies: 'timer', run: (replay) => runCallbacks(replay, { restores: false }) },
   {
@@ -108,7 +108,7 @@ export const trials: readonly Trial[] = [
 /** Returns false if the trial proves nothing, because an idle instance is not stable anyway. */
 export function stayIdle(replay: Replay): boolean {
   const { subject, script } = replay;
-  const answers = script.questions.map((question) => [question, subject.query(question)] as const);
+  const answers = script.queries.map((question) => [question, subject.query(question)] as const);
   const blank = subject.snapshot();
   // A query that changes the state is the mistake of another trial.
   const isSteady =
@@ -173,18 +173,18 @@ async function runCallbacks(replay: Replay, { restores }: { restores: boolean })
   replay.apply(script.repeats);
 }
 
-function answerQuestions(replay: Replay): void {
+function answerQueries(replay: Replay): void {
   const { script, subject, control } = replay;
   for (const round of script.rounds) {
     replay.apply(round);
     const state = control.snapshot();
-    for (const question of script.questions) {
+    for (const question of script.queries) {
       replay.event = `An instance answers ${queryText(question)} ${replay.place}.`;
       const answer = subject.query(question);
       replay.expectSnapshot(state);
       replay.expectAnswer(question, answer);
     }
-    replay.event = `An instance answers ${script.questions.map(queryText).join(', ')} between its commands.`;
+    replay.event = `An instance answers ${script.queries.map(queryText).join(', ')} between its commands.`;
   }
   replay.compareStates();
   replay.apply(script.repeats);
