@@ -74,7 +74,7 @@ export class BudgetShare {
   }
 
   /** `ownBytes` are counted already, and belong to the call that asks. */
-  hasRoom(ownBytes: number): boolean {
+  hasCapacity(ownBytes: number): boolean {
     if (this.#bytes + this.#heapBytes - ownBytes < stepBytes) return true;
     const { bytes, heapBytes } = ofThread[this.#kind];
     if (heapBytes >= heapFactor * this.#wholeBytes) return false;

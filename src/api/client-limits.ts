@@ -36,7 +36,7 @@ export class OutstandingBytes {
   /** Throws `RAFT_OVERLOADED` if a limit is reached. So a call that is alone always passes. */
   admit(ownBytes = 0): void {
     const share = this.#share;
-    if (share !== undefined && !share.hasRoom(ownBytes)) {
+    if (share !== undefined && !share.hasCapacity(ownBytes)) {
       this.#refusal ??= tooManyBytes(share.bytesMax, ofProcess);
     } else if (this.#bytes - ownBytes >= this.#bytesMax) {
       this.#refusal ??= tooManyBytes(this.#bytesMax, '');

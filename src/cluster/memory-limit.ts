@@ -75,7 +75,7 @@ export function storeBytesOf(
   const leastBytes = leastBytesOf(options, limitBytes, size);
   // A burst is short. If it meets a full store at its peak, it takes half its room from the program.
   const callBytes = Math.min(callBytesFor(limitBytes), leastBytes) / 2;
-  const bytes = (roomOf(options, limitBytes, size) - callBytes) / size / copiesOf(options);
+  const bytes = (capacityOf(options, limitBytes, size) - callBytes) / size / copiesOf(options);
   return Math.max(leastBytes, wholeMebibytes(bytes));
 }
 
@@ -86,7 +86,7 @@ export function callBytesOf(
   storeBytes: number = Infinity,
 ): number {
   const size = options.nodes.length;
-  const freeBytes = roomOf(options, limitBytes, size) - size * copiesOf(options) * storeBytes;
+  const freeBytes = capacityOf(options, limitBytes, size) - size * copiesOf(options) * storeBytes;
   const bytes = Math.max(leastBytesOf(options, limitBytes, size), wholeMebibytes(freeBytes));
   return Math.min(callBytesFor(limitBytes), bytes);
 }
@@ -132,7 +132,7 @@ export function assertMemoryForNodes(
 }
 
 /** What the stores of all nodes and the calls in flight may have together. */
-function roomOf(options: Sizes, limitBytes: number, size: number): number {
+function capacityOf(options: Sizes, limitBytes: number, size: number): number {
   const { dataDir, logBytesMax, historyBytesMax, entryBytesMax } = options;
   // The rings between nodes start again when they are empty, so they mostly hold a few entries.
   const ringBytes = size > 1 ? 10 * entryBytesMax : 0;

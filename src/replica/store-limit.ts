@@ -8,7 +8,7 @@
  * store always takes `bytesMin`.
  */
 import {
-  commandRoomOf,
+  commandCapacityOf,
   costOfKeys,
   keyMemoryBytes,
   type Quota,
@@ -34,8 +34,8 @@ export class StoreLimit {
   /** The bytes at which the store is full, if only its custom machines grow. */
   fullBytes = 0;
   /** The separate space for the records of commands. */
-  commandRoomBytes = 0;
-  /** The part of `byteLength` that is in `commandRoomOf`, and does not count. */
+  commandCapacityBytes = 0;
+  /** The part of `byteLength` that is in `commandCapacityOf`, and does not count. */
   exemptBytes = 0;
   /** What the last `measure` has returned. */
   ratio = 0;
@@ -63,8 +63,8 @@ export class StoreLimit {
     const isTight =
       limits.storeBytesBySize !== undefined || records.memory.shared.maxByteLength < memoryBytesMax;
     const { commandBytes } = records.once;
-    this.commandRoomBytes = commandRoomOf(bytesMax, { isTight });
-    this.exemptBytes = Math.min(commandBytes, this.commandRoomBytes);
+    this.commandCapacityBytes = commandCapacityOf(bytesMax, { isTight });
+    this.exemptBytes = Math.min(commandBytes, this.commandCapacityBytes);
     const excessBytes = commandBytes - this.exemptBytes;
     const byteLength = machine.byteLength - this.exemptBytes;
     const keysBytes = records.countedBytes + costOfKeys(keyBytes, records);
@@ -75,8 +75,8 @@ export class StoreLimit {
     const least = lowered(bytesMin, excessBytes + otherBytes);
     const most = keyBytes === 0 ? least : Math.max(least, lowered(bytesMax, costBytes));
     this.quota = { bytesMax: most, keyBytes, bytesMin: least };
-    const roomBytes = (bytesMax - keysBytes - costBytes) / heapFactor;
-    this.fullBytes = keyBytes === 0 ? bytesMin : Math.max(bytesMin, byteLength + roomBytes);
+    const availableBytes = (bytesMax - keysBytes - costBytes) / heapFactor;
+    this.fullBytes = keyBytes === 0 ? bytesMin : Math.max(bytesMin, byteLength + availableBytes);
     const leastShare = byteLength / bytesMin;
     const share = keyBytes === 0 ? leastShare : (keysBytes + costBytes) / bytesMax;
     this.ratio = Math.min(leastShare, share);
@@ -99,7 +99,7 @@ export class StoreLimit {
     const { byteLength, commandBytes } = this.#options.machine.records.once;
     const totalBytes = byteLength + limit.overheadBytes;
     const availableBytes = Math.max(0, limit.freeBytes + totalBytes - this.exemptBytes);
-    const growth = (availableBytes + this.commandRoomBytes) / totalBytes;
+    const growth = (availableBytes + this.commandCapacityBytes) / totalBytes;
     // Only the bytes of commands can use the separate space.
     const otherBytes = totalBytes - commandBytes;
     return otherBytes === 0 ? growth : Math.min(growth, availableBytes / otherBytes);

@@ -139,12 +139,12 @@ export class UsageMonitor {
     const { machine, raft, usage } = this.#options;
     if (this.#hasReportedOnceRecords || raft.role !== 'leader' || !usage?.onWarning) return false;
     const { count, byteLength } = machine.records.once;
-    const { onceGrowth, exemptBytes, commandRoomBytes } = this.limit;
+    const { onceGrowth, exemptBytes, commandCapacityBytes } = this.limit;
     const byBytes = Math.floor(count * onceGrowth);
     const byKeys = machine.settings.keysMax - machine.size + count;
     // A store that other data fills leaves little space for records, but they are not the cause.
     const hasManyBytes =
-      isOnceShare(this.onceBytes, this.storeBytes) || 2 * exemptBytes >= commandRoomBytes;
+      isOnceShare(this.onceBytes, this.storeBytes) || 2 * exemptBytes >= commandCapacityBytes;
     const isDue =
       (2 * count >= byBytes && hasManyBytes) ||
       (2 * count >= byKeys && isOnceShare(count, machine.size));

@@ -69,7 +69,7 @@ export function withReserve(storeBytesMax: number): number {
  * The room that the records of commands have beside a store. It `isTight` under a limit on memory
  * or address space.
  */
-export function commandRoomOf(
+export function commandCapacityOf(
   storeBytesMax: number,
   { isTight }: { readonly isTight: boolean },
 ): number {

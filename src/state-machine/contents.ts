@@ -5,7 +5,7 @@
 import { type ByteRange, copyBytes } from '../protocol/bytes.js';
 import type { BatchReader } from '../protocol/command.js';
 import { firstDeadlineId } from '../protocol/entry.js';
-import { commandRoomOf, costOfKeys, noQuota, type Quota } from './capacity.js';
+import { commandCapacityOf, costOfKeys, noQuota, type Quota } from './capacity.js';
 import { type KeyBounds, Records } from './keys/records.js';
 import { LeaseTable } from './leases/lease-table.js';
 import type { Address, Pages } from './memory/memory.js';
@@ -68,8 +68,8 @@ export class Contents {
   /** About how many bytes of the records of commands are no cause of a full store. */
   get exemptBytes(): number {
     const { bytesMax, keyBytes, isOverdrawn } = this.quota;
-    const roomBytes = isOverdrawn ? 0 : commandRoomOf(bytesMax, { isTight: keyBytes > 0 });
-    return Math.min(this.records.once.commandBytes, roomBytes);
+    const availableBytes = isOverdrawn ? 0 : commandCapacityOf(bytesMax, { isTight: keyBytes > 0 });
+    return Math.min(this.records.once.commandBytes, availableBytes);
   }
 
   /** Makes a number the `result`. Its bytes stay until the next one. */

@@ -20,7 +20,7 @@ import { doPlainSet } from './commands/plain-set.js';
 import { trackReserve } from './commands/reserve.js';
 import { expire, nextEndMs } from './expiry.js';
 import type { Publisher } from './publisher.js';
-import { AnswerMeter, roomFor } from './sessions/deferral.js';
+import { AnswerMeter, capacityFor } from './sessions/deferral.js';
 import { assertNeedsNoNote } from './sessions/deferral-notes.js';
 import { RecentCauses } from './sessions/recent-causes.js';
 import type { Session } from './sessions/session.js';
@@ -180,8 +180,9 @@ export class EntryApplier {
     this.causes = entry.answer && this.#recentCauses.recall(batch);
     if (entry.answer !== undefined) return this.#publisher.publish();
     entry.revision = contents.records.revision;
-    const room = entry.session ? roomFor(entry.session, batch, this.#state) : Infinity;
-    entry.meter = room < Infinity ? new AnswerMeter(this.#state, this.#answer, room) : undefined;
+    const capacity = entry.session ? capacityFor(entry.session, batch, this.#state) : Infinity;
+    entry.meter =
+      capacity < Infinity ? new AnswerMeter(this.#state, this.#answer, capacity) : undefined;
     // All nodes know by themselves that a batch waits behind a deferred one.
     if (machines.size === 0 || entry.session?.isDeferred !== false) entry.note = 'never';
     else {

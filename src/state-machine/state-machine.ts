@@ -39,7 +39,7 @@ import {
 import { Publisher } from './publisher.js';
 import { timesLeft } from './queries/lease-queries.js';
 import { Queries, type ReadTime } from './queries/query.js';
-import { RoomNote } from './room/room-note.js';
+import { FullStoreHint } from './room/room-note.js';
 import { DeferralNotes } from './sessions/deferral-notes.js';
 import { SessionTable } from './sessions/session-table.js';
 import { type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.js';
@@ -78,7 +78,7 @@ export class StateMachine {
   readonly #publisher: Publisher;
   readonly #applier: EntryApplier;
   readonly #queries: Queries;
-  readonly #roomNote = new RoomNote();
+  readonly #fullStoreHint = new FullStoreHint();
   /** What is being restored, in the same memory. */
   #coming: Contents | undefined;
 
@@ -139,7 +139,7 @@ export class StateMachine {
     const { causes } = this.#applier;
     const { hasRefused } = this.#state;
     if (!hasRefused && causes === undefined) return answer;
-    const note = hasRefused ? [this.#roomNote.of(this.#state, this.byteLength)] : [];
+    const note = hasRefused ? [this.#fullStoreHint.of(this.#state, this.byteLength)] : [];
     return Buffer.concat([answer, ...note, ...(causes ?? [])]);
   }
 

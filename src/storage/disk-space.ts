@@ -201,14 +201,14 @@ export class DiskSpace implements DiskUsage {
   }
 
   /** Call it with the `maintain` of the storage. True if a segment may have become useless. */
-  maintain({ mayTakeRoom }: { mayTakeRoom: boolean }): boolean {
+  maintain({ mayUseSpace }: { mayUseSpace: boolean }): boolean {
     if (this.isExhausted && this.#ask() > this.#freeBytesAtRefusal + mebi) {
       this.#exhaustedCalls = 0;
       this.#owner.useLog(({ spare }) => spare.endPause());
     }
     if (this.isExhausted) this.#exhaustedCalls -= 1;
     if (this.segments.lengthOfNext === undefined) return false;
-    if (mayTakeRoom && !this.#hasBallast) this.#owner.useLog(() => this.#addBallast());
+    if (mayUseSpace && !this.#hasBallast) this.#owner.useLog(() => this.#addBallast());
     if (!this.#isScarce) return this.#leaveLongSegment();
     // A segment for one long entry must stay, or it would be made again and again.
     const entryBytes = (this.#options.entryBytesMax ?? mebi) + 2 * this.reserveBytes;

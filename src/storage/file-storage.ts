@@ -293,12 +293,12 @@ class FileStorage implements Storage {
       const isInterval = this.#options.syncPolicy === 'interval';
       // The node's own snapshot may need the room that the ballast and the spare segment gave up.
       const isSaving = this.#isOwnSnapshot && this.#writer?.isAbandoned === false;
-      const mayTakeRoom = !(isSaving && this.disk.isScarce);
-      if (this.disk.maintain({ mayTakeRoom })) this.#hasGarbage = true;
+      const mayUseSpace = !(isSaving && this.disk.isScarce);
+      if (this.disk.maintain({ mayUseSpace })) this.#hasGarbage = true;
       const hasNoFallback = this.#fallbackIndex === this.log.snapshotIndex;
       const needsSpace = this.#hasGarbage && hasNoFallback && this.log.snapshotIndex > 0;
       if (needsSpace || (isInterval && this.#isSyncDue())) this.#syncNow();
-      return this.#wal.maintain({ mayTakeRoom }) || (isInterval && !this.#wal.isDurable);
+      return this.#wal.maintain({ mayUseSpace }) || (isInterval && !this.#wal.isDurable);
     });
   }
 

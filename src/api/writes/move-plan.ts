@@ -102,8 +102,8 @@ class MovePlan {
     const { operationsMax } = this.#engine;
     const ofWrites = this.#writes.filter(needsCheck).length;
     const checks = this.#checks.length + ofWrites + (this.#left().lock?.length ?? 0) + 2;
-    const room = (operationsMax - Math.max(checks, this.#writes.length)) >> 1;
-    if (room >= 1) return Math.min(room, this.#move.limit);
+    const capacity = (operationsMax - Math.max(checks, this.#writes.length)) >> 1;
+    if (capacity >= 1) return Math.min(capacity, this.#move.limit);
     const expected = `at most ${operationsMax - 4} checks and ${operationsMax - 2} writes beside it`;
     throw invalidOption('move', 'has no room in this atomic write', expected);
   }
@@ -130,8 +130,8 @@ class MovePlan {
     const page = await this.#read({ limit: limit + 1, isRaw: true });
     const renames: Rename[] = [];
     const taken = this.#writes.reduce((sum, one) => sum + bytesOfWrite(one), 0);
-    const room = Math.min(this.#engine.writeBytesMax, requestBytesMax) - taken;
-    let bytesLeft = Math.min(moveBytesMax, room >> 1);
+    const capacity = Math.min(this.#engine.writeBytesMax, requestBytesMax) - taken;
+    let bytesLeft = Math.min(moveBytesMax, capacity >> 1);
     for (const entry of page.entries.slice(0, limit) as RawEntry[]) {
       const from = keyBytes(entry.key, anyKey);
       const to = Buffer.concat([target, from.subarray(prefix.length)]);

@@ -53,14 +53,14 @@ const spareBytes = 2 ** 14;
 /** A new table in which all of these nodes vote. Their slots are their positions. */
 export function createMemberTable(
   nodes: readonly Member[],
-  roomBytes: number = spareBytes,
+  availableBytes: number = spareBytes,
 ): MemberTable {
   const membership = {
     members: nodes.map(({ id, actor }, slot) => ({ id, actor, slot })),
     configuration: { voters: nodes.map(({ id }) => id), learners: [] },
   };
   // A joint configuration names the first nodes once more.
-  const textBytes = 2 * Buffer.byteLength(JSON.stringify(membership)) + roomBytes;
+  const textBytes = 2 * Buffer.byteLength(JSON.stringify(membership)) + availableBytes;
   const memory = new SharedArrayBuffer(headerBytes + 2 * textBytes);
   publishMembership(memory, membership);
   return new MemberTable(memory);

@@ -169,10 +169,10 @@ export class Batcher {
   addCommit<T>(options: BatchOptions, commit: CommitToSend): Promise<T> {
     const { code, key, encode, sent, byteLength, values, needsValues, isAlone } = commit;
     this.#admit(code);
-    const hasRoom =
+    const hasCapacity =
       this.#writer.count + sent.commands <= this.#batchMax &&
       (!needsValues || (this.#batch?.values ?? 0) + values <= this.#valuesMax);
-    if (isAlone || !hasRoom || byteLength > this.#requests.bounds.pooledBytes) this.seal();
+    if (isAlone || !hasCapacity || byteLength > this.#requests.bounds.pooledBytes) this.seal();
     this.#open(options, Math.min(byteLength, this.#bodyBytesMax));
     this.#isEncoding = true;
     try {

@@ -5,7 +5,7 @@ import { checkOption, checkOptions, text, whole } from '../../base/options/optio
 import { waitOptions } from '../../base/time/waiting.js';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
 import { type ImportedSnapshot, importState } from '../../legacy/import/import-snapshot.js';
-import { commandRoomOf } from '../../state-machine/capacity.js';
+import { commandCapacityOf } from '../../state-machine/capacity.js';
 import { checkCodec, checkMachines } from '../../storage/directory/identity.js';
 import type { ResolvedOptions } from '../options.js';
 import { isLimited } from '../reservation.js';
@@ -40,8 +40,8 @@ export async function importSnapshot(
   if (missing !== undefined) throw lacksMachine(path, missing);
   const { storeBytesMax: snapshotBytesMax, valueBytesMax } = cluster;
   const isTight = cluster.memoryLimit !== undefined || isLimited();
-  const commandRoomBytes = commandRoomOf(snapshotBytesMax, { isTight });
-  const limits = { snapshotBytesMax, commandRoomBytes, valueBytesMax, timeoutMs, signal };
+  const commandCapacityBytes = commandCapacityOf(snapshotBytesMax, { isTight });
+  const limits = { snapshotBytesMax, commandCapacityBytes, valueBytesMax, timeoutMs, signal };
   const index = await importState({ machines, parts: backup.parts() }, { client, ...limits });
   return { index, byteLength: backup.byteLength };
 }

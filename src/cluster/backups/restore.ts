@@ -4,7 +4,7 @@ import { isRaftError, RaftError } from '../../base/errors.js';
 import { invalidOption } from '../../base/options/options.js';
 import { wallClockMs } from '../../base/time/clock.js';
 import { readableSnapshot } from '../../legacy/format-2-snapshot.js';
-import { commandRoomOf, snapshotBytesFor, withReserve } from '../../state-machine/capacity.js';
+import { commandCapacityOf, snapshotBytesFor, withReserve } from '../../state-machine/capacity.js';
 import { skipEntry } from '../../state-machine/commands/revision-skip.js';
 import { headerIn, withoutMembership } from '../../state-machine/snapshot/snapshot-header.js';
 import type { Identity } from '../../storage/descriptions.js';
@@ -57,10 +57,10 @@ export async function restoreCluster(
   const sessionBytes = Math.ceil(storeBytesMax / 4);
   const { reserveStart, commandBytes = 0 } = headerIn(backup.parts());
   // In a limited address space the records have little room, and a snapshot has none to spare.
-  const recordsBytesMax = isLimited() ? 0 : commandRoomOf(storeBytesMax, { isTight: false });
+  const recordsBytesMax = isLimited() ? 0 : commandCapacityOf(storeBytesMax, { isTight: false });
   const keysBytes = reserveStart === undefined ? storeBytesMax : withReserve(storeBytesMax);
-  const roomBytes = keysBytes + Math.min(commandBytes, recordsBytesMax);
-  if (backup.byteLength > snapshotBytesFor(roomBytes, { sessionBytes })) {
+  const availableBytes = keysBytes + Math.min(commandBytes, recordsBytesMax);
+  if (backup.byteLength > snapshotBytesFor(availableBytes, { sessionBytes })) {
     const expected = `at least ${backup.byteLength}, the bytes of the state to restore`;
     throw invalidOption('storeBytesMax', `is ${storeBytesMax}`, expected);
   }

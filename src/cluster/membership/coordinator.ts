@@ -73,7 +73,7 @@ export class Coordinator {
   /** Resolves to the plan when it is carried out. */
   async run(limit: WaitLimit, makePlan: Planner): Promise<Plan> {
     this.#host.closing.throwIfAborted();
-    this.#host.checkRoom(0);
+    this.#host.checkCapacity(0);
     if (this.#call !== undefined) throw inProgress('another change of members is under way');
     const call = this.#run(limit, makePlan);
     this.#call = call;

@@ -60,7 +60,7 @@ export interface ChangeHost {
   /** The nodes that a selector means. `leaderId`: the caller has just seen it. */
   resolve(who: Selector, leaderId: NodeId | undefined): NodeId[];
   /** Throws unless this cluster can change, and has room for so many more nodes. */
-  checkRoom(count: number): void;
+  checkCapacity(count: number): void;
   /**
    * Calls to one node keep their order, and one that has timed out may still be carried out.
    * Rejects with a `RaftError` if the node does not answer.

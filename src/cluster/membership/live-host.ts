@@ -46,7 +46,7 @@ export class LiveHost implements ChangeHost {
     return this.#assembly.networkFaults.resolve(who, leaderId);
   }
 
-  checkRoom(count: number): void {
+  checkCapacity(count: number): void {
     const { options } = this.#assembly;
     if (options.recordTo !== undefined) {
       throw invalidOption('recordTo', 'is set', 'a cluster without input logs for a change');

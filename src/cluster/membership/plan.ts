@@ -66,7 +66,7 @@ export function checkPlan(plan: Plan, host: ChangeHost): void {
     }
     directories?.checkNew(id, dataDir);
   }
-  host.checkRoom(plan.add.length);
+  host.checkCapacity(plan.add.length);
 
   const coming = plan.add.map(({ id }) => id);
   const joint = { voters, outgoing: configuration.voters, learners: [] };

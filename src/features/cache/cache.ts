@@ -27,7 +27,7 @@ import { statsOf } from './overview.js';
 import { type Found, Reader } from './reader.js';
 import { Reporter } from './reporter.js';
 import { Bound } from './room/bound.js';
-import { Room } from './room/room.js';
+import { SpaceAllocator } from './room/room.js';
 import { guardStore } from './room/store-share.js';
 import type * as api from './types.js';
 import { entryBytesMaxOf, fits, removal, type Step, tagSteps, valueSteps } from './writes/steps.js';
@@ -71,13 +71,19 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const onError = (error: unknown): void => void report(error).catch(() => undefined);
     const onUsageCounters = (usageCounters: UsageCounters): void =>
       this.#reporter.onUsageCounters(usageCounters);
-    const room = new Room({ space, bound, hits: notes.hits, onUsageCounters, onError });
+    const allocator = new SpaceAllocator({
+      space,
+      bound,
+      hits: notes.hits,
+      onUsageCounters,
+      onError,
+    });
     const waiting = { bytes: 0 };
-    const [reader, writer] = [new Reader(space, notes), new Writer(space, room, waiting)];
+    const [reader, writer] = [new Reader(space, notes), new Writer(space, allocator, waiting)];
     const pack = (value: Value): Packed | undefined =>
       this.#pack(value) ?? orNothing(() => this.#pack(value, copyBytesMax));
-    this.#parts = { space, notes, bound, room, reader, writer, options, onError, pack };
-    this.#writer = new Writer(space, room, waiting);
+    this.#parts = { space, notes, bound, allocator, reader, writer, options, onError, pack };
+    this.#writer = new Writer(space, allocator, waiting);
     this.#space = space;
     this.#limit = new CallLimit(options.timeoutMs);
     this.#loader = new Loader(this.#parts);
@@ -161,11 +167,11 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   }
 
   async stats(options?: api.CacheCallOptions): Promise<api.CacheStats> {
-    const { space, notes, room } = this.#parts;
+    const { space, notes, allocator } = this.#parts;
     return await this.#limit.run(async (call) => {
       if (notes.counts.hits + notes.counts.misses + notes.hits.size > 0)
         await this.#reporter.report();
-      await room.swept();
+      await allocator.swept();
       return await statsOf(this.#parts, call.bind(space.store));
     }, boundsOf(options));
   }

@@ -6,12 +6,12 @@ import { UsageCounters } from './format/ledger.js';
 import type { CacheSpace } from './format/space.js';
 import type { Notes } from './notes.js';
 import { pause } from './pauses.js';
-import type { Room } from './room/room.js';
+import type { SpaceAllocator } from './room/room.js';
 
 interface ReporterParts {
   readonly space: CacheSpace;
   readonly notes: Notes;
-  readonly room: Room;
+  readonly allocator: SpaceAllocator;
   readonly onError: (error: unknown) => void;
 }
 
@@ -62,7 +62,7 @@ export class Reporter {
   report(): Promise<void> {
     return this.#inTurn(async () => {
       await this.#reportCounts();
-      await this.#parts.room.trim();
+      await this.#parts.allocator.trim();
       await this.#reportHits();
     });
   }
@@ -75,7 +75,7 @@ export class Reporter {
   }
 
   async #reportCounts(): Promise<void> {
-    const { space, notes, room } = this.#parts;
+    const { space, notes, allocator } = this.#parts;
     for (; ; await pause(random() * delayMs.retry)) {
       const [usageCounters, counts] = [await UsageCounters.read(space), { ...notes.counts }];
       // Counts alone do not create a cache.
@@ -84,21 +84,21 @@ export class Reporter {
       const sums = Object.fromEntries(
         names.map((name) => [name, usageCounters.state[name] + counts[name]]),
       );
-      if (!(await room.update(usageCounters, names.length > 0 ? sums : undefined))) continue;
+      if (!(await allocator.update(usageCounters, names.length > 0 ? sums : undefined))) continue;
       for (const name of names) notes.counts[name] = Math.max(0, notes.counts[name] - counts[name]);
       return;
     }
   }
 
   async #reportHits(): Promise<void> {
-    const { space, notes, room } = this.#parts;
+    const { space, notes, allocator } = this.#parts;
     const count = Math.ceil(
-      Math.min(space.recordBytesMax / 2, room.capacity / 64 + 1) / accessDigits,
+      Math.min(space.recordBytesMax / 2, allocator.capacity / 64 + 1) / accessDigits,
     );
     for (const all = [...notes.hits]; all.length > 0; ) {
       const keys = all.splice(0, count);
       const text = keys.map((key) => digitsOf(accessOf(key), accessDigits)).join('');
-      if (!(await room.offer(`a/${newToken()}`, text))) return;
+      if (!(await allocator.offer(`a/${newToken()}`, text))) return;
       for (const key of keys) notes.hits.delete(key);
     }
   }

@@ -9,7 +9,7 @@ import { allSettled } from '../../base/runtime/promises.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import { newToken } from '../shared/ambient.js';
 import { checkOwn } from '../shared/arguments.js';
-import { noReserve, Room } from './changes.js';
+import { CommitCapacity, noReserve } from './changes.js';
 import { addWithin } from './edits.js';
 import { raiseHints, raiseHintsWithin } from './groups/hints.js';
 import { generatedId, nextPath, pathsOf, rankOf, suffixOf } from './keys.js';
@@ -183,11 +183,11 @@ export class Adder {
 
   *#partsOf(jobs: readonly NewJob[]): Generator<Part> {
     for (let start = 0; start < jobs.length; ) {
-      const room = new Room(this.#jobStore);
+      const capacity = new CommitCapacity(this.#jobStore);
       let [end, operations, bytes] = [start, 0, 0];
       for (let job = jobs[end]; job !== undefined; job = jobs[++end]) {
         const keys = job.fields.id === undefined && !job.body.keepMs ? 1 : 2;
-        if (!room.take(keys, job.bytes + jobBytes)) break;
+        if (!capacity.take(keys, job.bytes + jobBytes)) break;
         operations += keys;
         bytes += job.bytes + jobBytes;
       }
@@ -262,10 +262,10 @@ export class Adder {
 
   /** As many as fit into a commit, of those that came before this read of the position. */
   #takeCalls(read: number, { oldWorker }: Sight): Pending[] {
-    const room = new Room(this.#jobStore);
+    const capacity = new CommitCapacity(this.#jobStore);
     const calls: Pending[] = [];
     for (const part of this.#waiting) {
-      if (part.staleReads >= read || !room.take(part.operations, part.bytes)) break;
+      if (part.staleReads >= read || !capacity.take(part.operations, part.bytes)) break;
       this.#leave(part);
       const rule = oldWorker && ruleOf(part.jobs[0] as NewJob);
       if (rule) part.reject(ignoredBy(this.#jobStore, oldWorker, rule));

@@ -47,7 +47,7 @@ export const workerLost: JobError = {
 };
 
 /** What is left of one commit. Its first job always fits. */
-export class Room {
+export class CommitCapacity {
   operations: number;
   #bytes: number;
   #isEmpty = true;
@@ -150,13 +150,13 @@ export function batchOf(
 ): Batch {
   const write = jobStore.store.atomic<BalsaAtomic>();
   const writer = new JobWriter(jobStore, write, isConcurrent);
-  const room = new Room(jobStore);
+  const capacity = new CommitCapacity(jobStore);
   for (const fence of fences ?? []) write.check(fence);
   let [count, bytes] = [0, 0];
   for (const wanted of changes) {
     const { change, size } = fitted(jobStore, wanted);
     const isTooLarge = size > jobStore.records.bytesMax;
-    if (!room.take(isTooLarge ? Infinity : operationsOf(change), size + headBytes)) break;
+    if (!capacity.take(isTooLarge ? Infinity : operationsOf(change), size + headBytes)) break;
     count += 1;
     bytes += size;
     if (!fences || !change.isOwned) write.check(change.job);
@@ -167,7 +167,7 @@ export function batchOf(
     writeChange({ jobStore, write, writer }, change, size);
   }
   writer.flush();
-  return { write, count, operationsLeft: room.operations, bytes };
+  return { write, count, operationsLeft: capacity.operations, bytes };
 }
 
 /** The store may have been restarted with a lower `valueBytesMax`. Only `move` can help then. */

@@ -12,7 +12,7 @@ import {
 } from '../../base/options/options.js';
 import { nowMs } from '../shared/ambient.js';
 import { type Adder, ruleOf } from './adder.js';
-import { Room } from './changes.js';
+import { CommitCapacity } from './changes.js';
 import { hasEnded, schedulePath } from './keys.js';
 import type { JobStore } from './ledger.js';
 import { type CheckedSchedule, timeZoneOption } from './options.js';
@@ -123,7 +123,7 @@ export async function fire(
   const errors: unknown[] = [];
   const batches: Firing[][] = [];
   const known = new Map<string, number>();
-  let room: Room | undefined;
+  let capacity: CommitCapacity | undefined;
   for (const schedule of schedules) {
     const { record } = schedule;
     try {
@@ -132,9 +132,9 @@ export async function fire(
       known.set(name, nextAt);
       const bytes = 2 * jobStore.records.sizeOf(record) + headBytes;
       const operations = record.body.keepMs ? 3 : 2;
-      if (!room?.take(operations, bytes)) {
-        room = new Room(jobStore);
-        room.take(operations, bytes);
+      if (!capacity?.take(operations, bytes)) {
+        capacity = new CommitCapacity(jobStore);
+        capacity.take(operations, bytes);
         batches.push([]);
       }
       batches.at(-1)?.push({ schedule, nextAt });

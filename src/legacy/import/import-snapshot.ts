@@ -20,7 +20,7 @@ export interface ImportOptions {
   readonly client: EmbeddedClient;
   readonly snapshotBytesMax: number;
   /** So many bytes of the records of commands need no room in the store. */
-  readonly commandRoomBytes: number;
+  readonly commandCapacityBytes: number;
   readonly valueBytesMax: number;
   /** For the whole import. */
   readonly timeoutMs: number;
@@ -72,13 +72,13 @@ interface Steps {
 /** Sends all parts, and resolves to their length. */
 async function stageAll(
   state: ExportedState,
-  { snapshotBytesMax, commandRoomBytes, valueBytesMax }: ImportOptions,
+  { snapshotBytesMax, commandCapacityBytes, valueBytesMax }: ImportOptions,
   { leftMs, send }: Steps,
 ): Promise<number> {
   try {
     const { batches, machineBytes, commandBytes } = await payloadOf(state, leftMs);
     const total = batches.reduce((sum, { length }) => sum + length, 0);
-    const counted = total - Math.min(commandBytes, commandRoomBytes);
+    const counted = total - Math.min(commandBytes, commandCapacityBytes);
     // A snapshot has both states for a while. The nodes do not know the size of their machines.
     const bytesMax = snapshotBytesMax - machineBytes;
     const partBytes = Math.min(partBytesMax, valueBytesMax);

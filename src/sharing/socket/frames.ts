@@ -56,7 +56,7 @@ export class FrameReader implements FrameHead, ByteRange {
   push(chunk: Buffer, byteLength: number = chunk.length): void {
     if (this.#filled + byteLength > this.bytes.length) {
       const needed = this.unreadBytes + byteLength;
-      const target = needed > this.bytes.length ? roomFor(needed) : this.bytes;
+      const target = needed > this.bytes.length ? bufferFor(needed) : this.bytes;
       this.#filled = this.bytes.copy(target, 0, this.#at, this.#filled);
       this.#at = 0;
       this.bytes = target;
@@ -97,18 +97,18 @@ export class FrameReader implements FrameHead, ByteRange {
 /** Gathers frames, and writes them together. While the socket is busy, they wait here. */
 export class FrameWriter {
   readonly #socket: Pick<Connection, 'write' | 'writableLength' | 'destroyed'>;
-  readonly #onRoom: () => void;
+  readonly #onCapacity: () => void;
   #bytes: Buffer = Buffer.allocUnsafeSlow(smallBytes);
   #filled = 0;
   #isBehind = false;
 
-  /** `onRoom` is called when the system has taken bytes for which it had no room at first. */
+  /** `onCapacity` is called when the system has taken bytes for which it had no room at first. */
   constructor(
     socket: Pick<Connection, 'write' | 'writableLength' | 'destroyed'>,
-    onRoom: () => void,
+    onCapacity: () => void,
   ) {
     this.#socket = socket;
-    this.#onRoom = onRoom;
+    this.#onCapacity = onCapacity;
   }
 
   /** Bytes that the system has not taken yet. */
@@ -121,7 +121,7 @@ export class FrameWriter {
     const at = this.#filled;
     const end = at + headerBytes + body.length;
     if (end > this.#bytes.length) {
-      const larger = roomFor(end);
+      const larger = bufferFor(end);
       this.#bytes.copy(larger, 0, 0, at);
       this.#bytes = larger;
     }
@@ -151,10 +151,10 @@ export class FrameWriter {
     if (!this.#isBehind || this.#socket.writableLength > 0) return;
     this.#isBehind = false;
     this.flush();
-    this.#onRoom();
+    this.#onCapacity();
   };
 }
 
-function roomFor(byteLength: number): Buffer {
+function bufferFor(byteLength: number): Buffer {
   return Buffer.allocUnsafeSlow(2 ** Math.ceil(Math.log2(byteLength)));
 }

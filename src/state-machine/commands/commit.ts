@@ -30,7 +30,7 @@ interface Progress {
   /** The commands of the batch that come after the commit. */
   readonly othersLeft: number;
   /** No limit of the store is within the reach of this batch. */
-  readonly hasRoom: boolean;
+  readonly hasCapacity: boolean;
   readonly reserveBytes: number | undefined;
   /** There is no room, unless the reserve has some. */
   needsReserve: boolean;
@@ -60,7 +60,7 @@ export function doCommit(state: State, batch: BatchReader, answer: AnswerWriter)
   const { partCount } = batch;
   const progress = progressOf(batch, state.contents);
   // Only a lack of room can stop a `set` without arguments.
-  if (progress.hasRoom && partCount > 0 && batch.isFollowedBy(op.set, partCount)) {
+  if (progress.hasCapacity && partCount > 0 && batch.isFollowedBy(op.set, partCount)) {
     state.contents.records.revision += 1;
     answer.push(outcome.ok);
     answer.repeat(outcome.done, partCount);
@@ -156,7 +156,7 @@ function progressOf(atomic: BatchReader, contents: Contents): Progress {
     place: atomic.place,
     commandsLeft: atomic.commandsLeft,
     othersLeft: atomic.commandsLeft - atomic.partCount,
-    hasRoom: !needsReserve && hasRoomFor(atomic, contents),
+    hasCapacity: !needsReserve && hasCapacityFor(atomic, contents),
     reserveBytes,
     needsReserve,
     head: undefined,
@@ -187,7 +187,7 @@ function isMoveOf(batch: BatchReader, { othersLeft }: Progress): boolean {
 }
 
 /** Whether the store has room even if each command adds a key, and all bytes are data. */
-function hasRoomFor(batch: BatchReader, { records, keysMax, bytesMax }: Contents): boolean {
+function hasCapacityFor(batch: BatchReader, { records, keysMax, bytesMax }: Contents): boolean {
   const wanted = records.countedBytes + (batch.batchEnd - batch.batchStart) + leaseBytes;
   return records.size + batch.count <= keysMax && wanted <= Math.min(bytesMax, stateBytesMax);
 }
@@ -216,8 +216,8 @@ function evaluate({ contents, budget }: State, batch: BatchReader, progress: Pro
 
 function evaluatePart(contents: Contents, part: BatchReader, progress: Progress): void {
   progress.problem = problemWithPart(contents, part, progress.added);
-  if (!progress.hasRoom && isNew(contents, part)) progress.added += 1;
-  if (progress.problem === outcome.full) lackRoom(progress);
+  if (!progress.hasCapacity && isNew(contents, part)) progress.added += 1;
+  if (progress.problem === outcome.full) markStoreFull(progress);
   if (progress.problem === undefined) return;
   progress.isLockLost = part.op === op.checkLock;
   if (isCheck(part)) progress.failedKey = contents.keyOf(part);
@@ -234,12 +234,12 @@ function evaluateMove(
   if (head === undefined) progress.problem = outcome.refused;
   else if (head.tooLongBytes > 0) progress.problem = outcome.keyTooLong;
   else if (added > 0 && records.countedBytes + added > Math.min(bytesMax, stateBytesMax)) {
-    lackRoom(progress);
+    markStoreFull(progress);
   }
 }
 
 /** With a reserve, the verdict waits for the end: a later command may free the room. */
-function lackRoom(progress: Progress): void {
+function markStoreFull(progress: Progress): void {
   progress.needsReserve = progress.reserveBytes !== undefined;
   progress.problem = progress.needsReserve ? undefined : outcome.full;
 }

@@ -105,8 +105,8 @@ function copyKey(contents: Contents, move: BatchReader, key: Address): Address {
   const { records } = contents;
   const version = records.newest(key);
   const valueBytes = valueBytesOf(records.memory, version);
-  const room = records.keyBytes(key) + move.valueEnd - move.keyEnd + valueBytes;
-  const pair = room <= short.bytes.length ? short : sourceOf(room);
+  const capacity = records.keyBytes(key) + move.valueEnd - move.keyEnd + valueBytes;
+  const pair = capacity <= short.bytes.length ? short : sourceOf(capacity);
   const at = writeNewKey(records, move, key, pair);
   const start = valueStartOf(version);
   records.memory.bytes.copy(pair.bytes, at, start, start + valueBytes);

@@ -45,7 +45,7 @@ export function trackReserve(state: State, batch: BatchReader): void {
   const isLimitKnown = contents.quota.bytesMax < Infinity || batch.clientId !== 0;
   if (!isLimitKnown || !isShared(state)) return;
   // With any room, a plain write of many keys may still pass the limit. That takes no reserve.
-  contents.reserveStart = roomOf(contents) > 0 ? undefined : startOf(contents);
+  contents.reserveStart = capacityOf(contents) > 0 ? undefined : startOf(contents);
 }
 
 /** Whether a lease, or a place in the line of a lock, gets the reserve that it asks for. */
@@ -64,7 +64,7 @@ export function admitCommit(state: State, growth: Growth, reserveBytes: number):
 
 function takeReserve(state: State, { bytes, writes }: Growth, askedBytes: number): boolean {
   const { contents } = state;
-  if (!isShared(state) || bytes <= roomOf(contents)) return true;
+  if (!isShared(state) || bytes <= capacityOf(contents)) return true;
   const start = startOf(contents);
   const { commonBytes, smallBytes, totalBytes } = reserveOf(start);
   const mostBytes = askedBytes > askedBytesMax ? smallBytes : totalBytes;
@@ -80,7 +80,7 @@ function isShared({ settings }: State): boolean {
 }
 
 function startOf(contents: Contents): number {
-  return Math.min(contents.reserveStart ?? Infinity, sizeOf(contents) + roomOf(contents));
+  return Math.min(contents.reserveStart ?? Infinity, sizeOf(contents) + capacityOf(contents));
 }
 
 /** The bytes of all that a reserve can add. */
@@ -89,7 +89,7 @@ function sizeOf({ records, leases }: Contents): number {
 }
 
 /** What is left below the limit. The leader has taken the leases off that limit. */
-function roomOf({ records, bytesMax }: Contents): number {
+function capacityOf({ records, bytesMax }: Contents): number {
   return Math.max(0, Math.min(bytesMax, stateBytesMax) - records.countedBytes);
 }
 

@@ -79,9 +79,9 @@ export class Defragmenter {
     if (!isDue) return;
     const pagesMin = Math.max(gain.pagesMin, gain.share * count);
     // The free pages may be many, and still lie too far apart for long values.
-    const hasRoom = touchedCount - count >= pagesMin && touchedCount === this.#touchedCount;
+    const hasCapacity = touchedCount - count >= pagesMin && touchedCount === this.#touchedCount;
     this.#touchedCount = touchedCount;
-    if (hasRoom || !this.#slab.beginDraining(pagesMin)) return;
+    if (hasCapacity || !this.#slab.beginDraining(pagesMin)) return;
     this.#walk = { part: 0, slot: 0, bytesWritten: history.bytesWritten };
   }
 

@@ -103,9 +103,9 @@ function withIds(groups: Map<string, KeyCount>, name: string, jobs: KeyCount): K
 function measureOf(contents: Contents, byteLength: number): (count: KeyCount) => number {
   const { records, quota, keysMax } = contents;
   const usedBytes = byteLength + quota.keyBytes * records.size;
-  const roomBytes = Math.max(usedBytes, Math.min(quota.bytesMax, storeBytesDefault));
-  if (records.size / keysMax > usedBytes / roomBytes) {
+  const availableBytes = Math.max(usedBytes, Math.min(quota.bytesMax, storeBytesDefault));
+  if (records.size / keysMax > usedBytes / availableBytes) {
     return ({ keys }) => keys / Math.max(keysMax, records.size);
   }
-  return ({ keys, bytes }) => (bytes + quota.keyBytes * keys) / roomBytes;
+  return ({ keys, bytes }) => (bytes + quota.keyBytes * keys) / availableBytes;
 }

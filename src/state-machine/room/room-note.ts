@@ -36,7 +36,7 @@ const ofJobs: Record<StoredJobState, readonly [string, (queue: string) => string
 const ofCaches =
   ': "balsa cache list" shows the caches, and "balsa cache clear NAME" frees the room of one';
 
-export class RoomNote {
+export class FullStoreHint {
   #kept: { changes: number; atMs: number; text: Buffer } | undefined;
 
   /** In UTF-8. Empty if nothing that has a name takes much of the room. */

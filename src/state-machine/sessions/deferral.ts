@@ -21,7 +21,7 @@ const conditionalOps: readonly number[] = [op.set, op.update, op.delete, op.cas,
  * The bytes that the answer to a new batch may take. Mostly Infinity, and negative if the whole batch
  * has to wait. The reader stands before its first command, and stays there.
  */
-export function roomFor(session: Session, batch: BatchReader, state: State): number {
+export function capacityFor(session: Session, batch: BatchReader, state: State): number {
   const { contents, sessions, bounds } = state;
   const isOver = session.isDeferred || session.byteLength > bounds.sessionBytes;
   if (!sessions.defers || (!isOver && sessions.allBytes <= bounds.allBytes)) return Infinity;
@@ -29,31 +29,31 @@ export function roomFor(session: Session, batch: BatchReader, state: State): num
   batch.rewind();
   if (!mayDefer) return Infinity;
   if (isOver) return -1;
-  const room = shareOf(sessions.allBytes, bounds) - session.byteLength;
-  if (session.owner !== '') return room;
-  return valueBytesFor(batch, contents) > room ? -1 : Infinity;
+  const capacity = shareOf(sessions.allBytes, bounds) - session.byteLength;
+  if (session.owner !== '') return capacity;
+  return valueBytesFor(batch, contents) > capacity ? -1 : Infinity;
 }
 
 /** Measures one answer while its batch is applied. */
 export class AnswerMeter {
   readonly #state: State;
   readonly #answer: AnswerWriter;
-  readonly #room: number;
+  readonly #capacity: number;
   /** Commands after which the batch stops, whatever its room. */
   countMax: number = Infinity;
   /** The last call, and how things stood before it. */
   #call: { op: number; revision: number; count: number; valueBytes: number } | undefined;
 
-  constructor(state: State, answer: AnswerWriter, room: number) {
+  constructor(state: State, answer: AnswerWriter, capacity: number) {
     this.#state = state;
     this.#answer = answer;
-    this.#room = room;
+    this.#capacity = capacity;
   }
 
   /** The reader stands at the first command of a call. False if that call has to wait. */
   admits(call: BatchReader): boolean {
     const { count, valueBytes, byteLength } = this.#answer;
-    if (count >= this.countMax || this.#room < (count === 0 ? 0 : byteLength)) return false;
+    if (count >= this.countMax || this.#capacity < (count === 0 ? 0 : byteLength)) return false;
     this.#call = {
       op: hasLongResult(call) ? op.command : call.op,
       revision: this.#state.contents.records.revision,
@@ -70,7 +70,7 @@ export class AnswerMeter {
   dropExcess(): void {
     const [call, answer] = [this.#call, this.#answer];
     const { contents, bounds } = this.#state;
-    if (call === undefined || answer.byteLength <= this.#room) return;
+    if (call === undefined || answer.byteLength <= this.#capacity) return;
     if (call.revision !== contents.records.revision || !conditionalOps.includes(call.op)) return;
     if (answer.valueBytes - call.valueBytes > bounds.uncountedBytes) answer.returnTo(call);
   }

@@ -60,9 +60,9 @@ export class SpareSegment implements Disposable {
   }
 
   /** Makes a part of it, if it may. True when it is ready. */
-  step(request: SegmentRequest, mayTakeRoom: boolean): boolean {
+  step(request: SegmentRequest, mayUseSpace: boolean): boolean {
     if (this.#callsToWait === 0) {
-      return mayTakeRoom && this.#attempt(() => this.#makerFor(request).stepDurably());
+      return mayUseSpace && this.#attempt(() => this.#makerFor(request).stepDurably());
     }
     this.#callsToWait -= 1;
     return false;

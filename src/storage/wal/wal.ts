@@ -186,10 +186,10 @@ export class Wal implements Disposable {
    * nothing else is written, writes a mark that the end of the log is durable. True while there is
    * more to prepare.
    */
-  maintain({ mayTakeRoom }: { mayTakeRoom: boolean }): boolean {
+  maintain({ mayUseSpace }: { mayUseSpace: boolean }): boolean {
     const isFilling = this.#writtenTo + this.#staged > this.#segmentBytes / 4;
     const keepsSpare = this.#options.lengthOfNext !== undefined && this.#name.sequence > 1;
-    const hasMore = (isFilling || keepsSpare) && !this.spare.step(this.#request(0), mayTakeRoom);
+    const hasMore = (isFilling || keepsSpare) && !this.spare.step(this.#request(0), mayUseSpace);
     if (!this.#isMarked && this.isDurable) {
       this.#place(recordType.mark);
       this.write();

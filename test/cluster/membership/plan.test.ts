@@ -13,7 +13,7 @@ function hostWith(states: Record<string, string>, cut: readonly string[] = []) {
     nodes: nodes.map((id) => ({ id, state: states[id] })),
     isCut: (source: string) => cut.includes(source),
   });
-  return { list, status, checkRoom: () => {} };
+  return { list, status, checkCapacity: () => {} };
 }
 
 const running = { n2: 'running', n3: 'running' };

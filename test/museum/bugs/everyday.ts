@@ -269,7 +269,7 @@ export const everyday: readonly Exhibit[] = [
     edits: [
       {
         file: 'state-machine/commands/commit.js',
-        find: '!needsReserve && hasRoomFor(atomic, contents)',
+        find: '!needsReserve && hasCapacityFor(atomic, contents)',
         replace: 'true',
       },
     ],

@@ -117,10 +117,10 @@ function legendOf({ series }: LinePlot, width: number): { entries: Markup[]; bot
   let [x, y] = [margin, 44];
   const entries = series.flatMap((one, place) => {
     if (one.name === '') return [];
-    const room = 30 + one.name.length * letterWidth;
-    if (x > margin && x + room > width) [x, y] = [margin, y + rowHeight];
+    const neededWidth = 30 + one.name.length * letterWidth;
+    if (x > margin && x + neededWidth > width) [x, y] = [margin, y + rowHeight];
     const [at, style] = [round(x), styleOf(one, place)];
-    x += room + 10;
+    x += neededWidth + 10;
     const mark = one.hasMarks === false ? '' : shape(style, at + 11, y);
     const sample = curve(one, style, `M${at} ${y}h22`);
     const lines = wrappedLines(one.name, (width - margin - 30) / letterWidth);
@@ -138,9 +138,9 @@ function placeMarkers({ markers = [] }: LinePlot, xOf: Area['xOf'], width: numbe
   return markers
     .toSorted((one, other) => other.x - one.x)
     .map(({ x: value, label }) => {
-      const [x, room] = [xOf(value), label.length * digitWidth];
-      const start = x + 4 + room < width ? x + 4 : Math.max(margin, x - 4 - room);
-      const row = starts.findIndex((taken) => start + room <= taken);
+      const [x, neededWidth] = [xOf(value), label.length * digitWidth];
+      const start = x + 4 + neededWidth < width ? x + 4 : Math.max(margin, x - 4 - neededWidth);
+      const row = starts.findIndex((taken) => start + neededWidth <= taken);
       if (row >= 0) starts[row] = start - 6;
       return { x, start, row, label };
     });

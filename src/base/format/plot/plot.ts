@@ -170,10 +170,10 @@ function legend(names: readonly string[], width: number): { entries: Markup; bot
   const start = margin + 5;
   let [x, y] = [start, 44];
   const entries = names.map((name, series) => {
-    const room = 12 + name.length * letterWidth;
-    if (x > start && x + room > width) [x, y] = [start, y + rowHeight];
+    const neededWidth = 12 + name.length * letterWidth;
+    if (x > start && x + neededWidth > width) [x, y] = [start, y + rowHeight];
     const at = x;
-    x += room + 18;
+    x += neededWidth + 18;
     return [shape(series, at, y), text(name, { x: at + 12, y: y + 4 })];
   });
   return { entries: markup`${entries}`, bottom: y + 18 };

@@ -89,8 +89,8 @@ export class Writer {
   /** Resolves when the scope ends. */
   async run(opened: OpenedStore): Promise<void> {
     const scope = this.#scope;
-    const roomBytes = Math.min(opened.valueBytesMax, opened.writeBytesMax - 2 * keyBytes);
-    const bytesMax = Math.max(16, Math.min(frameBytesMax, Math.floor(0.7 * roomBytes)));
+    const availableBytes = Math.min(opened.valueBytesMax, opened.writeBytesMax - 2 * keyBytes);
+    const bytesMax = Math.max(16, Math.min(frameBytesMax, Math.floor(0.7 * availableBytes)));
     // The reader must see the requests of its own server.
     await scope.until(() => this.#reader.revision !== undefined);
     const isDue = (): boolean => this.#outbox.length > 0 || this.serial < this.#pingSerial;

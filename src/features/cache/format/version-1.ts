@@ -40,11 +40,11 @@ export function unusedPageBytes(space: CacheSpace): number {
 
 function unusedPage(
   { keys: { prefix } }: CacheSpace,
-  { room, page }: { room: number; page: number },
+  { room: capacity, page }: { room: number; page: number },
 ): [key: string, text: string][] {
   const id = digitsOf(page, 9);
   return [
-    [`${prefix}p/${id}`, digitsOf(room, 8) + lastPriority],
+    [`${prefix}p/${id}`, digitsOf(capacity, 8) + lastPriority],
     [`${prefix}o/${lastPriority}-${id}`, ''],
   ];
 }
@@ -75,12 +75,12 @@ export async function replaceDirectory(space: CacheSpace): Promise<void> {
 
 function withUnusedPage(space: CacheSpace, usageCounters: UsageCounters): Atomic {
   const { bytesMax, nextPage } = usageCounters.state;
-  const room = Math.floor(bytesMax / 2);
+  const capacity = Math.floor(bytesMax / 2);
   const write = usageCounters.withState({
-    bytes: usageCountersBytes(space) + room,
+    bytes: usageCountersBytes(space) + capacity,
     nextPage: nextPage + 1,
   });
-  for (const [key, text] of unusedPage(space, { room, page: nextPage })) {
+  for (const [key, text] of unusedPage(space, { room: capacity, page: nextPage })) {
     write.set(key, space.toValue(text));
   }
   return write;

@@ -9,7 +9,7 @@ import type { CacheSpace } from '../format/space.js';
 import { type CheckedEntry, tagsMax } from '../options.js';
 import type { Claim, Miss } from '../reader.js';
 import type { Bound } from '../room/bound.js';
-import type { Room } from '../room/room.js';
+import type { SpaceAllocator } from '../room/room.js';
 import {
   type Condition,
   claimStep,
@@ -39,7 +39,7 @@ export type ClaimResult = HeldClaim | 'taken' | 'none';
 export interface ClaimParts {
   readonly space: CacheSpace;
   readonly bound: Bound;
-  readonly room: Room;
+  readonly allocator: SpaceAllocator;
   readonly writer: Writer;
 }
 
@@ -125,7 +125,7 @@ export class Claims {
 
   /** Only a write can tell that of the lease of another process. */
   hasEnded(leaseId: string): Promise<boolean> {
-    const probe = this.#parts.room.offer('lease', '', { leaseId });
+    const probe = this.#parts.allocator.offer('lease', '', { leaseId });
     return probe.then(
       () => false,
       (error) => isRaftError(error, 'RAFT_LEASE_ENDED'),
@@ -148,8 +148,8 @@ export class Claims {
 
   /** More claims would evict the earlier ones before their values come. */
   async #write(steps: Step[], bytes: number, check: () => void): Promise<Written | undefined> {
-    const { room, writer } = this.#parts;
-    const bytesMax = 0.75 * room.capacity;
+    const { allocator, writer } = this.#parts;
+    const bytesMax = 0.75 * allocator.capacity;
     if (this.#waitingBytes > 0 && this.#waitingBytes + bytes > bytesMax) return undefined;
     this.#waitingBytes += bytes;
     try {

@@ -15,7 +15,7 @@ import type { Bound } from './bound.js';
 import { shareOf } from './store-share.js';
 import { dueBytesOf, isSweeping, Sweep, silenceMs, watermarks } from './sweep.js';
 
-export interface RoomParts {
+export interface SpaceAllocatorParts {
   readonly space: CacheSpace;
   readonly bound: Bound;
   /** The keys that the handle has read, and not reported yet. */
@@ -32,10 +32,10 @@ interface View {
 
 const pollMsMax = 50;
 
-export class Room {
+export class SpaceAllocator {
   /** What the records could take at the last look. */
   capacity: number;
-  readonly #parts: RoomParts;
+  readonly #parts: SpaceAllocatorParts;
   /** The part of the capacity that no sweep can free. */
   #fixedBytes = 0;
   #grant = { epoch: 0, bytes: 0 };
@@ -45,7 +45,7 @@ export class Room {
   #sweeping: Promise<void> | undefined;
   #spending: Promise<unknown> | undefined;
 
-  constructor(parts: RoomParts) {
+  constructor(parts: SpaceAllocatorParts) {
     this.#parts = parts;
     this.capacity = parts.bound.bytesMax;
   }

@@ -14,7 +14,7 @@ import { allSettled } from '../../../base/runtime/promises.js';
 import { linksOf } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
 import { backOff, overloaded } from '../pauses.js';
-import type { Room } from '../room/room.js';
+import type { SpaceAllocator } from '../room/room.js';
 import { Batch, type Task } from './batch.js';
 import { removal, type Step } from './steps.js';
 
@@ -49,7 +49,7 @@ export class Writer {
   /** How many calls it has completed. */
   completed = 0;
   readonly #space: CacheSpace;
-  readonly #room: Room;
+  readonly #allocator: SpaceAllocator;
   readonly #waiting: { bytes: number };
   readonly #calls = new Set<Call>();
   /** The calls that need no room. */
@@ -58,9 +58,9 @@ export class Writer {
   #state: keyof typeof successors = 'idle';
 
   /** The writers of a handle share `waiting`. */
-  constructor(space: CacheSpace, room: Room, waiting: { bytes: number }) {
+  constructor(space: CacheSpace, allocator: SpaceAllocator, waiting: { bytes: number }) {
     this.#space = space;
-    this.#room = room;
+    this.#allocator = allocator;
     this.#waiting = waiting;
   }
 
@@ -118,7 +118,7 @@ export class Writer {
   }
 
   #gather(calls: Iterable<Call>): Batch<Call> {
-    const batch = new Batch<Call>(this.#space, this.#room.capacity);
+    const batch = new Batch<Call>(this.#space, this.#allocator.capacity);
     for (const call of calls) {
       try {
         call.check?.();
@@ -131,33 +131,36 @@ export class Writer {
   }
 
   async #commit(batch: Batch<Call>): Promise<'done' | 'conflict' | 'no room'> {
-    const [room, { neededBytes, tasks }] = [this.#room, batch];
+    const [allocator, { neededBytes, tasks }] = [this.#allocator, batch];
     const [first] = tasks.keys();
     assert(first, 'a batch takes at least one step');
-    const [entryBytes, hasRoom] = [first.isTooLarge ? 0 : first.bytes, room.has(neededBytes)];
-    const taking = room.take(neededBytes, entryBytes);
-    if (!hasRoom) await this.#removeDuring(taking, batch);
+    const [entryBytes, hasCapacity] = [
+      first.isTooLarge ? 0 : first.bytes,
+      allocator.has(neededBytes),
+    ];
+    const taking = allocator.take(neededBytes, entryBytes);
+    if (!hasCapacity) await this.#removeDuring(taking, batch);
     const epoch = await taking;
     if (epoch === undefined) {
       // Otherwise the capacity has fallen, so the next batch is smaller.
-      if (room.isTooLarge(entryBytes)) refuse(first);
+      if (allocator.isTooLarge(entryBytes)) refuse(first);
       return 'no room';
     }
     const sending = this.#send(batch, epoch);
-    if (neededBytes > 0) room.spendOn(sending);
+    if (neededBytes > 0) allocator.spendOn(sending);
     return await sending;
   }
 
   async #send(batch: Batch<Call>, epoch: number): Promise<'done' | 'conflict'> {
-    const [room, { neededBytes, tasks }] = [this.#room, batch];
+    const [allocator, { neededBytes, tasks }] = [this.#allocator, batch];
     if ((await batch.read()) !== epoch && neededBytes > 0) {
-      room.onEpochEnded(epoch);
+      allocator.onEpochEnded(epoch);
       return 'conflict';
     }
     const write = batch.write(epoch);
     this.#enter('committing');
     const succeeded = write === undefined || (await write.commit()).succeeded;
-    room.refund(epoch, neededBytes - (succeeded ? batch.spentBytes : 0));
+    allocator.refund(epoch, neededBytes - (succeeded ? batch.spentBytes : 0));
     if (!succeeded) return 'conflict';
     for (const [call, done] of tasks) {
       call.done = done;

@@ -98,7 +98,7 @@ export class Claims {
     this.#limiter = new Limiter(
       { ...parts, parked: this.#parked },
       {
-        onRoom: () => this.#wakeInTurn(),
+        onCapacity: () => this.#wakeInTurn(),
         onDue: () => this.#task.wake(),
       },
     );
@@ -311,12 +311,12 @@ export class Claims {
   async #take(jobs: readonly StoredJob[], isUncounted: boolean): Promise<number> {
     const { listeners, closing } = this.#parts;
     this.#parts.handover.noteClaim(jobs);
-    const hasRoom = !isUncounted || jobs.length === 0 || (await this.#limiter.mayBegin());
+    const hasCapacity = !isUncounted || jobs.length === 0 || (await this.#limiter.mayBegin());
     const isPassed = jobs.some(isOffered) ? await this.#parts.handover.passedAmong(jobs) : [];
     if (listeners.reacting) await listeners.reacting;
     let count = 0;
     for (const [at, job] of jobs.entries()) {
-      if (isPassed[at] || !hasRoom || closing.aborted || this.#presence.signal.aborted) {
+      if (isPassed[at] || !hasCapacity || closing.aborted || this.#presence.signal.aborted) {
         this.#endings.pending.push(moved(job, isPassed[at] ? 'blocked' : 'waiting'));
         continue;
       }

@@ -83,7 +83,7 @@ export class Exchange {
     // Endings that do not fit into this commit keep their slots. Otherwise they could pile up in
     // memory, and a worker would have more active jobs than an ample limit assumes.
     const free = wanted - (pending - batch.count);
-    const limit = Math.min(allowed, free, this.#roomIn(batch, endings));
+    const limit = Math.min(allowed, free, this.#capacityIn(batch, endings));
     if (limit > 0) {
       const booking = allowance && limiter.book(batch, allowance, limit);
       return await this.#claim(request, { batch, limit, booking });
@@ -101,7 +101,7 @@ export class Exchange {
   }
 
   /** No key may be written below the prefix of a move, and on etcd a claim sends records, too. */
-  #roomIn({ count, bytes, operationsLeft }: Batch, all: readonly Outcome[]): number {
+  #capacityIn({ count, bytes, operationsLeft }: Batch, all: readonly Outcome[]): number {
     if (bytes > 0) {
       const { records, limits } = this.#parts.jobStore;
       const endings = all.slice(0, count);

@@ -23,7 +23,7 @@ import { fullStoreRetryMs } from './task.js';
 export type Detail = 'whole' | 'short' | 'bare';
 
 /** Why a completed job has no result. It is short because every job of a backlog may store it. */
-const noRoom: JobError = {
+const storeFullError: JobError = {
   name: 'RaftError',
   code: 'RAFT_OVERLOADED',
   message: 'the store was full',
@@ -100,7 +100,7 @@ export function untilReserve(
 /** Of a completed job. */
 export function withoutResult(record: JobRecord): JobRecord {
   const hasLoss = record.result !== undefined || record.error !== undefined;
-  return { ...without(record, 'result', 'progress'), ...(hasLoss && { error: noRoom }) };
+  return { ...without(record, 'result', 'progress'), ...(hasLoss && { error: storeFullError }) };
 }
 
 export function reduced<C extends Change>(change: C, detail: Detail): C {

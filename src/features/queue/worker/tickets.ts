@@ -163,13 +163,13 @@ export class Tickets {
   /** The first always fits. */
   #thatFit(entries: readonly StoreEntry[]): StoreEntry[] {
     const { records, limits } = this.#jobStore;
-    const room = Math.min(limits.commitBytesMax, records.bytesMax);
+    const capacity = Math.min(limits.commitBytesMax, records.bytesMax);
     let bytes = 0;
     const fitting = entries.filter(({ key, value }, at) => {
       bytes += records.sizeOf(records.fromValue(value)) + 4 * Buffer.byteLength(key);
-      return at === 0 || bytes <= room;
+      return at === 0 || bytes <= capacity;
     });
-    if (bytes > 0) this.#fitting = Math.max(1, Math.floor((entries.length * room) / bytes));
+    if (bytes > 0) this.#fitting = Math.max(1, Math.floor((entries.length * capacity) / bytes));
     return fitting;
   }
 }

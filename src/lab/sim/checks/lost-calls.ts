@@ -17,7 +17,7 @@ export function lostCalls(
   scenario: Scenario,
   { unknown, forgottenAfterMs }: EndedCalls,
 ): readonly [invariant: string, text: string] | undefined {
-  if (scenario.options.bounds === undefined || !hasRoom(scenario)) return undefined;
+  if (scenario.options.bounds === undefined || !hasCapacity(scenario)) return undefined;
   if (forgottenAfterMs < silenceMsOf(scenario)) {
     const text = `a call got RAFT_SESSION_EXPIRED after ${Math.round(forgottenAfterMs)} ms`;
     return ['a client that waits is not forgotten', text];
@@ -29,7 +29,7 @@ export function lostCalls(
 }
 
 /** Whether the options keep every session, and give each call the time for an election. */
-function hasRoom({ options, operations, programs = [] }: Scenario): boolean {
+function hasCapacity({ options, operations, programs = [] }: Scenario): boolean {
   const { restarts = [], requestTimeoutMs } = options;
   const isKept = [options, ...restarts].every(({ sessionsMax = Infinity, store }) => {
     return sessionsMax >= 1_000 && store?.sessionTtlMs === undefined;

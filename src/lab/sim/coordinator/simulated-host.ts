@@ -70,7 +70,7 @@ export class SimulatedHost implements ChangeHost {
     return this.#world.slots.withId(id)?.isRefused ? lost(id) : undefined;
   }
 
-  checkRoom(): void {}
+  checkCapacity(): void {}
 
   readonly call: ChangeHost['call'] = (id, call, limit) =>
     this.line.call(id, call as unknown as Call, limit) as never;

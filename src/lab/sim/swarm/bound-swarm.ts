@@ -132,12 +132,15 @@ function withCrowding(bounds: Partial<SimBounds>): Partial<SimBounds> {
 function fitted(bounds: SimBounds): SimBounds {
   const { allBytes, namedBytes, sessionBytes, leastBytes } = bounds;
   // A failed condition does not fit then. It waits until other clients have confirmed or are silent.
-  const waitsForRoom =
+  const waitsForCapacity =
     allBytes < simBounds.allBytes && Math.min(sessionBytes, leastBytes) < simBounds.leastBytes;
   return {
     ...bounds,
     keptBytes: Math.min(bounds.keptBytes, (3 * Math.min(allBytes, namedBytes)) / 4),
-    ...(waitsForRoom && { unconfirmedBytesMax: 1, silenceMs: Math.min(bounds.silenceMs, 2_500) }),
+    ...(waitsForCapacity && {
+      unconfirmedBytesMax: 1,
+      silenceMs: Math.min(bounds.silenceMs, 2_500),
+    }),
     confirmBytes: Math.min(bounds.confirmBytes, bounds.reportWindowBytes / 4),
   };
 }

@@ -237,12 +237,12 @@ function hits(prng: Prng, dice: Dice): (moment: Moment) => boolean {
   const rate = prng.pick(dice.rates);
   const burstMax = prng.pick(dice.burstsMax);
   const isSteady = prng.chance(steadyShare);
-  let room = burstMax;
+  let capacity = burstMax;
   return ({ rank }) => {
-    room = Math.min(burstMax, room + 1 / refillMoments);
+    capacity = Math.min(burstMax, capacity + 1 / refillMoments);
     const weight = Math.max(fullRanks / rank, isSteady ? 0.5 / Math.sqrt(rank) : 0);
-    if (!prng.chance(rate * Math.min(1, weight)) || room < 1) return false;
-    room -= 1;
+    if (!prng.chance(rate * Math.min(1, weight)) || capacity < 1) return false;
+    capacity -= 1;
     return true;
   };
 }

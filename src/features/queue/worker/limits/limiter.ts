@@ -55,7 +55,7 @@ export interface Booking {
 
 interface Callbacks {
   /** A limit may allow more. */
-  readonly onRoom: () => void;
+  readonly onCapacity: () => void;
   /** `mustSettle` has become true. */
   readonly onDue: () => void;
 }
@@ -75,7 +75,7 @@ export class Limiter {
   #rules: Rules = {};
   #rate: Rate | undefined;
   /** `ample`: at the last read, `activeMax` had room for all slots of all workers. */
-  #room: 'unlimited' | 'ample' | 'scarce' = 'unlimited';
+  #capacity: 'unlimited' | 'ample' | 'scarce' = 'unlimited';
   /** As it was before that read. */
   #joined: Check | undefined;
   /** Other workers may rely on a sum of slots that this worker has made wrong. */
@@ -84,14 +84,14 @@ export class Limiter {
 
   constructor(
     { jobStore, presence, turns, parked }: Omit<UpkeepScope, 'adder'> & { readonly parked: Parked },
-    { onRoom, onDue }: Callbacks,
+    { onCapacity, onDue }: Callbacks,
   ) {
     this.#jobStore = jobStore;
     this.#presence = presence;
     this.#turns = turns;
     this.#parked = parked;
-    this.#wake = onRoom;
-    this.#alarm = new Task(presence, async () => onRoom());
+    this.#wake = onCapacity;
+    this.#alarm = new Task(presence, async () => onCapacity());
     this.#watcher = new Task(presence, () => this.#watch());
     this.#log = new StartLog(jobStore);
     this.#prepaid = new Prepaid(this.#log, turns, onDue);
@@ -99,12 +99,12 @@ export class Limiter {
   }
 
   get hasLimits(): boolean {
-    return this.#room !== 'unlimited' || this.#rate !== undefined;
+    return this.#capacity !== 'unlimited' || this.#rate !== undefined;
   }
 
   /** Whether the workers compete for the room under `activeMax`. */
   get isScarce(): boolean {
-    return this.#room === 'scarce';
+    return this.#capacity === 'scarce';
   }
 
   setRules(rules: Rules): void {
@@ -112,7 +112,7 @@ export class Limiter {
     this.#rules = rules;
     this.#rate = startsMax && windowMs ? { startsMax, windowMs } : undefined;
     this.#prepaid.setRate(this.#rate);
-    this.#setRoom(activeMax === undefined ? 'unlimited' : 'scarce');
+    this.#setCapacity(activeMax === undefined ? 'unlimited' : 'scarce');
   }
 
   /** Whether prepaid starts have to be given back. */
@@ -131,7 +131,8 @@ export class Limiter {
     const [rate, prepaid] = [this.#rate, this.#prepaid];
     const { wanted, ending } = claim;
     // Else its claim would fail, or be given back beside a new worker of 0.5.0.
-    if (this.isAmple && this.#turns.slots > (this.#rules.activeMax ?? 0)) this.#setRoom('scarce');
+    if (this.isAmple && this.#turns.slots > (this.#rules.activeMax ?? 0))
+      this.#setCapacity('scarce');
     if (prepaid.state !== 'none' && prepaid.left <= 0) await this.settle(true);
     const { left: own } = prepaid;
     const isPrepaid = own > 0;
@@ -179,15 +180,15 @@ export class Limiter {
    * a worker of 0.5.0 has joined, which may have counted without them.
    */
   async mayBegin(): Promise<boolean> {
-    if (this.#room === 'unlimited' || (await this.#jobStore.workers()).every(isCurrent))
+    if (this.#capacity === 'unlimited' || (await this.#jobStore.workers()).every(isCurrent))
       return true;
-    this.#setRoom('scarce');
+    this.#setCapacity('scarce');
     return false;
   }
 
   /** Whether such a claim needs `mayBegin`. */
   get isAmple(): boolean {
-    return this.#room === 'ample';
+    return this.#capacity === 'ample';
   }
 
   /**
@@ -216,7 +217,7 @@ export class Limiter {
       const [active, workers] = await Promise.all([this.#countActive(), jobStore.workers()]);
       const slots = slotsOf(workers);
       this.#joined = { key, revision };
-      if (slots <= activeMax && active <= slots) this.#setRoom('ample');
+      if (slots <= activeMax && active <= slots) this.#setCapacity('ample');
       if (!this.#isNewcomer) return activeMax - active;
     }
     if (this.#isNewcomer) {
@@ -234,10 +235,10 @@ export class Limiter {
     return await this.#parked.countRunning(() => readOwned(this.#jobStore));
   }
 
-  #setRoom(room: 'unlimited' | 'ample' | 'scarce'): void {
-    this.#room = room;
-    this.#isNewcomer &&= room === 'scarce';
-    if (room !== 'scarce') this.#watching?.abort();
+  #setCapacity(capacity: 'unlimited' | 'ample' | 'scarce'): void {
+    this.#capacity = capacity;
+    this.#isNewcomer &&= capacity === 'scarce';
+    if (capacity !== 'scarce') this.#watching?.abort();
     else if (!this.#watching || this.#watching.signal.aborted) this.#watcher.wake();
   }
 
