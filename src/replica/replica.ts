@@ -48,7 +48,7 @@ import { Checkpoint } from './snapshots/checkpoint.js';
 import type { ExportStream } from './snapshots/export-stream.js';
 import { LogSpace } from './snapshots/log-space.js';
 import { costOf, Pace } from './snapshots/pace.js';
-import { Upkeep } from './upkeep.js';
+import { StorageMaintenance } from './upkeep.js';
 import { UsageMonitor } from './usage-monitor.js';
 import { Wakes } from './wakes.js';
 import { Watches } from './watches/watches.js';
@@ -83,7 +83,7 @@ export class Replica {
   readonly #checkpoint: Checkpoint;
   readonly #gate: ReadGate;
   readonly usage: UsageMonitor;
-  readonly #upkeep: Upkeep;
+  readonly #storageMaintenance: StorageMaintenance;
   readonly #applier: Applier;
   readonly #leases: LeaseExpiry;
   readonly #peers: PeerOwners | undefined;
@@ -96,7 +96,7 @@ export class Replica {
   /** Time has passed since the last flush. */
   #passed: TickOptions | undefined;
   /** Whether this turn must do the chores. One that no frame has brought does them, too. */
-  #hasChores = true;
+  #needsMaintenance = true;
   #hasMail = false;
   #leaderId: NodeId | undefined;
   #isLeader = false;
@@ -131,7 +131,7 @@ export class Replica {
     this.#checkpoint = checkpoint;
     this.changes = new LeaderChanges(options, space);
     this.usage = new UsageMonitor(options, checkpoint);
-    this.#upkeep = new Upkeep(options, this.usage);
+    this.#storageMaintenance = new StorageMaintenance(options, this.usage);
     const parts = { ...options, proposals: this.#proposals, replies: this.#replies };
     this.#notices = new PendingNotices(parts);
     // A client that has freed space must see that in the gauges as soon as its call resolves.
@@ -164,7 +164,7 @@ export class Replica {
       this.#lateTicks = lateTicks;
     }
     this.#hasMail = true;
-    if (!plainKinds.has(frame.kind)) this.#hasChores = true;
+    if (!plainKinds.has(frame.kind)) this.#needsMaintenance = true;
     const from = this.#members.withActor(frame.source)?.id;
     if (from !== undefined) this.#receiveFromNode(frame, from);
     else this.#receiveFromClient(frame);
@@ -185,7 +185,7 @@ export class Replica {
     if (actor === this.#options.gateway) this.watches.endChannels(actor, 0);
     else this.watches.forget(actor);
     this.#leases.clientLeft(actor);
-    this.#hasChores = true;
+    this.#needsMaintenance = true;
   }
 
   /**
@@ -197,14 +197,14 @@ export class Replica {
     this.#lateTicks = 0;
     this.#wakes.beginTick();
     this.#passed = options;
-    this.#hasChores = true;
+    this.#needsMaintenance = true;
   }
 
   /** After how many ticks this node needs a turn without a frame. Infinity: it is quiescent. */
   get dueTicks(): number {
     const waiting = this.#forwards.size + this.#reads.pending + this.#replies.size;
     const isPaced = this.#waitsForBudget;
-    if (this.#upkeep.isDue || waiting > 0 || this.#wakes.areDue || isPaced) return 1;
+    if (this.#storageMaintenance.isDue || waiting > 0 || this.#wakes.areDue || isPaced) return 1;
     const { ticks, dueTicks: ofCore } = this.#raft;
     const dueTicks = Number.isFinite(ofCore) ? ofCore : this.#checkpoint.dueTicks;
     return this.#isLeader ? Math.min(dueTicks, this.#leases.dueTicks(ticks)) : dueTicks;
@@ -218,32 +218,33 @@ export class Replica {
   /** Does what is due after `tick` and the last drain. True if there is more to do at once. */
   flush(silences?: readonly ClientSilence[]): boolean {
     const { machine } = this.#options;
-    const hasChores = this.#hasChores || !this.#hasMail || silences !== undefined;
-    this.#hasChores = false;
+    const needsMaintenance = this.#needsMaintenance || !this.#hasMail || silences !== undefined;
+    this.#needsMaintenance = false;
     this.#hasMail = false;
-    const hasUpkeep = this.#passed !== undefined || (hasChores && this.#upkeep.isLastChance);
-    if (hasChores) this.#beginChores(silences);
-    if (hasUpkeep) this.#checkpoint.tick();
-    if (this.#isLeader || hasChores) this.#proposer.propose();
-    if (hasChores) this.#reads.ask(this.#raft.ticks);
+    const needsStorageMaintenance =
+      this.#passed !== undefined || (needsMaintenance && this.#storageMaintenance.isLastChance);
+    if (needsMaintenance) this.#beginMaintenance(silences);
+    if (needsStorageMaintenance) this.#checkpoint.tick();
+    if (this.#isLeader || needsMaintenance) this.#proposer.propose();
+    if (needsMaintenance) this.#reads.ask(this.#raft.ticks);
     this.#pump();
     this.#proposals.release();
     this.#space.noteStored();
     const hasEntries = this.#applier.apply();
     const { isBusy } = machine;
-    const hasStateWork = !isBusy && this.#useState(hasChores || this.#hasChores);
+    const hasStateWork = !isBusy && this.#useState(needsMaintenance || this.#needsMaintenance);
     const hasNotes =
       machine.deferrals.areDue && this.#gate.hasCaughtUp && this.#proposer.noteDeferrals();
     const hasChanges = this.watches.serve(isBusy);
-    if (hasChores) this.#pump();
+    if (needsMaintenance) this.#pump();
     if (this.#replies.size > 0) this.#replies.flush();
     this.#wakes.endTurn();
-    if (hasUpkeep) this.#upkeep.run(this.#applier.lastApplied);
+    if (needsStorageMaintenance) this.#storageMaintenance.run(this.#applier.lastApplied);
     this.#passed = undefined;
     const { stage } = this.#gate;
     const isUnfinished = hasEntries || hasNotes || hasStateWork || hasChanges;
     const isWaiting = stage === 'elected' || stage === 'caught-up' || !this.#reads.isEmpty;
-    if (isUnfinished || isWaiting || silences !== undefined) this.#hasChores = true;
+    if (isUnfinished || isWaiting || silences !== undefined) this.#needsMaintenance = true;
     return isUnfinished;
   }
 
@@ -350,19 +351,19 @@ export class Replica {
     return isSending || isFreeing || this.#checkpoint.isSaving || this.#applier.isPaced;
   }
 
-  #beginChores(silences: readonly ClientSilence[] | undefined): void {
+  #beginMaintenance(silences: readonly ClientSilence[] | undefined): void {
     this.#leases.silent.clients = silences;
     if (this.#passed !== undefined) this.#keepTime(this.#passed);
     if (this.#gate.hasCaughtUp && !this.#options.machine.isBusy) this.#proposer.expireLeases();
   }
 
   /** Does what needs the state between two entries. True if there is more to do at once. */
-  #useState(hasChores: boolean): boolean {
+  #useState(needsMaintenance: boolean): boolean {
     const { lastApplied } = this.#applier;
     const gate = this.#gate;
-    const hasCaughtUp = hasChores && gate.advance(lastApplied);
+    const hasCaughtUp = needsMaintenance && gate.advance(lastApplied);
     const isSaving = this.#checkpoint.hasWork && this.#checkpoint.step(lastApplied);
-    const hasReads = hasChores && !gate.isHeld && this.#reads.serve(lastApplied, gate);
+    const hasReads = needsMaintenance && !gate.isHeld && this.#reads.serve(lastApplied, gate);
     this.#lockNotifier.send();
     return isSaving || hasReads || hasCaughtUp;
   }
@@ -467,7 +468,7 @@ export class Replica {
   }
 
   #sendAndStore({ hardState, entries, messages }: Ready): void {
-    if (hardState || entries.length > 0) this.#upkeep.isDue = true;
+    if (hardState || entries.length > 0) this.#storageMaintenance.isDue = true;
     if (hardState) {
       // Before anybody hears of a vote: readers of the old leader's store must see that it may end.
       this.#options.machine.promisedTerm = hardState.currentTerm;
@@ -501,7 +502,7 @@ export class Replica {
       this.#replies.refuseAll(this.#proposals.takeAll(), 'in-doubt');
     }
     this.#isLeader = role === 'leader';
-    this.#hasChores = true;
+    this.#needsMaintenance = true;
     this.#gate.reset({ leads: this.#isLeader, isNewLeader: leaderId !== this.#leaderId });
     this.#proposer.reset();
     if (leaderId !== this.#leaderId) {

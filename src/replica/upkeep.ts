@@ -8,7 +8,7 @@
 import type { ReplicaOptions } from './parts.js';
 import type { UsageMonitor } from './usage-monitor.js';
 
-export class Upkeep {
+export class StorageMaintenance {
   /** Whether the node needs a turn at its next tick. */
   isDue = true;
   /** Whether the last run has left nothing to do. */

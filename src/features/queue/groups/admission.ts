@@ -27,7 +27,7 @@ import {
 import { groupIn, noticeMarks, noticePath } from '../keys.js';
 import type { JobStore, StoredJob } from '../ledger.js';
 import { isRetried } from '../records.js';
-import type { UpkeepScope } from '../upkeep/scope.js';
+import type { MaintenanceScope } from '../upkeep/scope.js';
 import type { Successors } from '../upkeep/successors.js';
 import { Task } from '../worker/task.js';
 import type { Change } from '../writer.js';
@@ -59,7 +59,7 @@ type Outcome = 'won' | 'lost' | 'reserved' | 'full';
 
 export class Admission {
   readonly task: Task;
-  readonly #scope: UpkeepScope;
+  readonly #scope: MaintenanceScope;
   readonly #successors: Successors;
   readonly #fairness: Fairness;
   #role: Role = 'listed';
@@ -72,7 +72,7 @@ export class Admission {
   /** How often it has waited in vain for a sign of the one that leads. Absent without a backlog. */
   #backlogWaits: number | undefined;
 
-  constructor(scope: UpkeepScope, successors: Successors) {
+  constructor(scope: MaintenanceScope, successors: Successors) {
     this.#successors = successors;
     this.#scope = scope;
     this.#fairness = new Fairness(scope.jobStore);

@@ -7,7 +7,7 @@ import type { Change as KeyChange } from '../../../api/store.js';
 import { afterReal, type Cancel } from '../../shared/ambient.js';
 import { stoppingPath } from '../keys.js';
 import type { Check, JobStore } from '../ledger.js';
-import type { UpkeepScope } from '../upkeep/scope.js';
+import type { MaintenanceScope } from '../upkeep/scope.js';
 import { persist } from '../worker/task.js';
 import { freeIfEnded } from './repair.js';
 
@@ -30,10 +30,10 @@ export async function readStopping(jobStore: JobStore): Promise<Stopping[]> {
 
 /** Each period counts from when this worker has seen the key, so no wall clock takes part. */
 export class GracePeriods {
-  readonly #scope: UpkeepScope;
+  readonly #scope: MaintenanceScope;
   readonly #timers = new Map<string, Cancel>();
 
-  constructor(scope: UpkeepScope) {
+  constructor(scope: MaintenanceScope) {
     this.#scope = scope;
     scope.presence.signal.addEventListener('abort', () => {
       for (const cancel of this.#timers.values()) cancel();

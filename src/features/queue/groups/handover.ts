@@ -8,7 +8,7 @@
 import { pause } from '../../shared/ambient.js';
 import { groupIn, placeOf, priorityIn, priorityPart } from '../keys.js';
 import type { StoredJob } from '../ledger.js';
-import type { UpkeepScope } from '../upkeep/scope.js';
+import type { MaintenanceScope } from '../upkeep/scope.js';
 import type { Successors } from '../upkeep/successors.js';
 import type { Slots } from '../worker/slots.js';
 import { type Change, keepsTurn } from '../writer.js';
@@ -18,7 +18,7 @@ import { type Hints, noHints, readHints } from './hints.js';
 import { hasLostOffer, isOffered, nextIn } from './line.js';
 import { freeIfEnded } from './repair.js';
 
-export interface HandoverParts extends UpkeepScope {
+export interface HandoverParts extends MaintenanceScope {
   readonly successors: Successors;
   readonly slots: Slots;
   readonly concurrency: number;

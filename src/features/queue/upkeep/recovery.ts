@@ -12,20 +12,20 @@ import { fullStoreError } from '../worker/full-store.js';
 import { lostJob } from '../worker/job.js';
 import { fullStoreRetryMs, Task } from '../worker/task.js';
 import type { Change } from '../writer.js';
-import type { UpkeepScope } from './scope.js';
+import type { MaintenanceScope } from './scope.js';
 
 export class Recovery {
   readonly task: Task;
   /** When the oldest living worker began. What was due before that was missed in a downtime. */
   sinceMs: number = Infinity;
-  readonly #scope: UpkeepScope;
+  readonly #scope: MaintenanceScope;
   readonly #tell: Tell;
   readonly #onLook: (involvesOrphans: boolean) => void;
   /** Changes whose commit may have succeeded. Their events are due if their jobs have moved. */
   readonly #inDoubt = new Set<Change>();
 
   /** `onLook` is called after each step, and told whether there were orphans before or after it. */
-  constructor(scope: UpkeepScope, tell: Tell, onLook: (involvesOrphans: boolean) => void) {
+  constructor(scope: MaintenanceScope, tell: Tell, onLook: (involvesOrphans: boolean) => void) {
     this.#scope = scope;
     this.#tell = tell;
     this.#onLook = onLook;

@@ -4,7 +4,7 @@ import type { JobStore } from '../ledger.js';
 import type { Presence } from '../worker/presence.js';
 import type { Turns } from '../worker/turns.js';
 
-export interface UpkeepScope {
+export interface MaintenanceScope {
   readonly jobStore: JobStore;
   readonly adder: Adder;
   readonly presence: Presence;

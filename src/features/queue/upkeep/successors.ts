@@ -13,12 +13,12 @@ import { without } from '../records.js';
 import { keepsId } from '../succession.js';
 import { persist, Task } from '../worker/task.js';
 import { JobWriter, lineOf } from '../writer.js';
-import type { UpkeepScope } from './scope.js';
+import type { MaintenanceScope } from './scope.js';
 
 export class Successors {
   /** The watch has reported all successors up to here. */
   revision = 0;
-  readonly #scope: UpkeepScope;
+  readonly #scope: MaintenanceScope;
   readonly #task: Task;
   /** The group of each successor, by its id. */
   #ids = new Map<string, string | undefined>();
@@ -27,7 +27,7 @@ export class Successors {
   /** Those whose job may have ended. */
   readonly #toCheck = new Set<string>();
 
-  constructor(scope: UpkeepScope) {
+  constructor(scope: MaintenanceScope) {
     this.#scope = scope;
     this.#task = new Task(scope.presence, () => this.#step());
   }

@@ -5,17 +5,17 @@ import { nowMs } from '../../shared/ambient.js';
 import { fire, readSchedules, scheduleOf } from '../schedules.js';
 import { Task } from '../worker/task.js';
 import { turnMs } from '../worker/turns.js';
-import type { UpkeepScope } from './scope.js';
+import type { MaintenanceScope } from './scope.js';
 
 export class Timetable {
   readonly task: Task;
-  readonly #scope: UpkeepScope;
+  readonly #scope: MaintenanceScope;
   readonly #sinceMs: () => number;
   /** By the key of the schedule. */
   #times = new Map<string, number>();
 
   /** `sinceMs`: what was due before that was missed in a downtime. */
-  constructor(scope: UpkeepScope, sinceMs: () => number) {
+  constructor(scope: MaintenanceScope, sinceMs: () => number) {
     this.#scope = scope;
     this.#sinceMs = sinceMs;
     this.task = new Task(scope.presence, () => this.#step());
@@ -32,7 +32,7 @@ export class Timetable {
     if (change.type === 'delete') this.#times.delete(change.key);
     else this.#times.set(change.key, scheduleOf(jobStore, change).record.nextAt);
     // Many declarations share one step.
-    this.task.wake(turns.waitMs + turnMs.upkeep);
+    this.task.wake(turns.waitMs + turnMs.maintenance);
   }
 
   /** The watch reports each commit of a schedule, and so wakes this again. */

@@ -4,7 +4,7 @@ import { nowMs } from '../../shared/ambient.js';
 import { trimFailed } from '../changes.js';
 import { placeOf, timeIn } from '../keys.js';
 import { Task } from '../worker/task.js';
-import type { UpkeepScope } from './scope.js';
+import type { MaintenanceScope } from './scope.js';
 
 export interface FailedBounds {
   readonly failedMax: number;
@@ -20,12 +20,12 @@ const listMs = 100;
 
 export class Trimming {
   readonly task: Task;
-  readonly #scope: UpkeepScope;
+  readonly #scope: MaintenanceScope;
   readonly #bounds: FailedBounds;
   /** By path. A failed job never changes, so each is read once. */
   #sizes = new Map<string, number>();
 
-  constructor(scope: UpkeepScope, bounds: FailedBounds) {
+  constructor(scope: MaintenanceScope, bounds: FailedBounds) {
     this.#scope = scope;
     this.#bounds = bounds;
     this.task = new Task(scope.presence, () => this.#step());

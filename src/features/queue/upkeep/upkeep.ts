@@ -25,12 +25,12 @@ import type { Claims } from '../worker/claims.js';
 import { Task } from '../worker/task.js';
 import { turnMs } from '../worker/turns.js';
 import { Recovery } from './recovery.js';
-import type { UpkeepScope } from './scope.js';
+import type { MaintenanceScope } from './scope.js';
 import type { Successors } from './successors.js';
 import { Timetable } from './timetable.js';
 import { type FailedBounds, Trimming } from './trimming.js';
 
-export interface UpkeepParts extends UpkeepScope {
+export interface MaintenanceParts extends MaintenanceScope {
   readonly claims: Claims;
   readonly handover: Handover;
   readonly successors: Successors;
@@ -41,8 +41,8 @@ export interface UpkeepParts extends UpkeepScope {
 /** Bulks that follow each other within this time go round whole: each share would cost a commit. */
 const streamMs = 20;
 
-export class Upkeep {
-  readonly #parts: UpkeepParts;
+export class Maintenance {
+  readonly #parts: MaintenanceParts;
   readonly #following: Task;
   readonly #promotion: Task;
   readonly #recovery: Recovery;
@@ -58,7 +58,7 @@ export class Upkeep {
   /** Where the first watch begins. */
   #firstRevision: number | undefined;
 
-  constructor(parts: UpkeepParts) {
+  constructor(parts: MaintenanceParts) {
     this.#parts = parts;
     this.#following = new Task(parts.presence, () => this.#follow());
     this.#promotion = new Task(parts.presence, () => this.#promote(1));

@@ -3,14 +3,14 @@ import type { MoveResult } from '../../../api/balsa-store.js';
 import { type Batch, batchOf, isFailure } from '../changes.js';
 import type { Handover } from '../groups/handover.js';
 import type { Check, StoredJob } from '../ledger.js';
-import type { UpkeepScope } from '../upkeep/scope.js';
+import type { MaintenanceScope } from '../upkeep/scope.js';
 import type { Outcome } from './attempt.js';
 import type { Endings } from './endings.js';
 import type { Booking, Limiter } from './limits/limiter.js';
 import type { Listeners } from './listeners.js';
 import { type Share, Tickets } from './tickets.js';
 
-interface ExchangeParts extends Omit<UpkeepScope, 'adder'> {
+interface ExchangeParts extends Omit<MaintenanceScope, 'adder'> {
   readonly endings: Endings;
   readonly handover: Handover;
   readonly limiter: Limiter;

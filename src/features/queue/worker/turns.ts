@@ -4,7 +4,7 @@
  */
 
 /** The time between the turns of two workers: a few commits. */
-export const turnMs = { claim: 5, upkeep: 25 } as const;
+export const turnMs = { claim: 5, maintenance: 25 } as const;
 
 export class Turns {
   index = 0;
@@ -23,7 +23,7 @@ export class Turns {
 
   /** Before a step of the upkeep. */
   get waitMs(): number {
-    return Math.min(this.index, this.#turnsMax) * turnMs.upkeep;
+    return Math.min(this.index, this.#turnsMax) * turnMs.maintenance;
   }
 
   /** Before a step that has to run again. Whoever has lost a race leaves the winner some time. */

@@ -19,7 +19,7 @@ import { joinedPath, placeOf } from '../../keys.js';
 import type { Check, JobStore } from '../../ledger.js';
 import { presentRevision } from '../../observed.js';
 import { isCurrent, type Rules, slotsOf } from '../../rules.js';
-import type { UpkeepScope } from '../../upkeep/scope.js';
+import type { MaintenanceScope } from '../../upkeep/scope.js';
 import type { Presence } from '../presence.js';
 import { Task } from '../task.js';
 import type { Turns } from '../turns.js';
@@ -83,7 +83,12 @@ export class Limiter {
   #watching: AbortController | undefined;
 
   constructor(
-    { jobStore, presence, turns, parked }: Omit<UpkeepScope, 'adder'> & { readonly parked: Parked },
+    {
+      jobStore,
+      presence,
+      turns,
+      parked,
+    }: Omit<MaintenanceScope, 'adder'> & { readonly parked: Parked },
     { onCapacity, onDue }: Callbacks,
   ) {
     this.#jobStore = jobStore;
