@@ -1,7 +1,7 @@
 /** A copy of what the simulator runs, with a bug of the past in it. The product holds no switch. */
 import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { posix } from 'node:path';
-import type { Exhibit } from './exhibit.js';
+import type { Mutant } from './exhibit.js';
 
 /** This file is dist/test/museum/copy.js. */
 const sources = new URL('../../src/', import.meta.url);
@@ -12,10 +12,10 @@ const museum = new URL('../../museum/', import.meta.url);
 const unused = ['cli'];
 
 /** Some seeds are tests. This is their file below test/. A copy gets it, so that it imports its sources. */
-export function seedsTestOf(exhibit: Exhibit): string | undefined {
-  const simulator = (['sharing', 'ownership', 'directories'] as const).find((one) => exhibit[one]);
+export function seedsTestOf(mutant: Mutant): string | undefined {
+  const simulator = (['sharing', 'ownership', 'directories'] as const).find((one) => mutant[one]);
   if (simulator !== undefined) return `lab/sim/${simulator}/simulation.js`;
-  const kind = (['queue', 'cache', 'etcd', 'network'] as const).find((one) => exhibit[one]);
+  const kind = (['queue', 'cache', 'etcd', 'network'] as const).find((one) => mutant[one]);
   return kind && `museum/${kind}-seeds.js`;
 }
 
@@ -23,7 +23,7 @@ export function seedsTestOf(exhibit: Exhibit): string | undefined {
  * The changed files of an exhibit by their names, with their new texts. Rejects if an edit finds
  * its place not at all, or more than once.
  */
-export async function editedFiles({ id, edits }: Exhibit): Promise<Map<string, string>> {
+export async function editedFiles({ id, edits }: Mutant): Promise<Map<string, string>> {
   const files = new Map<string, string>();
   for (const { file, find, replace } of edits) {
     const text = files.get(file) ?? (await readFile(new URL(file, sources), 'utf8'));
@@ -38,20 +38,20 @@ export async function editedFiles({ id, edits }: Exhibit): Promise<Map<string, s
 }
 
 /** Makes the copy; resolves to its root. Disposing it takes it away. */
-export async function copyWith(exhibit: Exhibit): Promise<{ root: URL } & AsyncDisposable> {
-  const root = new URL(`${exhibit.id}/`, museum);
+export async function copyWith(mutant: Mutant): Promise<{ root: URL } & AsyncDisposable> {
+  const root = new URL(`${mutant.id}/`, museum);
   await rm(root, { recursive: true, force: true });
   await mkdir(root, { recursive: true });
-  const isUsed = (name: string) => !unused.includes(name) && (name !== 'etcd' || exhibit.etcd);
+  const isUsed = (name: string) => !unused.includes(name) && (name !== 'etcd' || mutant.etcd);
   for (const room of (await readdir(sources)).filter(isUsed)) {
     await cp(new URL(room, sources), new URL(room, root), {
       recursive: true,
       filter: (path) => !/(?:\.d\.ts|\.map|adapters)$/.test(path),
     });
   }
-  const seedsTest = seedsTestOf(exhibit);
+  const seedsTest = seedsTestOf(mutant);
   if (seedsTest) await copyTest(seedsTest, root);
-  for (const [file, text] of await editedFiles(exhibit)) await writeFile(new URL(file, root), text);
+  for (const [file, text] of await editedFiles(mutant)) await writeFile(new URL(file, root), text);
   return {
     root,
     [Symbol.asyncDispose]: () => rm(root, { recursive: true, force: true }),

@@ -10,7 +10,7 @@ export interface Edit {
   readonly replace: string;
 }
 
-export interface Exhibit {
+export interface Mutant {
   /** Kebab-case; names its copy of the sources. */
   readonly id: string;
   /** Counted from 1, in `pitfalls`. Absent: a bug that is in none of them. */

@@ -21,9 +21,9 @@ import { settings } from './bugs/settings.js';
 import { sharing } from './bugs/sharing.js';
 import { storage } from './bugs/storage.js';
 import { store } from './bugs/store.js';
-import type { Exhibit } from './exhibit.js';
+import type { Mutant } from './exhibit.js';
 
-export const exhibits: readonly Exhibit[] = [
+export const mutants: readonly Mutant[] = [
   ...elections,
   ...logs,
   ...storage,

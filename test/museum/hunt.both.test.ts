@@ -13,8 +13,8 @@ import { directories } from './bugs/directories.js';
 import { members } from './bugs/members.js';
 import { ownership } from './bugs/ownership.js';
 import { sharing } from './bugs/sharing.js';
-import type { Exhibit } from './exhibit.js';
-import { exhibits } from './exhibits.js';
+import type { Mutant } from './exhibit.js';
+import { mutants } from './exhibits.js';
 import { hunt, reseeded } from './hunt.js';
 import { base, crash } from './plan.js';
 import { checkBug, findByScenario, findBySeed, searchSeedsMax, withoutBug } from './search.js';
@@ -29,7 +29,7 @@ const early = [
   'no-noop',
   'replay-under-own-options',
 ];
-const pinned = exhibits.filter(({ scenario }) => scenario !== undefined);
+const pinned = mutants.filter(({ scenario }) => scenario !== undefined);
 const seedsMax = 32;
 
 // A thread keeps every copy of the sources that it has loaded, so each test gets a new one.
@@ -41,26 +41,26 @@ function poolOf(t: ExecutionContext): Piscina {
 }
 
 const recordOf = (id: string) => readScore().bugs.find((bug) => bug.id === id);
-const exhibitOf = (id: string) => exhibits.find((exhibit) => exhibit.id === id);
+const exhibitOf = (id: string) => mutants.find((mutant) => mutant.id === id);
 
-async function find(t: ExecutionContext, exhibit: Exhibit, seedsMax: number) {
-  const recorded = recordOf(exhibit.id)?.swarm?.seed;
-  return (await findBySeed(poolOf(t), exhibit, { recorded, seedsMax })) ?? {};
+async function find(t: ExecutionContext, mutant: Mutant, seedsMax: number) {
+  const recorded = recordOf(mutant.id)?.swarm?.seed;
+  return (await findBySeed(poolOf(t), mutant, { recorded, seedsMax })) ?? {};
 }
 
 soak('the check of the score notices a seed that no longer catches its bug', async (t) => {
-  const [exhibit, recorded] = [exhibitOf('one-node-too-few'), recordOf('one-node-too-few')];
+  const [mutant, recorded] = [exhibitOf('one-node-too-few'), recordOf('one-node-too-few')];
   const pool = poolOf(t);
 
-  t.not((await checkBug(pool, exhibit, { recorded, seedsMax })).kind, 'failed');
-  t.deepEqual(await checkBug(pool, withoutBug(exhibit), { recorded, seedsMax: 2 }), {
+  t.not((await checkBug(pool, mutant, { recorded, seedsMax })).kind, 'failed');
+  t.deepEqual(await checkBug(pool, withoutBug(mutant), { recorded, seedsMax: 2 }), {
     kind: 'failed',
     text: 'none of 2 seeds finds it',
   });
 });
 
 /** A bug that only these seeds show. The simulator is replaced, so that they never move. */
-function shownBy(id: string, seeds: number[], text = 'a text'): Exhibit {
+function shownBy(id: string, seeds: number[], text = 'a text'): Mutant {
   const find = 'export async function runScenario(scenario, options = {}) {';
   const violation = `${JSON.stringify(seeds)}.includes(scenario.seed) ? { invariant: 'it holds', text: '${text}' } : undefined`;
   const replace = `${find} return { seed: scenario.seed, counts: { simulatedMs: 0 }, violation: ${violation} };`;
@@ -88,10 +88,10 @@ soak('a recorded seed that breaks another invariant has moved, too', async (t) =
 });
 
 soak('a scenario that misses its bug is tried with other seeds', async (t) => {
-  const exhibit = { ...shownBy('scenario', [3]), scenario: pinned[0].scenario };
+  const mutant = { ...shownBy('scenario', [3]), scenario: pinned[0].scenario };
   const recorded = { swarm: null, pinned: { invariant: 'it holds' } };
 
-  t.deepEqual(await checkBug(poolOf(t), exhibit, { recorded, seedsMax }), {
+  t.deepEqual(await checkBug(poolOf(t), mutant, { recorded, seedsMax }), {
     kind: 'moved',
     text: "its scenario with seed 3 breaks 'it holds'",
   });
@@ -108,20 +108,20 @@ soak('a run that also breaks the code without the bug has not found the bug', as
   // No cluster has a leader 10 ms after all of its nodes were down.
   const faults = [crash(0, base.safetyMs, 'n1', 'n2', 'n3')];
   const scenario = { ...base, faults, operations: [], livenessMs: 10 };
-  const exhibit = { ...shownBy('control', [3]), scenario };
+  const mutant = { ...shownBy('control', [3]), scenario };
   const recorded = { swarm: null, pinned: { invariant: 'it holds' } };
 
-  const { kind, text } = await checkBug(poolOf(t), exhibit, { recorded, seedsMax });
+  const { kind, text } = await checkBug(poolOf(t), mutant, { recorded, seedsMax });
 
   t.is(kind, 'failed');
   t.regex(text, /seed 3 breaks 'it holds', and '.+' without the bug$/);
 });
 
 soak('an edit that uses a lost name does not count as a bug that was found', async (t) => {
-  const exhibit = shownBy('outdated', [1], 'n1: oldName is not defined');
+  const mutant = shownBy('outdated', [1], 'n1: oldName is not defined');
   const recorded = { swarm, pinned: null };
 
-  await t.throwsAsync(checkBug(poolOf(t), exhibit, { recorded, seedsMax }), {
+  await t.throwsAsync(checkBug(poolOf(t), mutant, { recorded, seedsMax }), {
     message: /^outdated: its edits do not fit the source/,
   });
 });
@@ -135,34 +135,34 @@ for (const id of early) {
   });
 }
 
-for (const exhibit of [...members, ...coordinator, ...ownership, ...directories]) {
-  soak(`the swarm with changes finds ${exhibit.id} within ${searchSeedsMax} seeds`, async (t) => {
+for (const mutant of [...members, ...coordinator, ...ownership, ...directories]) {
+  soak(`the swarm with changes finds ${mutant.id} within ${searchSeedsMax} seeds`, async (t) => {
     t.timeout(hangMs);
-    const { seed, invariant } = await find(t, exhibit, searchSeedsMax);
+    const { seed, invariant } = await find(t, mutant, searchSeedsMax);
 
     t.log(`seed ${seed}: ${invariant}`);
     t.true(seed !== undefined);
   });
 }
 
-for (const exhibit of sharing) {
-  soak(`the seeds of a shared store find ${exhibit.id}`, async (t) => {
+for (const mutant of sharing) {
+  soak(`the seeds of a shared store find ${mutant.id}`, async (t) => {
     t.timeout(hangMs);
 
-    t.not((await find(t, exhibit, searchSeedsMax)).seed, undefined);
+    t.not((await find(t, mutant, searchSeedsMax)).seed, undefined);
   });
 }
 
-for (const exhibit of pinned) {
-  const register = exhibit === pinned[0] ? test.serial : soak;
+for (const mutant of pinned) {
+  const register = mutant === pinned[0] ? test.serial : soak;
   register(
-    `the scenario of ${exhibit.id} breaks something, and nothing without it @slow`,
+    `the scenario of ${mutant.id} breaks something, and nothing without it @slow`,
     async (t) => {
-      const { seed, invariant } = (await findByScenario(poolOf(t), exhibit, searchSeedsMax)) ?? {};
+      const { seed, invariant } = (await findByScenario(poolOf(t), mutant, searchSeedsMax)) ?? {};
 
       t.log(`seed ${seed}: ${invariant}`);
       t.not(invariant, undefined);
-      t.is((await runScenario(reseeded(exhibit.scenario, seed))).violation, undefined);
+      t.is((await runScenario(reseeded(mutant.scenario, seed))).violation, undefined);
     },
   );
 }

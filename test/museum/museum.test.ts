@@ -2,17 +2,17 @@ import { readFileSync } from 'node:fs';
 import test from 'ava';
 import { readScore } from '../../src/cli/report/museum-score.js';
 import { editedFiles } from './copy.js';
-import { exhibits, shardOf } from './exhibits.js';
+import { mutants, shardOf } from './exhibits.js';
 import { pageFile, pageOf } from './page.js';
 import { pitfalls } from './pitfalls.js';
 
 test('there are at least thirty bugs, each with a name of its own', (t) => {
-  t.true(exhibits.length >= 30);
-  t.is(new Set(exhibits.map(({ id }) => id)).size, exhibits.length);
+  t.true(mutants.length >= 30);
+  t.is(new Set(mutants.map(({ id }) => id)).size, mutants.length);
 });
 
 test('the shards of the bugs are all of them together, and a wrong shard is refused', (t) => {
-  const ids = exhibits.map(({ id }) => id);
+  const ids = mutants.map(({ id }) => id);
 
   t.deepEqual(['1/3', '2/3', '3/3'].flatMap((shard) => shardOf(ids, shard)).sort(), ids.toSorted());
   for (const shard of ['0/3', '4/3', '1/0', '1', '']) {
@@ -21,7 +21,7 @@ test('the shards of the bugs are all of them together, and a wrong shard is refu
 });
 
 test('a pitfall has an exhibit, or a reason why there is none', (t) => {
-  const shown = new Set(exhibits.map(({ pitfall }) => pitfall));
+  const shown = new Set(mutants.map(({ pitfall }) => pitfall));
 
   for (const [place, { title, absent }] of pitfalls.entries()) {
     t.is(shown.has(place + 1), absent === undefined, title);
@@ -30,7 +30,7 @@ test('a pitfall has an exhibit, or a reason why there is none', (t) => {
 });
 
 test('every bug can be brought back: its places are in the sources, once', async (t) => {
-  const edited = await Promise.allSettled(exhibits.map(editedFiles));
+  const edited = await Promise.allSettled(mutants.map(editedFiles));
 
   t.deepEqual(
     edited.flatMap((result) => (result.status === 'rejected' ? String(result.reason) : [])),

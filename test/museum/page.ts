@@ -1,7 +1,7 @@
 /** The score as a page. */
 import {
   isCaught,
-  type MuseumScore,
+  type MutationScore,
   methodOf,
   type ScoredBug,
   scoreFile,
@@ -41,7 +41,7 @@ const randomMutants = [
   'Of the seven in `etcd`, the soak notices four, and three change no behaviour that matters.',
 ];
 
-export function pageOf(score: MuseumScore): string {
+export function pageOf(score: MutationScore): string {
   const { bugs, simulatedHours } = score;
   // `--renew` searches further than a measurement of all bugs.
   const seedsMax = Math.max(

@@ -29,14 +29,14 @@ import { parseArgs } from 'node:util';
 import { Piscina } from 'piscina';
 import {
   isCaught,
-  type MuseumScore,
+  type MutationScore,
   readScore,
   type ScoredBug,
   scoreFile,
 } from '../../src/cli/report/museum-score.js';
 import { describeCommit, describeMachine } from '../../src/lab/measure/machine.js';
-import type { Exhibit } from './exhibit.js';
-import { exhibits, shardOf } from './exhibits.js';
+import type { Mutant } from './exhibit.js';
+import { mutants, shardOf } from './exhibits.js';
 import { hunt } from './hunt.js';
 import { pageFile, pageOf } from './page.js';
 import { checkBug, findByScenario, searchSeedsMax, type Verdict } from './search.js';
@@ -58,10 +58,10 @@ if (![seedsMax, threads].every((count) => Number.isInteger(count) && count > 0))
   throw new RangeError('--seeds and --threads must be whole numbers above 0');
 }
 const wanted = options.only?.split(',');
-const stranger = wanted?.find((id) => !exhibits.some((exhibit) => exhibit.id === id));
+const stranger = wanted?.find((id) => !mutants.some((mutant) => mutant.id === id));
 if (stranger !== undefined) throw new RangeError(`no exhibit is called '${stranger}'`);
 if (options.shard !== undefined && !options.check) throw new RangeError('--shard needs --check');
-const named = exhibits.filter(({ id }) => wanted === undefined || wanted.includes(id));
+const named = mutants.filter(({ id }) => wanted === undefined || wanted.includes(id));
 const chosen = shardOf(named, options.shard ?? '1/1');
 
 if (options.page) await writePage(readScore());
@@ -73,7 +73,7 @@ async function measure(): Promise<boolean> {
   const bugs = await forEachExhibit(scoreOf);
   if (wanted === undefined) {
     const { cores, cpu, system, node } = describeMachine();
-    const score: MuseumScore = {
+    const score: MutationScore = {
       seedsMax,
       threads,
       minutes: rounded((performance.now() - startMs) / 60_000),
@@ -95,7 +95,7 @@ async function renew(measured: readonly ScoredBug[]): Promise<void> {
   const score = readScore();
   const renewedAt = (await describeCommit()) ?? 'unknown';
   const known = [...measured.map((bug) => ({ ...bug, renewedAt })), ...score.bugs];
-  const bugs = exhibits.flatMap(({ id }) => known.find((bug) => bug.id === id) ?? []);
+  const bugs = mutants.flatMap(({ id }) => known.find((bug) => bug.id === id) ?? []);
   await write({ ...score, simulatedHours: hoursOf(bugs), bugs });
 }
 
@@ -103,38 +103,38 @@ function hoursOf(bugs: readonly ScoredBug[]): number {
   return rounded(bugs.reduce((sum, bug) => sum + bug.simulatedMinutes, 0) / 60);
 }
 
-async function write(score: MuseumScore): Promise<void> {
+async function write(score: MutationScore): Promise<void> {
   await writeFile(scoreFile, `${JSON.stringify(score, undefined, 2)}\n`);
   await writePage(score);
 }
 
 /** As `biome check` wants it. */
-async function writePage(score: MuseumScore): Promise<void> {
+async function writePage(score: MutationScore): Promise<void> {
   const biome = createRequire(import.meta.url).resolve('@biomejs/biome/bin/biome');
   const command = [biome, 'format', '--stdin-file-path=docs/museum.md'];
   await writeFile(pageFile, execFileSync(process.execPath, command, { input: pageOf(score) }));
 }
 
-async function scoreOf(pool: Piscina, exhibit: Exhibit): Promise<ScoredBug> {
-  const { id, pitfall = null, title, seen, safeguard = null } = exhibit;
-  const { seed, invariant, simulatedHours } = await hunt(pool, exhibit, seedsMax);
-  const pinned = await findByScenario(pool, exhibit, seedsMax);
+async function scoreOf(pool: Piscina, mutant: Mutant): Promise<ScoredBug> {
+  const { id, pitfall = null, title, seen, safeguard = null } = mutant;
+  const { seed, invariant, simulatedHours } = await hunt(pool, mutant, seedsMax);
+  const pinned = await findByScenario(pool, mutant, seedsMax);
   const finder = seed === undefined ? 'no seed' : `seed ${seed}`;
   console.log(`${id}: ${finder}, ${invariant ?? pinned?.invariant ?? 'not found'}`);
   return {
     ...{ id, pitfall, title, seen },
     swarm: seed === undefined || invariant === undefined ? null : { seed, invariant },
-    ...(exhibit.changes && { changes: true }),
-    ...(exhibit.coordinator && { coordinator: true }),
-    ...(exhibit.sharing && { sharing: true }),
-    ...(exhibit.directories && { directories: true }),
-    ...(exhibit.ownership && { ownership: true }),
-    ...(exhibit.queue && { queue: true }),
-    ...(exhibit.cache && { cache: true }),
-    ...(exhibit.etcd && { etcd: true }),
-    ...(exhibit.network && { network: true }),
+    ...(mutant.changes && { changes: true }),
+    ...(mutant.coordinator && { coordinator: true }),
+    ...(mutant.sharing && { sharing: true }),
+    ...(mutant.directories && { directories: true }),
+    ...(mutant.ownership && { ownership: true }),
+    ...(mutant.queue && { queue: true }),
+    ...(mutant.cache && { cache: true }),
+    ...(mutant.etcd && { etcd: true }),
+    ...(mutant.network && { network: true }),
     simulatedMinutes: rounded(60 * simulatedHours),
-    pinned: exhibit.scenario === undefined ? null : { invariant: pinned?.invariant ?? null },
+    pinned: mutant.scenario === undefined ? null : { invariant: pinned?.invariant ?? null },
     safeguard,
   };
 }
@@ -142,13 +142,13 @@ async function scoreOf(pool: Piscina, exhibit: Exhibit): Promise<ScoredBug> {
 /** Resolves to whether every bug is still found. */
 async function check(): Promise<boolean> {
   const { bugs } = readScore();
-  const gone = bugs.filter((bug) => !exhibits.some(({ id }) => id === bug.id));
+  const gone = bugs.filter((bug) => !mutants.some(({ id }) => id === bug.id));
   for (const { id } of gone) console.log(`${id}: FAILED: it has no exhibit`);
-  const verdicts = await forEachExhibit(async (pool, exhibit) => {
-    const recorded = bugs.find(({ id }) => id === exhibit.id);
-    const { kind, text } = await checkBug(pool, exhibit, { recorded, seedsMax });
-    console.log(`${exhibit.id}: ${kind === 'failed' ? 'FAILED' : kind}: ${text}`);
-    return { id: exhibit.id, kind };
+  const verdicts = await forEachExhibit(async (pool, mutant) => {
+    const recorded = bugs.find(({ id }) => id === mutant.id);
+    const { kind, text } = await checkBug(pool, mutant, { recorded, seedsMax });
+    console.log(`${mutant.id}: ${kind === 'failed' ? 'FAILED' : kind}: ${text}`);
+    return { id: mutant.id, kind };
   });
   const idsOf = (wanted: Verdict['kind']): string[] =>
     verdicts.filter(({ kind }) => kind === wanted).map(({ id }) => id);
@@ -168,12 +168,12 @@ async function check(): Promise<boolean> {
 
 /** Works on as many of the chosen exhibits at a time as there are threads. Keeps their order. */
 async function forEachExhibit<Result>(
-  work: (pool: Piscina, exhibit: Exhibit) => Promise<Result>,
+  work: (pool: Piscina, mutant: Mutant) => Promise<Result>,
 ): Promise<Result[]> {
   const results: Result[] = [];
   const waiting = chosen.entries();
   const lane = async (): Promise<void> => {
-    for (const [at, exhibit] of waiting) {
+    for (const [at, mutant] of waiting) {
       // A thread never unloads a copy of the source, so each exhibit gets a new one.
       const pool = new Piscina({
         minThreads: 1,
@@ -181,7 +181,7 @@ async function forEachExhibit<Result>(
         // A bug may fill the memory; then its thread dies, and not this process.
         resourceLimits: { maxOldGenerationSizeMb: 1024 },
       });
-      results[at] = await work(pool, exhibit).finally(() => pool.destroy());
+      results[at] = await work(pool, mutant).finally(() => pool.destroy());
     }
   };
   await Promise.all(Array.from({ length: threads }, lane));

@@ -4,7 +4,7 @@
  */
 import type { Piscina } from 'piscina';
 import { isCaught, type ScoredBug } from '../../src/cli/report/museum-score.js';
-import type { Exhibit } from './exhibit.js';
+import type { Mutant } from './exhibit.js';
 import { hunt, runPinned, runSeed, seedsFor } from './hunt.js';
 
 /** A bug that one seed in fifty shows is missed by one such search in four hundred. */
@@ -22,34 +22,34 @@ export interface Verdict {
 }
 
 /** A thread keeps the modules that it has loaded, so the copy needs a name of its own. */
-export function withoutBug(exhibit: Exhibit): Exhibit {
-  return { ...exhibit, id: `${exhibit.id}-without`, edits: [] };
+export function withoutBug(mutant: Mutant): Mutant {
+  return { ...mutant, id: `${mutant.id}-without`, edits: [] };
 }
 
 /** Tries the recorded seed, and then seeds 1, 2, … */
 export async function findBySeed(
   pool: Piscina,
-  exhibit: Exhibit,
+  mutant: Mutant,
   { recorded, seedsMax }: { readonly recorded?: number; readonly seedsMax: number },
 ): Promise<Finding | undefined> {
-  if (recorded !== undefined && recorded <= seedsFor(exhibit, seedsMax)) {
-    const invariant = await runSeed(pool, exhibit, recorded);
+  if (recorded !== undefined && recorded <= seedsFor(mutant, seedsMax)) {
+    const invariant = await runSeed(pool, mutant, recorded);
     if (invariant !== undefined) return { seed: recorded, invariant };
   }
-  const { seed, invariant } = await hunt(pool, exhibit, seedsMax);
+  const { seed, invariant } = await hunt(pool, mutant, seedsMax);
   return seed === undefined || invariant === undefined ? undefined : { seed, invariant };
 }
 
 /** Tries the scenario of a bug with its own seed, and then with the next ones. */
 export async function findByScenario(
   pool: Piscina,
-  exhibit: Exhibit,
+  mutant: Mutant,
   seedsMax: number,
 ): Promise<Finding | undefined> {
-  if (exhibit.scenario === undefined) return undefined;
-  const first = exhibit.scenario.seed;
+  if (mutant.scenario === undefined) return undefined;
+  const first = mutant.scenario.seed;
   for (let seed = first; seed < first + seedsMax; seed += 1) {
-    const invariant = (await runPinned(pool, exhibit, seed))?.invariant;
+    const invariant = (await runPinned(pool, mutant, seed))?.invariant;
     if (invariant !== undefined) return { seed, invariant };
   }
   return undefined;
@@ -58,35 +58,35 @@ export async function findByScenario(
 /** Runs the recorded seed and scenario of a bug, and searches on if they miss it. */
 export async function checkBug(
   pool: Piscina,
-  exhibit: Exhibit,
+  mutant: Mutant,
   { recorded, seedsMax }: { readonly recorded?: ScoredBug; readonly seedsMax: number },
 ): Promise<Verdict> {
   if (recorded === undefined) return { kind: 'failed', text: 'it is not in the record' };
   if (!isCaught(recorded)) return { kind: 'as recorded', text: 'nothing shows it' };
   const { swarm, pinned } = recorded;
-  const bySeed = swarm === null ? undefined : await runSeed(pool, exhibit, swarm.seed);
-  const byScenario = await findByScenario(pool, exhibit, seedsMax);
+  const bySeed = swarm === null ? undefined : await runSeed(pool, mutant, swarm.seed);
+  const byScenario = await findByScenario(pool, mutant, seedsMax);
   const isSameSeed = swarm === null || bySeed === swarm.invariant;
   const isSameScenario =
     byScenario?.invariant === (pinned?.invariant ?? undefined) &&
-    (byScenario === undefined || byScenario.seed === exhibit.scenario?.seed);
+    (byScenario === undefined || byScenario.seed === mutant.scenario?.seed);
   if (isSameSeed && isSameScenario) {
     return { kind: 'as recorded', text: `'${bySeed ?? byScenario?.invariant}' breaks` };
   }
 
   if (byScenario !== undefined) {
     const { seed, invariant } = byScenario;
-    const control = await runPinned(pool, withoutBug(exhibit), seed);
+    const control = await runPinned(pool, withoutBug(mutant), seed);
     return verdictOf(`its scenario with seed ${seed} breaks '${invariant}'`, control?.invariant);
   }
   const found =
     swarm !== null && bySeed !== undefined
       ? { seed: swarm.seed, invariant: bySeed }
-      : await findBySeed(pool, exhibit, { seedsMax });
+      : await findBySeed(pool, mutant, { seedsMax });
   if (found === undefined) {
-    return { kind: 'failed', text: `none of ${seedsFor(exhibit, seedsMax)} seeds finds it` };
+    return { kind: 'failed', text: `none of ${seedsFor(mutant, seedsMax)} seeds finds it` };
   }
-  const control = await runSeed(pool, withoutBug(exhibit), found.seed);
+  const control = await runSeed(pool, withoutBug(mutant), found.seed);
   return verdictOf(`seed ${found.seed} breaks '${found.invariant}'`, control);
 }
 

@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import test from 'ava';
-import { exhibits } from '../museum/exhibits.js';
+import { mutants } from '../museum/exhibits.js';
 import { root } from '../package/project.js';
 
 const require = createRequire(join(root, 'test/runner/'));
@@ -67,7 +67,7 @@ test('a change of the build touches the applications of Next.js and Nitro', (t) 
 test('a change of a file that has a mutant touches the mutants and the generated programs', (t) => {
   const models = ['etcd/simulated-seeds.soak', 'generated/embedded.both', 'museum/museum'];
   const all = new Map(testPaths().map((path) => [path, '']));
-  const mutated = exhibits.flatMap(({ edits }) => edits.map(({ file }) => `src/${file}`));
+  const mutated = mutants.flatMap(({ edits }) => edits.map(({ file }) => `src/${file}`));
 
   for (const path of new Set(mutated)) {
     const found = touchedTests([path], all);

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { builtFile } from '../../built-file.js';
 
-export interface MuseumScore {
+export interface MutationScore {
   /** So many seeds were run for each bug, at most. */
   readonly seedsMax: number;
   readonly threads: number;
@@ -59,8 +59,8 @@ export interface ScoredBug {
 
 export const scoreFile: URL = builtFile('../docs/museum.json');
 
-export function readScore(): MuseumScore {
-  return JSON.parse(readFileSync(scoreFile, 'utf8')) as MuseumScore;
+export function readScore(): MutationScore {
+  return JSON.parse(readFileSync(scoreFile, 'utf8')) as MutationScore;
 }
 
 /** Whether a seed or its scenario breaks an invariant. */
@@ -69,6 +69,6 @@ export function isCaught({ swarm, pinned }: ScoredBug): boolean {
 }
 
 /** The command and the machine. Code stands between backticks. Each bug may have its own commit. */
-export function methodOf({ machine }: MuseumScore): string {
+export function methodOf({ machine }: MutationScore): string {
   return `\`npm run museum\` on ${machine}; docs/museum.json has the commits`;
 }

@@ -2,7 +2,7 @@
 import test from 'ava';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawPlainScenario, drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { exhibits } from '../../museum/exhibits.js';
+import { mutants } from '../../museum/exhibits.js';
 
 for (const [seed, why] of [
   [27, 'a transaction that is over commits nothing more'],
@@ -41,7 +41,7 @@ test.serial('seed 802248: answers that wait to be settled fit into a snapshot', 
 });
 
 test.serial('no scenario of the museum breaks the code without its bug', async (t) => {
-  for (const { id, scenario } of exhibits) {
+  for (const { id, scenario } of mutants) {
     if (scenario !== undefined) t.is((await runScenario(scenario)).violation, undefined, id);
   }
 });

@@ -1,7 +1,7 @@
 /** Mistakes at internal bounds. Only the seeds that make a bound tiny come near them. */
-import type { Exhibit } from '../exhibit.js';
+import type { Mutant } from '../exhibit.js';
 
-export const bounds: readonly Exhibit[] = [
+export const bounds: readonly Mutant[] = [
   {
     id: 'session-evicted-for-its-answers',
     title: 'a session is forgotten for the bytes of its answers, while its client waits for them',

@@ -1,12 +1,12 @@
 /** The cache: its bound, its ledger, tags and loads. */
-import type { Edit, Exhibit } from '../exhibit.js';
+import type { Edit, Mutant } from '../exhibit.js';
 
 const editOf =
   (file: string) =>
   (find: string, replace: string): Edit => ({ file: `features/cache/${file}.js`, find, replace });
 const danger = 'a danger of this design';
 
-const bugs: readonly Exhibit[] = [
+const bugs: readonly Mutant[] = [
   {
     id: 'cache-page-unchecked',
     title: 'a writer of a cache uses room that a sweep has taken back',
@@ -75,4 +75,4 @@ const bugs: readonly Exhibit[] = [
   },
 ];
 
-export const cache: readonly Exhibit[] = bugs.map((bug) => ({ ...bug, cache: true }));
+export const cache: readonly Mutant[] = bugs.map((bug) => ({ ...bug, cache: true }));

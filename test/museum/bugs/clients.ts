@@ -1,5 +1,5 @@
 /** What clients are told: reads, leases, sessions, answers. */
-import type { Exhibit } from '../exhibit.js';
+import type { Mutant } from '../exhibit.js';
 import {
   answeredLate,
   deposedWithinLease,
@@ -10,7 +10,7 @@ import {
 } from './pinned.js';
 import { answersWithoutRoom, confirmedLate, replacedUnderWaiters } from './pinned-logs.js';
 
-export const clients: readonly Exhibit[] = [
+export const clients: readonly Mutant[] = [
   {
     id: 'read-before-noop',
     pitfall: 29,

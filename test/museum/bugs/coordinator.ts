@@ -1,10 +1,10 @@
 /** The coordinator of a change of members, and the roster that it stores. */
-import type { Exhibit } from '../exhibit.js';
+import type { Mutant } from '../exhibit.js';
 
 const change = 'cluster/membership/change.js';
 const coordinatorFile = 'cluster/membership/coordinator.js';
 
-const bugs: readonly Exhibit[] = [
+const bugs: readonly Mutant[] = [
   {
     id: 'change-before-resume',
     title: 'a change begins while its process starts, and the start settles it half way',
@@ -59,4 +59,4 @@ const bugs: readonly Exhibit[] = [
   },
 ];
 
-export const coordinator: readonly Exhibit[] = bugs.map((bug) => ({ ...bug, coordinator: true }));
+export const coordinator: readonly Mutant[] = bugs.map((bug) => ({ ...bug, coordinator: true }));

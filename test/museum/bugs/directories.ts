@@ -1,9 +1,9 @@
 /** How a directory is read, and what becomes of it. */
-import type { Exhibit } from '../exhibit.js';
+import type { Mutant } from '../exhibit.js';
 
 const folder = 'cluster/directories';
 
-const bugs: readonly Exhibit[] = [
+const bugs: readonly Mutant[] = [
   {
     id: 'no-trace-on-named-paths',
     title: 'when all founders are replaced, their paths found a new, empty cluster',
@@ -62,4 +62,4 @@ const bugs: readonly Exhibit[] = [
   },
 ];
 
-export const directories: readonly Exhibit[] = bugs.map((bug) => ({ ...bug, directories: true }));
+export const directories: readonly Mutant[] = bugs.map((bug) => ({ ...bug, directories: true }));

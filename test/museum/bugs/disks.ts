@@ -1,5 +1,5 @@
 /** The write-ahead log, its snapshots and the disk below them. */
-import type { Exhibit } from '../exhibit.js';
+import type { Mutant } from '../exhibit.js';
 import {
   failedBeforePowerLoss,
   powerAfterSnapshot,
@@ -8,7 +8,7 @@ import {
 } from './pinned-disks.js';
 import { replacedBeforeRestartOnDisk, tailBeyondSnapshotOnDisk } from './pinned-logs.js';
 
-export const disks: readonly Exhibit[] = [
+export const disks: readonly Mutant[] = [
   {
     id: 'log-not-synced',
     pitfall: 38,

@@ -1,9 +1,9 @@
 /** Votes, terms and who may lead. */
-import type { Exhibit } from '../exhibit.js';
+import type { Mutant } from '../exhibit.js';
 import { calledAgainAndAgain, diesSlowly, toldLate } from './pinned.js';
 import { begunAtOnce, longAgainstNew } from './pinned-logs.js';
 
-export const elections: readonly Exhibit[] = [
+export const elections: readonly Mutant[] = [
   {
     id: 'vote-before-disk',
     pitfall: 1,

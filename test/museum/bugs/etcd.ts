@@ -1,5 +1,5 @@
 /** The store on etcd: its leases, its repeats, its locks and its watches. */
-import type { Edit, Exhibit } from '../exhibit.js';
+import type { Edit, Mutant } from '../exhibit.js';
 
 const editOf =
   (file: string) =>
@@ -7,7 +7,7 @@ const editOf =
 const pool = editOf('leases/ttl-pool');
 const danger = 'a danger of this design';
 
-const bugs: readonly Exhibit[] = [
+const bugs: readonly Mutant[] = [
   {
     id: 'listed-empty-lease-revoked',
     title: 'a lease is revoked because etcd lists no key for it',
@@ -56,4 +56,4 @@ const bugs: readonly Exhibit[] = [
   },
 ];
 
-export const etcd: readonly Exhibit[] = bugs.map((bug) => ({ ...bug, etcd: true }));
+export const etcd: readonly Mutant[] = bugs.map((bug) => ({ ...bug, etcd: true }));

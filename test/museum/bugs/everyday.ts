@@ -1,7 +1,7 @@
 /** What ordinary programs break: long readers, locks beside data, deadlines, a full store. */
 import type { FaultSpec, PlannedFault } from '../../../src/lab/faults/fault.js';
 import type { PlannedProgram, Scenario } from '../../../src/lab/sim/scenario.js';
-import type { Exhibit } from '../exhibit.js';
+import type { Mutant } from '../exhibit.js';
 import { base } from '../plan.js';
 
 const release = 'balsa, release 8a61e6b';
@@ -50,7 +50,7 @@ const filled: Scenario = {
   programs: [{ kind: 'filling', count: 20, valueBytes: 500, pauseMs: 400 }],
 };
 
-export const everyday: readonly Exhibit[] = [
+export const everyday: readonly Mutant[] = [
   {
     id: 'history-not-held',
     pitfall: 59,

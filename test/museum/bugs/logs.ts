@@ -1,9 +1,9 @@
 /** Entries on their way into the logs, and what counts as committed. */
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import type { Exhibit } from '../exhibit.js';
+import type { Mutant } from '../exhibit.js';
 import { acknowledgedBefore } from './pinned.js';
 
-export const logs: readonly Exhibit[] = [
+export const logs: readonly Mutant[] = [
   {
     id: 'figure-8',
     pitfall: 11,

@@ -1,6 +1,6 @@
 /** Changes of members, and where they meet a restart, a snapshot, a truncation or a reader. */
 import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.js';
-import type { Exhibit } from '../exhibit.js';
+import type { Mutant } from '../exhibit.js';
 import { apart, base, campaign, stubborn } from '../plan.js';
 
 /** Reads from shared memory, before and after a write to n4 is done. */
@@ -27,7 +27,7 @@ const grownToFive: Scenario = {
 
 const reconfiguration = 'raft/membership/reconfiguration.js';
 
-const bugs: readonly Exhibit[] = [
+const bugs: readonly Mutant[] = [
   {
     id: 'removed-peer-counts',
     pitfall: 5,
@@ -232,4 +232,4 @@ const bugs: readonly Exhibit[] = [
   },
 ];
 
-export const members: readonly Exhibit[] = bugs.map((bug) => ({ ...bug, changes: true }));
+export const members: readonly Mutant[] = bugs.map((bug) => ({ ...bug, changes: true }));

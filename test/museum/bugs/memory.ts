@@ -1,6 +1,6 @@
 /** What a node leaves out to save memory: the keys of a snapshot, and old entries of its log. */
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
-import type { Exhibit } from '../exhibit.js';
+import type { Mutant } from '../exhibit.js';
 import { apart, base, campaign, crash, small, writes } from '../plan.js';
 
 const partial: Scenario['options'] = { ...small, partialBytesMin: 100 };
@@ -46,7 +46,7 @@ const spoiledBehindTheCache: Scenario = {
 
 const seen = 'a danger of partial snapshots';
 
-export const memory: readonly Exhibit[] = [
+export const memory: readonly Mutant[] = [
   {
     id: 'partial-snapshot-unpinned',
     pitfall: 25,

@@ -1,5 +1,5 @@
 /** Bugs that leave a cluster correct, but make it slow or wasteful on a bad network. */
-import type { Exhibit } from '../exhibit.js';
+import type { Mutant } from '../exhibit.js';
 
 const inBalsa = 'balsa 0.6.0';
 const risk = 'a risk of retransmission';
@@ -77,7 +77,7 @@ const bugs = [
   },
 ];
 
-export const network: readonly Exhibit[] = bugs.map(({ edit: [file, find, replace], ...bug }) => ({
+export const network: readonly Mutant[] = bugs.map(({ edit: [file, find, replace], ...bug }) => ({
   ...bug,
   network: true,
   edits: [{ file, find, replace }],

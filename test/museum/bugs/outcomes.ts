@@ -1,6 +1,6 @@
 /** What a failed call claims: `rejected`, `unknown`, and the answer of `settle()`. */
 import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.js';
-import type { Exhibit } from '../exhibit.js';
+import type { Mutant } from '../exhibit.js';
 import { base } from '../plan.js';
 
 const release = 'balsa, release 8a61e6b';
@@ -46,7 +46,7 @@ const deletedNothing: Scenario = {
   }),
 };
 
-export const outcomes: readonly Exhibit[] = [
+export const outcomes: readonly Mutant[] = [
   {
     id: 'thrown-but-settled-as-done',
     pitfall: 50,

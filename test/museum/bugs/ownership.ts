@@ -1,10 +1,10 @@
 /** Who owns a directory. */
-import type { Exhibit } from '../exhibit.js';
+import type { Mutant } from '../exhibit.js';
 
 const verdict = 'storage/owner/verdict.js';
 const lock = 'storage/owner/lock.js';
 
-const bugs: readonly Exhibit[] = [
+const bugs: readonly Mutant[] = [
   {
     id: 'lost-socket-means-dead',
     title: 'an owner whose socket a cleaner has removed counts as dead',
@@ -59,4 +59,4 @@ const bugs: readonly Exhibit[] = [
   },
 ];
 
-export const ownership: readonly Exhibit[] = bugs.map((bug) => ({ ...bug, ownership: true }));
+export const ownership: readonly Mutant[] = bugs.map((bug) => ({ ...bug, ownership: true }));

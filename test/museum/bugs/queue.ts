@@ -1,5 +1,5 @@
 /** The job queue: claims, takeovers, `finish`, schedules, and the rules that make jobs wait. */
-import type { Edit, Exhibit } from '../exhibit.js';
+import type { Edit, Mutant } from '../exhibit.js';
 
 const editOf =
   (file: string) =>
@@ -17,7 +17,7 @@ const progress = editOf('worker/progress');
 const committed = '(await write.commit()).succeeded';
 const danger = 'a danger of this design';
 
-const bugs: readonly Exhibit[] = [
+const bugs: readonly Mutant[] = [
   {
     id: 'job-outside-transaction',
     title: 'a job is added beside the transaction of its data',
@@ -228,4 +228,4 @@ const bugs: readonly Exhibit[] = [
   },
 ];
 
-export const queue: readonly Exhibit[] = bugs.map((bug) => ({ ...bug, queue: true }));
+export const queue: readonly Mutant[] = bugs.map((bug) => ({ ...bug, queue: true }));

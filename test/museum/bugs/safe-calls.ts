@@ -1,6 +1,6 @@
 /** The promises of `retry`, `once`, fences, conditions, TTLs, and ranges in transactions. */
 import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.js';
-import type { Edit, Exhibit } from '../exhibit.js';
+import type { Edit, Mutant } from '../exhibit.js';
 import { base } from '../plan.js';
 
 const release = 'balsa, release 30e91bd';
@@ -33,7 +33,7 @@ const forgotten: Scenario = {
   }),
 };
 
-export const safeCalls: readonly Exhibit[] = [
+export const safeCalls: readonly Mutant[] = [
   {
     id: 'retry-gives-up',
     title: 'a call with `retry` ends at the usual time limit',

@@ -1,7 +1,7 @@
 /** Inputs of the state machine that are not in the log. */
-import type { Exhibit } from '../exhibit.js';
+import type { Mutant } from '../exhibit.js';
 
-export const settings: readonly Exhibit[] = [
+export const settings: readonly Mutant[] = [
   {
     id: 'replay-under-own-options',
     pitfall: 61,

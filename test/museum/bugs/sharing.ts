@@ -1,11 +1,11 @@
 /** The gateway, the takeover and the healing of a shared store. */
-import type { Exhibit } from '../exhibit.js';
+import type { Mutant } from '../exhibit.js';
 
 const healer = 'sharing/peer/healer.js';
 const gateway = 'sharing/gateway/gateway.js';
 const danger = 'a danger of this design';
 
-const bugs: readonly Exhibit[] = [
+const bugs: readonly Mutant[] = [
   {
     id: 'sick-host',
     title: 'a host whose nodes have failed leaves them down, and keeps the directory',
@@ -56,4 +56,4 @@ const bugs: readonly Exhibit[] = [
   },
 ];
 
-export const sharing: readonly Exhibit[] = bugs.map((bug) => ({ ...bug, sharing: true }));
+export const sharing: readonly Mutant[] = bugs.map((bug) => ({ ...bug, sharing: true }));

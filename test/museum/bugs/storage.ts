@@ -1,5 +1,5 @@
 /** What is stored, what is found again, and what a snapshot leaves out. */
-import type { Exhibit } from '../exhibit.js';
+import type { Mutant } from '../exhibit.js';
 import {
   committedInOneMoment,
   partLost,
@@ -9,7 +9,7 @@ import {
   twoSenders,
 } from './pinned-logs.js';
 
-export const storage: readonly Exhibit[] = [
+export const storage: readonly Mutant[] = [
   {
     id: 'conflict-kept',
     pitfall: 22,

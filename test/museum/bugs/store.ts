@@ -1,8 +1,8 @@
 /** What the store promises beyond single keys: watches, leases, transactions, reads of memory. */
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import type { Exhibit } from '../exhibit.js';
+import type { Mutant } from '../exhibit.js';
 
-export const store: readonly Exhibit[] = [
+export const store: readonly Mutant[] = [
   {
     id: 'watch-from-now',
     pitfall: 45,
