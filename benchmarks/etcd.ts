@@ -9,9 +9,9 @@ import { spreadOf } from '../src/base/format/spread.js';
 import type { ValuesOf } from '../src/base/options/setting.js';
 import { loadGrpc } from '../src/etcd/connection/grpc.js';
 import { clientHere } from '../src/lab/load/clients.js';
-import type { WriteRecord } from '../src/lab/load/ledger.js';
 import { verifyRun } from '../src/lab/load/verdict.js';
 import { Windows } from '../src/lab/load/windows.js';
+import type { WriteRecord } from '../src/lab/load/write-record.js';
 import { pause } from '../src/lab/measure/stopwatch.js';
 import {
   type Benchmark,

@@ -21,7 +21,7 @@ import { reserveStoreMemory } from '../state-machine/memory/memory.js';
 import { slotsMax } from '../state-machine/memory/published.js';
 import { createMemory, type MemoryStorageBuffers } from '../storage/index.js';
 import { isRoleOrGroup, MemberList, type ReportedMembership } from './membership/member-list.js';
-import type { MembershipRecord } from './membership/roster.js';
+import type { MembershipRecord } from './membership/membership-record.js';
 import type { ResolvedOptions } from './options.js';
 import { reservationOf } from './reservation.js';
 import { StoreMemories } from './store-memories.js';

@@ -15,7 +15,7 @@
  * changes it takes the next one (`outcome.ts`). If a batch has outcomes for its first calls only, the
  * others were not done, and the client sends them again.
  *
- * A note in UTF-8 may follow an answer with `outcome.full` (`state-machine/room/room-note.ts`). `bytes` does
+ * A note in UTF-8 may follow an answer with `outcome.full` (`state-machine/usage/full-store-hint.ts`). `bytes` does
  * not count it, so clients of earlier releases pass it over, and no session keeps it. The same holds
  * for the errors of custom machines, which come last (`causes.ts`).
  */

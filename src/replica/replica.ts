@@ -48,7 +48,7 @@ import { Checkpoint } from './snapshots/checkpoint.js';
 import type { ExportStream } from './snapshots/export-stream.js';
 import { LogSpace } from './snapshots/log-space.js';
 import { costOf, Pace } from './snapshots/pace.js';
-import { StorageMaintenance } from './upkeep.js';
+import { StorageMaintenance } from './storage-maintenance.js';
 import { UsageMonitor } from './usage-monitor.js';
 import { Wakes } from './wakes.js';
 import { Watches } from './watches/watches.js';

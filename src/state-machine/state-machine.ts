@@ -39,7 +39,6 @@ import {
 import { Publisher } from './publisher.js';
 import { timesLeft } from './queries/lease-queries.js';
 import { Queries, type ReadTime } from './queries/query.js';
-import { FullStoreHint } from './room/room-note.js';
 import { DeferralNotes } from './sessions/deferral-notes.js';
 import { SessionTable } from './sessions/session-table.js';
 import { type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.js';
@@ -48,6 +47,7 @@ import { type PartialSnapshot, partialSnapshotOf } from './snapshot/partial-snap
 import { snapshotOf, snapshotReaderOf } from './snapshot/state-snapshot.js';
 import type { State } from './state.js';
 import { StoreTime } from './store-time.js';
+import { FullStoreHint } from './usage/full-store-hint.js';
 import { Budget, finish, type Work } from './work.js';
 
 /** What belongs to one incarnation of a node. */

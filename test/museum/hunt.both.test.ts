@@ -2,7 +2,7 @@
 
 import type { ExecutionContext } from 'ava';
 import { Piscina } from 'piscina';
-import { readScore } from '../../src/cli/report/museum-score.js';
+import { readScore } from '../../src/cli/report/mutation-score.js';
 import { runScenario } from '../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../src/lab/sim/swarm/swarm.js';
 import { hangMs } from '../support/hang.js';

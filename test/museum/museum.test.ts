@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import test from 'ava';
-import { readScore } from '../../src/cli/report/museum-score.js';
+import { readScore } from '../../src/cli/report/mutation-score.js';
 import { editedFiles } from './copy.js';
 import { mutants, shardOf } from './exhibits.js';
 import { pageFile, pageOf } from './page.js';

@@ -5,7 +5,7 @@ import {
   methodOf,
   type ScoredBug,
   scoreFile,
-} from '../../src/cli/report/museum-score.js';
+} from '../../src/cli/report/mutation-score.js';
 import { pitfalls } from './pitfalls.js';
 import { searchSeedsMax } from './search.js';
 

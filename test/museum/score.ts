@@ -33,7 +33,7 @@ import {
   readScore,
   type ScoredBug,
   scoreFile,
-} from '../../src/cli/report/museum-score.js';
+} from '../../src/cli/report/mutation-score.js';
 import { describeCommit, describeMachine } from '../../src/lab/measure/machine.js';
 import type { Mutant } from './exhibit.js';
 import { mutants, shardOf } from './exhibits.js';

@@ -3,7 +3,7 @@
  * the first one to try.
  */
 import type { Piscina } from 'piscina';
-import { isCaught, type ScoredBug } from '../../src/cli/report/museum-score.js';
+import { isCaught, type ScoredBug } from '../../src/cli/report/mutation-score.js';
 import type { Mutant } from './exhibit.js';
 import { hunt, runPinned, runSeed, seedsFor } from './hunt.js';
 

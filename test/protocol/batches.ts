@@ -12,8 +12,8 @@ import {
   batchHeaderBytes,
   op,
 } from '../../src/protocol/command.js';
+import { readLeaseUpdates } from '../../src/protocol/lease-update.js';
 import { outcomeName } from '../../src/protocol/outcome.js';
-import { readLeaseUpdates } from '../../src/protocol/ticket.js';
 import { decodeValue, type Value } from '../../src/protocol/value.js';
 import type { EntryPosition } from '../../src/state-machine/entry-applier.js';
 import type { StateMachine } from '../../src/state-machine/state-machine.js';

@@ -2,8 +2,12 @@
 import { readFileSync } from 'node:fs';
 import { openEtcdStore } from '../../../src/etcd/store.js';
 import { type Clients, clientHere } from '../../../src/lab/load/clients.js';
-import { type Verification, verifyLoad, type WriteRecord } from '../../../src/lab/load/ledger.js';
 import type { LoadSize } from '../../../src/lab/load/load.js';
+import {
+  type Verification,
+  verifyLoad,
+  type WriteRecord,
+} from '../../../src/lab/load/write-record.js';
 import type { Context } from '../benchmark.js';
 import type { EtcdMembers } from './etcd-members.js';
 import { h2load, h2loadKey } from './h2load.js';

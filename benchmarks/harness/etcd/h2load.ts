@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Clients } from '../../../src/lab/load/clients.js';
 import { countLatency, emptyLatencies } from '../../../src/lab/load/latency.js';
-import { emptyWriteRecord } from '../../../src/lab/load/ledger.js';
+import { emptyWriteRecord } from '../../../src/lab/load/write-record.js';
 import { PeerFailure } from '../peer-failure.js';
 
 export interface H2loadOptions {

@@ -7,7 +7,7 @@
  */
 import { type InspectOptions, inspect } from 'node:util';
 import * as types from 'node:util/types';
-import { emptyLike, isError, sized, summary } from './stand-ins.js';
+import { emptyLike, isError, sized, summary } from './placeholders.js';
 import { digitsExceededBy, shortened } from './text-buffer.js';
 
 export interface InspectLimits

@@ -15,7 +15,7 @@ import { version } from '../version.js';
 import type { Chapter, Effort, Experiment, Laboratory } from './chapter.js';
 import { correctness } from './correctness.js';
 import { documentOf } from './document.js';
-import { museum } from './museum.js';
+import { museum } from './mutation-tests.js';
 import { paper } from './paper/paper.js';
 import { writePdf } from './pdf.js';
 import { scripts } from './scripts.js';

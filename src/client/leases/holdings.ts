@@ -16,13 +16,13 @@ import { isRaftError } from '../../base/errors.js';
 import { type Clock, sleep, type Timer } from '../../base/time/clock.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import { op } from '../../protocol/command.js';
-import { localLeaseState } from '../../protocol/ticket.js';
+import { localLeaseState } from '../../protocol/lease-update.js';
 import { EncodedValue } from '../../protocol/value.js';
 import type { CommandAnswer } from '../batches/answers.js';
 import type { BatchOptions } from '../batches/batch.js';
 import type { ClientCore } from '../core.js';
 import { Holding, ThreadLease, ThreadLock } from './lease.js';
-import type { LocalLeases } from './tickets.js';
+import type { LocalLeases } from './local-leases.js';
 
 export interface HoldingsParts {
   readonly core: ClientCore;

@@ -11,7 +11,7 @@ import { hasQuorum } from '../../raft/quorum.js';
 import { leadingNodes } from '../../storage/directory/identity.js';
 import { mostUpToDate } from '../../storage/node-contents.js';
 import { isLoss, repairOf, withRecovery, withRepair } from '../../storage/storage-error.js';
-import type { MembershipRecord } from '../membership/roster.js';
+import type { MembershipRecord } from '../membership/membership-record.js';
 import { foldersOf } from './found-clusters.js';
 import { commonParentOf, homeOf, listOf, type Places, signpostIn } from './layout.js';
 import {

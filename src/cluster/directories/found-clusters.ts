@@ -8,7 +8,7 @@
 import { isAbsolute, join, resolve } from 'node:path';
 import type { NodeId } from '../../raft/index.js';
 import { leadingNodes } from '../../storage/directory/identity.js';
-import type { StoredMembership } from '../../storage/directory/roster-file.js';
+import type { StoredMembership } from '../../storage/directory/members-file.js';
 import { type Directories, listOf, type Places, pathIn, signpostIn } from './layout.js';
 import { hasRemoved, isKnown, type Known, recordFromLogs } from './logged-members.js';
 import {

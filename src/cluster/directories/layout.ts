@@ -9,7 +9,7 @@
 import { dirname, join, relative, sep } from 'node:path';
 import type { NodeId } from '../../raft/index.js';
 import { socketPlacesOf } from '../../sharing/socket/socket-folder.js';
-import { membersFilePath, type StoredMembership } from '../../storage/directory/roster-file.js';
+import { membersFilePath, type StoredMembership } from '../../storage/directory/members-file.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 
 /** The absolute path of a directory, by the name of its node. */

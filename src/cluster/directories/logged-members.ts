@@ -8,9 +8,9 @@
 import type { Configuration, NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import type { Identity } from '../../storage/descriptions.js';
-import type { StoredMembership } from '../../storage/directory/roster-file.js';
+import type { StoredMembership } from '../../storage/directory/members-file.js';
 import { mostUpToDate } from '../../storage/node-contents.js';
-import type { MembershipRecord } from '../membership/roster.js';
+import type { MembershipRecord } from '../membership/membership-record.js';
 import { listOf } from './layout.js';
 import type { Finding, StoredLog } from './survey.js';
 

@@ -11,13 +11,13 @@ import {
   readIdentity,
   writeIdentity,
 } from '../../storage/directory/identity.js';
-import { isOtherFile, isSameDirectory } from '../../storage/directory/real-directories.js';
 import {
   membersFilePath,
   readMembersFile,
   type StoredMembership,
   writeMembersFile,
-} from '../../storage/directory/roster-file.js';
+} from '../../storage/directory/members-file.js';
+import { isOtherFile, isSameDirectory } from '../../storage/directory/real-directories.js';
 import { ballastName } from '../../storage/disk-space.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { type FileStorageOptions, openFileStorage } from '../../storage/index.js';

@@ -25,7 +25,7 @@ import { dataFormat, sharedFormat } from '../../storage/format.js';
 import { type FileStorageOptions, openFileStorage } from '../../storage/index.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 import { attempt, removed, storageFailure, withRepair } from '../../storage/storage-error.js';
-import type { MembershipRecord } from '../membership/roster.js';
+import type { MembershipRecord } from '../membership/membership-record.js';
 import {
   type Decision,
   decide,
@@ -40,7 +40,7 @@ import { commonParentOf, type Directories, type Layout, type Places, pathIn } fr
 import { hasChanged, isKnown } from './logged-members.js';
 import { assertUnchanged, surveyAt } from './lookup.js';
 import { assertUnused, newDirectoryOf } from './member-files.js';
-import { MembershipRecorder } from './roster-keeper.js';
+import { MembershipRecorder } from './membership-recorder.js';
 import { isCodecOf, recordedCodec } from './stored-codec.js';
 import { initialLimitsOf, replayFormatOf } from './stored-limits.js';
 import { findingIn, readLogs, type Survey } from './survey.js';

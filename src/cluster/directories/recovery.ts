@@ -4,8 +4,8 @@ import { skipEntry } from '../../state-machine/commands/revision-skip.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { whyLocked } from '../../storage/owner/lock.js';
+import { endingWith, refound } from './rebootstrap.js';
 import type { RecoveryPlan, Remains } from './recovery-plan.js';
-import { endingWith, refound } from './refounding.js';
 
 /** Rejects with `RAFT_STORAGE_LOCKED` while a process runs one of the nodes. It changes nothing. */
 export async function assertClosed({ folders }: Remains): Promise<void> {

@@ -1,8 +1,8 @@
 /** The options of a cluster, with the nodes that its directories record. It only looks. */
 import { orNothing } from '../../base/errors.js';
 import { checkOption, whole } from '../../base/options/options.js';
+import type { StoredMembership } from '../../storage/directory/members-file.js';
 import { hasData } from '../../storage/directory/restore.js';
-import type { StoredMembership } from '../../storage/directory/roster-file.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { withinProcess } from '../fitting.js';
 import {

@@ -12,13 +12,13 @@ import type { Configuration } from '../../raft/index.js';
 import { membershipIn } from '../../state-machine/snapshot/snapshot-header.js';
 import type { Identity } from '../../storage/descriptions.js';
 import { identityPath, readIdentity } from '../../storage/directory/identity.js';
-import { placeOf } from '../../storage/directory/real-directories.js';
-import { finishedFiles, stagedIdentity } from '../../storage/directory/replacement.js';
 import {
   membersFilePath,
   readMembersFile,
   type StoredMembership,
-} from '../../storage/directory/roster-file.js';
+} from '../../storage/directory/members-file.js';
+import { placeOf } from '../../storage/directory/real-directories.js';
+import { finishedFiles, stagedIdentity } from '../../storage/directory/replacement.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { type NodeContents, readContents } from '../../storage/node-contents.js';
 import { storageFailure } from '../../storage/storage-error.js';

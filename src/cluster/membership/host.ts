@@ -6,7 +6,7 @@ import type { NodeId } from '../../raft/index.js';
 import type { NodeAnswer, NodeCall } from '../../replica/node/node-calls.js';
 import type { NodeState } from '../../status/status.js';
 import type { MemberList, ReportedMembership } from './member-list.js';
-import type { MembershipRecord } from './roster.js';
+import type { MembershipRecord } from './membership-record.js';
 
 export interface HostedNode {
   readonly id: NodeId;

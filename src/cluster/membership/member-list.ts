@@ -4,7 +4,7 @@ import { invalidValue } from '../../base/options/options.js';
 import { isRole } from '../../network/selector.js';
 import { isVoter } from '../../raft/configuration.js';
 import type { Configuration, NodeId, RaftMembership } from '../../raft/index.js';
-import type { MembershipRecord } from './roster.js';
+import type { MembershipRecord } from './membership-record.js';
 
 /** A configuration, with the term of the leader that counts with it. */
 export interface ReportedMembership extends RaftMembership {

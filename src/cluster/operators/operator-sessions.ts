@@ -12,9 +12,9 @@ import type { Assembly } from '../assembly.js';
 import type { Fault } from '../faults/network-faults.js';
 import type { MemberChanges } from '../membership/member-changes.js';
 import type { ClusterObserver } from '../observer.js';
-import { UpdateBuffer } from './news-buffer.js';
 import { busyTooLong, carryOutChange } from './ordered-change.js';
 import { OrderedFaults } from './ordered-faults.js';
+import { UpdateBuffer } from './update-buffer.js';
 
 const sessionsMax = 32;
 /** An operator who has not looked for so long is frozen, or its gateway is gone. */

@@ -2,13 +2,13 @@
 import type { BalsaStore } from '../../api/balsa-store.js';
 import { namesBelow } from '../shared/names.js';
 import { traitsOf } from '../shared/traits.js';
+import { pagesOf } from './capacity/records.js';
 import { CacheKeys, rootPrefix } from './format/keys.js';
-import { type State, UsageCounters, usageCountersBytes } from './format/ledger.js';
 import { isExpired } from './format/record.js';
 import { CacheSpace } from './format/space.js';
+import { type State, UsageCounters, usageCountersBytes } from './format/usage-counters.js';
 import { cacheLimits } from './limits.js';
 import type { Notes } from './notes.js';
-import { pagesOf } from './room/records.js';
 import type { CacheStats } from './types.js';
 
 /** Its `bytesMax` is that of the handle that was opened last, or 0 before the first write. */

@@ -1,12 +1,12 @@
 /** Reports the notes of a handle in the background. It holds up no write, and keeps no thread alive. */
 import { isRaftError } from '../../base/errors.js';
 import { afterInBackground, newToken, random } from '../shared/ambient.js';
+import type { SpaceAllocator } from './capacity/space-allocator.js';
 import { accessDigits, accessOf, digitsOf } from './format/keys.js';
-import { UsageCounters } from './format/ledger.js';
 import type { CacheSpace } from './format/space.js';
+import { UsageCounters } from './format/usage-counters.js';
 import type { Notes } from './notes.js';
 import { pause } from './pauses.js';
-import type { SpaceAllocator } from './room/room.js';
 
 interface ReporterParts {
   readonly space: CacheSpace;

@@ -6,7 +6,7 @@ import { traitsOf } from '../shared/traits.js';
 import { reserve, retried } from './changes.js';
 import { edit } from './edits.js';
 
-import { JobStore, type StoredJob } from './ledger.js';
+import { JobStore, type StoredJob } from './job-store.js';
 
 /** So many jobs are changed at the same time. */
 const batchMax = 32;

@@ -9,8 +9,8 @@ import type { Value } from '../../api/store.js';
 import { checkOwn } from '../shared/arguments.js';
 import { fitted, reserve, writeChange } from './changes.js';
 import { hintAt } from './groups/hints.js';
+import type { JobStore, StoredJob } from './job-store.js';
 import { nextPath, pathsOf } from './keys.js';
-import type { JobStore, StoredJob } from './ledger.js';
 import { observedCommit } from './observed.js';
 import { type Change, JobWriter } from './writer.js';
 

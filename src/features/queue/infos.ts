@@ -2,8 +2,8 @@
 
 import { orNothing } from '../../base/errors.js';
 import { invalidValue } from '../../base/options/options.js';
+import type { JobStore, StoredJob } from './job-store.js';
 import { priorityIn, timeIn } from './keys.js';
-import type { JobStore, StoredJob } from './ledger.js';
 import type { Packed } from './records.js';
 import type { JobInfo, JobPage, JobState, PageOptions } from './types.js';
 

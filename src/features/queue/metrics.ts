@@ -6,8 +6,8 @@ import { nowMs } from '../shared/ambient.js';
 import { namesBelow } from '../shared/names.js';
 import { traitsOf } from '../shared/traits.js';
 import type { BalsaQueueMetrics } from './balsa-queue.js';
+import { JobStore, type StoredJob } from './job-store.js';
 import { isSuccessor, placeOf, priorityIn, priorityPart, rootPrefix, timeIn } from './keys.js';
-import { JobStore, type StoredJob } from './ledger.js';
 import { queueLimits } from './limits.js';
 
 /** The search for the oldest due job reads at most so much of each state. */

@@ -3,8 +3,8 @@
 import { outcomeSaidBy } from '../../api/write-outcome.js';
 import { orNothing } from '../../base/errors.js';
 import { type FeatureObserver, simulatedObserver } from '../../base/runtime/simulated.js';
+import type { JobStore, StoredJob } from './job-store.js';
 import { featurePrefix, type StoredState } from './keys.js';
-import type { JobStore, StoredJob } from './ledger.js';
 import type { JobRecord } from './records.js';
 
 /** As much of a `Change` as is told. */

@@ -3,7 +3,7 @@ import type { BalsaStore } from '../../api/balsa-store.js';
 import { checkOption, checkOptions } from '../../base/options/options.js';
 import { checkStore, nameOption } from '../shared/arguments.js';
 import type { BalsaQueue } from './balsa-queue.js';
-import { JobStore } from './ledger.js';
+import { JobStore } from './job-store.js';
 import type { QueueLimits } from './limits.js';
 import { observer } from './observed.js';
 import { queueOptions } from './options.js';

@@ -2,8 +2,8 @@
 import type { BalsaStore } from '../../api/balsa-store.js';
 import { traitsOf } from '../shared/traits.js';
 import type { BalsaQueueMetrics, WorkLimits } from './balsa-queue.js';
+import { JobStore } from './job-store.js';
 import { schedulePath } from './keys.js';
-import { JobStore } from './ledger.js';
 import { metricsOf } from './metrics.js';
 import { readRules } from './rules.js';
 import { scheduleInfoOf, scheduleOf } from './schedules.js';

@@ -25,8 +25,9 @@ import type {
 import { retried } from './changes.js';
 import { type Decide, edit, editWithin, removalsOf } from './edits.js';
 import { checkCursor, jobInfo, jobPage, stateOf } from './infos.js';
+import type { JobStore, StoredJob, WorkerRecord } from './job-store.js';
 import { isPending, workerPath } from './keys.js';
-import type { JobStore, StoredJob, WorkerRecord } from './ledger.js';
+import type { FailedBounds } from './maintenance/trimming.js';
 import { metricsOf } from './metrics.js';
 import * as tables from './options.js';
 import { Replacer } from './replacer.js';
@@ -35,7 +36,6 @@ import { changeRules, ignoredBy, isCurrent, isOld, readRules, refuseOldWorkers }
 import { declare, readSchedules, scheduleInfoOf, undeclare } from './schedules.js';
 import { keepsId } from './succession.js';
 import type * as api from './types.js';
-import type { FailedBounds } from './upkeep/trimming.js';
 import { QueueWorker } from './worker/worker.js';
 
 const known = {

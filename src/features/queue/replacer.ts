@@ -6,7 +6,7 @@ import { failureOf } from '../../api/write-outcome.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import type { Adder, NewJob } from './adder.js';
 import { type Decide, edit, editWithin, removalsOf } from './edits.js';
-import type { JobStore } from './ledger.js';
+import type { JobStore } from './job-store.js';
 
 interface Waiting {
   readonly job: NewJob;

@@ -3,8 +3,8 @@
 import type { Value } from '../../api/store.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
 import { keepAlive } from '../shared/ambient.js';
+import type { JobStore, StoredJob } from './job-store.js';
 import { isSuccessor, nextPath, workerPath } from './keys.js';
-import type { JobStore, StoredJob } from './ledger.js';
 import { presentRevision } from './observed.js';
 import { brief, type JobRecord, jobErrorOf, without } from './records.js';
 import type { JobError } from './types.js';

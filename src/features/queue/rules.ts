@@ -8,8 +8,8 @@
 import { RaftError } from '../../base/errors.js';
 import type { WorkLimits } from './balsa-queue.js';
 import { reserve } from './changes.js';
+import type { Check, JobStore, WorkerRecord } from './job-store.js';
 import { fencePath, rulesKeyOf, startsCopyOf } from './keys.js';
-import type { Check, JobStore, WorkerRecord } from './ledger.js';
 
 export interface Rules extends WorkLimits {
   readonly isPaused?: true;

@@ -13,8 +13,8 @@ import {
 import { nowMs } from '../shared/ambient.js';
 import { type Adder, ruleOf } from './adder.js';
 import { CommitCapacity } from './changes.js';
+import type { JobStore } from './job-store.js';
 import { hasEnded, schedulePath } from './keys.js';
-import type { JobStore } from './ledger.js';
 import { type CheckedSchedule, timeZoneOption } from './options.js';
 import { headBytes, type JobBody } from './records.js';
 import { refuseOldWorkers } from './rules.js';

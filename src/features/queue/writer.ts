@@ -7,6 +7,7 @@ import type { BalsaTransaction } from '../../api/balsa-store.js';
 import type { ExpiryOptions, Value } from '../../api/store.js';
 import { nowMs } from '../shared/ambient.js';
 import { type CountedState, departureOf } from './counters.js';
+import type { JobStore, StoredJob } from './job-store.js';
 import {
   blockedPathOf,
   fencePath,
@@ -20,7 +21,6 @@ import {
   stoppingPath,
   timePart,
 } from './keys.js';
-import type { JobStore, StoredJob } from './ledger.js';
 import { hasBegun, isRetried, type JobRecord } from './records.js';
 
 /** Where a job goes. */

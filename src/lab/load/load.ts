@@ -28,15 +28,15 @@ import type { Prng } from '../../base/prng.js';
 import { type Clock, systemClock, type Timer } from '../../base/time/clock.js';
 import { type WriteGap, WriteGaps } from './downtime.js';
 import { addLatencies, countLatency, emptyLatencies, type LatencyCounts } from './latency.js';
+import { thrownText } from './thrown-text.js';
+import { countDone, countWait, emptyTimeline, type TimelineCounts } from './timeline.js';
 import {
   acknowledge,
   emptyWriteRecord,
   stampBytes,
   type WriteRecord,
   writeStamp,
-} from './ledger.js';
-import { thrownText } from './thrown-text.js';
-import { countDone, countWait, emptyTimeline, type TimelineCounts } from './timeline.js';
+} from './write-record.js';
 import { zipfKeys } from './zipf.js';
 
 /** What load is put on: all that it asks of a store. */

@@ -3,7 +3,7 @@
 import { isRaftError } from '../../base/errors.js';
 import { untilAborted } from '../../base/time/call-deadline.js';
 import type { Cluster } from '../../cluster/cluster.js';
-import { type Verification, verifyLoad, type WriteRecord } from './ledger.js';
+import { type Verification, verifyLoad, type WriteRecord } from './write-record.js';
 
 export interface LoadVerdict extends Omit<Verification, 'samples'> {
   readonly digestsEqual: boolean;

@@ -3,8 +3,8 @@ import { type Clock, systemClock } from '../../base/time/clock.js';
 import type { Clients } from './clients.js';
 import { type Downtime, downtimeOf } from './downtime.js';
 import { type LatencyCounts, type LatencyMicros, summarizeLatencies } from './latency.js';
-import type { WriteRecord } from './ledger.js';
 import type { LoadReport } from './load.js';
+import type { WriteRecord } from './write-record.js';
 
 /** What several windows of the same load came to. */
 export interface WindowsSummary {

@@ -20,7 +20,7 @@ import {
   stateOf,
 } from '../../replica/input-log/input-log.js';
 import { createMemory, openMemoryStorage, type Storage } from '../../storage/index.js';
-import { ClusterHistory } from './checks/ledger.js';
+import { ClusterHistory } from './checks/cluster-history.js';
 import type { PlaybackProbe } from './recording/playback-probe.js';
 
 /** A record, with its input log and line. */

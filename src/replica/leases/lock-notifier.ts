@@ -1,6 +1,6 @@
 /**
  * The leader tells a thread unasked when it gets a lock or loses one. A frame may be lost, so the
- * thread also asks now and then (`client/leases/tickets.ts`).
+ * thread also asks now and then (`client/leases/local-leases.ts`).
  */
 import type { ActorId } from '../../actor/space.js';
 import { clientFrame, gatewayFrame, isPeerOwner, ownerOf } from '../../protocol/frames.js';
@@ -8,7 +8,7 @@ import {
   type LeaseUpdate,
   type LocalLeaseState,
   writeLeaseUpdates,
-} from '../../protocol/ticket.js';
+} from '../../protocol/lease-update.js';
 import type { LocalLeaseRow } from '../../state-machine/leases/lease-row.js';
 import type { NodeBounds } from '../bounds.js';
 import type { Replies } from '../replies.js';

@@ -6,9 +6,9 @@
  */
 import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import { type BatchReader, op } from '../../protocol/command.js';
+import { localLeaseState, writeLeaseUpdates } from '../../protocol/lease-update.js';
 import { outcome } from '../../protocol/outcome.js';
 import { readUtf8 } from '../../protocol/text.js';
-import { localLeaseState, writeLeaseUpdates } from '../../protocol/ticket.js';
 import { endLease } from '../expiry.js';
 import type { LeaseRow, LocalLeaseRow } from '../leases/lease-row.js';
 import type { LeaseTable } from '../leases/lease-table.js';

@@ -9,7 +9,7 @@
 import { type Due, DueHeap } from '../../base/time/due-heap.js';
 import { firstDeadlineId } from '../../protocol/entry.js';
 import { isPeerOwner } from '../../protocol/frames.js';
-import { type LocalLeaseState, localLeaseState } from '../../protocol/ticket.js';
+import { type LocalLeaseState, localLeaseState } from '../../protocol/lease-update.js';
 import type { Budget, Work } from '../work.js';
 import { isLocalLeaseId, type LeaseRow, type LocalLeaseRow } from './lease-row.js';
 import { LockTable } from './lock-table.js';

@@ -4,7 +4,7 @@
  * A ticket is a lease without keys (`lease-table.ts`), so it ends as a lease does. Joining and
  * leaving take the same time however long the line is.
  */
-import { type LeaseUpdate, localLeaseState } from '../../protocol/ticket.js';
+import { type LeaseUpdate, localLeaseState } from '../../protocol/lease-update.js';
 import type { LocalLeaseRow } from './lease-row.js';
 
 /** A held lock: its name, the token of its holder, and the number of those who wait. */

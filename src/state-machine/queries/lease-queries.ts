@@ -2,8 +2,8 @@
 import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import type { BatchReader } from '../../protocol/command.js';
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
+import { type LeaseUpdate, writeLeaseUpdates } from '../../protocol/lease-update.js';
 import { outcome } from '../../protocol/outcome.js';
-import { type LeaseUpdate, writeLeaseUpdates } from '../../protocol/ticket.js';
 import type { Contents } from '../contents.js';
 import { isLocalLeaseId } from '../leases/lease-row.js';
 import type { LeaseTable } from '../leases/lease-table.js';

@@ -9,8 +9,8 @@ import { onceStart } from '../../protocol/once-keys.js';
 import { afterPrefix } from '../../protocol/prefix.js';
 import { leaseOf, revisionOf, valueBytesOf, versionBytes } from '../keys/version.js';
 import type { Address } from '../memory/memory.js';
-import type { KeyCount } from '../room/key-sample.js';
 import type { StateMachine } from '../state-machine.js';
+import type { KeyCount } from '../usage/key-sample.js';
 import type { Work } from '../work.js';
 import { TopRows } from './top-rows.js';
 

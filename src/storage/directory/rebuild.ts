@@ -20,9 +20,9 @@ import { mostUpToDate, type NodeContents, readContents, writeContents } from '..
 import { attempt, withRepair } from '../storage-error.js';
 import { lockDirectories } from './directory-lock.js';
 import { directoryIdOf, isBootstrapped, readIdentity, writeIdentity } from './identity.js';
+import { membersFilePath, readMembersFile, type StoredMembership } from './members-file.js';
 import { refuseNewerFiles } from './newer-files.js';
 import { finishedFiles } from './replacement.js';
-import { membersFilePath, readMembersFile, type StoredMembership } from './roster-file.js';
 
 export interface Rebuilt {
   readonly nodeId: string;

@@ -17,7 +17,7 @@ import type { FileSystem } from '../file-system/file-system.js';
 import { type NodeContents, writeContents } from '../node-contents.js';
 import { segmentPath } from '../wal/wal-segment.js';
 import { directoryIdOf, readIdentity, writeIdentity } from './identity.js';
-import { membersFilePath, type StoredMembership, writeMembersFile } from './roster-file.js';
+import { membersFilePath, type StoredMembership, writeMembersFile } from './members-file.js';
 
 const suffix = '.staged';
 const identityName = 'identity.json';

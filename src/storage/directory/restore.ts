@@ -22,8 +22,8 @@ import type { BackupState } from '../snapshot/backup-file.js';
 import type { Storage } from '../storage.js';
 import { storageFailure } from '../storage-error.js';
 import { directoryIdOf, readIdentity, writeIdentity } from './identity.js';
+import { membersFilePath } from './members-file.js';
 import { refuseNewerFiles } from './newer-files.js';
-import { membersFilePath } from './roster-file.js';
 
 /** What a new cluster begins with. */
 export interface RestoredState extends BackupState {

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import test from 'ava';
 import { Confirmation } from '../../../src/cli/commands/top/confirmation.js';
-import { NodePrompt } from '../../../src/cli/commands/top/node-question.js';
+import { NodePrompt } from '../../../src/cli/commands/top/node-prompt.js';
 import { orderOf } from '../../../src/cli/commands/top/top.js';
 import { TopView } from '../../../src/cli/commands/top/top-view.js';
 import { Screen, type ScreenStreams } from '../../../src/cli/terminal/screen.js';

@@ -2,10 +2,10 @@
 import assert from 'node:assert';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { writtenBytes } from '../../../benchmarks/jobs/cache-writes.js';
-import { UsageCounters } from '../../../src/features/cache/format/ledger.js';
+import { shrinkCaches } from '../../../src/features/cache/capacity/store-share.js';
+import { UsageCounters } from '../../../src/features/cache/format/usage-counters.js';
 import { openCache } from '../../../src/features/cache/index.js';
 import { cacheOverviewOf, spaceOf } from '../../../src/features/cache/overview.js';
-import { shrinkCaches } from '../../../src/features/cache/room/store-share.js';
 import { usageOf } from '../../../src/features/shared/usage.js';
 import { connect, openStore } from '../../../src/index.js';
 import { directoryOf } from '../../support/directory.js';

@@ -1,6 +1,10 @@
 /** The keys of a cache are stored data. `fixtures/stored/` has each value in Latin-1, by codec. */
 import { readFileSync } from 'node:fs';
-import { UsageCounters, usageCountersBytes } from '../../../src/features/cache/format/ledger.js';
+import { Sweep } from '../../../src/features/cache/capacity/sweep.js';
+import {
+  UsageCounters,
+  usageCountersBytes,
+} from '../../../src/features/cache/format/usage-counters.js';
 import {
   hasOldPages,
   isShared,
@@ -8,7 +12,6 @@ import {
 } from '../../../src/features/cache/format/version-1.js';
 import { openCache } from '../../../src/features/cache/index.js';
 import { spaceOf } from '../../../src/features/cache/overview.js';
-import { Sweep } from '../../../src/features/cache/room/sweep.js';
 import { codecs } from '../../../src/protocol/codecs.js';
 import { soak, test } from '../../support/soak.js';
 import { keysOf, setAll, storedBytes, storeOf } from './helpers.js';

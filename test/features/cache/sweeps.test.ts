@@ -2,11 +2,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { StoreCache } from '../../../src/features/cache/cache.js';
-import { UsageCounters, usageCountersBytes } from '../../../src/features/cache/format/ledger.js';
+import { Census } from '../../../src/features/cache/capacity/census.js';
+import { isSweeping } from '../../../src/features/cache/capacity/sweep.js';
+import {
+  UsageCounters,
+  usageCountersBytes,
+} from '../../../src/features/cache/format/usage-counters.js';
 import { cacheLimits } from '../../../src/features/cache/limits.js';
 import { spaceOf } from '../../../src/features/cache/overview.js';
-import { Census } from '../../../src/features/cache/room/census.js';
-import { isSweeping } from '../../../src/features/cache/room/sweep.js';
 import { until } from '../../support/until.js';
 import { cacheOf, hitsOf, keysOf, setAll, storeOf, virtually } from './helpers.js';
 

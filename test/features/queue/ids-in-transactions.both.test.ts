@@ -2,8 +2,8 @@
 
 import { commitAll } from '../../../src/features/queue/changes.js';
 import { openQueue } from '../../../src/features/queue/index.js';
+import { JobStore } from '../../../src/features/queue/job-store.js';
 import { nextPath, prefixOf } from '../../../src/features/queue/keys.js';
-import { JobStore } from '../../../src/features/queue/ledger.js';
 import { traitsOf } from '../../../src/features/shared/traits.js';
 import { until } from '../../support/until.js';
 import { hourMs, onEachStore } from '../adapters/stores.js';

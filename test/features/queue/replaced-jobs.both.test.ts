@@ -4,7 +4,7 @@ import test from 'ava';
 import { moved } from '../../../src/features/queue/changes.js';
 import { edit } from '../../../src/features/queue/edits.js';
 import { openQueue } from '../../../src/features/queue/index.js';
-import { JobStore } from '../../../src/features/queue/ledger.js';
+import { JobStore } from '../../../src/features/queue/job-store.js';
 import { traitsOf } from '../../../src/features/shared/traits.js';
 import { until } from '../../support/until.js';
 import { hourMs, onEachStore } from '../adapters/stores.js';

@@ -2,8 +2,8 @@
 
 import { readHints } from '../../../src/features/queue/groups/hints.js';
 import { openQueue } from '../../../src/features/queue/index.js';
+import { JobStore } from '../../../src/features/queue/job-store.js';
 import { fencePath } from '../../../src/features/queue/keys.js';
-import { JobStore } from '../../../src/features/queue/ledger.js';
 import { traitsOf } from '../../../src/features/shared/traits.js';
 import { until } from '../../support/until.js';
 import { hourMs, onEachStore, soakOnEachStore } from '../adapters/stores.js';

@@ -1,7 +1,8 @@
 /** The keys of a cache, as the observer's watch gives them, and what must hold at each revision. */
-import { usageCountersBytes } from '../../../src/features/cache/format/ledger.js';
+
 import { kindOf } from '../../../src/features/cache/format/record.js';
 import { CacheSpace } from '../../../src/features/cache/format/space.js';
+import { usageCountersBytes } from '../../../src/features/cache/format/usage-counters.js';
 import { cacheLimits } from '../../../src/features/cache/limits.js';
 import { codecs } from '../../../src/protocol/codecs.js';
 import { cacheName } from './methods.js';

@@ -8,7 +8,6 @@ import {
   type LatencyCounts,
   summarizeLatencies,
 } from '../../../src/lab/load/latency.js';
-import { acknowledge, emptyWriteRecord, verifyLoad } from '../../../src/lab/load/ledger.js';
 import { type LoadOptions, type LoadReport, runLoad } from '../../../src/lab/load/load.js';
 import {
   countDone,
@@ -16,6 +15,7 @@ import {
   emptyTimeline,
   summarizeTimeline,
 } from '../../../src/lab/load/timeline.js';
+import { acknowledge, emptyWriteRecord, verifyLoad } from '../../../src/lab/load/write-record.js';
 import { FakeCluster } from '../../client/fake-cluster.js';
 import { type Watched, watch } from '../../client/watch.js';
 

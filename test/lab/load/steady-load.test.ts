@@ -2,8 +2,8 @@ import test from 'ava';
 import type { Store, Value } from '../../../src/api/store.js';
 import { RaftError } from '../../../src/base/errors.js';
 import { systemClock } from '../../../src/base/time/clock.js';
-import { type Verification, verifyLoad } from '../../../src/lab/load/ledger.js';
 import { SteadyLoad } from '../../../src/lab/load/steady-load.js';
+import { type Verification, verifyLoad } from '../../../src/lab/load/write-record.js';
 
 type Fault = 'none' | 'lost' | 'rejected' | 'ghost' | 'unknown' | 'unknown but done';
 

@@ -17,14 +17,14 @@ const bugs: readonly Mutant[] = [
     id: 'cache-state-unchecked',
     title: 'two writers of a cache get the same room',
     seen: danger,
-    edits: [editOf('room/room')('keys.taken, wanted)', 'keys.taken, bytes)')],
+    edits: [editOf('capacity/room')('keys.taken, wanted)', 'keys.taken, bytes)')],
   },
   {
     id: 'cache-refund-unread',
     title: 'a sweep frees the room of a record that is still there',
     seen: danger,
     edits: [
-      editOf('room/sweep')(
+      editOf('capacity/sweep')(
         'await deleteUnchanged(space, items)',
         'await deleteUnchanged(space, victims)',
       ),
@@ -34,7 +34,7 @@ const bugs: readonly Mutant[] = [
     id: 'cache-bound-not-lowered',
     title: 'an older handle of a cache ignores the lower bound of a newer one',
     seen: danger,
-    edits: [editOf('room/bound')('Math.min(this.bytesMax, state.bytesMax)', 'this.bytesMax')],
+    edits: [editOf('capacity/bound')('Math.min(this.bytesMax, state.bytesMax)', 'this.bytesMax')],
   },
   {
     id: 'cache-fill-unconditional',
@@ -65,7 +65,7 @@ const bugs: readonly Mutant[] = [
     id: 'cache-evicts-by-estimate',
     title: 'a sweep evicts for overwrites, although its count shows free space',
     seen: 'balsa 00f78ef',
-    edits: [editOf('room/sweep')('liveBytes <= fullBytes', 'false')],
+    edits: [editOf('capacity/sweep')('liveBytes <= fullBytes', 'false')],
   },
   {
     id: 'cache-drops-tags',

@@ -1,6 +1,6 @@
 /** Locks in the state machine. */
 import fc from 'fast-check';
-import { localLeaseState } from '../../../src/protocol/ticket.js';
+import { localLeaseState } from '../../../src/protocol/lease-update.js';
 import { EncodedValue } from '../../../src/protocol/value.js';
 import { StateMachine } from '../../../src/state-machine/state-machine.js';
 import { apply, type Command, clock, set } from '../../protocol/batches.js';

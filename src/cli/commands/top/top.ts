@@ -19,7 +19,7 @@ import { attach, controlFlag } from '../../running-cluster.js';
 import { Screen } from '../../terminal/screen.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { Confirmation } from './confirmation.js';
-import { NodePrompt } from './node-question.js';
+import { NodePrompt } from './node-prompt.js';
 import { TopView, wrapped } from './top-view.js';
 
 const options = {

@@ -9,8 +9,8 @@ import type { Atomic } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import { nowMs } from '../../shared/ambient.js';
 import { digitsOf } from './keys.js';
-import { UsageCounters, usageCountersBytes } from './ledger.js';
 import type { CacheSpace } from './space.js';
+import { UsageCounters, usageCountersBytes } from './usage-counters.js';
 
 const lastPriority = '10000000000';
 const sharedMs = 60_000;

@@ -2,14 +2,14 @@
 import { outcomeSaidBy } from '../../../api/write-outcome.js';
 import { isRaftError } from '../../../base/errors.js';
 import { newToken } from '../../shared/ambient.js';
+import type { Bound } from '../capacity/size-limit.js';
+import type { SpaceAllocator } from '../capacity/space-allocator.js';
 import { tagPath } from '../format/keys.js';
 import type { Packed } from '../format/payload.js';
 import { headerOf, linksOf, type TagLink } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
 import { type CheckedEntry, tagsMax } from '../options.js';
 import type { Claim, Miss } from '../reader.js';
-import type { Bound } from '../room/bound.js';
-import type { SpaceAllocator } from '../room/room.js';
 import {
   type Condition,
   claimStep,

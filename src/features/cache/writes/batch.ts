@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert';
 import type { Atomic, ExpiryOptions } from '../../../api/store.js';
-import { UsageCounters } from '../format/ledger.js';
+import { isSweeping } from '../capacity/sweep.js';
 import { payloadOf, recordOf, type StoredRecord } from '../format/record.js';
 import { type CacheSpace, requestBytesOf } from '../format/space.js';
-import { isSweeping } from '../room/sweep.js';
+import { UsageCounters } from '../format/usage-counters.js';
 import type { Step } from './steps.js';
 
 /** The steps of one call. */

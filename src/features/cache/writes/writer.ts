@@ -11,10 +11,10 @@ import assert from 'node:assert';
 import { failureOf } from '../../../api/write-outcome.js';
 import { isRaftError } from '../../../base/errors.js';
 import { allSettled } from '../../../base/runtime/promises.js';
+import type { SpaceAllocator } from '../capacity/space-allocator.js';
 import { linksOf } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
 import { backOff, overloaded } from '../pauses.js';
-import type { SpaceAllocator } from '../room/room.js';
 import { Batch, type Task } from './batch.js';
 import { removal, type Step } from './steps.js';
 

@@ -24,11 +24,11 @@ import {
   passed,
   reserve,
 } from '../changes.js';
+import type { JobStore, StoredJob } from '../job-store.js';
 import { groupIn, noticeMarks, noticePath } from '../keys.js';
-import type { JobStore, StoredJob } from '../ledger.js';
+import type { MaintenanceScope } from '../maintenance/scope.js';
+import type { Successors } from '../maintenance/successors.js';
 import { isRetried } from '../records.js';
-import type { MaintenanceScope } from '../upkeep/scope.js';
-import type { Successors } from '../upkeep/successors.js';
 import { Task } from '../worker/task.js';
 import type { Change } from '../writer.js';
 import { Fairness } from './fairness.js';

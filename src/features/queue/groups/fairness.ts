@@ -8,8 +8,8 @@
  *     waiting:   plain 1   A2   plain 2   B2   plain 3   plain 4 …
  */
 import { moved, passed } from '../changes.js';
+import type { JobStore, StoredJob } from '../job-store.js';
 import { placeOf, priorityIn, priorityPart, sortable } from '../keys.js';
-import type { JobStore, StoredJob } from '../ledger.js';
 import type { Change, Target } from '../writer.js';
 
 export class Fairness {

@@ -5,9 +5,9 @@
  */
 import type { Change as KeyChange } from '../../../api/store.js';
 import { afterReal, type Cancel } from '../../shared/ambient.js';
+import type { Check, JobStore } from '../job-store.js';
 import { stoppingPath } from '../keys.js';
-import type { Check, JobStore } from '../ledger.js';
-import type { MaintenanceScope } from '../upkeep/scope.js';
+import type { MaintenanceScope } from '../maintenance/scope.js';
 import { persist } from '../worker/task.js';
 import { freeIfEnded } from './repair.js';
 

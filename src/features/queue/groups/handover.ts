@@ -6,10 +6,10 @@
  */
 
 import { pause } from '../../shared/ambient.js';
+import type { StoredJob } from '../job-store.js';
 import { groupIn, placeOf, priorityIn, priorityPart } from '../keys.js';
-import type { StoredJob } from '../ledger.js';
-import type { MaintenanceScope } from '../upkeep/scope.js';
-import type { Successors } from '../upkeep/successors.js';
+import type { MaintenanceScope } from '../maintenance/scope.js';
+import type { Successors } from '../maintenance/successors.js';
 import type { Slots } from '../worker/slots.js';
 import { type Change, keepsTurn } from '../writer.js';
 import { freeAmong, readNotices } from './admission.js';

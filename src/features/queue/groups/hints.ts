@@ -11,8 +11,8 @@ import { optionalRead, optionalWrite } from '../../../api/optional-read.js';
 import type { Value } from '../../../api/store.js';
 import { failureOf } from '../../../api/write-outcome.js';
 import { reserve } from '../changes.js';
+import type { JobStore, StoredJob } from '../job-store.js';
 import { fencePath, priorityIn, priorityMax } from '../keys.js';
-import type { JobStore, StoredJob } from '../ledger.js';
 import type { Change } from '../writer.js';
 
 export interface Hints {

@@ -12,11 +12,11 @@
  * then all in the order of adding.
  */
 import { nowMs } from '../../shared/ambient.js';
+import type { JobStore, StoredJob } from '../job-store.js';
 import { blockedPathOf, groupIn, nextSection, placeOf } from '../keys.js';
-import type { JobStore, StoredJob } from '../ledger.js';
+import type { Successors } from '../maintenance/successors.js';
 import { hasBegun, isRetried } from '../records.js';
 import { keepsId } from '../succession.js';
-import type { Successors } from '../upkeep/successors.js';
 
 /**
  * The first job of each of these lines. A line that begins with a successor is left out. If a

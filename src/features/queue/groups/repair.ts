@@ -2,8 +2,8 @@
 import type { StoreEntry } from '../../../api/store.js';
 import { reserve } from '../changes.js';
 import { departureOf } from '../counters.js';
+import type { Check, JobStore } from '../job-store.js';
 import { groupIn } from '../keys.js';
-import type { Check, JobStore } from '../ledger.js';
 import { hasTurn, JobWriter } from '../writer.js';
 
 /** While a worker of 0.4.0 runs, the busy groups are checked at most so often. */

@@ -17,7 +17,7 @@ import type { BalsaJobHandler } from '../balsa-queue.js';
 import { afterFailure, afterSnooze, backoffOf, moved, passed, reserve } from '../changes.js';
 import { graceMs } from '../groups/grace.js';
 import { stateOf } from '../infos.js';
-import type { JobStore, StoredJob } from '../ledger.js';
+import type { JobStore, StoredJob } from '../job-store.js';
 import { type Ending, noteEnd, noteStart } from '../observed.js';
 import { snoozeOption } from '../options.js';
 import { isPermanent } from '../permanent-error.js';

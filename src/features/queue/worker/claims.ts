@@ -9,8 +9,8 @@
 import { moved, readReplaced } from '../changes.js';
 import type { Handover } from '../groups/handover.js';
 import { isOffered } from '../groups/line.js';
+import type { Check, JobStore, StoredJob } from '../job-store.js';
 import { fencePath } from '../keys.js';
-import type { Check, JobStore, StoredJob } from '../ledger.js';
 import { readRules } from '../rules.js';
 import { Attempt, type AttemptParts, type Outcome } from './attempt.js';
 import { Endings } from './endings.js';

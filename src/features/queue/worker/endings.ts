@@ -15,7 +15,7 @@ import {
   reserve,
   reserveFor,
 } from '../changes.js';
-import type { JobStore, StoredJob } from '../ledger.js';
+import type { JobStore, StoredJob } from '../job-store.js';
 import { observedCommit } from '../observed.js';
 import type { Outcome } from './attempt.js';
 import { type Detail, fullStoreError, losesResult, reduced } from './full-store.js';

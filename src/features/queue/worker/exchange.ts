@@ -2,8 +2,8 @@
 import type { MoveResult } from '../../../api/balsa-store.js';
 import { type Batch, batchOf, isFailure } from '../changes.js';
 import type { Handover } from '../groups/handover.js';
-import type { Check, StoredJob } from '../ledger.js';
-import type { MaintenanceScope } from '../upkeep/scope.js';
+import type { Check, StoredJob } from '../job-store.js';
+import type { MaintenanceScope } from '../maintenance/scope.js';
 import type { Outcome } from './attempt.js';
 import type { Endings } from './endings.js';
 import type { Booking, Limiter } from './limits/limiter.js';

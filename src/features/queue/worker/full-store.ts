@@ -13,7 +13,7 @@
 import { RaftError } from '../../../base/errors.js';
 import { pause } from '../../shared/ambient.js';
 import { isStoreFull, reserve } from '../changes.js';
-import type { JobStore } from '../ledger.js';
+import type { JobStore } from '../job-store.js';
 import { brief, hasRun, type JobRecord, without } from '../records.js';
 import type { JobError } from '../types.js';
 import type { Change } from '../writer.js';

@@ -9,7 +9,7 @@
  * for days, or wait for another one. The bound doubles with each death, so the search ends.
  */
 import { afterReal, type Cancel } from '../../shared/ambient.js';
-import type { JobStore } from '../ledger.js';
+import type { JobStore } from '../job-store.js';
 import type { JobRecord } from '../records.js';
 import { mayBeSpared } from '../writer.js';
 

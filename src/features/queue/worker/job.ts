@@ -4,7 +4,7 @@ import type { BalsaTransaction } from '../../../api/balsa-store.js';
 import type { Value } from '../../../api/store.js';
 import { orNothing } from '../../../base/errors.js';
 import type { BalsaJob } from '../balsa-queue.js';
-import type { JobStore, StoredJob } from '../ledger.js';
+import type { JobStore, StoredJob } from '../job-store.js';
 
 export type FinishCode<R> = (tx: BalsaTransaction) => Promise<R> | R;
 

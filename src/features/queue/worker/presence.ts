@@ -9,8 +9,8 @@ import { RaftError } from '../../../base/errors.js';
 import { onAbort } from '../../../base/time/on-abort.js';
 import { newToken } from '../../shared/ambient.js';
 import { reserve } from '../changes.js';
+import type { JobStore, StoredJob, WorkerRecord } from '../job-store.js';
 import { keysVersion, workerPath } from '../keys.js';
-import type { JobStore, StoredJob, WorkerRecord } from '../ledger.js';
 import { lost } from '../records.js';
 import type { Scope } from './task.js';
 

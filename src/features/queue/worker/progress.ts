@@ -6,7 +6,7 @@
 import type { Value } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import { afterReal, type Cancel, nowMs, pause } from '../../shared/ambient.js';
-import type { JobStore, StoredJob } from '../ledger.js';
+import type { JobStore, StoredJob } from '../job-store.js';
 import type { Packed } from '../records.js';
 import type { Presence } from './presence.js';
 

@@ -3,7 +3,7 @@
  * thousand workers would wait for each other until they time out.
  */
 import { Semaphore } from '../../../base/time/semaphore.js';
-import type { JobStore } from '../ledger.js';
+import type { JobStore } from '../job-store.js';
 
 const lines = new WeakMap<object, Semaphore>();
 

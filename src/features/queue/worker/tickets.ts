@@ -15,7 +15,7 @@ import type { StoreEntry } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import { assert } from '../../../raft/assert.js';
 import { type Batch, reserve } from '../changes.js';
-import type { Check, JobStore } from '../ledger.js';
+import type { Check, JobStore } from '../job-store.js';
 import type { Presence } from './presence.js';
 
 interface Ticket extends Check {

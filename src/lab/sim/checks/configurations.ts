@@ -4,7 +4,7 @@
  */
 import type { Configuration, Entry, RaftMembership } from '../../../raft/index.js';
 import type { SimNode } from '../node.js';
-import type { ClusterHistory, Report } from './ledger.js';
+import type { ClusterHistory, Report } from './cluster-history.js';
 
 /** A configuration entry. The founders have index 0. */
 interface Known extends RaftMembership {

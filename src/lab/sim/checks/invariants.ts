@@ -11,8 +11,8 @@ import type { Records } from '../../../state-machine/keys/records.js';
 import type { StoredLog } from '../../../storage/storage.js';
 import type { SimFrame } from '../inbox.js';
 import type { SimNode } from '../node.js';
+import { ClusterHistory, type Report } from './cluster-history.js';
 import { Configurations, type ConfigurationsOptions } from './configurations.js';
-import { ClusterHistory, type Report } from './ledger.js';
 
 /** What a node was seen to be at its last turn. */
 interface LastTurn {

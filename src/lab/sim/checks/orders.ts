@@ -3,7 +3,7 @@
  * of each call with the configurations in the logs.
  */
 import type { MemberList } from '../../../cluster/membership/member-list.js';
-import type { MembershipRecord } from '../../../cluster/membership/roster.js';
+import type { MembershipRecord } from '../../../cluster/membership/membership-record.js';
 import { membersOf, votersOf } from '../../../raft/configuration.js';
 import type { Configuration } from '../../../raft/index.js';
 import { leadsTo, type Order } from '../coordinator/order.js';

@@ -12,8 +12,8 @@ import { hasQuorum } from '../../../raft/quorum.js';
 import { OrderChecks } from '../checks/orders.js';
 import type { SimulatedCluster } from '../cluster.js';
 import { FileDisk } from '../disk/file-disk.js';
+import { MembershipDisk } from './membership-disk.js';
 import { ProgramThread } from './program-thread.js';
-import { MembershipDisk } from './roster-disk.js';
 import { SimulatedHost } from './simulated-host.js';
 
 /** One run of the process. */

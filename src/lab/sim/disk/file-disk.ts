@@ -13,7 +13,7 @@ import type { StorageBounds } from '../../../storage/bounds.js';
 import { type DiskFaults, FaultyFileSystem } from '../../../storage/file-system/faulty.js';
 import { openFileStorage, type Storage } from '../../../storage/index.js';
 import { recoverState } from '../../../storage/recovery.js';
-import type { Report } from '../checks/ledger.js';
+import type { Report } from '../checks/cluster-history.js';
 import type { Disk, DiskSizes } from './disk.js';
 import { SimulatedDisk } from './simulated-disk.js';
 import { StorageIncarnation, type StorageWatch, type Write } from './storage-incarnation.js';

@@ -12,11 +12,11 @@ import {
   readableAmong,
 } from '../../../../src/cluster/directories/logged-members.js';
 import { surveyAt } from '../../../../src/cluster/directories/lookup.js';
+import { MembershipRecorder } from '../../../../src/cluster/directories/membership-recorder.js';
 import { NodeDirectories } from '../../../../src/cluster/directories/node-directories.js';
-import { MembershipRecorder } from '../../../../src/cluster/directories/roster-keeper.js';
 import { resolveStored } from '../../../../src/cluster/directories/stored-nodes.js';
 import { findingIn, readLogs } from '../../../../src/cluster/directories/survey.js';
-import type { MembershipRecord } from '../../../../src/cluster/membership/roster.js';
+import type { MembershipRecord } from '../../../../src/cluster/membership/membership-record.js';
 import type { ClusterOptions } from '../../../../src/cluster/options.js';
 import { encodeConfiguration } from '../../../../src/protocol/configuration-entry.js';
 import type { Configuration, Entry } from '../../../../src/raft/index.js';

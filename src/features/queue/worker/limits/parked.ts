@@ -3,8 +3,8 @@
  * they might never start the jobs that would free room for it. So its worker announces it.
  */
 import { isStoreFull, reserve } from '../../changes.js';
+import type { JobStore, StoredJob } from '../../job-store.js';
 import { parkedPath } from '../../keys.js';
-import type { JobStore, StoredJob } from '../../ledger.js';
 import type { Endings } from '../endings.js';
 import type { Presence } from '../presence.js';
 

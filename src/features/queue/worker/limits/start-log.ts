@@ -3,8 +3,8 @@
 import type { BalsaAtomic } from '../../../../api/balsa-store.js';
 import { nowMs } from '../../../shared/ambient.js';
 import { reserve } from '../../changes.js';
+import type { Check, JobStore } from '../../job-store.js';
 import { refundPath, startsCopyOf } from '../../keys.js';
-import type { Check, JobStore } from '../../ledger.js';
 import { type RulesEntry, rulesEntryOf } from '../../rules.js';
 
 /** So many jobs have started up to this time, or may do so. */

@@ -1,5 +1,5 @@
 /** The roster with which a cluster on disk starts. */
-import type { MembershipRecord } from '../membership/roster.js';
+import type { MembershipRecord } from '../membership/membership-record.js';
 import type { ResolvedOptions } from '../options.js';
 
 /** `undefined` if the members have never changed. `resolveStored` has read it. */

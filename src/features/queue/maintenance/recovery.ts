@@ -3,8 +3,8 @@
 import { outcomeSaidBy } from '../../../api/write-outcome.js';
 import { afterLoss, commitAll, grows, isStoreFull, readReplaced, workerLost } from '../changes.js';
 import { stateOf } from '../infos.js';
+import type { StoredJob } from '../job-store.js';
 import { placeOf } from '../keys.js';
-import type { StoredJob } from '../ledger.js';
 import { lost } from '../records.js';
 import { isCurrent, slotsOf } from '../rules.js';
 import type { Tell } from '../worker/attempt.js';

@@ -1,6 +1,6 @@
 /** What the steps of the upkeep share. */
 import type { Adder } from '../adder.js';
-import type { JobStore } from '../ledger.js';
+import type { JobStore } from '../job-store.js';
 import type { Presence } from '../worker/presence.js';
 import type { Turns } from '../worker/turns.js';
 

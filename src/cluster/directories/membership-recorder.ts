@@ -21,15 +21,15 @@ import {
   readMembersFile,
   type StoredMembership,
   writeMembersFile,
-} from '../../storage/directory/roster-file.js';
+} from '../../storage/directory/members-file.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import type { FileStorageOptions } from '../../storage/index.js';
 import { storageFailure } from '../../storage/storage-error.js';
-import type { MembershipRecord } from '../membership/roster.js';
+import type { MembershipRecord } from '../membership/membership-record.js';
 import { type Directories, type Layout, recordedPlaces, signpostsOf } from './layout.js';
 import { initialMembershipRecord } from './logged-members.js';
 import { deleteNode, foundNode } from './member-files.js';
-import { membershipRecordOf } from './stored-roster.js';
+import { membershipRecordOf } from './stored-membership.js';
 import { failureOf } from './upgrade.js';
 
 export class MembershipRecorder {

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { ClusterHistory } from '../../../src/lab/sim/checks/ledger.js';
+import { ClusterHistory } from '../../../src/lab/sim/checks/cluster-history.js';
 import type { Entry } from '../../../src/raft/index.js';
 import { createMemory, openMemoryStorage, type Storage } from '../../../src/storage/index.js';
 

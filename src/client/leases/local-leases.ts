@@ -13,13 +13,13 @@ import { isRaftError, type Settled } from '../../base/errors.js';
 import type { Clock, Timer } from '../../base/time/clock.js';
 import type { ByteRange } from '../../protocol/bytes.js';
 import { op } from '../../protocol/command.js';
-import { outcome } from '../../protocol/outcome.js';
 import {
   type LeaseUpdate,
   type LocalLeaseState,
   localLeaseState,
   readLeaseUpdates,
-} from '../../protocol/ticket.js';
+} from '../../protocol/lease-update.js';
+import { outcome } from '../../protocol/outcome.js';
 import type { CommandAnswer } from '../batches/answers.js';
 import type { ClientCore } from '../core.js';
 

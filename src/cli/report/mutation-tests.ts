@@ -20,7 +20,7 @@ import {
   tableMarkup,
   verdictMarkup,
 } from './chapter.js';
-import { isCaught, methodOf, readScore, type ScoredBug } from './museum-score.js';
+import { isCaught, methodOf, readScore, type ScoredBug } from './mutation-score.js';
 
 export async function museum(laboratory: Laboratory): Promise<Chapter> {
   const { effort, seed, signal, tell, origin } = laboratory;

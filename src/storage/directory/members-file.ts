@@ -12,7 +12,7 @@ import { attempt } from '../storage-error.js';
 import { corrupt } from '../wal/wal-segment.js';
 import { checksumOf, readMembers, writeChecked } from './checked-json.js';
 
-/** `cluster/membership/roster.ts` describes the members from `founders` on. */
+/** `cluster/membership/membership-record.ts` describes the members from `founders` on. */
 export interface StoredMembership {
   readonly clusterId: string;
   /** As in the identity. A signpost has no identity beside it. */

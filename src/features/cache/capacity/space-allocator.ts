@@ -6,12 +6,12 @@ import type { ExpiryOptions } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import { nowMs } from '../../shared/ambient.js';
 import { type Usage, usageOf } from '../../shared/usage.js';
-import { type State, UsageCounters, usageCountersBytes } from '../format/ledger.js';
 import { recordOf } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
+import { type State, UsageCounters, usageCountersBytes } from '../format/usage-counters.js';
 import { hasOldPages, isShared, unusedPageBytes } from '../format/version-1.js';
 import { checkConflicts, pause } from '../pauses.js';
-import type { Bound } from './bound.js';
+import type { Bound } from './size-limit.js';
 import { shareOf } from './store-share.js';
 import { dueBytesOf, isSweeping, Sweep, silenceMs, watermarks } from './sweep.js';
 

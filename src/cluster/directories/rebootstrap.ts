@@ -9,13 +9,13 @@
  */
 import { encodeConfiguration } from '../../protocol/configuration-entry.js';
 import type { Configuration, Entry } from '../../raft/index.js';
-import type { StoredMembership } from '../../storage/directory/roster-file.js';
+import type { StoredMembership } from '../../storage/directory/members-file.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import type { NodeContents } from '../../storage/node-contents.js';
-import type { MembershipRecord } from '../membership/roster.js';
+import type { MembershipRecord } from '../membership/membership-record.js';
 import { type Directories, type Layout, recordedPlaces, signpostsOf } from './layout.js';
-import { putSignpost } from './roster-keeper.js';
-import { membershipRecordOf } from './stored-roster.js';
+import { putSignpost } from './membership-recorder.js';
+import { membershipRecordOf } from './stored-membership.js';
 import { failureOf, type NodeReplacement, replaceNodes } from './upgrade.js';
 
 export interface Refounding {

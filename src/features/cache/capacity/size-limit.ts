@@ -3,7 +3,7 @@
  * to that one while it is in use. So a deployment lowers the bound while the old processes still run.
  */
 import { nowMs } from '../../shared/ambient.js';
-import type { State } from '../format/ledger.js';
+import type { State } from '../format/usage-counters.js';
 
 /** A stored bound ends when no handle with that bound has been used for so long. */
 const heldMs = 5_000;

@@ -9,8 +9,8 @@
  * may therefore die at any step, or run beside another one. The heartbeat only saves double work.
  */
 import { afterInBackground, nowMs } from '../../shared/ambient.js';
-import { type SweepState, UsageCounters } from '../format/ledger.js';
 import type { CacheSpace } from '../format/space.js';
+import { type SweepState, UsageCounters } from '../format/usage-counters.js';
 import { replaceDirectory, unusedPageBytes } from '../format/version-1.js';
 import { Census } from './census.js';
 import { bytesOf, deleteUnchanged, type Item, pageBytes } from './records.js';
