@@ -98,8 +98,8 @@ class FileStorage implements Storage {
   /** Whether term, vote or members wait for the disk. They must reach it under every policy. */
   #mustSync = false;
   #syncedAtMs: number;
-  /** Apart, because a question can cause upkeep just before the first write after quiescence. */
-  readonly #lookedAtMs = { sync: Number.NEGATIVE_INFINITY, upkeep: Number.NEGATIVE_INFINITY };
+  /** Apart, because a question can cause maintenance just before the first write after quiescence. */
+  readonly #lookedAtMs = { sync: Number.NEGATIVE_INFINITY, maintenance: Number.NEGATIVE_INFINITY };
   /** The identity, if the directory has one. */
   readonly #identityPaths: readonly string[];
   #failure: RaftError | undefined;
@@ -289,7 +289,7 @@ class FileStorage implements Storage {
     if (this.#isClosed) return false;
     this.#assertUsable();
     return this.#attempt('preparing its log', () => {
-      this.#lookIfDue('upkeep');
+      this.#lookIfDue('maintenance');
       const isInterval = this.#options.syncPolicy === 'interval';
       // The node's own snapshot may need the room that the ballast and the spare segment gave up.
       const isSaving = this.#isOwnSnapshot && this.#writer?.isAbandoned === false;
@@ -415,11 +415,11 @@ class FileStorage implements Storage {
     if (this.#hasGarbage) this.#removeGarbage();
   }
 
-  #lookIfDue(occasion: 'sync' | 'upkeep'): void {
+  #lookIfDue(occasion: 'sync' | 'maintenance'): void {
     const nowMs = this.#options.nowMs?.() ?? 0;
     if (nowMs - this.#lookedAtMs[occasion] < lookEveryMs) return;
     this.#lookedAtMs[occasion] = nowMs;
-    this.#lookedAtMs.upkeep = nowMs;
+    this.#lookedAtMs.maintenance = nowMs;
     this.#assertInPlace();
   }
 

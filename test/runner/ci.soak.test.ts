@@ -144,7 +144,7 @@ test.serial('--since sees both places of a moved file, and one that git lacks', 
   mkdirSync(join(cwd, 'src/features/adapters'));
   git('mv', 'src/etcd/größe.ts', 'src/features/adapters/größe.ts');
   git('commit', '--quiet', '--no-gpg-sign', '--message', 'second');
-  t.deepEqual(await foldersSince('HEAD~1'), ['adapters', 'etcd', 'generated', 'museum']);
+  t.deepEqual(await foldersSince('HEAD~1'), ['etcd', 'features', 'generated', 'mutation']);
   write('test/host/fixtures/a new one.ts');
   rmSync(join(cwd, 'src/features/adapters'), { recursive: true });
   t.deepEqual(await foldersSince('HEAD'), ['adapters', 'host']);

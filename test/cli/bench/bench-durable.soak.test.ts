@@ -62,7 +62,7 @@ test.serial('a disk without room for a long log is said before it is written', a
   const folder = directoryOf(t);
   const args = ['bench', 'recovery', '--bytes', '32MiB', '--data-dir', folder];
 
-  const { exitCode, stdout, stderr } = await balsa(args, { preload: 'little-room' });
+  const { exitCode, stdout, stderr } = await balsa(args, { preload: 'low-capacity' });
 
   t.deepEqual({ exitCode, stdout }, { exitCode: 2, stdout: '' });
   t.regex(

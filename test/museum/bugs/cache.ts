@@ -17,7 +17,7 @@ const bugs: readonly Mutant[] = [
     id: 'cache-state-unchecked',
     title: 'two writers of a cache get the same room',
     seen: danger,
-    edits: [editOf('capacity/room')('keys.taken, wanted)', 'keys.taken, bytes)')],
+    edits: [editOf('capacity/space-allocator')('keys.taken, wanted)', 'keys.taken, bytes)')],
   },
   {
     id: 'cache-refund-unread',

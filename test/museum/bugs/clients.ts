@@ -134,8 +134,8 @@ export const clients: readonly Mutant[] = [
       },
       {
         file: 'raft/election.js',
-        find: ' && !hearsLeader(state)',
-        replace: '',
+        find: '!hasRecentLeaderContact(state)',
+        replace: 'true',
       },
     ],
   },
