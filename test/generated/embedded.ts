@@ -1,4 +1,4 @@
-/** One seed of a generated program on the embedded engine. The museum runs it, too. */
+/** One seed of a generated program on the embedded engine. The mutation tests run it, too. */
 import { Prng } from '../../src/base/prng.js';
 import { simulateEach } from '../lab/test/many-seeds.js';
 import { openSmallQueue } from '../support/small-limits.js';

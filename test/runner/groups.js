@@ -34,7 +34,7 @@ const joinedFolders = {
     'docs',
     'host',
     'legacy',
-    'museum',
+    'mutation',
     'package',
     'runner',
     'support',

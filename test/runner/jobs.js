@@ -29,7 +29,7 @@ const publicFolders = [
 ];
 
 /** A search for moved seeds takes time, and each shard has a time limit of its own. */
-const museumShards = 4;
+const mutationShards = 4;
 
 /**
  * The jobs that rotate. Each has its files, or the beginnings of their paths.
@@ -37,12 +37,12 @@ const museumShards = 4;
  * @returns {Map<string, readonly string[]>}
  */
 export function rotatingJobs(paths) {
-  const shards = Array.from({ length: museumShards }, (_, at) => `${at + 1}/${museumShards}`);
+  const shards = Array.from({ length: mutationShards }, (_, at) => `${at + 1}/${mutationShards}`);
   return new Map([
     ['newest', newestFolders],
     [`old-tests:${sharingReleases.at(-1)}`, publicFolders],
     ...['oldest', 'newest', 'bun', 'deno'].map((name) => [`platforms:${name}`, ['platforms/']]),
-    ...shards.map((shard) => [`museum:${shard}`, ['museum/']]),
+    ...shards.map((shard) => [`mutation:${shard}`, ['mutation/']]),
     ...Array.from(groupsOf(paths, { mode: '1' }), ([group, files]) => [`soak:${group}`, files]),
   ]);
 }

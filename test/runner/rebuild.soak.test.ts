@@ -21,7 +21,7 @@ const broken = (text) => text.replace(/function majorityOf.*\{/, '$& return 0;')
 function copyOfCheckout(t) {
   const cwd = directoryOf(t);
   // Other tests write into some of these meanwhile.
-  const left = /^(?:\.git|node_modules|docs|dist\/(?:museum|test\/archives))$/;
+  const left = /^(?:\.git|node_modules|docs|dist\/(?:mutation|test\/archives))$/;
   fs.cpSync(root, cwd, { recursive: true, filter: (path) => !left.test(relative(root, path)) });
   fs.symlinkSync(join(root, 'node_modules'), join(cwd, 'node_modules'));
   const read = (path) =>

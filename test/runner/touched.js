@@ -5,7 +5,7 @@ import { posix } from 'node:path';
 /** The generated programs and the mutants run all modules but these. */
 const unmodelled =
   /^src\/(?:base\/format|cli|features\/adapters|lab\/(?:chistributed|live|load|measure))\//;
-const modelTests = ['generated/', 'etcd/simulated-seeds', 'museum/'];
+const modelTests = ['generated/', 'etcd/simulated-seeds', 'mutation/'];
 
 /**
  * A change in `src/NAME` touches `test/NAME`. This table has the other folders of test/ that a path
@@ -62,7 +62,7 @@ export const testedBy = [
   ],
   ['examples/raft-over-tcp/', ['raft/over-tcp/']],
   ['web/', ['web/', 'lab/live/']],
-  ['docs/museum.json', ['museum/']],
+  ['docs/mutation-tests.json', ['mutation/']],
   ['docs/', ['docs/docs.', 'docs/recipes.', 'lab/test/', 'storage/owner/']],
   ['README.md', ['docs/docs.', 'package']],
   ['test/generated/', modelTests],

@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import test from 'ava';
-import { mutants } from '../museum/exhibits.js';
+import { mutants } from '../mutation/mutants.js';
 import { root } from '../package/project.js';
 
 const require = createRequire(join(root, 'test/runner/'));
@@ -65,7 +65,7 @@ test('a change of the build touches the applications of Next.js and Nitro', (t) 
 });
 
 test('a change of a file that has a mutant touches the mutants and the generated programs', (t) => {
-  const models = ['etcd/simulated-seeds.soak', 'generated/embedded.both', 'museum/museum'];
+  const models = ['etcd/simulated-seeds.soak', 'generated/embedded.both', 'mutation/mutants'];
   const all = new Map(testPaths().map((path) => [path, '']));
   const mutated = mutants.flatMap(({ edits }) => edits.map(({ file }) => `src/${file}`));
 
@@ -82,9 +82,9 @@ test('a change of a file that has a mutant touches the mutants and the generated
 test('every row of the table counts, also after another one that fits', (t) => {
   const all = new Map(testPaths().map((path) => [path, '']));
 
-  const found = touchedTests(['docs/museum.json'], all);
+  const found = touchedTests(['docs/mutation-tests.json'], all);
 
-  t.true(found.includes('museum/museum.test.ts') && found.includes('docs/docs.both.test.ts'));
+  t.true(found.includes('mutation/mutants.test.ts') && found.includes('docs/docs.both.test.ts'));
 });
 
 test('the table of what a change touches names only folders that exist', (t) => {

@@ -1,6 +1,6 @@
 /**
- * The score of the museum of bugs, as `npm run museum` records it in docs/museum.json. The page
- * docs/museum.md and a chapter of the report are made of it.
+ * The score of the mutation tests, as `npm run mutation` records it in docs/mutation-tests.json. The page
+ * docs/mutation-tests.md and a chapter of the report are made of it.
  */
 import { readFileSync } from 'node:fs';
 import { builtFile } from '../../built-file.js';
@@ -21,7 +21,7 @@ export interface MutationScore {
 
 /** A bug that was put into a copy of balsa, and what caught it. */
 export interface ScoredBug {
-  /** Of its exhibit. */
+  /** Of its mutant. */
   readonly id: string;
   readonly pitfall: number | null;
   readonly title: string;
@@ -57,7 +57,7 @@ export interface ScoredBug {
   readonly renewedAt?: string;
 }
 
-export const scoreFile: URL = builtFile('../docs/museum.json');
+export const scoreFile: URL = builtFile('../docs/mutation-tests.json');
 
 export function readScore(): MutationScore {
   return JSON.parse(readFileSync(scoreFile, 'utf8')) as MutationScore;
@@ -70,5 +70,5 @@ export function isCaught({ swarm, pinned }: ScoredBug): boolean {
 
 /** The command and the machine. Code stands between backticks. Each bug may have its own commit. */
 export function methodOf({ machine }: MutationScore): string {
-  return `\`npm run museum\` on ${machine}; docs/museum.json has the commits`;
+  return `\`npm run mutation\` on ${machine}; docs/mutation-tests.json has the commits`;
 }

@@ -1,7 +1,7 @@
 /**
- * Whether the simulator finds bugs: on the spot in this version, and in the museum of old bugs.
+ * Whether the simulator finds bugs: on the spot in this version, and in the mutation tests.
  *
- * The museum changes compiled sources, which an installed package does not have, and takes some
+ * The mutation tests change compiled sources, which an installed package does not have, and takes some
  * minutes. So the report shows the score that was recorded, and says at which commit.
  */
 import { availableParallelism } from 'node:os';
@@ -22,7 +22,7 @@ import {
 } from './chapter.js';
 import { isCaught, methodOf, readScore, type ScoredBug } from './mutation-score.js';
 
-export async function museum(laboratory: Laboratory): Promise<Chapter> {
+export async function mutationTests(laboratory: Laboratory): Promise<Chapter> {
   const { effort, seed, signal, tell, origin } = laboratory;
   tell(0, `${effort.seeds} simulated clusters`);
   const range = { first: seed, last: seed + effort.seeds - 1 };
@@ -43,7 +43,7 @@ export async function museum(laboratory: Laboratory): Promise<Chapter> {
     isWell,
     isOpen: swarm.undecided > 0,
     body: markup`${prose(
-      'A test that never fails proves little. So balsa has a museum: bugs that Raft projects ' +
+      'A test that never fails proves little. So balsa has mutation tests: bugs that Raft projects ' +
         'have had are put into a copy of balsa, one at a time. Then the simulator runs cluster ' +
         'after cluster with random faults until something breaks. Rare bugs also have a ' +
         'scenario, which plays their exact sequence.',
@@ -53,7 +53,7 @@ ${figureOf(markup`<pre>${swarmText(swarm, quiet.colours).trim()}</pre>`, origin,
   `balsa sim --seeds ${range.first}..${range.last}`,
 ])}`,
     appendix: {
-      title: 'The bugs of the museum',
+      title: 'The bugs of the mutation tests',
       body: tableMarkup({
         head: ['bug', 'seen in', 'found by'],
         rows: bugs.map((bug) => [bug.title, bug.seen, finderOf(bug)]),

@@ -15,7 +15,7 @@ import { version } from '../version.js';
 import type { Chapter, Effort, Experiment, Laboratory } from './chapter.js';
 import { correctness } from './correctness.js';
 import { documentOf } from './document.js';
-import { museum } from './mutation-tests.js';
+import { mutationTests } from './mutation-tests.js';
 import { paper } from './paper/paper.js';
 import { writePdf } from './pdf.js';
 import { scripts } from './scripts.js';
@@ -30,7 +30,7 @@ const experiments: Readonly<Record<string, { readonly run: Experiment; readonly 
     downtime: { run: downtime, share: 2 },
     paper: { run: paper, share: 1 },
     speed: { run: speed, share: 5 },
-    museum: { run: museum, share: 1 },
+    museum: { run: mutationTests, share: 1 },
   };
 
 const lengths = ['quick', 'standard', 'thorough'] as const;

@@ -79,9 +79,9 @@ soak('a report has a summary, its chapters, and how to repeat it', async (t) => 
   const page = readFileSync(html, 'utf8');
   t.regex(page, /^<!doctype html>/);
   t.regex(page, /No promise was broken/);
-  // The score of the museum was recorded; the swarm was run now.
+  // The score of the mutation tests was recorded; the swarm was run now.
   t.regex(page, /<b>[1-9]\d+ of [1-9]\d+<\/b> bugs that were put into a copy of balsa/);
-  t.regex(page, /Recorded earlier: npm run museum on .*museum\.json has the commits/);
+  t.regex(page, /Recorded earlier: npm run mutation on .*mutation-tests\.json has the commits/);
   t.regex(page, /<code>balsa sim --seeds \d+\.\.\d+<\/code>/);
   t.regex(page, /<code>balsa report museum --length quick --seed \d+<\/code>/);
   t.notRegex(page, /NaN|undefined|\[object/);

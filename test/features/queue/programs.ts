@@ -1,4 +1,4 @@
-/** The promises of the queue, as programs for `simulate`. The museum runs them, too. */
+/** The promises of the queue, as programs for `simulate`. The mutation tests run them, too. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openQueue } from '../../../src/features/queue/index.js';

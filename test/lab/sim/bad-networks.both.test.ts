@@ -1,6 +1,6 @@
 /** The speed and the traffic of a cluster on lossy, slow and narrow links, in virtual time. */
 import test from 'ava';
-import { experimentCount, runSeed } from '../../museum/network-seeds.js';
+import { experimentCount, runSeed } from '../../mutation/network-seeds.js';
 import { seedsOf } from '../../support/seeds.js';
 
 for (const seed of seedsOf('bad networks', { quick: experimentCount, full: 500 })) {

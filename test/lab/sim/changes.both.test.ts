@@ -7,7 +7,7 @@ import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { shrinkScenario } from '../../../src/lab/sim/shrink.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { base, writes } from '../../museum/plan.js';
+import { base, writes } from '../../mutation/plan.js';
 import { hangMs } from '../../support/hang.js';
 import { seedsOf } from '../../support/seeds.js';
 import { sized, soak, test } from '../../support/soak.js';

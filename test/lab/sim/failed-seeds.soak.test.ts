@@ -2,7 +2,7 @@
 import test from 'ava';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawPlainScenario, drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { mutants } from '../../museum/exhibits.js';
+import { mutants } from '../../mutation/mutants.js';
 
 for (const [seed, why] of [
   [27, 'a transaction that is over commits nothing more'],
@@ -40,7 +40,7 @@ test.serial('seed 802248: answers that wait to be settled fit into a snapshot', 
   t.is((await runScenario(drawScenario(802_248))).violation, undefined);
 });
 
-test.serial('no scenario of the museum breaks the code without its bug', async (t) => {
+test.serial('no scenario of the mutation tests breaks the code without its bug', async (t) => {
   for (const { id, scenario } of mutants) {
     if (scenario !== undefined) t.is((await runScenario(scenario)).violation, undefined, id);
   }

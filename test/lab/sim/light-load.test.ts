@@ -2,7 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import type { SimNode } from '../../../src/lab/sim/node.js';
 import { World } from '../../../src/lab/sim/world.js';
-import { base } from '../../museum/plan.js';
+import { base } from '../../mutation/plan.js';
 import { hostActors } from './sharing/host.js';
 import { SharingMachine } from './sharing/machine.js';
 

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { lostCalls } from '../../../src/lab/sim/checks/lost-calls.js';
-import { base, crash } from '../../museum/plan.js';
+import { base, crash } from '../../mutation/plan.js';
 
 const [unknown, forgotten] = [
   'without faults every outcome is known',

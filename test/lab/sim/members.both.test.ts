@@ -5,7 +5,7 @@ import { disagreement, leaderOf } from '../../../src/lab/sim/checks/agreement.js
 import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
 import type { Goal } from '../../../src/lab/sim/members/goal.js';
 import type { ScenarioOptions } from '../../../src/lab/sim/scenario.js';
-import { small, stubborn } from '../../museum/plan.js';
+import { small, stubborn } from '../../mutation/plan.js';
 import { hangMs } from '../../support/hang.js';
 import { soak, test } from '../../support/soak.js';
 

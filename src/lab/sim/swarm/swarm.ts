@@ -26,7 +26,7 @@ const programsEvery = 5;
 
 const sizes = [1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5, 7];
 
-/** Seeds with this remainder also change the members. No seed that the museum records has it. */
+/** Seeds with this remainder also change the members. No seed that the mutation tests record has it. */
 const changing = { every: 12, remainder: 9 };
 
 /** Seeds with these remainders use `retry`, `once`, fences and the other safe calls. */

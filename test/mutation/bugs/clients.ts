@@ -1,0 +1,312 @@
+/** What clients are told: reads, leases, sessions, answers. */
+import type { Mutant } from '../mutant.js';
+import {
+  answeredLate,
+  deposedWithinLease,
+  handedOverWithinLease,
+  overwritten,
+  replacedInSleep,
+  stalledWithinLease,
+} from './pinned.js';
+import { answersWithoutRoom, confirmedLate, replacedUnderWaiters } from './pinned-logs.js';
+
+export const clients: readonly Mutant[] = [
+  {
+    id: 'read-before-noop',
+    pitfall: 29,
+    title: 'a new leader serves reads before it has committed in its term',
+    seen: 'etcd-io/etcd #7331; redisraft #22; tikv #6340, #9239; sofa-jraft 8cdde763',
+    edits: [
+      {
+        file: 'raft/reads/read-index.js',
+        find: 'return commitIndex >= leadership.termStartIndex;',
+        replace: 'return true;',
+      },
+    ],
+  },
+  {
+    id: 'read-confirmed-by-any-round',
+    pitfall: 30,
+    title: 'an answer to an older heartbeat confirms a younger read',
+    seen: 'etcd-io/raft #397; etcd-io/etcd #20418',
+    scenario: confirmedLate,
+    edits: [
+      {
+        file: 'raft/roles/leader.js',
+        find: 'peer.ackedReadId = Math.max(peer.ackedReadId, message.readId);',
+        replace: 'peer.ackedReadId = state.reads.question;',
+      },
+    ],
+  },
+  {
+    id: 'read-unconfirmed',
+    pitfall: 30,
+    title: 'a leader serves reads without asking whether it still leads',
+    seen: 'hashicorp/raft #603; the classic',
+    edits: [
+      {
+        file: 'raft/reads/read-index.js',
+        find: 'endReads(state, answered, reads.index);',
+        replace: 'endReads(state, reads.pendingReadId, reads.index);',
+      },
+    ],
+  },
+  {
+    id: 'read-before-apply',
+    pitfall: 29,
+    title: 'a confirmed read is served before its index is applied',
+    seen: 'RedisLabs/redisraft #22',
+    edits: [
+      {
+        file: 'replica/reads.js',
+        find: 'one.index > lastApplied || ',
+        replace: '',
+      },
+    ],
+  },
+  {
+    id: 'lease-from-answer',
+    pitfall: 31,
+    title: 'a lease runs from when the answer came, not from when it was asked for',
+    seen: 'openraft leader-lease; MicroRaft QueryPolicy',
+    scenario: answeredLate,
+    edits: [
+      {
+        file: 'raft/roles/leader.js',
+        find: 'peer.ackedSentAt = Math.max(peer.ackedSentAt, message.sentAt);',
+        replace: 'peer.ackedSentAt = state.timers.leaseNow;',
+      },
+    ],
+  },
+  {
+    id: 'lease-during-transfer',
+    pitfall: 31,
+    title: 'a lease is kept while the leadership is handed over',
+    seen: 'etcd-io/raft #99',
+    scenario: handedOverWithinLease,
+    edits: [
+      {
+        file: 'raft/reads/lease.js',
+        find: '!checkQuorum || leadership.transferee !== undefined || leadership.isLeaseForfeited',
+        replace: '!checkQuorum',
+      },
+    ],
+  },
+  {
+    id: 'lease-sleeps',
+    pitfall: 43,
+    title: 'a lease does not grow old while its node is stalled',
+    seen: 'hashicorp/raft #603',
+    scenario: { ...stalledWithinLease, seed: 2 },
+    edits: [
+      {
+        file: 'raft/quiescence.js',
+        find: 'timers.leaseNow += ticks;',
+        replace: 'timers.leaseNow += Math.min(ticks, options.heartbeatTicks);',
+      },
+    ],
+  },
+  {
+    id: 'lease-quiescent',
+    pitfall: 43,
+    title: 'a lease does not grow old while its leader is quiescent',
+    seen: 'a risk of quiescence',
+    scenario: replacedInSleep,
+    edits: [
+      {
+        file: 'raft/quiescence.js',
+        find: 'timers.leaseNow += ticks;',
+        replace: 'if (!isQuiescent(state)) timers.leaseNow += ticks;',
+      },
+    ],
+  },
+  {
+    id: 'lease-unprotected',
+    pitfall: 31,
+    title: 'voters depose a leader that they hear, though leases rest on their promise',
+    seen: 'the dissertation, section 6.4.1',
+    scenario: deposedWithinLease,
+    edits: [
+      {
+        file: 'raft/election.js',
+        find: 'return state.options.checkQuorum && !isTransfer && hasRecentLeaderContact(state);',
+        replace: 'return false;',
+      },
+      {
+        file: 'raft/election.js',
+        find: '!hasRecentLeaderContact(state)',
+        replace: 'true',
+      },
+    ],
+  },
+  {
+    id: 'applied-twice',
+    pitfall: 33,
+    title: 'a command that is repeated is applied again',
+    seen: 'etcd-io/etcd #18424; raftos #2; dissertation 6.3',
+    edits: [
+      {
+        file: 'state-machine/entry-applier.js',
+        find: 'return session.recall(batch.firstSerial);',
+        replace: 'return undefined;',
+      },
+    ],
+  },
+  {
+    id: 'renumbered-repeat',
+    pitfall: 33,
+    title: 'the client numbers a command anew when it repeats it',
+    seen: 'etcd-io/etcd #18424',
+    edits: [
+      {
+        file: 'client/batches/sender.js',
+        find: 'if (wantsSerials(batch))\n                fresh.push(batch);\n            else if',
+        replace:
+          'if (!batch.options.isRead && batch.registers === undefined) ' +
+          '{ batch.delivery.session = undefined; fresh.push(batch); }\n            else if',
+      },
+      // Otherwise the list of open batches may become a ring, and the client would never return.
+      {
+        file: 'client/batches/client-session.js',
+        find: 'previous = this.lastOpen();',
+        replace: 'previous = batch.seen ? undefined : this.lastOpen(); batch.seen = true;',
+      },
+    ],
+  },
+  {
+    id: 'session-kept-by-leader',
+    pitfall: 34,
+    title: 'a session is renewed at the node that answers only: replicas evict others',
+    seen: 'logcabin 445f383; zmq-raft',
+    edits: [
+      {
+        file: 'state-machine/entry-applier.js',
+        find: 'time.advance(batch.timeMs);',
+        replace:
+          'state.sessions.isAsked = entry.answered !== undefined; ' + 'time.advance(batch.timeMs);',
+      },
+      {
+        file: 'state-machine/sessions/session-table.js',
+        find: 'return group.use(session, nowMs);',
+        replace: 'return this.isAsked ? group.use(session, nowMs) : session;',
+      },
+    ],
+  },
+  {
+    id: 'diverging-machine',
+    pitfall: 37,
+    title: 'what a command does depends on who waits for its outcome',
+    seen: 'sofa-jraft #1246',
+    edits: [
+      {
+        file: 'state-machine/entry-applier.js',
+        find: 'if (session && count > 0)',
+        replace: 'if (session && entry.answered)',
+      },
+    ],
+  },
+  {
+    id: 'failure-for-doubt',
+    pitfall: 35,
+    title: 'a write whose fate nobody knows is reported as not done',
+    seen: 'openraft 43dd8b6f; Jepsen, again and again',
+    edits: [
+      {
+        file: 'client/batches/sender.js',
+        find: "if (reason !== 'in-doubt')\n            clearDoubt(batch);",
+        replace: 'clearDoubt(batch);',
+      },
+      {
+        file: 'client/batches/sender.js',
+        find: 'if (!delivery.isDetoured)\n        delivery.doubts.refused();',
+        replace: "while (delivery.doubts.outcome === 'unknown') delivery.doubts.refused();",
+      },
+    ],
+  },
+  {
+    id: 'waiters-forgotten',
+    pitfall: 35,
+    title: 'a leader that steps down forgets who waits for its entries',
+    seen: 'braft #91',
+    scenario: replacedUnderWaiters,
+    edits: [
+      {
+        file: 'replica/replica.js',
+        find: "if (this.#isLeader && role !== 'leader')",
+        replace: 'if (false)',
+      },
+    ],
+  },
+  {
+    id: 'answer-of-another-term',
+    pitfall: 35,
+    title: 'a client gets the result of the entry that replaced its own',
+    seen: 'openraft 43dd8b6f; braft #91',
+    edits: [
+      {
+        file: 'replica/replica.js',
+        find: "if (this.#isLeader && role !== 'leader')",
+        replace: 'if (false)',
+      },
+      {
+        file: 'replica/proposals.js',
+        find: 'proposed.term === term ? { waiting',
+        replace: 'true ? { waiting',
+      },
+    ],
+    scenario: overwritten,
+  },
+  {
+    id: 'success-before-commit',
+    pitfall: 35,
+    title: 'a write is acknowledged when the leader has it',
+    seen: '@usex/raft appendLog',
+    edits: [
+      {
+        file: 'replica/applier.js',
+        find: 'while (this.#lastApplied < last && bytesLeft > 0) {',
+        replace:
+          "const isLeader = this.#parts.raft.role === 'leader';\n" +
+          '        const commitIndex = isLeader ? storage.log.lastIndex : last;\n' +
+          'while (this.#lastApplied < commitIndex && bytesLeft > 0) {',
+      },
+      {
+        file: 'replica/applier.js',
+        find: 'raft.applied(this.#lastApplied);',
+        replace: 'raft.applied(Math.min(this.#lastApplied, raft.commitIndex));',
+      },
+    ],
+  },
+  {
+    id: 'answer-is-a-view',
+    pitfall: 42,
+    title: 'an answer that waits for room is a view of memory that is used again',
+    seen: 'balsa, seed 3009 of the simulator',
+    scenario: answersWithoutRoom,
+    edits: [
+      {
+        file: 'replica/replies.js',
+        find: 'body: new Uint8Array(body)',
+        replace: 'body: body.slice()',
+      },
+    ],
+  },
+  {
+    id: 'forwards-never-given-up',
+    pitfall: 36,
+    title: 'a request that was passed on to a leader that died is never answered',
+    seen: 'nats-server eac92e553, b4506ec4a',
+    edits: [
+      {
+        file: 'replica/replica.js',
+        find: 'this.#forwards.giveUpOlderThan(oldest);',
+        replace: '',
+      },
+      {
+        file: 'replica/replica.js',
+        find: 'this.#forwards.giveUpOthers(this.#leaderActor);',
+        replace: '',
+      },
+    ],
+  },
+];

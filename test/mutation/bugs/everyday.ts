@@ -1,0 +1,312 @@
+/** What ordinary programs break: long readers, locks beside data, deadlines, a full store. */
+import type { FaultSpec, PlannedFault } from '../../../src/lab/faults/fault.js';
+import type { PlannedProgram, Scenario } from '../../../src/lab/sim/scenario.js';
+import type { Mutant } from '../mutant.js';
+import { base } from '../plan.js';
+
+const release = 'balsa, release 8a61e6b';
+
+const weekMs = 7 * 86_400_000;
+
+/** One program for three seconds, on nodes that pause after every third key. */
+function running(kind: PlannedProgram['kind'], ...faults: PlannedFault[]): Scenario {
+  return {
+    ...base,
+    options: { ...base.options, applyStepsMax: 3, keptAnswerBytes: 2 ** 17 },
+    operations: [],
+    programs: [{ kind, count: 20, valueBytes: 0, pauseMs: 200 }],
+    faults,
+    safetyMs: 3_000,
+  };
+}
+
+function during(at: number, until: number, fault: FaultSpec): PlannedFault {
+  return { at, until, fault };
+}
+
+const restart = during(1_000, 2_000, { kind: 'process-exit', isReboot: false });
+const weekLater = during(1_500, 1_501, { kind: 'calendar-jump', byMs: weekMs });
+const threadExits = [600, 1_100, 1_600, 2_100].map((at) => {
+  return during(at, at + 10, { kind: 'thread-exit', client: 1 });
+});
+
+/** A table of three pages, on nodes that keep no history of their own accord. */
+const scanned: Scenario = {
+  ...running('table'),
+  options: {
+    ...base.options,
+    store: { historyBytes: 0 },
+    entryBytesMax: 2 ** 17,
+    logBytesMax: 2 ** 23,
+    checkpointBytes: 2 ** 21,
+    bulkBytes: 2 ** 20,
+  },
+  programs: [{ kind: 'table', count: 16, valueBytes: 48_000, pauseMs: 500 }],
+};
+
+const filled: Scenario = {
+  ...running('filling'),
+  options: { ...base.options, storeBytesMax: 2 ** 14, keptAnswerBytes: 2 ** 17 },
+  programs: [{ kind: 'filling', count: 20, valueBytes: 500, pauseMs: 400 }],
+};
+
+export const everyday: readonly Mutant[] = [
+  {
+    id: 'history-not-held',
+    pitfall: 59,
+    title: 'a scan that keeps reading loses its revision in a burst of writes',
+    seen: release,
+    scenario: scanned,
+    edits: [
+      {
+        file: 'replica/watches/history-holds.js',
+        find: 'history.held = Math.min(lowerBound, this.#oldestRevision);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    id: 'full-store-refuses-all',
+    pitfall: 60,
+    title: 'a full store refuses deletes, too',
+    seen: release,
+    scenario: filled,
+    edits: [
+      {
+        file: 'state-machine/commands/dispatch.js',
+        find: 'if (command.op === op.deleteSpan)\n',
+        replace:
+          'if (command.op === op.deleteSpan && state.contents.records.byteLength > 15_000) ' +
+          'return void answer.push(outcome.full); if (command.op === op.deleteSpan)\n',
+      },
+    ],
+  },
+  {
+    id: 'downtime-not-counted',
+    pitfall: 53,
+    title: 'the time in which the store was closed does not count for deadlines',
+    seen: `${release}; etcd-io/etcd #9395, #13294`,
+    scenario: running('deadlines', restart),
+    edits: [
+      {
+        file: 'state-machine/store-time.js',
+        find: 'const nowMs = this.atWallClock(clockMs + offsetMs);',
+        replace: 'const nowMs = this.nowMs || this.atWallClock(clockMs + offsetMs);',
+      },
+    ],
+  },
+  {
+    id: 'expiry-needs-a-write',
+    pitfall: 53,
+    title: 'keys end only when somebody writes',
+    seen: 'every store whose time is that of its last command',
+    scenario: running('deadlines'),
+    edits: [
+      {
+        file: 'replica/leases/lease-expiry.js',
+        find: 'if (!isOver && !orphans?.length)',
+        replace: 'if (!orphans?.length)',
+      },
+    ],
+  },
+  {
+    id: 'expired-until-swept',
+    pitfall: 53,
+    title: 'a node shows an expired key until its delete is applied',
+    seen: 'redis/redis #187; denoland/denokv #79',
+    scenario: running('deadlines'),
+    edits: [
+      {
+        file: 'replica/reads.js',
+        find: 'this.#parts.machine.mustWait(batch, askedMs)',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    id: 'expired-in-memory',
+    pitfall: 53,
+    title: 'a reader of shared memory shows a key after its deadline',
+    seen: 'balsa, release 30e91bd; jaredwray/keyv #949',
+    scenario: running('deadlines'),
+    edits: [{ file: 'state-machine/reader.js', find: '+ this.graceMs', replace: '+ 500' }],
+  },
+  {
+    id: 'deadline-follows-calendar',
+    pitfall: 54,
+    title: 'a correction of the calendar ends keys early',
+    seen: 'etcd-io/etcd #6700, #7565',
+    scenario: running('deadlines', weekLater),
+    edits: [
+      {
+        file: 'state-machine/store-time.js',
+        find: 'this.#wallClockShiftMs = offsetMs - this.#shiftMs;',
+        replace: 'this.#shiftMs = Math.max(this.#shiftMs, offsetMs - this.#wallClockShiftMs);',
+      },
+    ],
+  },
+  {
+    id: 'sessions-follow-calendar',
+    pitfall: 54,
+    title: 'a calendar that has jumped ends all sessions, and a named write happens twice',
+    seen: release,
+    scenario: running('payments', restart, weekLater),
+    edits: [
+      {
+        file: 'state-machine/store-time.js',
+        find: 'return this.nowMs - this.#unprovenMs;',
+        replace: 'return this.nowMs;',
+      },
+    ],
+  },
+  {
+    id: 'range-delete-frees-locks',
+    pitfall: 55,
+    title: 'a range delete hands the locks of its names to a second holder',
+    seen: release,
+    scenario: { ...running('locks'), seed: 1 },
+    edits: [
+      {
+        file: 'state-machine/commands/key-commands.js',
+        find: 'let count = 0;',
+        replace:
+          'contents.leases.end(contents.leases.locks.holderOf(command.key())); let count = 0;',
+      },
+    ],
+  },
+  {
+    id: 'last-waiter-first',
+    pitfall: 56,
+    title: 'a new waiter for a lock passes those who wait',
+    seen: 'every lock that its waiters poll for',
+    scenario: running('queue'),
+    edits: [
+      {
+        file: 'state-machine/leases/lock-table.js',
+        find: 'line.last.after = link;\n        line.last = link;',
+        replace:
+          'link.before = line.first; link.after = line.first.after; line.first.after = link; ' +
+          'if (link.after) link.after.before = link; else line.last = link;',
+      },
+    ],
+  },
+  {
+    id: 'lock-outlives-thread',
+    pitfall: 52,
+    title: 'the locks and leases of a thread that has ended stay',
+    seen: 'every lock without an owner',
+    scenario: running('queue', ...threadExits),
+    edits: [
+      {
+        file: 'replica/leases/lease-expiry.js',
+        find: 'return client.isOver || client.incarnation !== incarnation;',
+        replace: 'return false;',
+      },
+    ],
+  },
+  {
+    id: 'read-within-an-entry',
+    pitfall: 57,
+    title: 'a node answers reads while it is in the middle of a range delete',
+    seen: 'every delete that is done in pieces without a snapshot for readers',
+    scenario: running('sweeps'),
+    edits: [
+      {
+        file: 'replica/replica.js',
+        find: 'const hasStateWork = !isBusy &&',
+        replace:
+          'if (isBusy) this.#reads.serve(this.lastApplied, {}); ' +
+          'const hasStateWork = !isBusy &&',
+      },
+    ],
+  },
+  {
+    id: 'expiry-published-in-pieces',
+    pitfall: 57,
+    title: 'readers of shared memory see some keys of one deadline gone, and others not',
+    seen: 'every store that ends a few keys in each cycle',
+    scenario: running('sweeps'),
+    edits: [
+      {
+        file: 'state-machine/expiry.js',
+        find: 'records.delete(records.leased.firstFrom(firstDeadlineId));',
+        replace: 'records.delete(records.leased.firstFrom(firstDeadlineId)); records.publish();',
+      },
+    ],
+  },
+  {
+    id: 'delete-in-one-turn',
+    pitfall: 58,
+    title: 'a range delete keeps a node busy for as long as it takes',
+    seen: release,
+    scenario: running('sweeps'),
+    edits: [
+      {
+        file: 'state-machine/commands/key-commands.js',
+        find: 'count += 1;\n',
+        replace: 'count += 1; continue;\n',
+      },
+    ],
+  },
+  {
+    id: 'set-many-writes-twice',
+    title: 'a key that `setMany` gets twice changes twice in one revision',
+    seen: 'pmem/kvdk #285; facebook/rocksdb #2969',
+    scenario: running('sweeps'),
+    edits: [
+      {
+        file: 'api/writes/key-writes.js',
+        find: "this.#write('setMany', operations, call,",
+        replace: "this.#write('setMany', [...operations, operations.at(-1)], call,",
+      },
+    ],
+  },
+  {
+    id: 'atomic-write-without-room',
+    title: 'an atomic write of plain sets is not judged, even if the store is full',
+    seen: 'every bulk path that skips a limit',
+    scenario: filled,
+    edits: [
+      {
+        file: 'state-machine/commands/commit.js',
+        find: '!needsReserve && hasCapacityFor(atomic, contents)',
+        replace: 'true',
+      },
+    ],
+  },
+  {
+    id: 'guessed-key-is-trusted',
+    title: 'a command or a read gets the key that was looked up ahead for another one',
+    seen: 'every cache that is not checked',
+    edits: [
+      {
+        file: 'state-machine/keys/records.js',
+        find: 'key !== 0 && isKey(this.memory.words, key, command, keyStart, keyEnd)',
+        replace: 'key !== 0',
+      },
+    ],
+  },
+  {
+    id: 'line-without-time-limit',
+    pitfall: 52,
+    title: 'the time limit of a lock holds for its write, but not for the wait in its line',
+    seen: 'OpenNMS/opennms #2376',
+    scenario: running('locks'),
+    edits: [
+      {
+        file: 'client/leases/holdings.js',
+        find: 'if (this.#waits.has(wait))',
+        replace: 'if (false)',
+      },
+    ],
+  },
+  {
+    id: 'move-leaves-source',
+    title: 'a move copies its keys, so two workers take the same one',
+    seen: 'balsa’s own design',
+    scenario: running('moves'),
+    edits: [
+      { file: 'state-machine/commands/move-command.js', find: 'records.delete(key);', replace: '' },
+    ],
+  },
+];

@@ -1,0 +1,235 @@
+/** Changes of members, and where they meet a restart, a snapshot, a truncation or a reader. */
+import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.js';
+import type { Mutant } from '../mutant.js';
+import { apart, base, campaign, stubborn } from '../plan.js';
+
+/** Reads from shared memory, before and after a write to n4 is done. */
+const reads = Array.from({ length: 50 }, (_, place): PlannedOperation => {
+  return { process: 0, at: 1_600 + 2 * place, op: 'get', key: 'x' };
+});
+
+/** n3 hears of a commit long after the client does. */
+const lateCommits = { between: { from: 'n4', to: 'n3' }, delayMs: 20 };
+
+/** Three nodes grow to five. Then n1 and n2 are a majority of the first three only. */
+const grownToFive: Scenario = {
+  ...base,
+  options: stubborn,
+  faults: [
+    campaign(100, 'n1'),
+    { at: 400, until: 900, fault: { kind: 'change', add: 2 } },
+    apart(1_000, 2_000, ['n1', 'n2'], ['n3', 'n4', 'n5']),
+    campaign(1_050, 'n4'),
+    { at: 1_500, until: 2_000, fault: { kind: 'link', options: lateCommits } },
+  ],
+  operations: [{ process: 1, at: 1_600, op: 'set', key: 'x', value: 1, node: 'n4' }, ...reads],
+};
+
+const reconfiguration = 'raft/membership/reconfiguration.js';
+
+const bugs: readonly Mutant[] = [
+  {
+    id: 'removed-peer-counts',
+    pitfall: 5,
+    title: 'a leader counts the answers of a node that it has removed',
+    seen: 'nats-server efabcbf87, f618bca80; openraft d000ee20',
+    edits: [
+      {
+        file: 'raft/replication.js',
+        find: 'const index = quorumValue(configuration, (voter) =>',
+        replace: `const { voters, outgoing = [], learners } = configuration;
+          const gone = [...progress.values()].filter((peer) => {
+            return ![...voters, ...outgoing, ...learners].includes(peer.id);
+          });
+          const index = quorumValue(configuration, (voter) =>
+            voter === voters.at(-1) && gone.length > 0 ? gone[0].matchIndex :`,
+      },
+    ],
+  },
+  {
+    id: 'learner-takes-over',
+    pitfall: 10,
+    title: 'a learner campaigns when it is told to take over',
+    seen: 'rabbitmq/ra #525; openraft #1805',
+    edits: [
+      {
+        file: 'raft/roles/leader.js',
+        find: 'if (!isVoter(configuration, to))',
+        replace: 'if (false)',
+      },
+      {
+        file: 'raft/roles/candidate.js',
+        find: 'if (isVoter(state.configuration, state.id))',
+        replace: 'if (true)',
+      },
+    ],
+  },
+  {
+    id: 'members-not-in-snapshot',
+    pitfall: 25,
+    title: 'a snapshot lacks the members',
+    seen: 'openraft dba24036, #1808; nats-server 1fae6111c',
+    edits: [
+      {
+        file: 'state-machine/snapshot/state-snapshot.js',
+        find: 'membership && { membership };',
+        replace: 'undefined;',
+      },
+    ],
+  },
+  {
+    id: 'members-stale-after-install',
+    pitfall: 25,
+    title: 'a node keeps its old members after it has installed a snapshot',
+    seen: 'openraft 01e813a5',
+    edits: [{ file: 'raft/snapshot.js', find: 'adoptConfiguration(state);', replace: '' }],
+  },
+  {
+    id: 'members-wrong-at-start',
+    pitfall: 25,
+    title: 'a node that starts ignores the members in its snapshot',
+    seen: 'openraft 849b2d07',
+    edits: [{ file: 'replica/boot.js', find: '...(membership && { membership }),', replace: '' }],
+  },
+  {
+    id: 'promotion-not-in-snapshot',
+    pitfall: 25,
+    title: 'a snapshot keeps a promoted node as a learner',
+    seen: 'etcd-io/etcd #20793; rabbitmq/ra e373a647',
+    edits: [
+      {
+        file: 'state-machine/snapshot/state-snapshot.js',
+        find: 'membership && { membership };',
+        replace: `membership && { membership: !membership.configuration.outgoing ? membership : {
+          index: membership.index,
+          configuration: {
+            voters: membership.configuration.outgoing,
+            learners: membership.configuration.voters.filter((id) => {
+              return !membership.configuration.outgoing.includes(id);
+            }),
+          },
+        } };`,
+      },
+    ],
+  },
+  {
+    id: 'change-before-own-commit',
+    pitfall: 27,
+    title: 'a new leader changes the members before it has committed an entry of its term',
+    seen: 'atomix/copycat #23; baidu/braft #182; hydro #3192',
+    edits: [
+      {
+        file: reconfiguration,
+        find: 'if (state.commitIndex < leadership.termStartIndex)',
+        replace: 'if (false)',
+      },
+    ],
+  },
+  {
+    id: 'changes-overlap',
+    pitfall: 28,
+    title: 'a change begins before the last one is committed',
+    seen: 'openraft c8fccb22; nats-server 2f60ea8fe',
+    edits: [{ file: reconfiguration, find: 'if (leadership.isChanging)', replace: 'if (false)' }],
+  },
+  {
+    id: 'quorum-updated-late',
+    pitfall: 28,
+    title: 'the new voters do not count in the joint phase',
+    seen: 'nats-server 12fff3a32',
+    edits: [
+      {
+        file: 'raft/quorum.js',
+        find: 'Math.min(incoming, majorityValue(outgoing, reachedBy))',
+        replace: 'majorityValue(outgoing, reachedBy)',
+      },
+    ],
+  },
+  {
+    id: 'change-not-taken-back',
+    pitfall: 28,
+    title: 'a truncation does not bring the earlier members back',
+    seen: 'rabbitmq/ra 82e5ca2f',
+    edits: [
+      {
+        file: 'raft/log.js',
+        find: 'while (newestMembership(log).index >= index)',
+        replace: 'while (false)',
+      },
+    ],
+  },
+  {
+    id: 'joint-phase-forgotten',
+    pitfall: 28,
+    title: 'a new leader ignores the change that it finds in its log',
+    seen: 'eBay/NuRaft #67; etcd bd3c759',
+    edits: [
+      {
+        file: 'raft/roles/transition.js',
+        find: 'isChanging: state.membership.index > 0 &&',
+        replace: 'isChanging: false &&',
+      },
+    ],
+  },
+  {
+    id: 'promotion-not-stored',
+    pitfall: 28,
+    title: 'a promotion is in force, but the stored entry still has a learner',
+    seen: 'etcd-io/etcd #19557',
+    edits: [
+      {
+        file: 'replica/boot.js',
+        find: 'encodeConfiguration,\n',
+        replace: `encodeConfiguration: (configuration) => {
+          const { voters, learners, outgoing } = configuration;
+          const promoted = voters.filter((id) => !founders.includes(id));
+          if (outgoing || promoted.length === voters.length) {
+            return encodeConfiguration(configuration);
+          }
+          const kept = voters.filter((id) => founders.includes(id));
+          return encodeConfiguration({ voters: kept, learners: [...learners, ...promoted] });
+        },\n`,
+      },
+    ],
+  },
+  {
+    id: 'learner-flag-lost',
+    pitfall: 28,
+    title: 'a change makes voters of the learners that it does not name',
+    seen: 'etcd-io/etcd #21694',
+    edits: [
+      {
+        file: 'raft/membership/change.js',
+        find: "of configuration.learners)\n        members.set(id, 'learner');",
+        replace: `of configuration.learners)
+          members.set(id, changes.some((change) => change.id === id) ? 'learner' : 'voter');`,
+      },
+    ],
+  },
+  {
+    id: 'reader-keeps-first-nodes',
+    pitfall: 49,
+    title: 'a reader counts the majority in the nodes that it began with',
+    seen: 'a danger of reads from shared memory',
+    scenario: grownToFive,
+    edits: [
+      {
+        file: 'state-machine/reader.js',
+        find: 'source.version !== this.#version',
+        replace: 'false',
+      },
+      {
+        file: 'state-machine/reader.js',
+        find: 'memberBitsOf(node) >>> known !== 0',
+        replace: 'false',
+      },
+      {
+        file: 'state-machine/reader.js',
+        find: 'isQuorumOf(node, promised)',
+        replace: "2 * promised.toString(2).replaceAll('0', '').length > known",
+      },
+    ],
+  },
+];
+
+export const members: readonly Mutant[] = bugs.map((bug) => ({ ...bug, changes: true }));

@@ -1,0 +1,106 @@
+/** What a node leaves out to save memory: the keys of a snapshot, and old entries of its log. */
+import type { Scenario } from '../../../src/lab/sim/scenario.js';
+import type { Mutant } from '../mutant.js';
+import { apart, base, campaign, crash, small, writes } from '../plan.js';
+
+const partial: Scenario['options'] = { ...small, partialBytesMin: 100 };
+
+/** The history forgets at once, and all nodes end between two checkpoints, again and again. */
+const allEndAtOnce: Scenario = {
+  ...base,
+  options: { ...partial, store: { historyBytes: 0 }, checkpointBytes: 2 ** 12 },
+  faults: [1_200, 1_900, 2_600].map((at) => crash(at, at + 20, 'n1', 'n2', 'n3')),
+  operations: writes({ at: 600, count: 400, everyMs: 6, bytes: 100, keys: 8 }),
+  safetyMs: 3_500,
+};
+
+/** n3 comes back when the writes are over, to a new leader with a partial snapshot. */
+const behindPartialSnapshots: Scenario = {
+  ...base,
+  options: partial,
+  faults: [
+    campaign(100, 'n1'),
+    apart(1_000, 2_500, ['n3'], ['n1', 'n2']),
+    crash(2_400, 2_900, 'n1'),
+  ],
+  operations: writes({ at: 1_100, count: 200, everyMs: 5, node: 'n1', bytes: 1_000, keys: 4 }),
+  safetyMs: 3_000,
+};
+
+/** n3 misses a long log, of which the disk of the leader spoils some bits. */
+const spoiledBehindTheCache: Scenario = {
+  ...base,
+  options: { ...base.options, checkpointBytes: 2 ** 18, disk: { segmentBytes: 2 ** 17 } },
+  faults: [
+    campaign(100, 'n1'),
+    crash(600, 2_000, 'n3'),
+    {
+      at: 850,
+      until: 900,
+      fault: { kind: 'disk', nodes: ['n1'], faults: { seed: 1, flipChance: 1, silentMax: 3 } },
+    },
+  ],
+  operations: writes({ at: 800, count: 100, everyMs: 5, bytes: 1_000 }),
+  safetyMs: 2_500,
+};
+
+const seen = 'a danger of partial snapshots';
+
+export const memory: readonly Mutant[] = [
+  {
+    id: 'partial-snapshot-unpinned',
+    pitfall: 25,
+    title: 'the history frees the keys that a partial snapshot refers to',
+    seen,
+    scenario: allEndAtOnce,
+    edits: [
+      {
+        file: 'state-machine/snapshot/partial-snapshot.js',
+        find: 'history.pin(owner, from);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    id: 'partial-snapshot-sent',
+    pitfall: 25,
+    title: 'a follower is sent a snapshot that needs the memory of the leader',
+    seen,
+    scenario: behindPartialSnapshots,
+    edits: [
+      {
+        file: 'storage/memory/memory-storage.js',
+        find: 'this.#bounds.current.isPartial ? undefined :',
+        replace: '',
+      },
+    ],
+  },
+  {
+    id: 'partial-snapshot-stays',
+    pitfall: 26,
+    title: 'a leader without writes makes no whole snapshot for a follower that waits',
+    seen,
+    scenario: behindPartialSnapshots,
+    edits: [
+      {
+        file: 'replica/snapshots/partial-checkpoints.js',
+        find: '(this.#newest && this.#isWholeAwaited)',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    id: 'old-entry-unchecked',
+    pitfall: 38,
+    title: 'an entry that is read from the disk again is sent without a check',
+    seen: 'Jepsen, NATS 2.12.1',
+    scenario: spoiledBehindTheCache,
+    edits: [
+      {
+        file: 'storage/wal/disk-log.js',
+        find: 'isEntryAt(record, row, directoryId)',
+        replace: 'true',
+      },
+    ],
+  },
+];

@@ -1,0 +1,191 @@
+/** What a failed call claims: `rejected`, `unknown`, and the answer of `settle()`. */
+import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.js';
+import type { Mutant } from '../mutant.js';
+import { base } from '../plan.js';
+
+const release = 'balsa, release 8a61e6b';
+
+const calm = { ...base, clients: 1, isObserved: true, settleAfterMs: 0, faults: [] };
+
+/**
+ * Two transactions of one client begin together. The second gets its values from the first, throws,
+ * and has them checked. One of its time limits ends during that check.
+ */
+const thrownInLine: Scenario = {
+  ...calm,
+  operations: Array.from({ length: 12 }, (_, round): PlannedOperation[] => {
+    const call = { at: 600 + 100 * round, op: 'transaction', key: 'k1' } as const;
+    const earlyEnd = { kind: 'throw', reason: 'plain', timeoutMs: round + 1 } as const;
+    return [
+      { ...call, process: 0, value: `paid ${round}` },
+      { ...call, at: call.at + 0.1, process: 1, value: `refused ${round}`, earlyEnd },
+    ];
+  }).flat(),
+};
+
+/** The first order is repeated after more other ones than the nodes have sessions for. */
+const repeatedLate: Scenario = {
+  ...calm,
+  options: { ...base.options, sessionsMax: 2 },
+  operations: [1, 2, 3, 1].map((order, place) => {
+    const call = { process: 0, at: 600 + 100 * place, op: 'increment', key: 'paid' } as const;
+    return { ...call, writeName: `order ${order}` };
+  }),
+};
+
+/** A delete finds no key. Its repeat is aborted on the way, and settled. */
+const deletedNothing: Scenario = {
+  ...calm,
+  operations: [100, 1].map((afterMs, place): PlannedOperation => {
+    const call = { process: 0, at: 600 + 100 * place, op: 'delete', key: 'k1' } as const;
+    return {
+      ...call,
+      writeName: 'cancel',
+      earlyEnd: { kind: 'abort', reason: 'rejected', afterMs },
+    };
+  }),
+};
+
+export const outcomes: readonly Mutant[] = [
+  {
+    id: 'thrown-but-settled-as-done',
+    pitfall: 50,
+    title: '`settle()` says done for a transaction that threw',
+    seen: `${release}; ydb-platform/ydb-rs-sdk #521`,
+    scenario: thrownInLine,
+    edits: [
+      {
+        file: 'api/transaction.js',
+        find: 'if (writes.size > 0)\n            this.#write = request;',
+        replace: 'this.#write = request;',
+      },
+    ],
+  },
+  {
+    id: 'thrown-but-committed',
+    pitfall: 50,
+    title: 'a transaction that threw commits what it had written until then',
+    seen: 'every transaction without a rollback',
+    edits: [{ file: 'api/transaction.js', find: 'run.writes.clear();', replace: ';' }],
+  },
+  {
+    id: 'outcome-of-the-thrown',
+    pitfall: 51,
+    title: 'a transaction passes on the `settle()` of an error that its code threw',
+    seen: release,
+    edits: [
+      {
+        file: 'api/transaction.js',
+        find: "outcomeSaidBy(reason) === undefined ? reason : failureOf(reason, 'rejected')",
+        replace: 'reason',
+      },
+    ],
+  },
+  {
+    id: 'abort-reason-believed',
+    pitfall: 51,
+    title: 'the `rejected` of an abort reason is believed, although the write was sent',
+    seen: release,
+    edits: [
+      {
+        file: 'api/write-outcome.js',
+        find: "outcome === 'rejected' && said === 'rejected'",
+        replace: "said === 'rejected'",
+      },
+    ],
+  },
+  {
+    id: 'lock-settled-as-done',
+    pitfall: 51,
+    title: '`settle()` of a lock that has failed tells of its place in the line, and says done',
+    seen: release,
+    edits: [
+      {
+        file: 'client/leases/holdings.js',
+        find: "reject(failureOf(error, 'rejected'));",
+        replace: 'reject(error);',
+      },
+    ],
+  },
+  {
+    id: 'refusal-after-doubt',
+    pitfall: 35,
+    title: 'a refusal after an attempt in doubt is called rejected',
+    seen: 'apache/couchdb #3569; CorfuDB #974',
+    edits: [
+      {
+        file: 'api/write-outcome.js',
+        find: 'Math.max(0, this.#inDoubt - 1)',
+        replace: '0',
+      },
+    ],
+  },
+  {
+    id: 'claim-not-kept',
+    pitfall: 50,
+    title: '`settle()` says not done, and does not stop the write that is still on its way',
+    seen: 'every check that only reads whether a write has arrived',
+    edits: [
+      {
+        file: 'state-machine/entry-applier.js',
+        find: 'if (session && count > 0)',
+        replace: 'if (session && count > 0 && batch.op !== op.claim)',
+      },
+    ],
+  },
+  {
+    id: 'forgotten-is-not-done',
+    pitfall: 50,
+    title: '`settle()` says not done when the nodes have forgotten the answer',
+    seen: 'every table of results that forgets',
+    edits: [
+      { file: 'client/batches/settlement.js', find: 'throw sessionExpired(batch);', replace: '' },
+    ],
+  },
+  {
+    id: 'empty-delete-not-done',
+    pitfall: 50,
+    title: '`settle()` says not done for a delete that has succeeded and found no key',
+    seen: release,
+    scenario: deletedNothing,
+    edits: [
+      {
+        file: 'client/batches/settlement.js',
+        find: 'const isDone = doneOutcomes.has(code);',
+        replace: 'const isDone = doneOutcomes.has(code) && code !== outcome.absent;',
+      },
+      {
+        file: 'client/batches/settlement.js',
+        find: '[outcome.absent, outcome.repeated]',
+        replace: '[outcome.repeated]',
+      },
+    ],
+  },
+  {
+    id: 'named-write-twice',
+    pitfall: 33,
+    title: 'a named write is done twice after its session was evicted',
+    seen: release,
+    scenario: repeatedLate,
+    edits: [
+      {
+        file: 'state-machine/sessions/session-table.js',
+        find: 'this.evicted.add(name, { serial, usedAtMs });',
+        replace: ';',
+      },
+    ],
+  },
+  {
+    id: 'waiter-stays-in-line',
+    pitfall: 52,
+    title: 'a wait for a lock that has failed keeps its place in the line',
+    seen: 'etcd-io/etcd #9715',
+    edits: [
+      {
+        file: 'client/leases/holdings.js',
+        find: 'holding.release().catch(() => undefined);',
+        replace: ';',
+      },
+    ],
+  },
+];

@@ -1,0 +1,73 @@
+/** A copy of what the simulator runs, with a bug of the past in it. The product holds no switch. */
+import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { posix } from 'node:path';
+import type { Mutant } from './mutant.js';
+
+/** This file is dist/test/mutation/copy.js. */
+const sources = new URL('../../src/', import.meta.url);
+/** Beside dist/src, so that packages are found from there. */
+const copies = new URL('../../mutation/', import.meta.url);
+
+/** The simulator needs none of these. */
+const unused = ['cli'];
+
+/** Some seeds are tests. This is their file below test/. A copy gets it, so that it imports its sources. */
+export function seedsTestOf(mutant: Mutant): string | undefined {
+  const simulator = (['sharing', 'ownership', 'directories'] as const).find((one) => mutant[one]);
+  if (simulator !== undefined) return `lab/sim/${simulator}/simulation.js`;
+  const kind = (['queue', 'cache', 'etcd', 'network'] as const).find((one) => mutant[one]);
+  return kind && `mutation/${kind}-seeds.js`;
+}
+
+/**
+ * The changed files of a mutant by their names, with their new texts. Rejects if an edit finds
+ * its place not at all, or more than once.
+ */
+export async function editedFiles({ id, edits }: Mutant): Promise<Map<string, string>> {
+  const files = new Map<string, string>();
+  for (const { file, find, replace } of edits) {
+    const text = files.get(file) ?? (await readFile(new URL(file, sources), 'utf8'));
+    const count = text.split(find).length - 1;
+    if (count !== 1) throw new Error(`${id}: ${file} has ${count} times: ${find}`);
+    files.set(
+      file,
+      text.replace(find, () => replace),
+    );
+  }
+  return files;
+}
+
+/** Makes the copy; resolves to its root. Disposing it takes it away. */
+export async function copyWith(mutant: Mutant): Promise<{ root: URL } & AsyncDisposable> {
+  const root = new URL(`${mutant.id}/`, copies);
+  await rm(root, { recursive: true, force: true });
+  await mkdir(root, { recursive: true });
+  const isUsed = (name: string) => !unused.includes(name) && (name !== 'etcd' || mutant.etcd);
+  for (const room of (await readdir(sources)).filter(isUsed)) {
+    await cp(new URL(room, sources), new URL(room, root), {
+      recursive: true,
+      filter: (path) => !/(?:\.d\.ts|\.map|adapters)$/.test(path),
+    });
+  }
+  const seedsTest = seedsTestOf(mutant);
+  if (seedsTest) await copyTest(seedsTest, root);
+  for (const [file, text] of await editedFiles(mutant)) await writeFile(new URL(file, root), text);
+  return {
+    root,
+    [Symbol.asyncDispose]: () => rm(root, { recursive: true, force: true }),
+  };
+}
+
+/** Copies a file below test/, and all of test/ that it imports. */
+async function copyTest(first: string, root: URL): Promise<void> {
+  const names = new Set([first]);
+  for (const name of names) {
+    const text = await readFile(new URL(`../${name}`, import.meta.url), 'utf8');
+    const file = new URL(`test/${name}`, root);
+    await mkdir(new URL('.', file), { recursive: true });
+    await writeFile(file, text.replaceAll(/(from '[./]+)src\//g, '$1'));
+    for (const [, path] of text.matchAll(/from '(\.[^']+)'/g)) {
+      if (!path.includes('/src/')) names.add(posix.join(name, '..', path));
+    }
+  }
+}

@@ -1,0 +1,104 @@
+/** Lets the swarm look for a bug that is surely there. */
+import { isDeepStrictEqual } from 'node:util';
+import type { Piscina } from 'piscina';
+import type { Scenario } from '../../src/lab/sim/scenario.js';
+import type { RunResult, SeedReport, SeedsTask } from '../../src/lab/sim/simulation.js';
+import { drawScenario, type SwarmKind } from '../../src/lab/sim/swarm/swarm.js';
+import { copyWith, seedsTestOf } from './copy.js';
+import type { Mutant } from './mutant.js';
+
+interface Hunt {
+  /** The first seed that broke something; `undefined` if none did. */
+  readonly seed: number | undefined;
+  readonly invariant: string | undefined;
+  /** How many seeds were run, that one included. */
+  readonly seeds: number;
+  readonly simulatedHours: number;
+}
+
+function kindOf({ changes, coordinator }: Mutant): SwarmKind {
+  return { changes, coordinator };
+}
+
+/** The module whose `runSeeds` looks for a bug. */
+function seedsFileOf(mutant: Mutant, root: URL): string {
+  const seedsTest = seedsTestOf(mutant);
+  return new URL(seedsTest ? `test/${seedsTest}` : 'lab/sim/simulation.js', root).href;
+}
+
+/** A seed of harmed disks costs a tenth of the others, so ten times as many run. */
+export function seedsFor(mutant: Mutant, seeds: number): number {
+  return mutant.directories ? 10 * seeds : seeds;
+}
+
+/** Throws if an edit uses a name that the source has lost: every seed would seem to find the bug. */
+function invariantOf({ id }: Mutant, violation: RunResult['violation']): string | undefined {
+  // Each simulator has its own fields for what has happened.
+  const lost = /\w+ is not defined/.exec(Object.values(violation ?? {}).join('\n'));
+  if (lost !== null) throw new Error(`${id}: its edits do not fit the source: ${lost[0]}`);
+  return violation?.invariant;
+}
+
+/** Runs seeds 1, 2, … until one breaks something. */
+export async function hunt(pool: Piscina, mutant: Mutant, wanted: number): Promise<Hunt> {
+  const seedsMax = seedsFor(mutant, wanted);
+  await using copy = await copyWith(mutant);
+  const filename = seedsFileOf(mutant, copy.root);
+  let simulatedMs = 0;
+  let seeds = 0;
+  for (let firstSeed = 1; firstSeed <= seedsMax; ) {
+    // Most are found at once; for the others a task should be worth its journey.
+    const count = Math.min(seedsMax - firstSeed + 1, firstSeed < 16 ? 4 : 32);
+    const task: SeedsTask = { firstSeed, count, ...kindOf(mutant) };
+    const reports: SeedReport[] = await pool.run(task, { filename, name: 'runSeeds' });
+    firstSeed += count;
+    seeds += reports.length;
+    for (const { counts } of reports) simulatedMs += counts.simulatedMs;
+    const last = reports.at(-1);
+    if (last?.violation === undefined) continue;
+    const invariant = invariantOf(mutant, last.violation);
+    return { seed: last.seed, invariant, seeds, simulatedHours: simulatedMs / 3_600_000 };
+  }
+  return { seed: undefined, invariant: undefined, seeds, simulatedHours: simulatedMs / 3_600_000 };
+}
+
+/** Resolves to the invariant that this seed breaks, if it breaks one. */
+export async function runSeed(
+  pool: Piscina,
+  mutant: Mutant,
+  seed: number,
+): Promise<string | undefined> {
+  await using copy = await copyWith(mutant);
+  const filename = seedsFileOf(mutant, copy.root);
+  const task: SeedsTask = { firstSeed: seed, count: 1, ...kindOf(mutant) };
+  const [report]: SeedReport[] = await pool.run(task, { filename, name: 'runSeeds' });
+  return invariantOf(mutant, report?.violation);
+}
+
+/** A scenario with another seed. That changes its delays, or all of it if the swarm has drawn it. */
+export function reseeded(scenario: Scenario, seed: number): Scenario {
+  const isDrawn = isDeepStrictEqual(scenario, drawScenario(scenario.seed));
+  return isDrawn ? drawScenario(seed) : { ...scenario, seed };
+}
+
+/** What came of the scenario that is kept for a bug. */
+interface Pinned {
+  /** `undefined` if it broke nothing. */
+  readonly invariant: string | undefined;
+}
+
+/** Runs the scenario that is kept for a bug; `undefined` if none is. */
+export async function runPinned(
+  pool: Piscina,
+  mutant: Mutant,
+  seed: number,
+): Promise<Pinned | undefined> {
+  if (mutant.scenario === undefined) return undefined;
+  await using copy = await copyWith(mutant);
+  const filename = new URL('lab/sim/simulation.js', copy.root).href;
+  const { violation }: RunResult = await pool.run(reseeded(mutant.scenario, seed), {
+    filename,
+    name: 'runScenario',
+  });
+  return { invariant: invariantOf(mutant, violation) };
+}

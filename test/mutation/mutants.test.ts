@@ -1,0 +1,46 @@
+import { readFileSync } from 'node:fs';
+import test from 'ava';
+import { readScore } from '../../src/cli/report/mutation-score.js';
+import { editedFiles } from './copy.js';
+import { mutants, shardOf } from './mutants.js';
+import { pageFile, pageOf } from './page.js';
+import { pitfalls } from './pitfalls.js';
+
+test('there are at least thirty bugs, each with a name of its own', (t) => {
+  t.true(mutants.length >= 30);
+  t.is(new Set(mutants.map(({ id }) => id)).size, mutants.length);
+});
+
+test('the shards of the bugs are all of them together, and a wrong shard is refused', (t) => {
+  const ids = mutants.map(({ id }) => id);
+
+  t.deepEqual(['1/3', '2/3', '3/3'].flatMap((shard) => shardOf(ids, shard)).sort(), ids.toSorted());
+  for (const shard of ['0/3', '4/3', '1/0', '1', '']) {
+    t.throws(() => shardOf(ids, shard), { message: /expected NUMBER\/COUNT/ });
+  }
+});
+
+test('a pitfall has a mutant, or a reason why there is none', (t) => {
+  const shown = new Set(mutants.map(({ pitfall }) => pitfall));
+
+  for (const [place, { title, absent }] of pitfalls.entries()) {
+    t.is(shown.has(place + 1), absent === undefined, title);
+  }
+  t.true(pitfalls.filter(({ absent }) => absent === undefined).length >= 30);
+});
+
+test('every bug can be brought back: its places are in the sources, once', async (t) => {
+  const edited = await Promise.allSettled(mutants.map(editedFiles));
+
+  t.deepEqual(
+    edited.flatMap((result) => (result.status === 'rejected' ? String(result.reason) : [])),
+    [],
+  );
+});
+
+test('docs/mutation-tests.md says what docs/mutation-tests.json records', (t) => {
+  // A formatter may align the tables.
+  const unaligned = (page: string): string => page.replaceAll(/([ -])\1+/g, '$1');
+
+  t.is(unaligned(readFileSync(pageFile, 'utf8')), unaligned(pageOf(readScore())));
+});
