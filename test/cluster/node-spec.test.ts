@@ -14,7 +14,7 @@ for (const entryBytesMax of [4096, 5000, 2 ** 15, 2 ** 20, 2 ** 24]) {
     const options = resolveOptions({ entryBytesMax, logBytesMax: 16 * entryBytesMax });
     const node = { id: 'n1', actor: 1, slot: 0, memory: {} } as MemberNode;
     const table = createMemberTable([node]);
-    const members = { table, list: { founders: table.ids } } as unknown as ClusterMembers;
+    const members = { table, list: { initialMembers: table.ids } } as unknown as ClusterMembers;
     const world = { members, data: undefined, hosts: [], worker: new URL('data:,') };
     const { raft } = (specOf(node, world, options).data as () => NodeRecord)();
     const space = new Space(allocateSpace(4));

@@ -141,13 +141,13 @@ test.serial('--since sees both places of a moved file, and one that git lacks', 
   };
 
   t.deepEqual(await foldersSince('HEAD'), []);
-  mkdirSync(join(cwd, 'src/features/adapters'));
+  mkdirSync(join(cwd, 'src/features/adapters'), { recursive: true });
   git('mv', 'src/etcd/größe.ts', 'src/features/adapters/größe.ts');
   git('commit', '--quiet', '--no-gpg-sign', '--message', 'second');
   t.deepEqual(await foldersSince('HEAD~1'), ['etcd', 'features', 'generated', 'mutation']);
   write('test/host/fixtures/a new one.ts');
   rmSync(join(cwd, 'src/features/adapters'), { recursive: true });
-  t.deepEqual(await foldersSince('HEAD'), ['adapters', 'host']);
+  t.deepEqual(await foldersSince('HEAD'), ['features', 'host']);
 });
 
 test.serial('a resumed release check runs what has not passed on these files', async (t) => {

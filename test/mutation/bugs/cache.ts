@@ -34,7 +34,9 @@ const bugs: readonly Mutant[] = [
     id: 'cache-bound-not-lowered',
     title: 'an older handle of a cache ignores the lower bound of a newer one',
     seen: danger,
-    edits: [editOf('capacity/bound')('Math.min(this.bytesMax, state.bytesMax)', 'this.bytesMax')],
+    edits: [
+      editOf('capacity/size-limit')('Math.min(this.bytesMax, state.bytesMax)', 'this.bytesMax'),
+    ],
   },
   {
     id: 'cache-fill-unconditional',

@@ -30,7 +30,7 @@ const bugs: readonly Mutant[] = [
     seen: 'balsa, release 059256b',
     edits: [
       {
-        file: `${folder}/refounding.js`,
+        file: `${folder}/rebootstrap.js`,
         find: 'formerClusterId ? [formerClusterId] : []',
         replace: '[]',
       },
