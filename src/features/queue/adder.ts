@@ -1,4 +1,17 @@
-/** Adds jobs: within a transaction, or in commits that the calls of one moment share. */
+/**
+ * The job queue's write path for `add` and `addMany`. Each queue handle has one `Adder`.
+ *
+ * A new job gets a rank, which is the part of its key that sorts it: first by priority, then by
+ * position. The position is a counter of the jobs that have entered the queue. It is read before
+ * the commit and is not checked by it, so concurrent adds do not conflict.
+ *
+ * A call with `tx` writes its jobs into that transaction. Other calls are split into chunks that
+ * fit into one commit, and concurrent calls share commits (group commit). Only one commit is in
+ * flight at a time, which preserves the order of the calls.
+ *
+ * A "rule" in this file is the name of a feature, such as `group`, that a balsa 0.4.0 worker would
+ * ignore. A job that needs such a feature is rejected while a 0.4.0 worker is alive.
+ */
 
 import type { BalsaTransaction } from '../../api/balsa-store.js';
 import type { Call } from '../../api/bounds/bounded-call.js';
@@ -19,40 +32,45 @@ import { ignoredBy, isOld } from './rules.js';
 import type { AddResult } from './types.js';
 import { JobWriter, lineOf } from './writer.js';
 
-/** A job that has no rank yet. */
+/** A job that is about to be added and has no rank yet. */
 export interface NewJob extends SizedBody {
   readonly priority: number;
   readonly fields: Pick<JobRecord, 'id' | 'addedAt' | 'dueAt' | 'schedule'>;
   readonly isDelayed: boolean;
 }
 
-/** Jobs that commit together. One with an id of the user is alone in its part. */
+/** Jobs of one call that are committed together. A job with a user-supplied id is always alone. */
 interface Part {
   readonly jobs: readonly NewJob[];
   readonly operations: number;
   readonly bytes: number;
 }
 
-/** A part that waits for its commit. */
+/** A chunk of jobs that is waiting for its commit. */
 interface Pending extends Part {
-  /** Of its call. It never reaches the store, because other calls share the commit. */
+  /**
+   * The signal of the call. It is never passed to the store, because other calls share the commit.
+   */
   readonly signal: AbortSignal | undefined;
-  /** The reads of the position that had begun before its call. They may miss earlier jobs. */
+  /**
+   * How many position reads had started before the call was made. Those reads may miss jobs that
+   * were added before the call, so these jobs must use a later one.
+   */
   readonly staleReads: number;
   readonly resolve: (results: AddResult[]) => void;
   readonly reject: (reason: unknown) => void;
 }
 
-/** What is read before jobs are written. */
+/** What is read before jobs are written: the queue's position, and a live 0.4.0 worker, if any. */
 interface Sight {
   readonly position: number;
   readonly oldWorker?: WorkerRecord | undefined;
 }
 
-/** What a new job takes beside its data: in a commit, and in the memory of a call that waits. */
+/** Estimated overhead of a new job in addition to its data, both in a commit and in memory. */
 const jobBytes = 400;
 
-/** What a call that waits takes beside its jobs. */
+/** Estimated memory overhead of a waiting call, in addition to its jobs. */
 const callBytes = 1_000;
 
 export class Adder {
@@ -60,16 +78,19 @@ export class Adder {
   readonly #token = newToken();
   #serial = 0;
   readonly #waiting = new Set<Pending>();
-  /** The commit that is under way. */
+  /** The commit in flight, if any. */
   #committing: Promise<AtomicResult> | undefined;
   #waitingBytes = 0;
   #isSending = false;
   #lastRead: Promise<unknown> = Promise.resolve();
   #nextRead: Promise<Sight> | undefined;
   #begunReads = 0;
-  /** `staleReads` of the newest call. */
+  /** The `staleReads` of the most recent call. */
   #lastStaleReads = 0;
-  /** The handle has added a job with a rule that a worker of 0.4.0 would ignore. */
+  /**
+   * Whether this handle has used a feature that a 0.4.0 worker would ignore. From then on, each
+   * position read also lists the workers.
+   */
   #hasRules = false;
   #lastGroup = { group: '', suffix: '' };
 
@@ -77,7 +98,11 @@ export class Adder {
     this.#jobStore = jobStore;
   }
 
-  /** Only a single job may have an id. */
+  /**
+   * Adds jobs in order, and resolves to one result per job. A job may have a user-supplied id only
+   * if it is the only job of the call. Rejects with `RAFT_OVERLOADED` if too many bytes are already
+   * waiting for a commit.
+   */
   async add(
     jobs: readonly NewJob[],
     tx: BalsaTransaction | undefined,
@@ -86,7 +111,8 @@ export class Adder {
     const id = jobs[0]?.fields.id;
     const rule = jobs[0] && ruleOf(jobs[0]);
     if (tx) return await this.#addWithin(tx, jobs, call);
-    // A job with a generated id may have no key `id/ID`.
+    // The commit detects duplicates by the key `id/ID`, but a job with a generated id may not have
+    // that key. An id that looks generated therefore needs an explicit lookup.
     if (id !== undefined && pathsOf(id).length > 0) {
       if (await this.#jobStore.boundTo(call).find(id)) return [{ id, added: false }];
     }
@@ -97,17 +123,24 @@ export class Adder {
     const parts = Array.from(this.#partsOf(jobs), (part) =>
       call.track(this.#send(part, call.signal)),
     );
-    // Without an `await`, a burst of calls keeps no frames alive.
+    // Return the promise without `await`, so that a burst of calls keeps no async frames alive.
     return jobs.length === 1 ? (parts[0] as Promise<AddResult[]>) : joined(parts);
   }
 
-  /** Writes a job behind all that were added before `position` was read. Returns its id. */
+  /**
+   * Assigns a rank to `job`, writes it, and returns its id. Within its priority, the job sorts
+   * after all jobs that were added before `position` was read.
+   *
+   * `replaces` is the rank of a running job with the same id. If it is given, the new job is stored
+   * as that job's successor, and stays blocked until that job finishes.
+   */
   write(writer: JobWriter, job: NewJob, position: number, replaces?: string): string {
     const { body, fields, priority, isDelayed } = job;
     const rank =
       rankOf(priority, position, this.#serial++, this.#token) + this.#suffixOf(body.group);
     const id = fields.id ?? generatedId(rank, fields.dueAt);
-    // With the key `id/ID`, `result` has one key to watch.
+    // A job with `keepMs` always stores its id, which gives it the key `id/ID`. That way
+    // `queue.result` has a single key to watch.
     const record = body.keepMs ? { ...body, ...fields, id } : { ...body, ...fields };
     if (replaces)
       writer.add(rank, { state: 'blocked', record: { ...record, replaces }, isSuccessor: true });
@@ -115,7 +148,9 @@ export class Adder {
     return id;
   }
 
-  /** Throws if a living worker would ignore the `rule`. */
+  /**
+   * Reads the position for new jobs. Throws `RAFT_OLD_WORKER` if a live worker would ignore `rule`.
+   */
   async positionFor(rule: string | undefined): Promise<number> {
     if (rule) this.#hasRules = true;
     const { position, oldWorker } = await this.#look();
@@ -123,7 +158,10 @@ export class Adder {
     return position;
   }
 
-  /** Call it before the commit of these jobs. */
+  /**
+   * Raises the priority hint (`groups/hints.ts`) to cover those of the jobs that belong to a group.
+   * Must be called before the jobs are committed.
+   */
   async hint(jobs: readonly NewJob[], tx?: BalsaTransaction): Promise<void> {
     const ofGroups = jobs.filter(({ body }) => body.group !== undefined);
     const priority = ofGroups.reduce((top, job) => Math.max(top, job.priority), 0);
@@ -137,7 +175,10 @@ export class Adder {
     return this.#lastGroup.suffix;
   }
 
-  /** The position is read outside of the transaction, so two that add jobs do not conflict. */
+  /**
+   * Adds jobs inside the user's transaction. The position is read outside the transaction, so that
+   * two transactions that add jobs do not conflict.
+   */
   async #addWithin(
     tx: BalsaTransaction,
     jobs: readonly NewJob[],
@@ -148,7 +189,8 @@ export class Adder {
     checkOwn(this.#jobStore.traits, tx, 'openQueue');
     const position = await this.positionFor(jobs[0] && ruleOf(jobs[0]));
     if (this.#hasRules) await this.hint(jobs, tx);
-    // The caller has heard that nothing was added, and may go on with its transaction.
+    // After an abort, the caller has been told that nothing was added and may still commit its
+    // transaction, so nothing may be written.
     signal?.throwIfAborted();
     const add = (writer: JobWriter): AddResult[] =>
       jobs.map((job) => ({ id: this.write(writer, job, position), added: true }));
@@ -162,7 +204,10 @@ export class Adder {
     return results;
   }
 
-  /** One read at a time, so later calls never get a lower position. */
+  /**
+   * Reads the position, sharing the read with other callers until it starts. Reads run one at a
+   * time, so a later call never gets a lower position.
+   */
   #look(): Promise<Sight> {
     this.#nextRead ??= this.#lastRead.then(() => {
       const read = this.#read();
@@ -217,21 +262,27 @@ export class Adder {
     return signal ? sent.finally(() => listener?.[Symbol.dispose]()) : sent;
   }
 
-  /** A part that waits is never sent. The commit of any other goes on, and stays ahead of the rest. */
+  /**
+   * Rejects the chunk of an aborted call. If the chunk is still waiting, it is never sent.
+   * Otherwise its commit continues, still ahead of later chunks, and the outcome is `unknown`.
+   */
   #giveUp(part: Pending, reason: unknown): void {
     const commit = this.#committing;
     if (this.#leave(part) || commit === undefined) part.reject(failureOf(reason, 'rejected'));
     else part.reject(failureOf(reason, 'unknown', () => settledBy(commit)));
   }
 
-  /** Returns whether the part was waiting. */
+  /** Removes a chunk from the waiting set, and returns whether it was there. */
   #leave(part: Pending): boolean {
     const wasWaiting = this.#waiting.delete(part);
     if (wasWaiting) this.#waitingBytes -= part.bytes + callBytes;
     return wasWaiting;
   }
 
-  /** One commit at a time keeps the order of the calls on every engine. */
+  /**
+   * Commits the waiting chunks until none is left. Sending one commit at a time preserves the order
+   * of the calls on both the embedded store and etcd.
+   */
   async #sendAll(): Promise<void> {
     this.#isSending = true;
     while (this.#waiting.size > 0) {
@@ -239,7 +290,8 @@ export class Adder {
       try {
         let read = this.#begunReads + 1;
         let sight = await this.#look();
-        // Calls have come meanwhile. A second read costs less than a commit of their own.
+        // More calls arrived during the read. A second read is cheaper than a separate commit for
+        // them.
         if (this.#lastStaleReads >= read) {
           read = this.#begunReads + 1;
           sight = await this.#look();
@@ -249,7 +301,8 @@ export class Adder {
         while (calls.length > 0) calls = await this.#commit(calls, sight.position);
       } catch (error) {
         for (const { reject } of calls) reject(error);
-        // Each would wait for the same timeout, or overtake a write that may still be done.
+        // Reject the waiting calls too. Each of them would either run into the same timeout, or
+        // overtake a write that may still be applied.
         const refusal = failureOf(error, 'rejected');
         for (const { reject } of this.#waiting) reject(refusal);
         this.#waiting.clear();
@@ -260,7 +313,10 @@ export class Adder {
     this.#isSending = false;
   }
 
-  /** As many as fit into a commit, of those that came before this read of the position. */
+  /**
+   * Dequeues as many chunks as fit into one commit, from the calls that were made before position
+   * read number `read` started. Rejects those that need a feature that `oldWorker` would ignore.
+   */
   #takeCalls(read: number, { oldWorker }: Sight): Pending[] {
     const capacity = new CommitCapacity(this.#jobStore);
     const calls: Pending[] = [];
@@ -274,7 +330,11 @@ export class Adder {
     return calls;
   }
 
-  /** Resolves to the calls that have to be sent again, because the id of another one was taken. */
+  /**
+   * Commits the chunks and resolves their calls. If an id is already in use, the whole commit
+   * fails: that call resolves with `added: false`, and the other chunks are returned to be sent
+   * again.
+   */
   async #commit(parts: readonly Pending[], position: number): Promise<Pending[]> {
     const calls = parts.filter(({ signal }) => !signal?.aborted);
     if (calls.length === 0) return [];
@@ -305,7 +365,7 @@ export class Adder {
   }
 }
 
-/** The option of a job that a worker of 0.4.0 would ignore. */
+/** Returns the name of an option of this job that a 0.4.0 worker would ignore, if it has one. */
 export function ruleOf({ body }: Pick<NewJob, 'body'>): string | undefined {
   if (body.group !== undefined) return 'group';
   return body.keepMs ? 'keepMs' : undefined;
@@ -316,7 +376,7 @@ function overloaded(waitingBytesMax: number): RaftError {
   return new RaftError('RAFT_OVERLOADED', message, { details: { outcome: 'rejected' } });
 }
 
-/** If one part fails, so do all behind it. */
+/** Concatenates the results of a call's chunks. If one chunk fails, so do all later ones. */
 async function joined(sent: readonly Promise<AddResult[]>[]): Promise<AddResult[]> {
   const parts = await allSettled(sent);
   const results = parts.flatMap((part) => (part.status === 'fulfilled' ? part.value : []));
@@ -325,7 +385,11 @@ async function joined(sent: readonly Promise<AddResult[]>[]): Promise<AddResult[
   return results;
 }
 
-/** After the first part, the same call would add jobs twice. So it is not `rejected`. */
+/**
+ * Attaches `addedCount` to the error of a call with several chunks. Once a chunk is committed,
+ * retrying the call would add its jobs twice, so the outcome becomes `unknown` instead of
+ * `rejected`.
+ */
 function withCount(error: unknown, addedCount: number): unknown {
   if (!isRaftError(error)) return error;
   const { code, message, details } = error;

@@ -1,4 +1,10 @@
-/** What the queues of balsa offer beside `Queue`, `Job` and `Worker`, which a mock may implement alone. */
+/**
+ * The full public types of the job queue: `BalsaQueue`, `BalsaJob` and `BalsaWorker`.
+ *
+ * They extend the base interfaces `Queue`, `Job` and `Worker` (`types.ts`) with results,
+ * cancellation, pausing, limits, progress and snoozing. The extra members are declared separately
+ * so that a user's mock only has to implement the base interfaces.
+ */
 import type { Value } from '../../api/store.js';
 import type { PassedOn } from './passed-on.js';
 import type {
@@ -15,69 +21,75 @@ import type {
   WorkOptions,
 } from './types.js';
 
-/** The `job` of a handler. */
+/** The `job` argument of a handler. */
 export interface BalsaJob<T = Value> extends WithExtras<Job<T>> {}
 
-/** A mapped type turns methods into properties, which a subclass cannot override as methods. */
+/**
+ * Adds `JobExtras` to `Base`. The mapped type `FittingExtras` is used only if a member conflicts,
+ * because a mapped type turns methods into properties, which a subclass cannot override as methods.
+ */
 type WithExtras<Base> = Base &
   (JobExtras extends Pick<Job, keyof JobExtras & keyof Job> ? JobExtras : FittingExtras);
 
-/** Leaves out a member that a program has declared on `Job` with another type. */
+/** `JobExtras` without the members that user code has declared on `Job` with a different type. */
 type FittingExtras = {
   [K in keyof JobExtras as JobExtras extends Pick<Job, K & keyof Job> ? K : never]: JobExtras[K];
 };
 
 interface JobExtras {
-  /** The group of the job, if it has one. */
+  /** The job's group, if it has one. */
   readonly group: string | undefined;
 
   /**
-   * Stores a value of up to 16 KiB, which `queue.job(id)` shows as `progress`. Rejects with the
-   * reason of `signal` if the worker no longer has the job. You need not await it.
+   * Stores a progress value of up to 16 KiB, which `queue.job(id)` returns as `progress`. Rejects
+   * with the reason of `signal` if the worker no longer owns the job. You don't need to await the
+   * call.
    *
-   * It resolves when the value is stored. But after 10 calls in quick succession it resolves at
-   * once, and the newest value is stored about ten times a second.
+   * The promise resolves when the value is stored. After 10 calls in quick succession it resolves
+   * immediately instead, and the latest value is stored about ten times per second.
    */
   progress(value: Value): Promise<void>;
 
   /**
-   * When the handler has returned, the job is delayed for this time. That uses no attempt, and the
-   * job keeps its priority and its place in its group.
+   * Delays the job by `ms` milliseconds once the handler returns, and then runs it again. Snoozing
+   * does not use up an attempt, and the job keeps its priority and its place in its group.
    *
-   * @example
-   * mails.work((job) => (isThrottled ? job.snooze(30_000) : send(job.data)));
+   * @example mails.work((job) => (isThrottled ? job.snooze(30_000) : send(job.data)));
    */
   snooze(ms: number): undefined;
 }
 
-/** Works on a job. What it returns is the result of the job. */
+/** A function that processes a job. Its return value is the job's result. */
 export type BalsaJobHandler<T = Value, R = unknown> = (
   job: BalsaJob<T>,
 ) => Promise<R | undefined> | R | undefined;
 
-/** The arguments of the listeners of a `BalsaWorker`, by event. */
+/** The events of a `BalsaWorker`, with the arguments that their listeners receive. */
 export interface BalsaWorkerEvents<T = Value> extends WorkerEvents<T> {
-  /** The store has the job as completed. `result` is what the handler has returned. */
+  /** The job's completion was committed to the store. `result` is the handler's return value. */
   completed: [job: Job<T>, result: unknown];
 }
 
-/** What `work` returns. */
+/** A worker, as returned by `work`. */
 export interface BalsaWorker<T = Value> extends Worker<T> {
-  /** @hidden The compiler compares overloads without their `E`, so a mock of `Worker` fits. */
+  /**
+   * @hidden TypeScript compares overloaded signatures without their type parameter `E`, so this
+   * extra overload keeps a mock of `Worker` assignable.
+   */
   on<_ extends keyof BalsaWorkerEvents>(event: never, listener: never): this;
   /** Adds a listener. */
   on<E extends keyof BalsaWorkerEvents>(
     event: E,
     listener: (...args: BalsaWorkerEvents<T>[E]) => void,
   ): this;
-  /** @hidden As for `on`. */
+  /** @hidden Exists for the same reason as the hidden overload of `on`. */
   once<_ extends keyof BalsaWorkerEvents>(event: never, listener: never): this;
-  /** Adds a listener for the next such event. */
+  /** Adds a listener that is called only the next time the event is emitted. */
   once<E extends keyof BalsaWorkerEvents>(
     event: E,
     listener: (...args: BalsaWorkerEvents<T>[E]) => void,
   ): this;
-  /** @hidden As for `on`. */
+  /** @hidden Exists for the same reason as the hidden overload of `on`. */
   off<_ extends keyof BalsaWorkerEvents>(event: never, listener: never): this;
   /** Removes a listener. */
   off<E extends keyof BalsaWorkerEvents>(
@@ -92,56 +104,59 @@ export interface BalsaRemoveOptions extends JobChangeOptions {
   readonly state?: JobState | 'completed';
 }
 
-/** The limits of a queue. They hold for all its workers together. */
+/** The concurrency and rate limits of a queue. They apply to all its workers combined. */
 export interface WorkLimits {
   /** How many jobs may run at the same time. */
   readonly activeMax?: number | undefined;
   /** How many attempts may start within any span of `windowMs`. */
   readonly startsMax?: number | undefined;
-  /** The window of `startsMax`. Give both or neither. */
+  /** The window of `startsMax`, in milliseconds. Set both options or neither. */
   readonly windowMs?: number | undefined;
 }
 
-/** The metrics of a queue, with its counters. `clear` sets them back to 0. */
+/** A queue's metrics, including its cumulative counters. `clear` resets the counters to 0. */
 export interface BalsaQueueMetrics extends QueueMetrics {
   /** How many jobs were completed. */
   readonly completedTotal: number;
-  /** How often a job has failed for good. */
+  /** How many times a job failed permanently. */
   readonly failedTotal: number;
 }
 
-/** What `openQueue` returns. */
+/** A job queue, as returned by `openQueue`. */
 export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
-  /** As `Queue.work`. The handler can also report progress, and snooze its job. */
+  /**
+   * Starts a worker, like `Queue.work`. The handler can also report progress and snooze its job.
+   */
   work(handler: BalsaJobHandler<T, R>, options?: WorkOptions): BalsaWorker<T>;
-  /** For a handler whose type of job has its own `progress`, `snooze` or `group`. */
+  /** Accepts a handler whose job type declares its own `progress`, `snooze` or `group`. */
   work(
     handler: (job: Job<T>) => ReturnType<BalsaJobHandler<T, R>>,
     options?: WorkOptions,
   ): BalsaWorker<T>;
-  // `Parameters` and `call` see the last signature.
+  // The first signature is repeated because `Parameters` and `call` use the last overload.
   work(handler: BalsaJobHandler<T, R>, options?: WorkOptions): BalsaWorker<T>;
 
-  /** As `Queue.jobs`. It also lists the completed jobs that are kept. */
+  /** Like `Queue.jobs`, but can also list the completed jobs that `keepMs` retains. */
   jobs(state: JobState | 'completed', options?: PageOptions): Promise<JobPage<T, R>>;
 
-  /** As `Queue.remove`. Its `state` may also be `completed`. */
+  /** Like `Queue.remove`, but the `state` option may also be `completed`. */
   remove(id: string, options?: BalsaRemoveOptions): Promise<boolean>;
 
-  /** As `Queue.metrics`, with the numbers of completed and failed jobs. */
+  /** Like `Queue.metrics`, but includes the totals of completed and failed jobs. */
   metrics(options?: QueueCallOptions): Promise<BalsaQueueMetrics>;
 
-  /** @hidden For wrappers. */
+  /** @hidden Lets wrappers forward their arguments (see `passed-on.ts`). */
   result(id: never, options?: PassedOn): Promise<R>;
   /**
-   * Waits until a job with `keepMs` is completed, and resolves to what its handler has returned.
-   * Rejects with the job's error if it fails for good, and with `RAFT_NO_JOB` if it does not exist,
-   * or no longer. The `callTimeoutMs` of the queue does not limit the wait. A `RAFT_TIMEOUT` of the
-   * job has `details.jobId`, and one of the wait does not.
+   * Waits until a job with `keepMs` completes, and resolves to its handler's return value. Rejects
+   * with the job's error if the job fails permanently, and with `RAFT_NO_JOB` if it does not exist
+   * or no longer exists.
    *
-   * @example
-   * const { id } = await reports.add({ user }, { keepMs: 3_600_000 });
-   * const url = await reports.result(id, { timeoutMs: 60_000 });
+   * The queue's `callTimeoutMs` does not limit the wait. A `RAFT_TIMEOUT` error has `details.jobId`
+   * if the job timed out, but not if the wait did.
+   *
+   * @example const { id } = await reports.add({ user }, { keepMs: 3_600_000 });
+   * ```
    */
   result(id: string, options?: QueueCallOptions): Promise<R>;
   result(id: string): Promise<R>;
