@@ -1,16 +1,17 @@
 /**
- * The errors that balsa gives to its users.
+ * Defines `RaftError`, the error type that balsa throws to its users, along with its error codes
+ * and the functions that carry errors between threads.
  *
- * Codes are API, messages are not: compare `error.code`. `instanceof` does not survive a thread and
- * neither does a property added to an `Error`, since the structured clone keeps name, message and
- * stack only. What crosses a thread is therefore an `ErrorRecord`, made by `packError` and turned
- * back by `unpackError`.
+ * Error codes are part of the API and messages are not, so callers should compare `error.code`.
+ * Each code has a section in `docs/errors.md` that explains what it means, what to do, and whether
+ * the failed request may have taken effect (its outcome).
  *
- * Every code is a heading in `docs/errors.md` that says what it means, what to do, and what it says
- * about the outcome.
+ * Posting an `Error` to another thread loses its class and any added properties, because the
+ * structured clone keeps only the name, message and stack. Errors therefore cross threads as a
+ * plain `ErrorRecord`, which `packError` creates and `unpackError` turns back into an error.
  */
 
-/** Every code that an error of balsa can carry, as a list. docs/errors.md explains each. */
+/** The list of all error codes that balsa uses. See docs/errors.md for an explanation of each. */
 export const errorCodes = [
   'RAFT_ACCESS_DENIED',
   'RAFT_BROKEN_INVARIANT',
@@ -60,77 +61,83 @@ export const errorCodes = [
   'RAFT_ZEROMQ_MISSING',
 ] as const;
 
-/** The stable name of one kind of failure: one of `errorCodes`. */
+/** A stable identifier for one kind of failure: one of `errorCodes`. */
 export type ErrorCode = (typeof errorCodes)[number];
 
 /**
- * What is known about the request that failed.
+ * What is known about the effect of a failed request.
  *
- * `rejected`: it has not taken effect and never will, so a retry is safe. `unknown`: it may have
- * taken effect, or still may.
+ * `rejected` means that the request did not take effect and never will, so it is safe to retry.
+ * `unknown` means that it may have taken effect, or may still do so.
  */
 export type FailedOutcome = 'rejected' | 'unknown';
 
-/** Structured details of an error. They are plain data, so that they can cross threads. */
+/** Structured details of an error, as plain data that can be sent between threads. */
 export interface ErrorDetails {
-  /** What became of the request. Absent if there was none, as when a thread or a disk fails. */
+  /**
+   * The outcome of the failed request. Absent if no request was involved, as when a thread or a
+   * disk fails.
+   */
   readonly outcome?: FailedOutcome;
   /** The node, or another actor, that the error is about. */
   readonly nodeId?: string;
-  /** The leader, where one is known to the node that refused. */
+  /** The current leader, if the node that rejected the request knows it. */
   readonly leaderId?: string;
-  /** The option that was refused, by its full name. */
+  /** The full name of the invalid option. */
   readonly option?: string;
-  /** The timeout, in ms. */
+  /** The timeout in milliseconds. */
   readonly timeoutMs?: number;
   readonly [name: string]: unknown;
 }
 
-/** What is certain about a request that failed. */
+/** The definite outcome of a failed request, as returned by `settle()`. */
 export interface Settled {
-  /** Whether it was done. If not, it never will be. */
+  /** Whether the request took effect. If it did not, it never will. */
   readonly done: boolean;
-  /** The revision of the write; `undefined` if it was not done. */
+  /** The revision of the write, or `undefined` if the write was not applied. */
   readonly revision: number | undefined;
 }
 
-/** What a `RaftError` has besides code and message. */
+/** Optional arguments of the `RaftError` constructor. */
 export interface RaftErrorOptions {
-  /** The error that led to this one. Default: none. */
+  /** The error that caused this one. Default: none. */
   readonly cause?: unknown;
-  /** What a program may read besides the code. Default: no details. */
+  /** Structured information for the code that handles the error. Default: no details. */
   readonly details?: ErrorDetails;
-  /** Finds out what happened to a request whose outcome is unknown. Default: nobody can. */
+  /**
+   * Determines what happened to a request whose outcome is unknown. Default: the outcome stays
+   * unknown.
+   */
   readonly settle?: (() => Promise<Settled>) | undefined;
 }
 
-/** Any error as plain data. It keeps what the structured clone of an `Error` would lose. */
+/** An error as plain data, including the fields that a structured clone would drop. */
 export interface ErrorRecord {
   /** The name of the error, such as `RaftError`. */
   readonly name: string;
-  /** What happened, for people. */
+  /** A human-readable description of what happened. */
   readonly message: string;
-  /** The stack trace in the thread that threw it. */
+  /** The stack trace from the thread that threw the error. */
   readonly stack?: string;
-  /** A code of balsa, or that of a foreign error (`ERR_WORKER_OUT_OF_MEMORY`, `EACCES`). */
+  /** A balsa error code, or the code of another error (`ERR_WORKER_OUT_OF_MEMORY`, `EACCES`). */
   readonly code?: string;
   /** The details of a `RaftError`. */
   readonly details?: ErrorDetails;
-  /** The error that led to this one. */
+  /** The error that caused this one. */
   readonly cause?: ErrorRecord;
 }
 
-/** A chain of causes is kept this deep, so that a cyclic one ends too. */
+/** The maximum length of a packed `cause` chain. The limit also terminates cyclic chains. */
 const causeDepthMax = 8;
 
-/** Of an array that was thrown. */
+/** The maximum number of elements to include in the message when the thrown value is an array. */
 const thrownElementsMax = 100;
 
 const threadUrl = /data:text\/javascript,[^\s"]{200,}/g;
 
 const knownCodes: ReadonlySet<unknown> = new Set(errorCodes);
 
-/** Their causes usually pass by themselves. */
+/** The codes of transient failures, which usually clear up without intervention. */
 const passingCodes: ReadonlySet<ErrorCode> = new Set([
   'RAFT_CHANGE_IN_PROGRESS',
   'RAFT_LOG_FULL',
@@ -153,14 +160,14 @@ const passingCodes: ReadonlySet<ErrorCode> = new Set([
  * });
  */
 export class RaftError extends Error {
-  /** The error code. Compare this, not the message. docs/errors.md has all codes. */
+  /** The error code. Compare this, not the message. See docs/errors.md for all codes. */
   readonly code: ErrorCode;
   /** Structured details of the error. */
   readonly details: ErrorDetails;
-  /** A private field: it is neither printed nor cloned. */
+  /** A private field, so that the callback is neither printed nor cloned with the error. */
   readonly #settle: (() => Promise<Settled>) | undefined;
 
-  /** Makes an error with this code. */
+  /** Creates an error with the given code and message. */
   constructor(code: ErrorCode, message: string, options: RaftErrorOptions = {}) {
     super(withoutCode(message), 'cause' in options ? { cause: options.cause } : undefined);
     this.name = 'RaftError';
@@ -170,8 +177,10 @@ export class RaftError extends Error {
   }
 
   /**
-   * Whether the failure is transient and a retry is safe. After an unknown outcome, that needs an
-   * idempotency key (`once`).
+   * Whether the failure is transient and the request is safe to retry.
+   *
+   * If the outcome is unknown, a retry counts as safe only if the write has an idempotency key
+   * (`once`).
    */
   get retryable(): boolean {
     const { outcome, once, resource, answer, failures, heals, isUnproven } = this.details;
@@ -181,10 +190,10 @@ export class RaftError extends Error {
   }
 
   /**
-   * Finds out whether the request took effect, and resolves once that is certain.
+   * Determines whether the failed request took effect, and resolves once that is certain.
    *
-   * Rejects with the same code if it is still unknown. An error that came from another thread
-   * cannot find out.
+   * Rejects with the same error code if the outcome is still unknown. An error that was passed from
+   * another thread cannot resolve an unknown outcome.
    */
   async settle(): Promise<Settled> {
     if (this.details.outcome === 'rejected') return { done: false, revision: undefined };
@@ -192,38 +201,53 @@ export class RaftError extends Error {
     throw unsettled(this);
   }
 
-  /** `import` and `require` load two copies of balsa. Each recognizes the errors of the other. */
+  /**
+   * Makes `instanceof` work across copies of balsa. `import` and `require` load separate copies,
+   * and each must recognize the other's errors.
+   */
   static override [Symbol.hasInstance](error: unknown): boolean {
-    // Do not write `RaftError` here. The bundler would rename the class, and Node.js would print
-    // the new name.
+    // Do not refer to `RaftError` by name here. The bundler would rename the class, and Node.js
+    // would print the new name.
     // biome-ignore lint/complexity/noThisInStatic: subclasses inherit this method.
     if (Object.getPrototypeOf(this) !== Error) return super[Symbol.hasInstance](error);
     return isRaftError(error) && 'settle' in error;
   }
 
-  /** The error as plain data, for `JSON.stringify` and for another thread. */
+  /** Returns the error as plain data, for `JSON.stringify` or for sending to another thread. */
   toJSON(): ErrorRecord {
     return packError(this);
   }
 
-  /** The inverse of `toJSON`. Refuses a record whose code is not one of balsa's. */
+  /**
+   * Restores an error from the result of `toJSON`. Throws if the record does not have a balsa error
+   * code.
+   */
   static fromJSON(record: ErrorRecord): RaftError {
     return raftErrorOf(record);
   }
 }
 
-/** Whether `error` is one of balsa's, from this thread or another, and has the code asked for. */
+/**
+ * Checks whether `error` is a balsa error, from any thread. If `code` is given, the error must have
+ * that code.
+ */
 export function isRaftError(error: unknown, code?: ErrorCode): error is RaftError {
   if (!(error instanceof Error) || !('code' in error)) return false;
   return code === undefined ? knownCodes.has(error.code) : error.code === code;
 }
 
-/** Anything that was thrown, as a plain record that survives a thread; see `unpackError`. */
+/**
+ * Converts any thrown value to a plain record that can be sent to another thread. `unpackError` is
+ * the inverse.
+ */
 export function packError(error: unknown): ErrorRecord {
   return pack(error, causeDepthMax);
 }
 
-/** The error that `packError` packed: a `RaftError`, or an `Error` with its name and code. */
+/**
+ * Restores an error that `packError` packed. The result is a `RaftError` if the record has a balsa
+ * error code, and otherwise an `Error` with the original name and code.
+ */
 export function unpackError(record: ErrorRecord): Error {
   const options = record.cause === undefined ? {} : { cause: unpackError(record.cause) };
   const error = isErrorCode(record.code)
@@ -235,12 +259,16 @@ export function unpackError(record: ErrorRecord): Error {
   return error;
 }
 
-/** Ends a switch over a union: a new member does not compile until it is handled. */
+/**
+ * Exhaustiveness check for a switch over a union: adding a member is a compile error until the
+ * switch handles it.
+ */
 export function assertNever(value: never): never {
   throw new RaftError('RAFT_BROKEN_INVARIANT', `unhandled case ${JSON.stringify(value)}`);
 }
 
-// Outside the class: bundlers rename a class that uses its own name, and Node.js prints it.
+// The next two functions are outside the class because bundlers rename a class that refers to
+// itself by name, and Node.js would print the new name.
 
 function unsettled(error: RaftError): RaftError {
   const isRequest = error.details.outcome !== undefined;
@@ -272,12 +300,18 @@ function pack(error: unknown, depth: number): ErrorRecord {
   };
 }
 
-/** In a bundled program, the URL of a thread is all of its code. Node.js quotes it in errors. */
+/**
+ * Replaces long `data:` URLs in a message or stack trace. In a bundled application, a worker
+ * thread's URL contains its entire source code, and Node.js quotes that URL in errors.
+ */
 function withoutCode(text: string): string {
   return typeof text === 'string' ? text.replace(threadUrl, 'a thread of balsa') : text;
 }
 
-/** Under Jest, errors of Node.js have another class. Vitest replaces a cause by a plain copy. */
+/**
+ * Recognizes errors by their shape as well as their class. Under Jest, errors from Node.js have a
+ * different `Error` class, and Vitest replaces a cause with a plain copy.
+ */
 function isLikeError(thrown: unknown): thrown is Error {
   const { message, stack } = Object(thrown);
   return thrown instanceof Error || (typeof message === 'string' && typeof stack === 'string');
@@ -285,10 +319,11 @@ function isLikeError(thrown: unknown): thrown is Error {
 
 function describe(thrown: unknown): string {
   if (typeof thrown === 'string') return thrown;
-  // An object without a prototype cannot be made a text.
+  // An object without a prototype cannot be converted to a string.
   const hasText = typeof Object(thrown).toString === 'function';
   if (!hasText) return 'a thrown object';
-  // `String` joins all elements of nested arrays. With shared parts, that has no end.
+  // `String` joins all elements of nested arrays, which can take practically forever if the same
+  // array is referenced many times.
   const flat = (part: unknown): unknown => (Array.isArray(part) ? '[…]' : part);
   const shown = Array.isArray(thrown) ? thrown.slice(0, thrownElementsMax).map(flat) : thrown;
   return `a thrown ${typeof thrown}: ${String(shown)}`;
@@ -298,7 +333,7 @@ function isErrorCode(code: unknown): code is ErrorCode {
   return knownCodes.has(code);
 }
 
-/** What `read` returns, or `undefined` if it throws. */
+/** Returns the result of `read`, or `undefined` if it throws. */
 export function orNothing<T>(read: () => T): T | undefined {
   try {
     return read();

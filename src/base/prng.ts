@@ -1,27 +1,30 @@
 /**
- * Randomness that can be repeated.
+ * A seeded pseudorandom number generator. balsa uses it for its random choices (such as election
+ * timeouts, retry jitter and injected faults), so that a seed reproduces them. It is not suitable
+ * for cryptography.
  *
- * The generator is xoshiro128** 1.1 (Blackman and Vigna, https://prng.di.unimi.it): 128 bits of
- * state and 32-bit arithmetic only, which is what JavaScript does fast. A seed is hashed to 64
- * bits, and those are spread over the state by a counter through the finaliser of MurmurHash3 (a
- * splitmix32).
+ * The algorithm is xoshiro128** 1.1 (Blackman and Vigna, https://prng.di.unimi.it). It has 128 bits
+ * of state and uses only 32-bit arithmetic, which is fast in JavaScript. A seed is hashed to 64
+ * bits, which are expanded into the state by running a counter through the MurmurHash3 finalizer
+ * (splitmix32).
  *
- * `fork` makes the streams of the parts of a run independent of each other: a child depends on the
- * seed of its parent and on its own label, never on how much was drawn. So a part that is added, or
- * that draws once more, changes nothing for the others. Not for secrets.
+ * `fork` gives each component an independent stream. A child generator depends only on its parent's
+ * seed and its own label, never on how many numbers have been generated. Adding a component, or
+ * generating an extra number in one, therefore does not affect the others.
  */
 
-/** A seeded generator of random numbers. */
+/** A seeded pseudorandom number generator. */
 export class Prng {
   #a = 0;
   #b = 0;
   #c = 0;
   #d = 0;
-  // The hashed seed, kept for the children; drawing never changes it.
+  // The hashed seed, from which `fork` derives child generators. It never changes.
   readonly #key: Key;
 
   /**
-   * `seed` is a safe integer or any string; the number 1 and the string '1' are different seeds.
+   * Creates a generator from a safe integer or any string. The number 1 and the string '1' are
+   * different seeds.
    */
   constructor(seed: number | string) {
     const key = keyOf(seed);
@@ -35,7 +38,8 @@ export class Prng {
   }
 
   /**
-   * A generator in exactly this state of xoshiro128**, for comparing with other implementations.
+   * Creates a generator with exactly this xoshiro128** state, for comparison with other
+   * implementations.
    */
   static fromState(state: readonly [number, number, number, number]): Prng {
     const prng = new Prng(state.join(' '));
@@ -43,7 +47,7 @@ export class Prng {
     return prng;
   }
 
-  /** A whole number from 0 to 2^32 - 1. */
+  /** Returns an integer from 0 to 2^32 - 1. */
   uint32(): number {
     const result = Math.imul(rotateLeft(Math.imul(this.#b, 5), 7), 9) >>> 0;
     const shifted = this.#b << 9;
@@ -56,7 +60,10 @@ export class Prng {
     return result;
   }
 
-  /** A number from 0 (inclusive) to 1 (exclusive), of 53 random bits: two draws. */
+  /**
+   * Returns a number from 0 (inclusive) to 1 (exclusive) with 53 random bits. Consumes two 32-bit
+   * outputs.
+   */
   next(): number {
     const high = this.uint32() >>> 5;
     const low = this.uint32() >>> 6;
@@ -64,8 +71,8 @@ export class Prng {
   }
 
   /**
-   * A whole number from `min` to `max`, both inclusive, each as likely as the other. Both are safe
-   * integers, `min <= max`, at most 2^53 - 2 apart; anything else throws a `RangeError`.
+   * Returns a uniformly distributed integer from `min` to `max`, both inclusive. Throws a
+   * `RangeError` unless both are safe integers, `min <= max`, and they are at most 2^53 - 2 apart.
    */
   int(min: number, max: number): number {
     const span = max - min + 1;
@@ -74,7 +81,8 @@ export class Prng {
       throw new RangeError(`int(${min}, ${max}); expected safe integers, the smaller one first`);
     }
     if (span > 2 ** 32) return min + Math.floor(this.next() * span);
-    // A plain remainder favours small results; what lies above the last full span is drawn again.
+    // Rejection sampling avoids modulo bias: values beyond the last full multiple of `span` are
+    // discarded.
     const limit = 2 ** 32 - (2 ** 32 % span);
     let drawn = this.uint32();
     while (drawn >= limit) drawn = this.uint32();
@@ -82,7 +90,8 @@ export class Prng {
   }
 
   /**
-   * True with `probability` (0 to 1). It draws for 0 and 1 too, so that later draws stay the same.
+   * Returns true with the given `probability` (0 to 1). A random number is consumed even for 0 and
+   * 1, so the rest of the stream does not depend on the probability.
    */
   chance(probability: number): boolean {
     if (!(probability >= 0 && probability <= 1)) {
@@ -91,15 +100,13 @@ export class Prng {
     return this.next() < probability;
   }
 
-  /**
-   * One element of `list`, each as likely as the other. Throws a `RangeError` for an empty list.
-   */
+  /** Returns a uniformly chosen element of `list`. Throws a `RangeError` if the list is empty. */
   pick<T>(list: readonly T[]): T {
     if (list.length === 0) throw new RangeError('pick from an empty list');
     return list[this.int(0, list.length - 1)] as T;
   }
 
-  /** A copy of `list` in random order, each order as likely as the other (Fisher and Yates). */
+  /** Returns a uniformly shuffled copy of `list` (Fisher-Yates). */
   shuffle<T>(list: readonly T[]): T[] {
     const shuffled = [...list];
     for (let index = shuffled.length - 1; index > 0; index--) {
@@ -112,15 +119,15 @@ export class Prng {
   }
 
   /**
-   * The independent stream of `label` (a safe integer or any string). The same label gives the same
-   * stream each time, however much was drawn in between.
+   * Returns an independent child generator for `label` (a safe integer or any string). The same
+   * label always yields the same stream, no matter how many numbers this generator has produced.
    */
   fork(label: number | string): Prng {
     return new Prng(forkSeed(this.#key, label));
   }
 
   #setState(a: number, b: number, c: number, d: number): void {
-    // Zero is the one state that xoshiro never leaves.
+    // xoshiro never leaves the all-zero state, so that state must be avoided.
     this.#a = (a | b | c | d) === 0 ? 1 : a;
     this.#b = b;
     this.#c = c;
@@ -128,7 +135,9 @@ export class Prng {
   }
 }
 
-/** A hashed seed: all that `fork` needs of a generator, as plain data. */
+/**
+ * A 64-bit hash of a seed, as plain data. Child seeds can be derived from it without a generator.
+ */
 export interface Key {
   readonly high: number;
   readonly low: number;
@@ -138,17 +147,17 @@ export function keyOf(seed: number | string): Key {
   return hash(seed, 0, 0);
 }
 
-/** The seed of the stream that `fork(label)` gives. */
+/** Returns the seed of the generator that `fork(label)` would create. */
 export function forkSeed(parent: Key, label: number | string): number {
   const key = hash(label, parent.high, parent.low);
-  // 53 bits, so that it is a safe integer.
+  // Keep 53 bits, so that the seed is a safe integer.
   return (key.high >>> 11) * 2 ** 32 + key.low;
 }
 
-/** An odd number near 2^32 divided by the golden ratio: the step of the splitmix family. */
+/** The splitmix increment: an odd number close to 2^32 divided by the golden ratio. */
 const step = 0x9e3779b9;
 
-/** Hashes a label, starting from another hash. */
+/** Hashes a label into the existing 64-bit hash given by `high` and `low`. */
 function hash(label: number | string, high: number, low: number): Key {
   if (typeof label === 'string') {
     let key = absorb(high, low, label.length);
@@ -158,7 +167,7 @@ function hash(label: number | string, high: number, low: number): Key {
   if (!Number.isSafeInteger(label)) {
     throw new RangeError(`a seed or label of ${label}; expected a safe integer or a string`);
   }
-  // A number starts with another step than a string, so that 1 and '1' differ.
+  // Numbers start from a different state than strings, so that 1 and '1' hash differently.
   const key = absorb(mix(high ^ step), mix(low), Math.floor(label / 2 ** 32) | 0);
   return absorb(key.high, key.low, label | 0);
 }
@@ -168,12 +177,14 @@ function absorb(high: number, low: number, word: number): Key {
   return { high: nextHigh, low: mix((low + word + step) ^ nextHigh) };
 }
 
-/** Word number `place` (from 1) of the state that a key expands to. */
+/**
+ * Expands a hashed seed into one word of generator state. `place` is the word's position, from 1.
+ */
 function spread(high: number, low: number, place: number): number {
   return mix(mix(low + Math.imul(2 * place, step)) ^ (high + Math.imul(2 * place + 1, step)));
 }
 
-/** fmix32 of MurmurHash3: every bit of the input reaches every bit of the output. */
+/** The MurmurHash3 finalizer (fmix32), in which every input bit affects every output bit. */
 function mix(word: number): number {
   let mixed = word ^ (word >>> 16);
   mixed = Math.imul(mixed, 0x85ebca6b);

@@ -1,6 +1,8 @@
-/** HTML and SVG as text in which nothing but the template is markup. */
+/**
+ * A template tag that builds HTML and SVG for reports and plots, escaping all interpolated values.
+ */
 
-/** Text that is markup already. */
+/** A string that is already HTML or SVG, and is therefore interpolated without escaping. */
 export class Markup {
   readonly #text: string;
 
@@ -15,7 +17,10 @@ export class Markup {
 
 type Piece = string | number | Markup | undefined | readonly Piece[];
 
-/** What stands in the template is markup. What is put into it is text, unless it is `Markup`. */
+/**
+ * Builds markup from a template literal. Interpolated values are escaped unless they are `Markup`.
+ * Arrays are concatenated, and `undefined` produces nothing.
+ */
 export function markup(template: TemplateStringsArray, ...pieces: readonly Piece[]): Markup {
   return new Markup(String.raw({ raw: template }, ...pieces.map(textOf)));
 }
@@ -33,7 +38,7 @@ const entities: Readonly<Record<string, string>> = {
   '"': '&quot;',
 };
 
-/** Text for XML; what XML cannot say at all is replaced. */
+/** Escapes text for XML. Characters that XML cannot represent are replaced with U+FFFD. */
 export function escaped(text: string): string {
   return text
     .replace(/[&<>"]/g, (character) => entities[character] ?? character)

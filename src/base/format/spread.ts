@@ -1,4 +1,4 @@
-/** What several measurements of one thing say together. */
+/** Summary statistics (minimum, median, p99, maximum) for repeated benchmark measurements. */
 
 export interface Spread {
   readonly count: number;
@@ -8,7 +8,10 @@ export interface Spread {
   readonly max: number;
 }
 
-/** The spread of at least one number. A percentile is the nearest one that was measured. */
+/**
+ * Summarizes a non-empty list of measurements. The p99 uses the nearest-rank method, so it is
+ * always a measured value. The median of an even count is the mean of the two middle values.
+ */
 export function spreadOf(values: readonly number[]): Spread {
   if (values.length === 0) throw new RangeError('the spread of no values');
   const sorted = values.toSorted((a, b) => a - b);

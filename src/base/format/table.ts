@@ -1,11 +1,14 @@
-/** Tables: aligned for a terminal, and as Markdown. */
+/** Renders tables for CLI output and benchmark reports, as aligned plain text or as Markdown. */
 
 export interface Table {
   readonly head: readonly string[];
   readonly rows: readonly (readonly string[])[];
 }
 
-/** Lines without trailing blanks, columns two blanks apart, figures to the right. */
+/**
+ * Renders a table for a terminal. Columns are two spaces apart, numeric columns are right-aligned,
+ * and lines have no trailing spaces.
+ */
 export function alignedLines({ head, rows }: Table): string[] {
   const all = [head, ...rows];
   const columns = head.map((_, at) => ({
@@ -21,19 +24,22 @@ export function alignedLines({ head, rows }: Table): string[] {
   });
 }
 
-/** A table of GitHub's Markdown. */
+/** Renders a table in GitHub Flavored Markdown. */
 export function markdownLines({ head, rows }: Table): string[] {
   const rule = head.map((_, at) => (isText(rows, at) ? '---' : '---:'));
   return [head, rule, ...rows].map((row) => `| ${row.join(' | ')} |`);
 }
 
-/** Without the columns that have nothing but a head. */
+/** Returns the table without the columns whose cells are all empty. */
 export function withoutEmpty({ head, rows }: Table): Table {
   const isUsed = (_: string, at: number): boolean => rows.some((row) => row[at] !== '');
   return { head: head.filter(isUsed), rows: rows.map((row) => row.filter(isUsed)) };
 }
 
-/** The first column is, and all others in which something else than a figure stands. */
+/**
+ * Whether a column holds text rather than numbers. The first column always counts as text, and so
+ * does any column with a non-numeric cell.
+ */
 function isText(rows: Table['rows'], at: number): boolean {
   return at === 0 || rows.some((row) => /^[^\d≥-]/.test(row[at] ?? ''));
 }

@@ -1,12 +1,13 @@
 /**
- * Draws how figures grow with a size: a panel for each series, with two logarithmic axes.
+ * Draws an SVG plot for the benchmark report that shows how measurements scale with data size. Each
+ * series gets its own log-log panel.
  *
- *          ╱    ╱       From each point, a dashed line grows as the size does. A figure that
- *        ╱    ╱ ●       grows faster ends above that line. It gets another colour and shape,
- *      ●────●╱          and its panel says so.
+ *          ╱    ╱       A dashed guide from each point shows linear growth. If the next
+ *        ╱    ╱ ●       point lies above the guide, growth is superlinear: the point gets a
+ *      ●────●╱          different colour and shape, and the panel's title says so.
  *     10K  100K  1M
  *
- * All panels span the same factor, so their slopes can be compared.
+ * All panels span the same ratio on the y axis, so their slopes can be compared.
  */
 import { type Markup, markup } from '../markup.js';
 import { framed, margin, type Plot, plotWidth, round, shape, text } from './plot.js';
@@ -16,7 +17,7 @@ interface Point {
   readonly label: string;
   readonly size: number;
   readonly value: number;
-  /** The value if it had grown as the size did, since the point before. */
+  /** The value that linear growth from the previous point would have produced. */
   readonly proportional: number;
 }
 
@@ -29,10 +30,10 @@ interface Panel {
 const top = 82;
 const panelWidth = plotWidth.narrow - 2 * margin;
 const panelHeight = 190;
-/** Room in a panel around its points, for their labels. */
+/** The padding around a panel's points in pixels, which leaves space for their labels. */
 const inset = { left: 30, right: 50, top: 34, bottom: 56 };
 
-/** A plot with `panels` in a file of its own. The note is the last line. */
+/** Renders a plot that has `panels` as a standalone SVG file, with `note` as its footnote. */
 export function growthPlotFile(plot: Plot, note: string): string {
   const panels = Object.entries(plot.panels ?? {}).map(([name, show]) => {
     return { name, show, points: pointsOf(plot, name) };
@@ -63,12 +64,12 @@ const isFaster = ({ value, proportional }: Point): boolean => value > proportion
 
 const heightsOf = ({ value, proportional }: Point): number[] => [value, proportional];
 
-/** In powers of ten. */
+/** Returns the number of orders of magnitude between the smallest and the largest value. */
 function spanOf(values: readonly number[]): number {
   return values.length === 0 ? 0 : Math.log10(Math.max(...values) / Math.min(...values));
 }
 
-/** `get: 10K 1.0 µs, 100K 12 µs (faster than the data).` */
+/** Describes a panel for screen readers: `get: 10K 1.0 µs, 100K 12 µs (faster than the data).` */
 function sentenceOf({ name, show, points }: Panel): string {
   const parts = points.map((point) => {
     return `${point.label} ${show(point.value)}${isFaster(point) ? ' (faster than the data)' : ''}`;
@@ -123,7 +124,7 @@ function panelMarkup({ name, show, points }: Panel, span: number): Markup {
 
 type Place = readonly [x: number, y: number];
 
-/** A faint line is dashed. */
+/** Draws a line with the CSS class `kind`. Lines of class `faint` are dashed. */
 function line(kind: string, [x1, y1]: Place, [x2, y2]: Place): Markup {
   const dashes = kind === 'faint' ? markup` stroke-dasharray="4 4"` : '';
   return markup`<line class="${kind}" x1="${x1}" y1="${y1}" x2="${x2}" y2="${y2}"${dashes}/>\n`;

@@ -1,10 +1,10 @@
 /**
- * Draws series of points on two axes, joined by lines.
+ * Draws an SVG line chart with one or more series, for CLI and benchmark reports.
  *
- *     ● 3 nodes  ◆ 5 nodes         the legend, which wraps
- *               ┊ heal             a marker: something happened at this x
+ *     ● 3 nodes  ◆ 5 nodes         the legend, which wraps onto more lines if needed
+ *               ┊ heal             a marker, which labels an event at this x
  *     10 ms ────┊───◆──────
- *      1 ms ●───●───●──────        a point can have a line from its `min` to its `max`
+ *      1 ms ●───●───●──────        a point can have an error bar from `min` to `max`
  *           0   5   10
  */
 import { type Markup, markup } from '../markup.js';
@@ -23,14 +23,14 @@ export interface LinePoint {
 }
 
 export interface LineSeries {
-  /** A series without a name is not in the legend. */
+  /** The name in the legend. A series with an empty name is left out of the legend. */
   readonly name: string;
   readonly points: readonly LinePoint[];
   /** Default `solid`. */
   readonly line?: 'solid' | 'dashed' | 'none';
-  /** Whether each point gets a shape. Default true. */
+  /** Whether to draw a shape at each point. Default true. */
   readonly hasMarks?: boolean;
-  /** Chooses the colour and the shape. Default: the place of the series in the plot. */
+  /** The index of the colour and shape. Default: the position of the series in the plot. */
   readonly style?: number;
 }
 
@@ -38,22 +38,25 @@ export interface Axis {
   readonly label: string;
   readonly scale: ScaleKind;
   readonly show: (value: number) => string;
-  /** Ascending; the axis goes from the first to the last. Default: round numbers. */
+  /**
+   * Tick values in ascending order. The axis runs from the first to the last. Default: round
+   * numbers.
+   */
   readonly ticks?: readonly number[];
 }
 
 export interface LinePlot {
-  /** Kebab-case: part of the ids. */
+  /** A kebab-case name, used in the ids of SVG elements. */
   readonly name: string;
   readonly title: string;
   readonly x: Axis;
   readonly y: Axis;
   readonly series: readonly LineSeries[];
-  /** Vertical lines. A label that finds no room is left out. */
+  /** Labelled vertical lines. A label is omitted if there is no space for it. */
   readonly markers?: readonly { readonly x: number; readonly label: string }[];
 }
 
-/** Where the points are drawn. */
+/** The plotting area in pixels, and the functions that map data values into it. */
 interface Area {
   readonly left: number;
   readonly right: number;
@@ -64,10 +67,14 @@ interface Area {
 }
 
 const markerRowsMax = 5;
-/** A screen reader gets about so many points of a series. */
+/** The approximate number of points per series in the description for screen readers. */
 const spokenPoints = 12;
 
-/** A plot for a page that has `plotStyle`, or with a note one that stands alone. */
+/**
+ * Renders a line chart as an SVG element. Without `note`, the enclosing page must include
+ * `plotStyle`. With `note`, the SVG is standalone: it embeds the style and shows the note as a
+ * footnote.
+ */
 export function drawLinePlot(plot: LinePlot, width: number, note?: string): Markup {
   const points = plot.series.flatMap((series) => series.points);
   const xs = [...points, ...(plot.markers ?? [])].map(({ x }) => x);
@@ -131,10 +138,13 @@ function legendOf({ series }: LinePlot, width: number): { entries: Markup[]; bot
   return { entries, bottom: entries.length === 0 ? 26 : y + 6 };
 }
 
-/** Each label gets the lowest row in which it covers no other, or -1. */
+/**
+ * Assigns each marker label to the lowest row in which it overlaps no other label, or to row -1 if
+ * it fits in none.
+ */
 function placeMarkers({ markers = [] }: LinePlot, xOf: Area['xOf'], width: number) {
   const starts = new Array<number>(markerRowsMax).fill(width);
-  // From the right, so that the line of a higher label passes the lower ones on their left.
+  // Work from right to left, so that the line of a higher label passes to the left of lower labels.
   return markers
     .toSorted((one, other) => other.x - one.x)
     .map(({ x: value, label }) => {
@@ -171,7 +181,7 @@ function seriesMarkup(series: LineSeries, style: number, { xOf, yOf }: Area): Ma
   const { points, hasMarks = true } = series;
   const steps = points.map(({ x, y }, at) => {
     if (y === undefined) return '';
-    // `h0` makes a dot of a point between two gaps.
+    // The zero-length segment `h0` makes an isolated point between two gaps visible as a dot.
     return points[at - 1]?.y === undefined ? `M${xOf(x)} ${yOf(y)}h0` : `L${xOf(x)} ${yOf(y)}`;
   });
   const marks = points.map(({ x, y, min = y ?? 0, max = y ?? 0 }) => {
@@ -189,7 +199,7 @@ function curve({ line = 'solid' }: LineSeries, style: number, path: string): Mar
   return line === 'none' ? '' : markup`<path class="s${style} curve ${line}" d="${path}"/>\n`;
 }
 
-/** `3 nodes: 11 ms at 5 ms, 81 ms at 40 ms.` */
+/** Describes the chart for screen readers: `3 nodes: 11 ms at 5 ms, 81 ms at 40 ms.` */
 function descriptionOf({ series, markers = [], x: across, y: up }: LinePlot): string {
   const sentences = series.map(({ name, points }) => {
     const step = Math.ceil(points.length / spokenPoints);

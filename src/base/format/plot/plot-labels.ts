@@ -1,17 +1,21 @@
-/** Finds room for the values that stand above their marks. */
+/** Positions the value labels in an SVG plot horizontally so that they do not overlap. */
 
-/** Of a digit in the font of the values, in pixels. A guess: there is no font to measure with. */
+/**
+ * The width of a digit in the label font, in pixels. This is an estimate, because no font is
+ * available to measure.
+ */
 export const digitWidth = 7.2;
 
-/** A text that belongs to a place. */
+/** A label and the x coordinate of its centre. */
 export interface PlotLabel {
   readonly x: number;
   readonly label: string;
 }
 
 /**
- * Moves labels so that none covers another: halfway between where they would stand if they made way
- * to the right only, and to the left only.
+ * Moves overlapping labels apart and returns them sorted by x. One pass resolves overlaps by
+ * pushing labels to the right, another by pushing them to the left, and each label is placed
+ * halfway between its two positions.
  */
 export function apart(
   labels: readonly PlotLabel[],

@@ -1,6 +1,9 @@
-/** How plots look, on paper and on screens, in light and in dark. */
+/** The CSS for balsa's SVG plots. It has a light theme, also used for print, and a dark theme. */
 
-/** Okabe and Ito's colours, which colour-blind people can tell apart, in light and in dark. */
+/**
+ * Light and dark colours by CSS selector. The series colours (`.s0` to `.s5`) are based on the
+ * Okabe-Ito palette, which colour-blind readers can distinguish.
+ */
 const colours: Readonly<Record<string, readonly [light: string, dark: string]>> = {
   '.paper': ['#ffffff', '#1d2125'],
   text: ['#1d2327', '#e4e7e9'],
@@ -14,7 +17,7 @@ const colours: Readonly<Record<string, readonly [light: string, dark: string]>> 
   '.s5': ['#1d2327', '#e4e7e9'],
 };
 
-/** So many series differ in colour and shape. */
+/** The number of distinct series styles (colour and shape). */
 export const stylesCount = 6;
 
 function paint(shade: 0 | 1): string {
@@ -24,7 +27,7 @@ function paint(shade: 0 | 1): string {
     .join('');
 }
 
-/** For a page with plots; a file has it inside. */
+/** The stylesheet that an HTML page with plots must include. Standalone SVG files embed it. */
 export const plotStyle: string = [
   '.plot{font:13px system-ui,"Segoe UI",Roboto,"DejaVu Sans",sans-serif}',
   paint(0),

@@ -1,13 +1,18 @@
 /**
- * Draws a plot as SVG text: rows with marks on one axis, and the spread of each mark as a line.
+ * Draws SVG plots for CLI and benchmark reports. This file renders the dot plot shown below, and
+ * provides the primitives (outer SVG element, text, shapes) that `line-plot.ts` and
+ * `growth-plot.ts` also use.
  *
  *     one set at a time     ●──    ◆────         ■──       a row with three series
  *     64 sets at a time         ●──     ◆──  ■────
  *                       10 µs    100 µs     1 ms
  *
- * This is a module of our own because the libraries for plots need a DOM, or are many times as
- * large. A series differs from the others by its shape, not only by its colour. Values stand beside
- * their marks. Screen readers read all of them.
+ * Each row has one mark per series at the median, with a line from the minimum to the maximum. A
+ * plot with a single series on a linear scale is drawn as a bar chart instead.
+ *
+ * For accessibility, series differ in shape as well as colour, values are printed next to their
+ * marks, and all values appear in a description for screen readers. balsa has its own plotting code
+ * because plotting libraries either need a DOM or are many times larger.
  */
 import { Markup, markup } from '../markup.js';
 import { apart, digitWidth } from './plot-labels.js';
@@ -15,47 +20,57 @@ import { plotStyle } from './plot-style.js';
 import { type Scale, type ScaleKind, scaleOf } from './scale.js';
 import { wrappedLines } from './wrapped-lines.js';
 
-/** What a mark shows: the median, and the smallest and the largest value. */
+/** One data point: the median, minimum and maximum of a measurement. */
 export interface PlotMark {
   readonly median: number;
   readonly min: number;
   readonly max: number;
-  /** Default: the median. */
+  /** The label next to the mark. Default: the formatted median. */
   readonly text?: string;
 }
 
 export interface PlotRow {
   readonly label: string;
-  /** In a plot with `panels`: what the marks grow with. */
+  /** The data size at which this row was measured. Used as the x value in a plot with `panels`. */
   readonly size?: number;
-  /** By series. */
+  /** The row's marks, keyed by series name. */
   readonly marks: Readonly<Record<string, PlotMark>>;
 }
 
 export interface Plot {
-  /** Kebab-case: the file, and part of the ids. */
+  /** A kebab-case name, used for the file name and in the ids of SVG elements. */
   readonly name: string;
   readonly title: string;
   readonly scale: ScaleKind;
-  /** A value as text. */
+  /** Formats a value for display. */
   readonly show: (value: number) => string;
-  /** For `growthPlotFile`: the series, each with the `show` of its own panel. */
+  /** For `growthPlotFile`: maps the name of each series to the value formatter for its panel. */
   readonly panels?: Readonly<Record<string, (value: number) => string>>;
   readonly rows: readonly PlotRow[];
 }
 
-/** Widths, in pixels. The text keeps its size where a page shows a plot as wide as it is. */
+/**
+ * The layout widths in pixels. Text appears at its intended size when a page shows a plot unscaled.
+ */
 export const plotWidth = { wide: 720, narrow: 350 } as const;
 
-/** A file uses the narrow layout, which is legible on a phone, and enlarges it where there is room. */
+/**
+ * The scale factor for standalone files. They use the narrow layout, which is legible on a phone,
+ * and are enlarged on screens that have the space.
+ */
 const fileZoom = 1.3;
 
-/** A plot in a file of its own. The note is the last line, such as where the figures come from. */
+/**
+ * Renders a plot as a standalone SVG file. `note` is a footnote, such as the source of the data.
+ */
 export function plotFile(plot: Plot, note: string): string {
   return `${drawPlot(plot, plotWidth.narrow, note)}\n`;
 }
 
-/** A plot for a page that has `plotStyle`, or with a note one that stands alone. */
+/**
+ * Renders a plot as an SVG element. Without `note`, the enclosing page must include `plotStyle`.
+ * With `note`, the SVG is standalone: it embeds the style and shows the note as a footnote.
+ */
 export function drawPlot(plot: Plot, width: number, note?: string): Markup {
   const frame = frameOf(plot, width);
   const { seriesNames, top, bottom } = frame;
@@ -69,14 +84,14 @@ ${plot.rows.map((row, place) => rowMarkup(plot, frame, { row, y: top + place * f
 
 interface Paper {
   readonly width: number;
-  /** With one line for the title, and without the note. */
+  /** The height in pixels, assuming a one-line title and no footnote. */
   readonly height: number;
-  /** For screen readers. */
+  /** A text version of the plot for screen readers. */
   readonly description: string;
   readonly note: string | undefined;
 }
 
-/** The SVG element around what is drawn, with the title and the note. */
+/** Wraps a plot's content in an `<svg>` element, adding the background, title and footnote. */
 export function framed(plot: Pick<Plot, 'name' | 'title'>, paper: Paper, content: Markup): Markup {
   const { width, description, note } = paper;
   const titles = wrappedLines(plot.title, (width - 2 * margin) / titleLetterWidth);
@@ -97,23 +112,26 @@ ${shift > 0 ? markup`<g transform="translate(0 ${shift})">${content}</g>` : cont
 ${notes.map((line, at) => text(line, { x: margin, y: paper.height + shift + 9 + at * rowHeight, kind: 'faint' }))}</svg>`;
 }
 
-/** Where everything stands. */
+/** The computed layout of a plot. Coordinates are in pixels. */
 interface Frame {
   readonly seriesNames: readonly string[];
   readonly areBars: boolean;
-  /** Whether the labels stand above their rows, not beside them. */
+  /** Whether labels are placed above their rows instead of to the left. */
   readonly isNarrow: boolean;
   readonly left: number;
   readonly right: number;
   readonly top: number;
   readonly bottom: number;
-  /** From one row to the next. */
+  /** The vertical distance between rows. */
   readonly step: number;
   readonly scale: Scale;
 }
 
 export const margin = 14;
-/** A generous guess: there is no font here to measure with. */
+/**
+ * The width of a letter in pixels. This is a generous estimate, because no font is available to
+ * measure.
+ */
 export const letterWidth = 7.4;
 const titleLetterWidth = 9;
 export const rowHeight = 19;
@@ -143,7 +161,7 @@ function textOf({ text: own, median }: PlotMark, show: Plot['show']): string {
   return own ?? show(median);
 }
 
-/** `one set at a time: p50 102 µs, p99 544 µs.` */
+/** Describes a row for screen readers: `one set at a time: p50 102 µs, p99 544 µs.` */
 function sentenceOf({ show }: Plot): (row: PlotRow) => string {
   return ({ label, marks }) => {
     const parts = Object.entries(marks).map(([name, mark]) => `${name} ${textOf(mark, show)}`);
@@ -193,7 +211,7 @@ function grid({ scale, left, right, top, bottom }: Frame, show: Plot['show']): M
   return markup`${lines}`;
 }
 
-/** `1.00 ms` says no more than `1 ms` on an axis. */
+/** Formats an axis tick, dropping all-zero decimals: `1.00 ms` becomes `1 ms`. */
 export function tickText(show: Plot['show'], tick: number): string {
   return show(tick).replace(/\.0+(?!\d)/, '');
 }
@@ -231,7 +249,7 @@ width="${round(x - left)}" height="16"/>`
   return markup`${text(row.label, { x: margin, y: labelY })}${drawn}${values}`;
 }
 
-/** The line from the smallest value to the largest, if they differ. */
+/** Draws the line from a mark's minimum to its maximum, if they differ. */
 function spread(
   { min, max }: PlotMark,
   { series, at, y }: { series: number | undefined; at: (value: number) => number; y: number },
@@ -241,7 +259,10 @@ function spread(
   return markup`<line class="${kind}" x1="${at(min)}" y1="${y}" x2="${at(max)}" y2="${y}"/>`;
 }
 
-/** A circle, a diamond, a square, and triangles that point up, down and right. */
+/**
+ * Draws the symbol for a series. By index: a circle, a diamond, a square, and triangles that point
+ * up, down and right.
+ */
 export function shape(series: number, x: number, y: number): Markup {
   const paths = ['M-5 0a5 5 0 1 0 10 0a5 5 0 1 0-10 0', 'M-6 0L0-6L6 0L0 6', 'M-4.5-4.5h9v9h-9'];
   const path = [...paths, 'M-6 5L0-6L6 5', 'M-6-5L0 6L6-5'][series] ?? 'M-5-6L6 0L-5 6';

@@ -1,22 +1,28 @@
-/** Where a number stands on an axis, and which numbers the axis shows. */
+/**
+ * Linear and logarithmic axis scales for SVG plots. A scale maps values to positions and chooses
+ * the ticks.
+ */
 
 export type ScaleKind = 'linear' | 'log';
 
 export interface Scale {
-  /** Where a number stands, from 0 at the beginning to 1 at the end. */
+  /** Maps a value to its position on the axis, from 0 at the start to 1 at the end. */
   at(value: number): number;
   readonly ticks: readonly number[];
 }
 
-/** Ticks of a linear axis, about. */
+/** The approximate number of ticks on a linear axis. */
 const ticksWanted = 5;
 
-/** An axis that has room for all of these numbers. A linear one begins at 0. */
+/** Creates a scale that covers all of `values`. A linear scale starts at 0. */
 export function scaleOf(kind: ScaleKind, values: readonly number[]): Scale {
   return kind === 'linear' ? linear(Math.max(...values)) : logarithmic(values);
 }
 
-/** An axis from the first of these ticks to the last. What lies outside stands at its ends. */
+/**
+ * Creates a scale from the first of the given ticks to the last. Values outside that range are
+ * clamped.
+ */
 export function scaleBetween(kind: ScaleKind, ticks: readonly number[]): Scale {
   const place = kind === 'linear' ? Number : Math.log10;
   const [first, last] = [place(ticks[0] ?? 1), place(ticks.at(-1) ?? 1)];
@@ -35,7 +41,7 @@ function linear(max: number): Scale {
   };
 }
 
-/** From one power of ten to another. What is not above 0 stands at the beginning. */
+/** Creates a scale between two powers of ten. Zero and negative values map to the start. */
 function logarithmic(values: readonly number[]): Scale {
   const logs = values.filter((value) => value > 0).map(Math.log10);
   const first = Math.floor(Math.min(...logs, Number.MAX_VALUE) + 1e-9);
