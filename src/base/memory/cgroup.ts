@@ -1,16 +1,21 @@
 /**
- * The memory limits in the cgroup files of Linux.
+ * Reads the memory limit that Linux control groups (cgroup v1 or v2) impose on this process, as in
+ * a container. `process-limit.ts` uses it to correct the limit that Node.js reports.
  *
- * `/proc/self/cgroup` names the cgroup of the process. `/proc/self/mountinfo` says which part of the
- * hierarchy can be seen, and in which folder.
+ * `/proc/self/cgroup` names the process's cgroup. `/proc/self/mountinfo` says which part of the
+ * cgroup hierarchy is visible and where it is mounted. The limit files are then read from the
+ * cgroup's directory and those of its visible ancestors.
  */
 import { readFileSync } from 'node:fs';
 import { orNothing } from '../errors.js';
 
 export interface CgroupLimits {
-  /** The lowest limit that the kernel enforces on the cgroup or an ancestor. Infinity: none is seen. */
+  /**
+   * The lowest limit that the kernel enforces on the cgroup or an ancestor, or Infinity if none is
+   * visible.
+   */
   readonly bytes: number;
-  /** The soft limit of cgroup v1, which a process may exceed. Infinity: there is none. */
+  /** The cgroup v1 soft limit, which a process may exceed, or Infinity if there is none. */
   readonly softBytes: number;
 }
 
@@ -20,21 +25,25 @@ interface Cgroup {
 }
 
 interface Mount {
-  /** The cgroup that the folder shows. */
+  /** The path of the cgroup that is mounted at `folder`. */
   readonly path: string;
   readonly folder: string;
 }
 
-/** The text of a file, or `undefined` if it cannot be read. */
+/** Returns the contents of a file, or `undefined` if it cannot be read. */
 type Read = (path: string) => string | undefined;
 
-/** Never throws: a file that cannot be read has no limit. `root` is put before every path. */
+/**
+ * Returns the cgroup memory limits of this process. Never throws: an unreadable file counts as no
+ * limit. `root` is prepended to every path.
+ */
 export function cgroupLimits(root: string = ''): CgroupLimits {
   const read: Read = (path) => orNothing(() => readFileSync(root + path, 'utf8'));
   const cgroup = cgroupOf(read('/proc/self/cgroup') ?? '');
   const folders = cgroup === undefined ? [] : foldersOf(cgroup, read);
   if (cgroup?.version === 1) return limitsOfVersion1(folders, read);
-  // Above `memory.high` the kernel does not kill a process, but slows it almost to a stop.
+  // `memory.high` counts as a limit too. Above it, the kernel does not kill a process but throttles
+  // it almost to a halt.
   const files = folders.flatMap((folder) => [`${folder}/memory.max`, `${folder}/memory.high`]);
   return { bytes: Math.min(...files.map((file) => bytesOf(read(file)))), softBytes: Infinity };
 }
@@ -42,7 +51,8 @@ export function cgroupLimits(root: string = ''): CgroupLimits {
 function limitsOfVersion1(folders: readonly string[], read: Read): CgroupLimits {
   const [own] = folders;
   if (own === undefined) return { bytes: Infinity, softBytes: Infinity };
-  // The kernel's own result. It includes hidden ancestors, and respects `memory.use_hierarchy`.
+  // Prefer the effective limit that the kernel computes, which includes hidden ancestors and
+  // respects `memory.use_hierarchy`.
   const total = /^hierarchical_memory_limit (\d+)$/m.exec(read(`${own}/memory.stat`) ?? '')?.[1];
   const files = folders.map((folder) => `${folder}/memory.limit_in_bytes`);
   return {
@@ -51,13 +61,16 @@ function limitsOfVersion1(folders: readonly string[], read: Read): CgroupLimits 
   };
 }
 
-/** Without a limit, a file has `max`, or a number near 2 ** 63. */
+/** Parses a limit file. A file without a limit contains `max` or a number near 2 ** 63. */
 function bytesOf(text: string | undefined): number {
   const bytes = Number(text);
   return Number.isSafeInteger(bytes) && bytes > 0 ? bytes : Infinity;
 }
 
-/** On a system with both versions, the memory controller belongs to version 1 if that lists it. */
+/**
+ * Finds the memory cgroup in the contents of `/proc/self/cgroup`. On a system with both versions,
+ * the memory controller belongs to v1 if a v1 line lists it.
+ */
 function cgroupOf(lines: string): Cgroup | undefined {
   const first = /^\d+:(?:[^:\n]*,)?memory(?:,[^:\n]*)?:(\/.*)$/m.exec(lines)?.[1];
   if (first !== undefined) return { version: 1, path: first };
@@ -65,11 +78,12 @@ function cgroupOf(lines: string): Cgroup | undefined {
   return second === undefined ? undefined : { version: 2, path: second };
 }
 
-/** The folder of the cgroup, and then those of its visible ancestors. */
+/** Returns the cgroup's directory, followed by the directories of its visible ancestors. */
 function foldersOf({ version, path }: Cgroup, read: Read): string[] {
   const names = namesOf(path);
   const mounts = mountsOf(version, read('/proc/self/mountinfo') ?? '');
-  // A process can be outside the root of its cgroup namespace. The limits there are not its own.
+  // The process is outside the root of its cgroup namespace, so the visible limits do not apply to
+  // it.
   if (names.includes('..')) return [];
   for (const mount of mounts) {
     const above = namesOf(mount.path);
@@ -79,11 +93,14 @@ function foldersOf({ version, path }: Cgroup, read: Read): string[] {
     const file = version === 1 ? 'memory.limit_in_bytes' : 'cgroup.controllers';
     if (read(`${folders[0]}/${file}`) !== undefined) return folders;
   }
-  // A container may know its cgroup by the host's path, and have it as the root of the mount.
+  // In a container, the cgroup path may be the host's, while the cgroup itself is the root of the
+  // mount.
   return mounts.slice(-1).map(({ folder }) => folder);
 }
 
-/** The mounts of a hierarchy. Those that show more ancestors come first. */
+/**
+ * Returns the mounts of the cgroup hierarchy, starting with those that expose the most ancestors.
+ */
 function mountsOf(version: 1 | 2, lines: string): Mount[] {
   const type = version === 1 ? / - cgroup \S* (?:\S*,)?memory(?:,|$)/ : / - cgroup2 /;
   return lines
@@ -96,7 +113,7 @@ function mountsOf(version: 1 | 2, lines: string): Mount[] {
     .sort((a, b) => a.path.length - b.path.length);
 }
 
-/** mountinfo writes a space or a backslash as three octal digits. */
+/** Decodes a mountinfo field, in which a space or a backslash is escaped as three octal digits. */
 function unescaped(field: string): string {
   return field.replace(/\\([0-7]{3})/g, (_, code) => String.fromCharCode(Number.parseInt(code, 8)));
 }

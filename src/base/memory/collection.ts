@@ -1,32 +1,41 @@
 /**
- * Prompts a garbage collection after a thread has let go of shared memory. V8 does not count that
- * memory, so a program that allocates little would keep it.
+ * Triggers a garbage collection after a thread drops its references to a large amount of shared
+ * memory, such as the memory of a node that was removed.
+ *
+ * V8 does not count `SharedArrayBuffer` memory when it decides whether to collect, so an
+ * application that allocates little would hold on to that memory indefinitely. Callers report how
+ * many bytes they have released. Once enough has accumulated, `collector` provokes a collection by
+ * allocating a large ordinary buffer, which V8 does count.
  */
 import { type Clock, systemClock, type Timer } from '../time/clock.js';
 import { addressSpaceLeft } from './lazy-memory.js';
 
-/** Less than this may wait until the program needs a collection anyway. */
+/** Below this many released bytes, the memory is left for the next regular collection. */
 const collectFromBytes = 2 ** 26;
-/** With so much uncollected memory, the next release collects at once. */
+/** Once this many released bytes are uncollected, the next release collects immediately. */
 const pileBytes = 2 ** 29;
-/** A thread is at rest if it has worked for less than this share of `lookMs`. */
+/** A thread counts as idle if it was busy for less than this fraction of the last `lookMs`. */
 const restShare = 0.05;
 const lookMs = 1_000;
 const looksMax = 60;
 
-/** What a collector needs of its thread. */
+/** The thread facilities that a `Collector` depends on. */
 export interface CollectorHost {
   readonly clock: Pick<Clock, 'setTimer'>;
-  /** The ms for which it has worked so far. */
+  /** Returns the total time in milliseconds for which the thread's event loop has been busy. */
   workedMs(): number;
-  /** Whether the address space is limited. Even memory that is hardly used counts fully there. */
+  /**
+   * Whether the address space is limited. Reserved memory counts fully against that limit, even if
+   * little of it is used.
+   */
   isTight(): boolean;
   collect(): void;
 }
 
+/** Tracks the shared memory that a thread has released, and decides when to force a collection. */
 export class Collector {
   readonly #thread: CollectorHost;
-  /** What was let go of since the last collection. */
+  /** The number of bytes released since the last forced collection. */
   #bytes = 0;
   #look: Timer | undefined;
 
@@ -34,7 +43,10 @@ export class Collector {
     this.#thread = thread;
   }
 
-  /** Collects at once, if that is worth it. */
+  /**
+   * Records released bytes, and collects immediately if enough have accumulated or the address
+   * space is limited.
+   */
   now(freedBytes: number): void {
     this.#bytes += freedBytes;
     if (this.#bytes < collectFromBytes && !this.#thread.isTight()) return;
@@ -45,8 +57,9 @@ export class Collector {
   }
 
   /**
-   * Collects when the thread is at rest, because that stops a program with a large heap for 100 ms
-   * or more. It waits a minute at most, and not at all if memory piles up.
+   * Records released bytes, and collects once the thread is idle, because a collection pauses an
+   * application with a large heap for 100 ms or more. Waits at most a minute, and does not wait at
+   * all if released memory is piling up or the address space is limited.
    */
   atRest(freedBytes: number): void {
     if (this.#bytes >= pileBytes || this.#thread.isTight()) {
@@ -69,19 +82,20 @@ export class Collector {
   }
 }
 
-/** The collector of this thread. */
+/** The current thread's collector. */
 export const collector: Collector = new Collector({
   clock: systemClock,
-  // Most threads never need this module, and it takes more than a ms to load.
+  // Load the module lazily: most threads never need it, and it takes over a millisecond to load.
   workedMs: () =>
     process.getBuiltinModule('node:perf_hooks').performance.eventLoopUtilization().active,
   isTight: () => addressSpaceLeft() < Number.POSITIVE_INFINITY,
   collect: () => {
     try {
-      // V8 does count this buffer, which takes no real memory while nobody touches it.
+      // V8 counts this buffer as memory pressure, yet it uses no physical memory because it is
+      // never touched.
       Buffer.allocUnsafeSlow(3 * collectFromBytes);
     } catch {
-      // The process is short of address space. Then V8 has just collected what it could.
+      // The process is out of address space, in which case V8 has just collected all it could.
     }
   },
 });

@@ -1,19 +1,24 @@
 /**
- * Shared memory that costs nothing until it is used.
+ * Allocates growable `SharedArrayBuffer`s that cost no memory until they are used. They back the
+ * in-memory log, the key-value state and the mailboxes between threads.
  *
- * Only address space is taken for the full length. The part in use is writable, and it grows. This
- * matters to the whole process: Linux lets it start a child only if memory and swap could hold a
- * copy of everything that is writable.
+ * A buffer reserves address space for its maximum length, but only the part in use is writable, and
+ * `growMemory` extends that part. Keeping it small matters to the whole process, because Linux lets
+ * a process spawn a child only if RAM and swap could hold a copy of all its writable memory.
  */
 import { readFileSync } from 'node:fs';
 import { RaftError } from '../errors.js';
 
-/** Less than this is not worth a mapping of its own. */
+/**
+ * Buffers with a smaller maximum length are allocated in full, as they do not justify their own
+ * memory mapping.
+ */
 const lazyFrom = 2 ** 16;
 
 /**
- * `byteLength` bytes can be used at once, up to `byteLengthMax` after `growMemory`. Throws
- * `RAFT_OVERLOADED` if the process cannot have that much address space.
+ * Creates a shared buffer in which `byteLength` bytes are usable immediately, and up to
+ * `byteLengthMax` after `growMemory`. Throws `RAFT_OVERLOADED` if the process cannot reserve that
+ * much address space.
  */
 export function reserveMemory(byteLengthMax: number, byteLength: number): SharedArrayBuffer {
   if (byteLengthMax < lazyFrom) return new SharedArrayBuffer(byteLengthMax);
@@ -26,7 +31,7 @@ export function reserveMemory(byteLengthMax: number, byteLength: number): Shared
   }
 }
 
-/** The error for address space that the process cannot have. */
+/** Creates the error for a failure to reserve `byteLength` bytes of address space. */
 export function noAddressSpace(byteLength: number, cause?: unknown): RaftError {
   return new RaftError(
     'RAFT_OVERLOADED',
@@ -36,15 +41,20 @@ export function noAddressSpace(byteLength: number, cause?: unknown): RaftError {
   );
 }
 
-/** A view of what is usable now. It has a length: one without follows the memory, and is slow. */
+/**
+ * Returns a view of the currently usable bytes. The view has a fixed length, because
+ * length-tracking views are slow.
+ */
 export function bytesOf(memory: SharedArrayBuffer): Buffer {
   return Buffer.from(memory, 0, memory.byteLength);
 }
 
 /**
- * Makes the bytes up to `end` usable. Views keep the length that they were made with.
+ * Grows the buffer so that the bytes up to `end` are usable. Existing views keep their original
+ * length.
  *
- * It doubles at least, so that it is rarely called. One thread at a time may call it.
+ * The length at least doubles, up to the maximum, so growing is rare. Only one thread at a time may
+ * call this for a given buffer.
  */
 export function growMemory(memory: SharedArrayBuffer, end: number): void {
   const { byteLength, maxByteLength } = memory;
@@ -52,7 +62,10 @@ export function growMemory(memory: SharedArrayBuffer, end: number): void {
   memory.grow(Math.min(maxByteLength, Math.max(end, 2 * byteLength)));
 }
 
-/** Bytes of address space that `ulimit -v` leaves to the process. Infinity: no limit is known. */
+/**
+ * Returns the bytes of address space still available under `ulimit -v`, or Infinity if no limit is
+ * known.
+ */
 export function addressSpaceLeft(): number {
   try {
     const limit = /^Max address space +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'));
@@ -60,7 +73,7 @@ export function addressSpaceLeft(): number {
     const taken = /^VmSize:\s*(\d+)/m.exec(readFileSync('/proc/self/status', 'latin1'));
     return Number(limit[1]) - 1_024 * Number(taken?.[1] ?? 0);
   } catch {
-    // Only Linux has these files, and the permission model of Node.js may hide them.
+    // These files exist only on Linux, and the Node.js permission model may deny access to them.
     return Number.POSITIVE_INFINITY;
   }
 }

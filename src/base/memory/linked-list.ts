@@ -1,12 +1,14 @@
 /**
- * A doubly linked list, for items that come and go with every call.
+ * An intrusive doubly linked list for short-lived items that are added and removed on every store
+ * call, such as pending requests. Items extend `Link`.
  *
- * A `Set` costs more than it seems to. V8 replaces its table after some deletes, and each table
- * refers to the next. Once one of them is old, all later ones survive with their items, until a full
- * garbage collection.
+ * A `Set` would put more pressure on the garbage collector. V8 replaces a set's hash table after a
+ * number of deletes, and each discarded table points to its successor. Once one of them has been
+ * promoted to the old generation, all later tables and their items survive until a full garbage
+ * collection.
  */
 
-/** An item is in one list at most. */
+/** The base class of list items. An item can be in at most one list at a time. */
 export class Link {
   before: Link = this;
   after: Link = this;
@@ -15,18 +17,18 @@ export class Link {
     return this.after !== this;
   }
 
-  /** Leaves its list, if it is in one. */
+  /** Removes this item from its list, if it is in one. */
   unlink(): void {
     this.before.after = this.after;
     this.after.before = this.before;
-    // An old item would keep its young neighbours alive.
+    // Clear the pointers, or an old-generation item would keep its young former neighbours alive.
     this.before = this;
     this.after = this;
   }
 }
 
 export class LinkedList<Item extends Link> implements Iterable<Item> {
-  /** It stands before the first item, and after the last. */
+  /** The sentinel of the circular list, which comes before the first item and after the last. */
   readonly #ends = new Link();
 
   get isEmpty(): boolean {
@@ -49,7 +51,7 @@ export class LinkedList<Item extends Link> implements Iterable<Item> {
     ends.before = item;
   }
 
-  /** The oldest first. The list must not change meanwhile. */
+  /** Iterates in insertion order. The list must not be modified during iteration. */
   *[Symbol.iterator](): Iterator<Item> {
     for (let link = this.#ends.after; link !== this.#ends; link = link.after) yield link as Item;
   }

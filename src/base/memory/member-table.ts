@@ -1,16 +1,19 @@
 /**
- * The table of members: which nodes belong to a cluster, and which of them vote. It is in shared
- * memory, so nodes and clients in all threads ask the same table, and nobody keeps a list. Its
- * owner is `cluster/members.ts`.
+ * The cluster's member table, which lists the nodes and says which of them vote. The table lives in
+ * shared memory, so nodes and clients in every thread read the same list instead of maintaining
+ * their own. Its only writer (the owner) is `cluster/members.ts`.
  *
  *     0         4          8          12
  *     | version | length 0 | length 1 | text 0 … | text 1 … |
  *
- * The table is JSON, in the text whose number is the last bit of the version. The owner writes the
- * other text and then raises the version. So a reader never waits, even for a writer that has died.
+ * The table is stored as JSON and double-buffered: the lowest bit of the version selects the
+ * current text. The owner writes the other text and then increments the version, and a reader
+ * retries if the version changed while it was copying. A reader therefore never blocks, even if the
+ * writer has died.
  *
- * The table tells whom to talk to. It may lag behind the log, so no decision about safety may
- * depend on it: a node counts the configuration of its core, and a reader that of the leader.
+ * The table is only for routing messages. It may lag behind the Raft log, so no safety decision may
+ * depend on it. To count a quorum, a node uses the configuration in its Raft core, and a client
+ * that reads a node's memory directly uses the leader's configuration.
  */
 
 import type { ActorId } from '../../actor/space.js';
@@ -18,26 +21,30 @@ import type { Configuration, NodeId } from '../../raft/index.js';
 import { RaftError } from '../errors.js';
 import { advanceSequence, isSequenceKept } from './fences.js';
 
-/** A node, and the actor that plays it. */
+/** A Raft node and the actor (the addressable owner of a mailbox) that runs it. */
 export interface Member {
   readonly id: NodeId;
   readonly actor: ActorId;
 }
 
 export interface MemberRow extends Member {
-  /** From 0: the node's row in other shared memory. A later node may get it after a removal. */
+  /**
+   * The node's zero-based index in other shared-memory tables. A removed node's slot may be reused.
+   */
   readonly slot: number;
-  /** How many incarnations the actor had before it became this node. Default 0. */
+  /**
+   * The number of incarnations (starts) that the actor had before it became this node. Default 0.
+   */
   readonly incarnationsBefore?: number;
 }
 
-/** One version of the table. */
+/** The contents of one version of the table. */
 export interface Membership {
   readonly members: readonly MemberRow[];
   readonly configuration: Configuration;
 }
 
-/** A `Configuration` that names its nodes by their slots. */
+/** A Raft `Configuration` that identifies nodes by slot instead of by id. */
 export interface SlotConfiguration {
   readonly voters: readonly number[];
   readonly outgoing?: readonly number[];
@@ -47,10 +54,16 @@ export interface SlotConfiguration {
 const versionWord = 0;
 const lengthsWord = 1;
 const headerBytes = 12;
-/** Room for 16 new nodes with the longest names, each in its row and in both lists of voters. */
+/**
+ * Spare capacity for 16 additional nodes with maximum-length names, each of which appears in its
+ * own row and in both voter lists of a joint configuration.
+ */
 const spareBytes = 2 ** 14;
 
-/** A new table in which all of these nodes vote. Their slots are their positions. */
+/**
+ * Creates a table in which all of the given nodes are voters. Each node's slot is its index in
+ * `nodes`.
+ */
 export function createMemberTable(
   nodes: readonly Member[],
   availableBytes: number = spareBytes,
@@ -59,19 +72,22 @@ export function createMemberTable(
     members: nodes.map(({ id, actor }, slot) => ({ id, actor, slot })),
     configuration: { voters: nodes.map(({ id }) => id), learners: [] },
   };
-  // A joint configuration names the first nodes once more.
+  // Double the size, because a joint configuration lists the initial nodes a second time.
   const textBytes = 2 * Buffer.byteLength(JSON.stringify(membership)) + availableBytes;
   const memory = new SharedArrayBuffer(headerBytes + 2 * textBytes);
   publishMembership(memory, membership);
   return new MemberTable(memory);
 }
 
-/** How often a node was started, given the incarnation of its actor. 0 stays 0. */
+/**
+ * Returns how many times a node has been started, given its actor's incarnation number. Incarnation
+ * 0 yields 0.
+ */
 export function startsOf({ incarnationsBefore = 0 }: MemberRow, incarnation: number): number {
   return Math.max(0, incarnation - incarnationsBefore);
 }
 
-/** Writes the next version. Only the owner of the table may call this. */
+/** Publishes a new version of the table. Only the table's owner may call this. */
 export function publishMembership(memory: SharedArrayBuffer, membership: Membership): void {
   const words = headerOf(memory);
   const version = Atomics.load(words, versionWord) + 1;
@@ -86,7 +102,7 @@ export function publishMembership(memory: SharedArrayBuffer, membership: Members
   advanceSequence(words, versionWord);
 }
 
-/** One version, ready for look-ups. */
+/** A parsed version of the table, indexed for lookups. */
 interface Copy extends Membership {
   readonly version: number;
   readonly ids: readonly NodeId[];
@@ -96,9 +112,12 @@ interface Copy extends Membership {
   readonly byActor: ReadonlyMap<ActorId, MemberRow>;
 }
 
-/** The view of one thread. Every answer is from the newest version. A look-up allocates nothing. */
+/**
+ * One thread's read-only view of the member table. Every lookup reflects the latest version, and
+ * allocates nothing unless the version has changed.
+ */
 export class MemberTable {
-  /** Another thread makes its own view of this. */
+  /** The underlying shared memory, from which another thread can create its own `MemberTable`. */
   readonly memory: SharedArrayBuffer;
   readonly #words: Int32Array;
   #copy: Copy;
@@ -109,12 +128,12 @@ export class MemberTable {
     this.#copy = copyOf(memory);
   }
 
-  /** From 1. It grows with every change. */
+  /** The version number, which starts at 1 and increases with every change. */
   get version(): number {
     return this.#newest.version;
   }
 
-  /** Voters and learners. */
+  /** All members, both voters and learners. */
   get all(): readonly MemberRow[] {
     return this.#newest.members;
   }
@@ -127,12 +146,12 @@ export class MemberTable {
     return this.#newest.actors;
   }
 
-  /** Who votes. `raft/quorum.ts` counts in it. */
+  /** The voters and learners, in the form that `raft/quorum.ts` uses to count majorities. */
   get configuration(): Configuration {
     return this.#newest.configuration;
   }
 
-  /** The highest slot plus 1. Lower slots may be free. */
+  /** The highest slot in use plus 1. Lower slots may be vacant. */
   get slotCount(): number {
     return this.#newest.bySlot.length;
   }
@@ -145,12 +164,15 @@ export class MemberTable {
     return this.#newest.byId.get(id);
   }
 
-  /** `undefined`: the actor is no node, so it is a client. */
+  /**
+   * Returns the member that an actor runs, or `undefined` if the actor is a client rather than a
+   * node.
+   */
   withActor(actor: ActorId): MemberRow | undefined {
     return this.#newest.byActor.get(actor);
   }
 
-  /** -1 for a node that is no member. */
+  /** Returns a node's slot, or -1 if the node is not a member. */
   slotOf(id: NodeId): number {
     return this.withId(id)?.slot ?? -1;
   }
@@ -161,7 +183,8 @@ export class MemberTable {
   }
 
   get #newest(): Copy {
-    // A plain read is enough: whoever hears of a new member has read a ring with atomics since.
+    // A non-atomic read is sufficient: a thread learns of a new member through a message, and
+    // receiving that message involved atomic reads of a ring buffer.
     if (this.#words[versionWord] !== this.#copy.version) this.#copy = copyOf(this.memory);
     return this.#copy;
   }

@@ -1,17 +1,26 @@
-/** The memory limit of the process, as in a container. The kernel kills a process that exceeds it. */
+/**
+ * Determines the memory limit of the process, such as a container's limit. The kernel kills a
+ * process that exceeds it, so balsa sizes the store and its budget for in-flight calls to fit.
+ *
+ * The limit comes from `process.constrainedMemory`. On Node.js, that value is corrected by reading
+ * the cgroup files directly.
+ */
 import { isNodeJs } from '../runtime/engine.js';
 import { systemClock } from '../time/clock.js';
 import { type CgroupLimits, cgroupLimits } from './cgroup.js';
 
-/** What the calls in flight may have of the limit, by default. */
+/** The fraction of the memory limit that in-flight store calls may use by default. */
 const shareOfCalls = 1 / 8;
 
-/** A burst of calls asks for the limit often. An operator can change it while the process runs. */
+/**
+ * How long to cache the cgroup limits. A burst of calls queries the limit often, but an operator
+ * can change it while the process runs.
+ */
 const rereadMs = 1_000;
 
 let lastRead: { readonly atMs: number; readonly limits: CgroupLimits } | undefined;
 
-/** `undefined` if the process has no limit. */
+/** Returns the memory limit of the process in bytes, or `undefined` if it has none. */
 export function memoryLimitBytes(): number | undefined {
   // Without a limit the result is `undefined`, 0, or near 2 ** 63. Some runtimes lack the function.
   const given = process.constrainedMemory?.() ?? 0;
@@ -21,15 +30,21 @@ export function memoryLimitBytes(): number | undefined {
 }
 
 /**
- * libuv reports the lowest limit of the process's own cgroup, even if that is a soft one, and never
- * that of a parent. Its figure still counts if it has another source: files that only libuv may
- * read, or, from libuv 1.52, `ulimit -d` and `ulimit -v`.
+ * Combines the limit that libuv reports with the limits read from the cgroup files.
+ *
+ * libuv reports the lowest limit of the process's own cgroup, even a soft limit, and ignores parent
+ * cgroups. Its value is discarded if it equals the soft limit. Otherwise it still counts, because
+ * it may come from another source: files that only libuv is allowed to read or, since libuv 1.52,
+ * `ulimit -d` and `ulimit -v`.
  */
 export function corrected(reportedBytes: number, { bytes, softBytes }: CgroupLimits): number {
   return reportedBytes === softBytes ? bytes : Math.min(reportedBytes, bytes);
 }
 
-/** A program or its test may replace the function, and thereby states the limit. */
+/**
+ * Whether `process.constrainedMemory` is the native Node.js function. If an application or test has
+ * replaced it, the replacement's result is taken as the limit without correction.
+ */
 function isFromLibuv(): boolean {
   const native = 'function constrainedMemory() { [native code] }';
   return isNodeJs && String(process.constrainedMemory) === native;
@@ -44,14 +59,17 @@ function recentLimits(): CgroupLimits {
 }
 
 /**
- * What the limit leaves beside the resident memory of the process. `process.availableMemory` has the
- * faults of libuv's limit, and counts the page cache as used.
+ * Returns the memory limit minus the resident set size, in bytes. `process.availableMemory` is
+ * unsuitable because it inherits the flaws of libuv's limit and counts the page cache as used.
  */
 export function memoryLeft(): number {
   return Math.max(0, (memoryLimitBytes() ?? Number.POSITIVE_INFINITY) - process.memoryUsage.rss());
 }
 
-/** The bytes that all calls in flight of the process may have under a limit. */
+/**
+ * Returns the number of bytes that all in-flight calls in the process may use under the given
+ * memory limit.
+ */
 export function callBytesFor(limitBytes: number): number {
   return Math.ceil(shareOfCalls * limitBytes);
 }

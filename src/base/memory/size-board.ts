@@ -1,6 +1,9 @@
 /**
- * The size of the store, as the leader has last measured it, in memory that all clients share. It is
- * only advice, so the two numbers may come from different turns.
+ * Publishes the store's used and free bytes in shared memory. The leader writes its latest
+ * measurement, and clients in any thread read it without sending a request.
+ *
+ * The values are only advisory and are not synchronized, so the two numbers may come from different
+ * measurements.
  */
 
 export interface StoreSize {
@@ -24,7 +27,7 @@ export class SizeBoard {
     this.#values[1] = storeFreeBytes;
   }
 
-  /** `undefined` until there has been a leader. */
+  /** Returns the latest measurement, or `undefined` if no leader has written one yet. */
   read(): StoreSize | undefined {
     const [storeBytes = 0, storeFreeBytes = 0] = this.#values;
     return storeBytes + storeFreeBytes > 0 ? { storeBytes, storeFreeBytes } : undefined;
