@@ -1,6 +1,14 @@
 /**
- * The parts of a running cluster and their lifecycle: the supervisor with the threads of the
- * nodes, the names, the network between them, and the events.
+ * Wires together the internal parts of a running cluster, and starts and stops them.
+ *
+ * An `Assembly` is the state behind the public `Cluster` class. It lives on the application's
+ * thread and owns the supervisor (which starts and restarts the nodes' threads), the member table,
+ * network fault injection and the cluster's events. With a `dataDir` it also owns the nodes'
+ * directories and the gateway, the thread through which other processes reach the nodes.
+ *
+ * Nodes report leadership changes, configurations, state digests and storage failures to the
+ * supervisor. The assembly dispatches these reports and turns them into `ClusterEvent`s. A node
+ * whose storage fails is stopped and stays down until it is restarted explicitly.
  */
 
 import type { Host } from '../actor/host.js';
@@ -53,10 +61,10 @@ import { OnceWarning } from './once-warning.js';
 import type { ResolvedOptions } from './options.js';
 import { waitForReplay } from './replay-wait.js';
 
-/** Ids of threads: nodes, the supervisor, and as many clients as may be open at once. */
+/** The number of actor ids. They are shared by the nodes, the supervisor and all open clients. */
 const actorsMax = 1024;
 
-/** The error with which the storage of a node gave up. */
+/** The storage error that stopped one incarnation (one run, from start to exit) of a node. */
 interface StorageFailure {
   readonly incarnation: number;
   readonly code: string;
@@ -64,6 +72,9 @@ interface StorageFailure {
   readonly error: Error;
 }
 
+/**
+ * The internals of one cluster. Construct it, call `start`, and call `close` even if that fails.
+ */
 export class Assembly implements AsyncDisposable {
   readonly options: ResolvedOptions;
   readonly supervisor: Supervisor;
@@ -72,19 +83,19 @@ export class Assembly implements AsyncDisposable {
   readonly corruption: CorruptionMonitor;
   readonly events: EventHub<ClusterEvent> = new EventHub(eventKinds);
   readonly startedMs: number = systemClock.nowMs();
-  /** Elections won and threads started again since the cluster began. */
+  /** The number of elections won and of node restarts since the cluster started. */
   readonly counts: { elections: number; restarts: number } = { elections: 0, restarts: 0 };
   readonly #closing = new AbortController();
   readonly elections: Elections = new Elections(this);
-  /** Nodes whose storage has failed, until they are started again. */
+  /** The nodes whose storage has failed. An entry is removed once a later incarnation is ready. */
   readonly failures: Map<NodeId, StorageFailure> = new Map();
-  /** How disks were told to fail. It ends when the node starts again. */
+  /** The disk faults injected into each node. They are cleared when the node starts again. */
   readonly diskFaults: Map<NodeId, DiskFaults> = new Map();
-  /** Hears the messages that the gateway sends for operators. */
+  /** Handles the requests that the gateway forwards from operators, such as CLI commands. */
   onOperator: ((delivered: Delivered) => void) | undefined;
-  /** Resolves when a change of members has let go of threads and directories. */
+  /** Awaited on close. Resolves once no membership change is using threads or directories. */
   onClosing: (() => Promise<void>) | undefined;
-  /** Failures, in shared memory, so that clients see them at once. */
+  /** Publishes node failures in shared memory, so that clients see them immediately. */
   readonly #board: FailureBoard;
   #data: NodeDirectories | undefined;
   readonly #access: Access | undefined;
@@ -92,14 +103,17 @@ export class Assembly implements AsyncDisposable {
   #isRefused = false;
   readonly #capacity: LogCapacity;
   readonly #budget: ClientPort['budget'];
-  /** Machines of which `#warnUnversioned` has spoken. */
+  /** The custom state machines that `#warnUnversioned` has already warned about. */
   readonly #unversioned = new Set<string>();
   #hosts: readonly Host[] = [];
   #shared: SharedParts | undefined;
   #exit: Disposable | undefined;
   #disposal: Promise<void> | undefined;
 
-  /** `leaderId` is asked when a fault says "the leader". Without `access` it has no gateway. */
+  /**
+   * `leaderId` looks up the current leader when a fault targets "the leader". `access` determines
+   * which processes may connect to the gateway. Without it, the cluster has no gateway.
+   */
   constructor(options: ResolvedOptions, leaderId: () => NodeId | undefined, access?: Access) {
     this.#access = access;
     this.options = withStoredCodec(options);
@@ -110,7 +124,7 @@ export class Assembly implements AsyncDisposable {
       intensity: options.restart.intensity,
       periodMs: options.restart.periodMs,
       backoff: { initialMs: 10, factor: 2, maxMs: 1000 },
-      // The router takes the last id.
+      // The extra id is for the router, which carries the messages of links that have a fault.
       actorsMax: actorsMax + 1,
       linkOptions: { bulkBytes: bulkBytesOf(this.#capacity) },
     });
@@ -129,7 +143,8 @@ export class Assembly implements AsyncDisposable {
       onInstalled: (name) => this.emit({ kind: 'fault-installed', name, at: systemClock.nowMs() }),
       onHealed: (name) => this.emit({ kind: 'fault-healed', name, at: systemClock.nowMs() }),
     });
-    // Not in the port: a program may keep that after the close.
+    // A client receives the nodes' store memories when it connects, not as part of its port,
+    // because the application may keep a port after the cluster has closed.
     this.supervisor.guestDataOf = (actor) => this.members.stores.subscribe(actor);
     this.supervisor.peersOfGuests = () => this.members.table.actors;
     this.supervisor.checkGuestName = (name) => this.members.checkClientName(name);
@@ -145,7 +160,7 @@ export class Assembly implements AsyncDisposable {
     const onceWarning = new OnceWarning(options);
     this.supervisor.messenger.onReceive((delivered) => {
       const notice = delivered.message as NodeNotice;
-      // A removed node may have spoken just before its end.
+      // Ignore a notice that a removed node sent just before it stopped.
       if ('nodeId' in notice && !this.members.table.withId(notice.nodeId)) return;
       if (notice.kind.startsWith('operator-')) this.onOperator?.(delivered);
       else if (notice.kind === 'leadership') this.elections.hear(notice);
@@ -159,19 +174,19 @@ export class Assembly implements AsyncDisposable {
     });
   }
 
-  /** The time for the limits of waits. Slow motion slows it down. */
+  /** The clock that timeouts are measured on. It runs slower in slow motion. */
   get clock(): Clock {
     return this.supervisor.space.clock.forLimits;
   }
 
-  /** The codec that an export records. Absent: the data came without one, so it is not known. */
+  /** The codec to record in an export, or `undefined` if the existing data did not name one. */
   get codec(): CodecName | undefined {
     if (this.#data !== undefined) return this.#data.codec;
     const { statedCodec, codec, restoreFrom } = this.options;
     return restoreFrom === undefined ? codec : statedCodec;
   }
 
-  /** Undefined without a `dataDir`. */
+  /** The nodes' data directories, or `undefined` without a `dataDir`. */
   get data(): NodeDirectories | undefined {
     return this.#data;
   }
@@ -180,7 +195,7 @@ export class Assembly implements AsyncDisposable {
     return this.#gateway;
   }
 
-  /** Aborted when the cluster closes: ends every wait. */
+  /** Aborted when the cluster starts to close, which cancels every pending wait. */
   get closing(): AbortSignal {
     return this.#closing.signal;
   }
@@ -196,19 +211,22 @@ export class Assembly implements AsyncDisposable {
     this.events.emit(event);
   }
 
-  /** A leader has said which configuration it counts with. */
+  /** Records the configuration that a leader reported, and emits an event if it has changed. */
   noteConfiguration(reported: ReportedMembership): void {
     if (!this.members.noteConfiguration(reported)) return;
     const { configuration } = reported;
     this.emit({ kind: 'configuration-changed', configuration, at: systemClock.nowMs() });
   }
 
-  /** Call it after `start` has begun. */
+  /**
+   * Returns the specification from which the supervisor starts a node. Requires the shared parts
+   * that `start` creates.
+   */
   specOf(node: MemberNode): ChildSpec {
     return specOf(node, this.#shared as SharedParts, this.options);
   }
 
-  /** The node is about to be removed. */
+  /** Discards the recorded failure and the disk faults of a node that is about to be removed. */
   forgetFailures(nodeId: NodeId): void {
     this.#board.clear(nodeId);
     this.failures.delete(nodeId);
@@ -253,7 +271,7 @@ export class Assembly implements AsyncDisposable {
       this.#gateway?.start(this.#data?.clusterId ?? '', inheritance);
     const isNeeded = this.#gateway?.isNeededAtOnce;
     const starting = startNodes(this.options, worker, () => [
-      // The nodes start first, because they take longest.
+      // Start the nodes before the gateway, because they take longer.
       ...nodes.map((node) => this.supervisor[autostart ? 'start' : 'prepare'](this.specOf(node))),
       isNeeded && listen(),
     ]);
@@ -264,7 +282,10 @@ export class Assembly implements AsyncDisposable {
     if (!isNeeded) listen()?.catch(() => undefined);
   }
 
-  /** Waits until the nodes have what the last run has left. */
+  /**
+   * Checks that a majority can serve. Unless the cluster is new and in memory, also triggers the
+   * first election and waits while the nodes replay a long log from the previous run.
+   */
   async #catchUp(): Promise<void> {
     const { nodes } = this.members;
     const { dataDir, machines } = this.options;
@@ -275,7 +296,7 @@ export class Assembly implements AsyncDisposable {
     await waitForReplay(() => nodes.map((node) => node.gauges()), systemClock);
   }
 
-  /** The start has failed. Closing takes back what it has written to the disk. */
+  /** Marks the start as failed, so that `close` rolls back what the start wrote to disk. */
   refuse(error: unknown): void {
     this.#isRefused = true;
     this.#data?.refuse(error, { hadPeers: this.#gateway?.isNeededAtOnce === true });
@@ -296,8 +317,8 @@ export class Assembly implements AsyncDisposable {
   }
 
   /**
-   * Restarts the nodes that run, and starts the others. If a node cannot serve, rejects with the
-   * reason, after the starts of all others have ended.
+   * Restarts the given nodes, or starts them if they are down. If a node cannot serve, rejects with
+   * its error once all the other starts have finished.
    */
   async restart(ids: readonly NodeId[]): Promise<void> {
     for (const id of ids) {
@@ -305,7 +326,7 @@ export class Assembly implements AsyncDisposable {
       if (this.failures.has(id) || this.#data?.hasVoidClaim(id)) await this.#data?.retry(id);
     }
     const starts = await allSettled(ids.map((id) => this.supervisor.restart(id)));
-    // A change of members may have removed some of them meanwhile.
+    // A membership change may have removed some of these nodes in the meantime.
     const { table, leaving } = this.members;
     const staying = ids.filter((id) => table.withId(id) !== undefined && !leaving.has(id));
     for (const [at, start] of starts.entries()) {
@@ -324,8 +345,8 @@ export class Assembly implements AsyncDisposable {
   }
 
   /**
-   * Asks nodes whether their storage and their state machine let them serve. Resolves to the errors
-   * of those that cannot.
+   * Checks whether each node could open its storage and its state machines, and stops the nodes
+   * that could not. Resolves to their errors.
    */
   async #refusalsOf(ids: readonly NodeId[]): Promise<Map<NodeId, Error>> {
     const refusals = await Promise.all(
@@ -345,7 +366,10 @@ export class Assembly implements AsyncDisposable {
     return new Map(refusals.flat());
   }
 
-  /** Resolves to whether the node has a disk. Rejects with `RAFT_NODE_DOWN`. */
+  /**
+   * Injects faults into a node's disk. Resolves to false if the node has no disk. Rejects with
+   * `RAFT_NODE_DOWN`.
+   */
   async failDisk(nodeId: NodeId, faults: DiskFaults): Promise<boolean> {
     const child = this.supervisor.child(nodeId);
     const { incarnation } = child;
@@ -354,7 +378,7 @@ export class Assembly implements AsyncDisposable {
     try {
       if (!(await child.call('failDisk', [faults]))) return false;
     } catch (error) {
-      // A disk that fails at once may end its node before the answer is heard.
+      // A fault that strikes immediately may stop the node before its response arrives.
       if (hadFailed || !hasFailed()) throw error;
     }
     const { seed: _, ...kinds } = faults;
@@ -378,7 +402,10 @@ export class Assembly implements AsyncDisposable {
     this.#onStorageFailure({ nodeId, incarnation, error: packError(error) });
   }
 
-  /** Ends a node that cannot rely on its disk. It does not restart by itself. */
+  /**
+   * Records and reports a storage failure, and stops the node. The node is not restarted
+   * automatically.
+   */
   #onStorageFailure(notice: Omit<StorageNotice, 'kind'>): void {
     const { nodeId, incarnation } = notice;
     if (this.failures.get(nodeId)?.incarnation === incarnation) return;
@@ -393,8 +420,8 @@ export class Assembly implements AsyncDisposable {
   }
 
   /**
-   * Ends a node only once it is ready, so that the caller of the start hears of the disk, not of a
-   * death.
+   * Stops a node whose storage has failed, but only once the node is ready. That way, the caller
+   * who started the node gets the storage error instead of a report that its thread died.
    */
   #endIfFailed(nodeId: NodeId): void {
     const { state, incarnation } = this.supervisor.child(nodeId);
@@ -403,6 +430,7 @@ export class Assembly implements AsyncDisposable {
     void this.supervisor.crash(nodeId, { restart: false });
   }
 
+  /** Creates a port: the plain data with which any thread can open a client of this cluster. */
   openPort(given?: PortOptions): ClientPort {
     const { memoryReads, resendMs } = checkCallbackOptions(portOptions, given);
     this.assertOpen();

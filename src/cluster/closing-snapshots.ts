@@ -1,6 +1,14 @@
 /**
- * Nodes stop one after the other, each with little time to save. First they save together, and
- * learn which of their files none of them needs any more.
+ * Makes the nodes of an on-disk cluster save their snapshots just before the cluster closes.
+ *
+ * The supervisor stops nodes one at a time and gives each very little time to save. This step runs
+ * first, so that all nodes can save concurrently:
+ *
+ * 1. Nodes with a versioned custom state machine are sealed: they stop accepting writes and report
+ *    where their log ends.
+ * 2. Every node saves a snapshot, if that is worthwhile.
+ * 3. If all nodes responded, each is told the index that all of them have committed, so that it can
+ *    drop the files that no node needs any more.
  */
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { allSettled } from '../base/runtime/promises.js';
@@ -15,7 +23,10 @@ interface ClosingCluster {
   readonly options: ResolvedOptions;
 }
 
-/** Never rejects: a node that is down, or does not answer, has it all in its log. */
+/**
+ * Runs the steps above. Never rejects, because a node that is down or does not respond can still
+ * recover its state from its log.
+ */
 export async function saveBeforeClose(cluster: ClosingCluster): Promise<void> {
   const { members, options } = cluster;
   if (options.dataDir === undefined) return;
@@ -23,18 +34,22 @@ export async function saveBeforeClose(cluster: ClosingCluster): Promise<void> {
   const hasMachines = Object.keys(options.machines).length > 0;
   const ends = hasMachines ? await askAll(cluster, ['seal']) : [];
   const sealed = ends.filter((end) => end !== undefined);
-  // The next version of a machine can restore a snapshot, but may not replay the log.
+  // The next version of a custom state machine can restore a snapshot, but may be unable to replay
+  // this log. A sealed node must therefore save everything, and gets a longer timeout.
   const [order, timeoutMs] =
     sealed.length > 0
       ? [{ index: Math.max(...sealed) }, options.startTimeoutMs]
       : [{ index: Math.max(...commitIndexes()), limitMs: savingMsMax }, savingMsMax];
   const answers = await askAll(cluster, ['saveAtClose', order], timeoutMs);
-  // A cluster that lacks a node keeps all that could help it back.
+  // If a node is missing, the others keep all the files that it may need to catch up.
   if (answers.length < members.nodes.length) return;
   await askAll(cluster, ['shrinkAtClose', Math.min(...commitIndexes())]);
 }
 
-/** The answers of the nodes that give one. */
+/**
+ * Calls a method on every node that is not paused, and returns the results of the calls that
+ * succeed.
+ */
 async function askAll<Name extends keyof NodeCalls>(
   { supervisor, members }: ClosingCluster,
   [name, ...args]: NodeCall<Name>,

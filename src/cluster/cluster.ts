@@ -1,5 +1,21 @@
 /**
- * The live cluster: nodes on worker threads, the network between them, and a client beside them.
+ * The `Cluster` class, which `createCluster` returns: a Raft cluster inside this process, with its
+ * nodes on worker threads and a client on the application's thread.
+ *
+ * `Cluster` is the facade of this module, and delegates every method to one of these parts:
+ *
+ * - `EmbeddedClient` sends reads and writes directly to the nodes, through shared memory.
+ * - `Assembly` (`assembly.ts`) owns the supervisor, the nodes' threads and the events.
+ * - `ClusterObserver` and `Waits` report the state of the nodes and wait for it to change.
+ * - `membership/` adds and removes nodes, `faults/` injects faults, and `backups/` exports and
+ *   restores the state.
+ *
+ * To start a cluster, `createCluster` validates the options (`options.ts`), completes them from the
+ * data directory (`directories/`), and builds the parts (`opening.ts`). The nodes then publish
+ * their state in shared memory, and report events such as elections to the `Assembly`.
+ *
+ * Other processes reach the cluster through a gateway thread. `shared/` opens a store that several
+ * processes share, and `operators/` serves CLI commands that inspect or change a running cluster.
  */
 
 import { inspect } from 'node:util';
@@ -45,7 +61,11 @@ import { type ClusterParts, type Listing, startParts } from './opening.js';
 import type { ResolvedOptions } from './options.js';
 import { type LeaderOptions, Waits } from './waits.js';
 
-/** A running cluster. Closing it settles every request, stops every thread and frees everything. */
+/**
+ * A running Raft cluster, with methods to use, inspect and reconfigure its store.
+ *
+ * Closing the cluster settles every pending request, stops every thread and frees all resources.
+ */
 export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisposable {
   readonly #assembly: Assembly;
   readonly #client: EmbeddedClient;
@@ -63,7 +83,7 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     this.#nodeFaults = new NodeFaults({ assembly, observer, waits: this.#waits });
   }
 
-  /** @internal Programs use `createCluster`. */
+  /** @internal Applications use `createCluster` instead. */
   static async open(
     options: ResolvedOptions,
     access: Access = 'private',
@@ -74,7 +94,8 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
 
   // ── the store ──
 
-  // `get` and `set` are written out, because the general form slows down the quickest calls.
+  // `get` and `set` forward directly, because the generic `#method` wrapper slows down the fastest
+  // calls.
   readonly get: Client['get'] = (key, options) => this.#client.get(key, options);
   readonly peek: Client['peek'] = this.#method('peek');
   readonly has: Client['has'] = this.#method('has');
@@ -103,16 +124,17 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   readonly compact: Client['compact'] = this.#method('compact');
   readonly info: Required<Client>['info'] = () => this.#client.info();
   /**
-   * A custom state machine, by its name in `createCluster({ machines })`. Throws
-   * `RAFT_WRONG_MACHINE` if the cluster has none of that name. The `stateMachine` has the name `''`.
+   * Returns a custom state machine by its name in `createCluster({ machines })`. Throws
+   * `RAFT_WRONG_MACHINE` if the cluster has none of that name. The `stateMachine` option has the
+   * name `''`.
    *
    * With a type argument, as in `machine<typeof import('./ledger.js')>('ledger')`, commands,
-   * questions and results have the types of that machine.
+   * queries and results have the types of that state machine.
    */
   readonly machine: Client['machine'] = this.#method('machine');
-  /** Sends a command to the machine of the option `stateMachine`. */
+  /** Submits a command to the state machine set by the `stateMachine` option. */
   readonly submit: Client['submit'] = this.#method('submit');
-  /** Queries the machine of the option `stateMachine`. */
+  /** Queries the state machine set by the `stateMachine` option. */
   readonly query: Client['query'] = this.#method('query');
 
   /** The client on the thread that created the cluster. */
@@ -123,8 +145,8 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   /** @hidden Makes the method assignable to any callback type. No direct call matches `never`. */
   port(this: never, ignored?: PassedOn): Promise<ClientPort>;
   /**
-   * A port for `connect` in any thread of the process. It is plain data: send it as often as you
-   * like, it costs nothing until a thread opens it.
+   * Creates a port that any thread of the process can pass to `connect`. A port is plain data: you
+   * can send it as often as you like, and it uses no resources until a thread opens it.
    *
    * The method can be used as a callback, as in `names.map(cluster.port, cluster)`. It ignores an
    * argument that contains neither an option nor a misspelling of one.
@@ -141,61 +163,74 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     return this.#assembly.options;
   }
 
-  /** The names of all nodes, whether they run or not. */
+  /** The names of all nodes, including those that are down. */
   get nodes(): readonly NodeId[] {
     return [...this.#assembly.members.table.ids];
   }
 
-  /** The running leader of the newest term; `undefined` while there is none. */
+  /** The running leader with the highest term, or `undefined` while there is none. */
   get leaderId(): NodeId | undefined {
     return this.status().leaderId;
   }
 
-  /** The state of all nodes. It costs them nothing, and works for nodes that are paused or dead. */
+  /**
+   * Returns the current state of all nodes. The state is read from shared memory, so the call puts
+   * no load on the nodes and also works for nodes that are paused or down.
+   */
   status(): ClusterStatus {
     return this.#observer.status();
   }
 
-  /** The faults of the network that are in force, oldest first. */
+  /** The network faults that are currently installed, oldest first. */
   get faults(): readonly Fault[] {
     return this.#assembly.networkFaults.all;
   }
 
-  /** How many messages and bytes went from node to node so far. It costs the nodes nothing. */
+  /**
+   * Returns the number of messages and bytes sent so far between each pair of nodes. The call puts
+   * no load on the nodes.
+   */
   traffic(): LinkTraffic[] {
     return this.#observer.traffic();
   }
 
-  /** All counters. A node that does not answer at once lacks those that only it knows. */
+  /**
+   * Collects the counters of the cluster and its nodes. If a node does not respond promptly, the
+   * counters that only it knows are omitted.
+   */
   metrics(): Promise<ClusterMetrics> {
     return this.#observer.metrics();
   }
 
-  /** The metrics as text for Prometheus. Send it as `text/plain; version=0.0.4`. */
+  /**
+   * Returns the metrics in the Prometheus text format. Serve them as `text/plain; version=0.0.4`.
+   */
   prometheus(): Promise<string> {
     return this.#observer.prometheus();
   }
 
-  /** What `console.log(cluster)` prints. */
+  /** Returns the summary that `console.log(cluster)` prints. */
   toString(): string {
     return this.#observer.describe();
   }
 
-  /** Asks a node for a hash of its state. Rejects with `RAFT_NODE_DOWN`. */
+  /** Requests a hash of a node's state. Rejects with `RAFT_NODE_DOWN`. */
   inspect(node: NodeId, options: WaitOptions = {}): Promise<Inspection> {
     return this.#observer.inspect(node, options);
   }
 
   /**
-   * The leases that a node knows, each with its remaining TTL in ms. A lease whose thread lives has
-   * its full TTL. Keys with the same deadline count as one lease. Rejects with `RAFT_NODE_DOWN`.
+   * Lists the leases known to a node, each with its remaining TTL in ms. A lease whose owning
+   * thread is alive reports its full TTL. Keys with the same expiry time count as one lease.
+   * Rejects with `RAFT_NODE_DOWN`.
    */
   leases(node: NodeId, options: WaitOptions = {}): Promise<ReadonlyMap<LeaseId, number>> {
     return this.#observer.leases(node, options);
   }
 
   /**
-   * The last entries of a node's log, each in a few words. Rejects with `RAFT_NODE_DOWN`.
+   * Returns a short summary of each of the last entries in a node's log. Rejects with
+   * `RAFT_NODE_DOWN`.
    */
   log(
     node: NodeId,
@@ -208,15 +243,15 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * How long the turns of a node took since the last call. A turn is one uninterrupted batch of
-   * work. The first call starts the measurement, whose timer then wakes the thread of the node
-   * every ms. Rejects with `RAFT_NODE_DOWN`.
+   * Reports how long a node's loop iterations took since the previous call. An iteration, or turn,
+   * is one uninterrupted batch of work. The first call starts the measurement, whose timer then
+   * wakes the node's thread every millisecond. Rejects with `RAFT_NODE_DOWN`.
    */
   turns(node: NodeId, options: WaitOptions = {}): Promise<TurnReport> {
     return this.#observer.turns(node, options);
   }
 
-  /** @internal For the dashboard. */
+  /** @internal Gives the dashboard access to the nodes' reports. */
   get reports(): Pick<ClusterObserver, 'report'> {
     return this.#observer;
   }
@@ -224,21 +259,21 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   // ── waits ──
 
   /**
-   * Resolves to the leader as soon as there is one. Rejects with `RAFT_UNKNOWN_NODE`, and as
-   * `WaitOptions` say.
+   * Resolves to the name of the leader as soon as there is one. Rejects with `RAFT_UNKNOWN_NODE`,
+   * or as described in `WaitOptions`.
    */
   waitForLeader(options: LeaderOptions = {}): Promise<NodeId> {
     return this.#waits.waitForLeader(options);
   }
 
   /**
-   * Resolves when nodes have applied the log up to `index`, 0 or more. Rejects with
-   * `RAFT_UNKNOWN_NODE`, and as `WaitOptions` say.
+   * Resolves when the nodes have applied the log up to `index`, which must be 0 or more. Rejects
+   * with `RAFT_UNKNOWN_NODE`, or as described in `WaitOptions`.
    */
   waitForApplied(
     index: number,
     options: WaitOptions & {
-      /** The nodes to wait for. Default: all nodes that run, at least one. */
+      /** The nodes to wait for. Default: all running nodes, at least one. */
       readonly nodes?: readonly NodeId[];
     } = {},
   ): Promise<void> {
@@ -246,16 +281,20 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Resolves when all running nodes have applied the same log, to the state that they share.
-   * It waits for nodes that are starting.
-   * Rejects with `RAFT_BROKEN_INVARIANT` when equally long logs led to different states, and as
-   * `WaitOptions` say.
+   * Waits until all running nodes have applied the same log. Resolves to their common index and
+   * state digest. Nodes that are still starting are waited for too.
+   *
+   * Rejects with `RAFT_BROKEN_INVARIANT` if logs of equal length led to different states, or as
+   * described in `WaitOptions`.
    */
   waitForConverged(options: WaitOptions = {}): Promise<Pick<Inspection, 'lastApplied' | 'digest'>> {
     return this.#waits.waitForConverged(options);
   }
 
-  /** @internal No type has it, but JavaScript programs of earlier releases could call it. */
+  /**
+   * @internal Omitted from the published types, but kept because JavaScript applications could call
+   * it in earlier releases.
+   */
   waitUntil<T>(what: string, limit: WaitLimit, look: () => T | undefined): Promise<T> {
     return this.#waits.until(what, limit, look);
   }
@@ -263,14 +302,14 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   // ── backup ──
 
   /**
-   * Writes the state of the running cluster to a file. It contains every write that was
-   * acknowledged before the call. `createCluster({ restoreFrom })` begins a new cluster of any size
-   * with it.
+   * Writes the state of the running cluster to a backup file. The file contains every write that
+   * was acknowledged before the call. Pass it to `createCluster({ restoreFrom })` to start a new
+   * cluster of any size from it.
    *
-   * The file appears atomically once it is complete and durable, and replaces an older one.
-   * Resolves to the last entry that it contains. Rejects with `RAFT_STORAGE_FAILED` if it cannot be
-   * written. No partial file remains. Can also reject with `RAFT_INVALID_OPTION`, or as a read
-   * does.
+   * The file appears atomically once it is complete and durable, and replaces an existing one. The
+   * result identifies the last log entry that it contains. Rejects with `RAFT_STORAGE_FAILED` if
+   * the file cannot be written, and leaves no partial file behind. Can also reject with
+   * `RAFT_INVALID_OPTION`, or for the same reasons as a read.
    */
   exportSnapshot(path: string, options: BackupOptions = {}): Promise<ExportedSnapshot> {
     const waitForLeader = (limit: WaitOptions): Promise<NodeId> => this.waitForLeader(limit);
@@ -279,16 +318,17 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Replaces all keys and custom machines by those of an exported file: on all nodes in the same
-   * revision, or not at all. Sessions stay, and so do keys that belong to a living thread, such as
-   * those of locks. The nodes do nothing else during the last step. For a million keys that takes
-   * seconds, and may cause an election.
+   * Replaces all keys and custom state machines with the contents of an exported file. The import
+   * takes effect on all nodes in the same revision, or not at all. Sessions are kept, and so are
+   * keys owned by a live thread, such as those of locks. The nodes do no other work during the last
+   * step, which takes seconds for a million keys and may cause an election.
    *
-   * Rejects for a bad file as `restoreFrom` does, and with `RAFT_STORAGE_FAILED` if it cannot be
-   * read. Rejects with `RAFT_OVERLOADED` if another import begins, or if the state and the file
-   * together exceed `storeBytesMax`. Can also reject as a write does.
+   * Rejects for an invalid file as `restoreFrom` does, and with `RAFT_STORAGE_FAILED` if the file
+   * cannot be read. Rejects with `RAFT_OVERLOADED` if another import starts, or if the current
+   * state and the file together exceed `storeBytesMax`. Can also reject for the same reasons as a
+   * write.
    *
-   * @deprecated Use `createCluster({ restoreFrom })`, which needs no room for two states.
+   * @deprecated Use `createCluster({ restoreFrom })`, which does not need space for two states.
    */
   async importSnapshot(path: string, options: BackupOptions = {}): Promise<ImportedSnapshot> {
     return await importSnapshot({ client: this.#client, options: this.options }, path, options);
@@ -297,12 +337,14 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   // ── members ──
 
   /**
-   * Starts a new node, and resolves to its name when it has caught up and votes. A `learner` does
-   * not have to catch up. The default name is `n` and the next number.
+   * Adds a node, and resolves to its name once it has caught up and become a voter. With `learner`,
+   * the call does not wait for the node to catch up. The default name is `n` followed by the next
+   * number.
    *
-   * A failed membership change has the outcome `rejected` or `unknown`, like a write. It rejects
-   * with `RAFT_CHANGE_IN_PROGRESS` during another one, with `RAFT_NO_QUORUM` if the old or the new
-   * voters have no majority, with `RAFT_INVALID_OPTION`, and as `ChangeLimit` says.
+   * Like a failed write, a failed membership change has the outcome `rejected` or `unknown`. The
+   * call rejects with `RAFT_CHANGE_IN_PROGRESS` while another change is running, with
+   * `RAFT_NO_QUORUM` if the old or the new voters have no majority, with `RAFT_INVALID_OPTION`, or
+   * as described in `ChangeLimit`.
    */
   addNode(name?: string, options?: AddNodeOptions): Promise<NodeId> {
     return this.#changes.addNode(name, options);
@@ -314,24 +356,26 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Removes these nodes permanently, deletes their data, and resolves to their names. A leader
-   * hands over first. Rejects with `RAFT_UNKNOWN_NODE`, and as `addNode` does.
+   * Removes the selected nodes permanently, deletes their data, and resolves to their names. A
+   * leader transfers leadership before it is removed. Rejects with `RAFT_UNKNOWN_NODE`, or as
+   * `addNode` does.
    */
   removeNode(who: Selector, options?: ChangeLimit): Promise<NodeId[]> {
     return this.#changes.removeNode(who, options);
   }
 
   /**
-   * Replaces one node by a new one. The old node may be down or have lost its disk. Resolves to the
-   * new name. Rejects as `removeNode` does.
+   * Replaces one node with a new one, and resolves to the new node's name. The old node may be down
+   * or have lost its disk. Rejects as `removeNode` does.
    */
   replaceNode(who: Selector, options?: ReplaceNodeOptions): Promise<NodeId> {
     return this.#changes.replaceNode(who, options);
   }
 
   /**
-   * Adds or removes voters in one change until there are `size`, 1 to 9, and resolves to them.
-   * Nodes that are down go first, and the leader last. Rejects as `addNode` does.
+   * Adds or removes voters in a single change until there are `size` of them, 1 to 9. Resolves to
+   * the resulting voters. Nodes that are down are removed first, and the leader last. Rejects as
+   * `addNode` does.
    */
   resize(size: number, options?: ChangeLimit): Promise<NodeId[]> {
     return this.#changes.resize(size, options);
@@ -340,8 +384,8 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   // ── leadership and faults ──
 
   /**
-   * Transfers leadership, and resolves when `to` leads. Rejects with `RAFT_UNKNOWN_NODE`, and as
-   * `WaitOptions` say.
+   * Transfers leadership, and resolves when `to` is the leader. Rejects with `RAFT_UNKNOWN_NODE`,
+   * or as described in `WaitOptions`.
    */
   transferLeadership(to: NodeId, options: WaitOptions = {}): Promise<void> {
     const parts = { assembly: this.#assembly, observer: this.#observer, waits: this.#waits };
@@ -349,28 +393,32 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Kills the threads of these nodes at any instruction, and resolves to the names of the nodes
-   * when the threads are gone.
+   * Kills the threads of the selected nodes, at whatever instruction they are executing. Resolves
+   * to the names of the nodes once the threads have exited.
    *
-   * If `who` needs a leader during an election, `crash`, `restart`, `pause` and `disk` wait for it.
-   * They reject with `RAFT_NO_LEADER` if none can be elected, or after `requestTimeoutMs`.
+   * If `who` refers to the leader during an election, `crash`, `restart`, `pause` and `disk` wait
+   * for the new leader. They reject with `RAFT_NO_LEADER` if none can be elected, or after
+   * `requestTimeoutMs`.
    */
   crash(who: Selector, options: CrashOptions = {}): Promise<NodeId[]> {
     return this.#nodeFaults.crash(who, options);
   }
 
   /**
-   * Starts the nodes that are down, and restarts those that run. Resolves when all are ready.
+   * Starts the selected nodes that are down, and restarts those that are running. Resolves when all
+   * of them are ready.
    *
    * Rejects with `RAFT_STORAGE_LOST`, `RAFT_STORAGE_CORRUPT`, `RAFT_STORAGE_FAILED`,
-   * `RAFT_WRONG_MACHINE` or `RAFT_MACHINE_FAILED` if one of them cannot serve; the others run then.
+   * `RAFT_WRONG_MACHINE` or `RAFT_MACHINE_FAILED` if one of them cannot serve. The others are still
+   * started.
    */
   restart(who: Selector): Promise<NodeId[]> {
     return this.#nodeFaults.restart(who);
   }
 
   /**
-   * Pauses these nodes as SIGSTOP would, and resolves when they have stopped. Their messages wait.
+   * Pauses the selected nodes as SIGSTOP would, and resolves when they have stopped. Messages to a
+   * paused node are queued.
    */
   pause(who: Selector): Promise<NodeId[]> {
     return this.#nodeFaults.pause(who);
@@ -381,13 +429,13 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     return this.#nodeFaults.resume(who);
   }
 
-  /** Cuts links between nodes. A client still reaches every node, unless the shape names it. */
+  /** Cuts links between nodes. Clients can still reach every node, unless the shape names them. */
   partition(shape: WithClients<PartitionShape>, options?: PartitionOptions): Fault {
     this.#assembly.assertOpen();
     return this.#assembly.networkFaults.partition(shape, options);
   }
 
-  /** Cuts these nodes and clients off from all other nodes, each by itself. */
+  /** Cuts each of the selected nodes and clients off from all other nodes. */
   isolate(who: OrClient<Selector>, options?: PartitionOptions): Fault {
     this.#assembly.assertOpen();
     const shape = { kind: 'isolate', nodes: who } as const;
@@ -400,41 +448,43 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     return this.#assembly.networkFaults.link(options);
   }
 
-  /** Installs one rule of the network. */
+  /** Installs a single network fault rule. */
   rule(rule: WithClients<Rule>): Fault {
     this.#assembly.assertOpen();
     return this.#assembly.networkFaults.rule(rule);
   }
 
   /**
-   * Revokes all leases and locks of a client, and cancels its waits for locks. Resolves when the
-   * nodes have done so. The client finds out by itself. Rejects with `RAFT_UNKNOWN_NODE`, and as
-   * `WaitOptions` say; after a timeout they still end as soon as there is a leader.
+   * Revokes all leases and locks of a client, and cancels its pending lock requests. Resolves when
+   * the nodes have done so. The client detects the revocation automatically.
+   *
+   * Rejects with `RAFT_UNKNOWN_NODE`, or as described in `WaitOptions`. After a timeout, the leases
+   * are still revoked as soon as there is a leader.
    */
   endLeases(client: Client | string, options: WaitOptions = {}): Promise<void> {
     return endLeases({ assembly: this.#assembly, observer: this.#observer }, client, options);
   }
 
   /**
-   * Shows the cluster in slow motion, until the result is disposed: each message between two nodes
-   * takes `hopMs`, from 0 to 60,000. All clocks of the cluster run slower, too, also those of its
-   * clients. So the leader stays, and timeouts and leases last longer. Another call replaces this
-   * one. `heal` does not end it.
+   * Runs the cluster in slow motion until the returned handle is disposed. Each message between two
+   * nodes takes `hopMs`, from 0 to 60,000. All clocks of the cluster and its clients slow down too,
+   * so the leader keeps its role, and timeouts and leases last longer. A later call replaces this
+   * one. `heal` does not end slow motion.
    */
   slowMotion(options: SlowMotionOptions): Disposable {
     this.#assembly.assertOpen();
     return this.#assembly.networkFaults.slowMotion(options);
   }
 
-  /** How long a message needs in slow motion. 0: the cluster runs in real time. */
+  /** How long a message takes in slow motion, in ms, or 0 if the cluster runs in real time. */
   get hopMs(): number {
     return this.#assembly.networkFaults.hopMs;
   }
 
   /**
-   * Calls `viewer` with each message between two nodes whose link has a fault or is in slow motion,
-   * until disposed. `record` must be read before `viewer` returns. Other messages go from thread to
-   * thread, and nobody sees them.
+   * Calls `viewer` for each message between nodes on a faulty or slow-motion link. Dispose the
+   * returned handle to stop. Read the message's `record` before `viewer` returns. Messages on other
+   * links go directly from thread to thread and cannot be observed.
    */
   onMessage(viewer: (message: SeenMessage) => void): Disposable {
     this.#assembly.assertOpen();
@@ -442,15 +492,15 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     return this.#assembly.networkFaults.onMessage(viewer);
   }
 
-  /** The messages between nodes that are held back now, oldest first. */
+  /** Returns the messages between nodes that faults are currently holding back, oldest first. */
   held(): HeldMessage[] {
     return this.#assembly.networkFaults.held();
   }
 
   /**
-   * Delivers a handcrafted message to a node, bypassing every rule and partition. It may break
-   * guarantees that hold between honest nodes. Returns false, and does nothing, for a type that
-   * nodes do not know and for a node that is down. Throws `RAFT_INVALID_OPTION` for invalid fields,
+   * Delivers a handcrafted message to a node, bypassing every rule and partition. The message may
+   * break guarantees that hold between honest nodes. Returns false, and does nothing, if the
+   * message type is unknown or the node is down. Throws `RAFT_INVALID_OPTION` for invalid fields,
    * `RAFT_UNKNOWN_NODE`, and `RAFT_OVERLOADED` when the node's mailbox is full.
    */
   inject(message: InjectedMessage): boolean {
@@ -465,11 +515,12 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Makes the disks of these nodes fail: `EIO`, a full disk, flipped bits, misdirected writes,
-   * stalls. `{}` repairs them. A fault lasts until the node starts again. Resolves to the nodes.
+   * Injects faults into the disks of the selected nodes, and resolves to their names. The faults
+   * are `EIO`, a full disk, flipped bits, misdirected writes and stalls. Pass `{}` to repair the
+   * disks. A fault lasts until the node starts again.
    *
-   * Rejects with `RAFT_INVALID_OPTION` if the cluster keeps its data in memory and for invalid
-   * faults, and with `RAFT_NODE_DOWN` for a node that is down.
+   * Rejects with `RAFT_INVALID_OPTION` if the cluster keeps its data in memory or the faults are
+   * invalid, and with `RAFT_NODE_DOWN` for a node that is down.
    */
   disk(who: Selector, faults: DiskFaults): Promise<NodeId[]> {
     return this.#nodeFaults.disk(who, faults);
@@ -495,7 +546,7 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     return this.#assembly.events.once(kind, options);
   }
 
-  // ── the end ──
+  // ── lifecycle ──
 
   unref(): this {
     this.#client.unref();
@@ -517,7 +568,7 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     return this.close();
   }
 
-  /** Passes a call on to the client. */
+  /** Creates a function that forwards calls to the client's method of this name. */
   #method<Name extends keyof Client>(name: Name): Client[Name] {
     const call = (...args: unknown[]): unknown => {
       const client = this.#client;

@@ -1,8 +1,15 @@
 /**
- * The supervisor's side of the corruption check: it compares the digests of the nodes, reports a
- * difference, and stops a node that differs from the majority for good.
+ * Detects nodes whose replicated state has diverged from the rest of the cluster.
  *
- * Without a majority for one state nobody knows which is right, and no node is stopped.
+ * Each node periodically reports a digest (hash) of its state at a log index. The monitor, which
+ * runs on the supervisor's thread, compares the digests for each index:
+ *
+ * - A node that differs from a majority is "outvoted". It is stopped permanently, and its directory
+ *   is marked so that no later start uses it.
+ * - If the nodes differ and no state has a majority, they are "disputed". Nobody can tell which
+ *   state is right, so the nodes are reported but keep running.
+ *
+ * Both cases emit a `node-diverged` event.
  */
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { RaftError } from '../base/errors.js';
@@ -28,31 +35,35 @@ interface MonitoredCluster {
 }
 
 export class CorruptionMonitor {
-  /** When the nodes compute digests. */
+  /** The schedule on which the nodes compute digests, or `undefined` if the check is disabled. */
   readonly schedule: ReplicaLimits['corruptionCheck'];
-  /** Indexes at which the digests of several nodes were compared, and the newest of them. */
+  /**
+   * The number of log indexes at which several nodes' digests were compared. `#checkedIndex` is the
+   * latest of these.
+   */
   checks = 0;
   #checkedIndex = 0;
-  /** Resolves when the nodes that were outvoted have ended, and their directories say so. */
+  /** Resolves when all outvoted nodes have stopped and their directories have been marked. */
   settled: Promise<unknown> = Promise.resolve();
   readonly #cluster: MonitoredCluster;
   readonly #tally = new DigestTally();
   readonly #refusals = new WeakMap<MemberNode, unknown>();
-  /** The index from which on nodes have differed without a majority. */
+  /** The first index of the current run of checks in which no state had a majority. */
   #disputedSince: number | undefined;
 
-  /** `intervalMs` is 0 for no check. */
+  /** An `intervalMs` of 0 disables the check. */
   constructor(cluster: MonitoredCluster, intervalMs: number) {
     this.#cluster = cluster;
     const sinceMs = cluster.supervisor.space.clock.nowMs();
     this.schedule = intervalMs === 0 ? undefined : { intervalMs, sinceMs };
   }
 
-  /** Why this node must not start again, if it was outvoted. */
+  /** Returns the error that keeps an outvoted node from starting again, or `undefined`. */
   refusalOf(node: MemberNode): unknown {
     return this.#refusals.get(node);
   }
 
+  /** Handles a digest that a node reported, and acts on the comparison at its index. */
   hear(notice: DigestNotice): void {
     const { members, closing } = this.#cluster;
     if (closing.aborted) return;
@@ -71,7 +82,10 @@ export class CorruptionMonitor {
     else this.#noteDispute(disputed, index);
   }
 
-  /** A node that runs may still make a majority, so it gets time until the next check. */
+  /**
+   * Reports nodes that differ without a majority. If a running node has yet to send its digest, it
+   * may still complete a majority, so the report is put off until the next check.
+   */
   #noteDispute(disputed: readonly NodeId[], index: number): void {
     const { members, supervisor } = this.#cluster;
     this.#disputedSince ??= index;
@@ -86,7 +100,7 @@ export class CorruptionMonitor {
     }
   }
 
-  /** Those that still exist, and were not stopped. */
+  /** Returns the nodes with these ids that are still members and have not been outvoted. */
   #nodes(ids: readonly NodeId[]): MemberNode[] {
     const { nodes } = this.#cluster.members;
     return nodes.filter((node) => ids.includes(node.id) && !this.#refusals.has(node));
@@ -102,13 +116,13 @@ export class CorruptionMonitor {
     this.#cluster.fail(nodeId, error);
     const end = async (): Promise<void> => {
       await supervisor.crash(nodeId, { restart: false });
-      // It may have published more in its last turn.
+      // The node may have published its state again in its last loop iteration.
       withdrawState(memory);
       const at = systemClock.nowMs();
       this.#cluster.emit({ kind: 'node-diverged', nodeId, index, isStopped: true, at });
       await data?.markDiverged(nodeId, index);
     };
-    // If its disk takes no mark, the check after the next start finds the node again.
+    // If the mark cannot be written, the check will catch the node again after the next start.
     this.settled = Promise.allSettled([this.settled, end()]);
   }
 }

@@ -1,4 +1,10 @@
-/** The way from the options of a program to its cluster. */
+/**
+ * `createCluster`, the public function that starts a Raft cluster in this process.
+ *
+ * It validates the options and opens the cluster. If a CLI command holds the data directory, it
+ * first asks the command to release it. Inside a simulated test, it returns the simulator's store
+ * instead.
+ */
 
 import { copyOptions } from '../base/options/options.js';
 import { simulatedStore } from '../base/runtime/simulated.js';
@@ -8,18 +14,19 @@ import { type ClusterOptions, clusterOptions } from './options.js';
 import { openAfterCommands, refuseShared, warnInClusterWorker } from './other-processes.js';
 
 /**
- * Starts a cluster and resolves when all of its nodes run; the first leader is elected soon after
- * (`waitForLeader`), and requests made before wait for it.
+ * Starts a cluster, and resolves when all of its nodes are running. The first leader is elected
+ * soon afterwards (see `waitForLeader`), and requests made before then wait for it.
  *
- * Rejects with `RAFT_INVALID_OPTION` for a bad option, `RAFT_MACHINE_FAILED` for a state machine
- * that cannot be loaded and `RAFT_WORKER_FAILED` when a thread cannot start; then nothing is left
- * behind. It rejects with `RAFT_STORAGE_NEWER` for a `dataDir` of a later version, and changes
- * nothing in it. For a bad file in `restoreFrom` it rejects with `RAFT_SNAPSHOT_FOREIGN`,
- * `RAFT_SNAPSHOT_NEWER`, `RAFT_STORAGE_CORRUPT` or `RAFT_WRONG_MACHINE`, and makes no directory.
+ * Rejects with `RAFT_INVALID_OPTION` for an invalid option, `RAFT_MACHINE_FAILED` for a state
+ * machine that cannot be loaded, and `RAFT_WORKER_FAILED` if a thread cannot start. In these cases
+ * nothing is left behind. Rejects with `RAFT_STORAGE_NEWER`, without changing any file, if a later
+ * version wrote the `dataDir`. For an invalid `restoreFrom` file, rejects with
+ * `RAFT_SNAPSHOT_FOREIGN`, `RAFT_SNAPSHOT_NEWER`, `RAFT_STORAGE_CORRUPT` or `RAFT_WRONG_MACHINE`,
+ * and creates no directory.
  *
- * @example
- * await using cluster = await createCluster({ size: 3 });
- * await cluster.set('answer', 42);
+ * ```
+ * @@EX@@
+ * ```
  */
 export async function createCluster(options: ClusterOptions = {}): Promise<Cluster> {
   const simulated = simulatedStore<Cluster>(options);
@@ -30,7 +37,10 @@ export async function createCluster(options: ClusterOptions = {}): Promise<Clust
   return openWith(given, (own) => openAfterCommands(own, () => Cluster.open(own)));
 }
 
-/** A plain copy of the options of a cluster, and of `more`. Throws `RAFT_INVALID_OPTION`. */
+/**
+ * Copies the cluster options, plus the options named in `more`, into a plain object. Throws
+ * `RAFT_INVALID_OPTION`.
+ */
 export function copyClusterOptions<T extends ClusterOptions>(given: T, ...more: string[]): T {
   return copyOptions(given, [...Object.keys(clusterOptions), 'shared', ...more]);
 }

@@ -1,4 +1,12 @@
-/** What the supervisor has to do with elections: it reports them, and calls one after a death. */
+/**
+ * The supervisor's part in leader elections: it reports them, and triggers a fast failover.
+ *
+ * Nodes notify the supervisor of their role changes, which `Elections` turns into cluster events.
+ * Because all nodes run in one process, the supervisor also knows for certain when the leader's
+ * thread has exited. It then notifies the other nodes and makes one of them campaign immediately,
+ * instead of waiting for an election timeout. The first election after a cluster is reopened is
+ * triggered in the same way.
+ */
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { systemClock } from '../base/time/clock.js';
 import { isVoter } from '../raft/configuration.js';
@@ -8,7 +16,7 @@ import type { LeadershipNotice } from '../replica/node/node.js';
 import type { ClusterEvent } from '../status/event.js';
 import type { ClusterMembers } from './members.js';
 
-/** The parts of `Assembly` that are needed here. */
+/** The parts of `Assembly` that `Elections` uses. */
 interface ElectionParts {
   readonly supervisor: Supervisor;
   readonly members: ClusterMembers;
@@ -19,15 +27,19 @@ interface ElectionParts {
 }
 
 export class Elections {
+  /** Whether `call` has triggered an election since the cluster started. */
   wasCalled = false;
   readonly #assembly: ElectionParts;
-  /** The nodes that have said that they lead, each in its own term. */
+  /**
+   * The nodes that last reported themselves as leader. There can be several, in different terms.
+   */
   readonly #leading = new Set<NodeId>();
-  /** The nodes that are being killed with `announce: false`. */
+  /** The nodes that are being killed with `announce: false`, which suppresses the fast failover. */
   readonly #unannounced = new Set<NodeId>();
   /**
-   * The last term whose leader died that way. Its gauges say that it leads until it has started
-   * again, so a failed start would give the death away.
+   * The latest term whose leader was killed with `announce: false`. That node's gauges still show
+   * it as leader until it has restarted, so without this field a failed restart would trigger the
+   * failover after all.
    */
   #unannouncedTerm = 0;
 
@@ -35,6 +47,7 @@ export class Elections {
     this.#assembly = assembly;
   }
 
+  /** Handles a node's report of a role change, and emits the matching events. */
   hear({ nodeId, role, currentTerm: term }: LeadershipNotice): void {
     const assembly = this.#assembly;
     const at = systemClock.nowMs();
@@ -51,12 +64,12 @@ export class Elections {
     if (role === 'candidate') assembly.emit({ kind: 'campaign-started', nodeId, term, at });
   }
 
-  /** No election is called when the present thread of this node ends. */
+  /** Suppresses the fast failover for the exit of this node's current thread. */
   withholdDeath(nodeId: NodeId): void {
     if (this.#assembly.supervisor.child(nodeId).incarnation > 0) this.#unannounced.add(nodeId);
   }
 
-  /** The thread of a node has ended. */
+  /** Handles the exit of a node's thread, and triggers an election if the node was the leader. */
   nodeEnded(nodeId: NodeId): void {
     const { members, closing } = this.#assembly;
     this.#leading.delete(nodeId);
@@ -68,10 +81,11 @@ export class Elections {
   }
 
   /**
-   * The leader of this term has certainly ended: its thread no longer runs. So the voter whose log
-   * is most up to date (§5.4.1) campaigns at once, without waiting for an election timeout. All
-   * rules for votes hold, and the timeouts keep running: if this campaign fails, another one
-   * follows.
+   * Triggers an election, given that the leader of `endedTerm` is certainly no longer running.
+   *
+   * The voter with the most up-to-date log (§5.4.1) campaigns immediately, without waiting for an
+   * election timeout. All the usual voting rules apply, and the election timers keep running, so
+   * another campaign follows if this one fails.
    */
   call(endedTerm: number): void {
     const { supervisor, members, failures } = this.#assembly;
@@ -83,11 +97,12 @@ export class Elections {
     });
     const voters = living.filter(({ id }) => isVoter(members.table.configuration, id));
     const successor = failoverCandidate(voters.map(({ id, gauges }) => ({ id, ...gauges() })));
-    // Only at a start can a majority be old copies, which must not elect one of themselves later.
+    // Only at startup can a majority of the nodes be running on stale copies of their directories.
+    // The highest known commit index keeps those nodes from electing one of themselves later.
     const committed = isFirst ? Math.max(0, ...voters.map((one) => one.gauges().commitIndex)) : 0;
     for (const { id } of living) {
       const news = [endedTerm, id === successor, committed];
-      // A node that dies or does not answer does not need the news.
+      // Errors are ignored: a node that dies or does not respond does not need the notification.
       void supervisor
         .child(id)
         .call('leaderEnded', news)

@@ -1,18 +1,24 @@
-/** Stops the threads of a cluster whose process exits without a `close`. */
+/**
+ * Stops a cluster's threads when the process exits without calling `close`. This runs in an exit
+ * hook, just before the data directories are unlocked, so it cannot await anything.
+ */
 import type { Host } from '../actor/host.js';
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import type { ResolvedOptions } from './options.js';
 
-/** A process that exits waits so long for the turn of a node to end. */
+/** How long an exiting process waits for a node to finish its current loop iteration. */
 const lastTurnMsMax = 500;
 
-/** The directories are about to be unlocked. No thread may write there afterwards. */
+/**
+ * Pauses each node between two loop iterations, and then kills its thread, so that nothing writes
+ * to a directory after it is unlocked. `hosts` are the host threads that several nodes share.
+ */
 export function stopThreadsForExit(
   { supervisor, options }: { readonly supervisor: Supervisor; readonly options: ResolvedOptions },
   hosts: readonly Host[],
 ): void {
   const { space, children } = supervisor;
-  // Nodes on this thread get no turn any more.
+  // Nodes on the exiting thread itself never run again, so they need no pause.
   const hasThreads = options.threads > 0;
   const running = children.filter(({ state }) => state === 'ready' && hasThreads);
   for (const { actor } of running) space.pause(actor);

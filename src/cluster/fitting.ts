@@ -1,12 +1,16 @@
 /**
- * Lowers the defaults of a cluster until it fits into its process. `reservation.ts` says what fits
- * into the address space, and `memory-limit.ts` what fits into the memory.
+ * Lowers a cluster's default size limits until the cluster fits within the limits of its process.
+ *
+ * Two process limits apply: the address space (`ulimit -v`, modelled in `reservation.ts`) and the
+ * memory limit of a container (modelled in `memory-limit.ts`). The limits on the store, the log,
+ * the history and the calls in flight may be lowered. Options that the application set explicitly
+ * are never changed.
  */
 import { memoryLimitBytes } from '../base/memory/process-limit.js';
 import { callBytesOf, type Limits, partBytesOf, type Sizes, storeBytesOf } from './memory-limit.js';
 import { withinAddressSpace } from './reservation.js';
 
-/** The most that a default may be. */
+/** Upper limits for the defaults, in bytes. An absent field means no limit. */
 interface Ceilings {
   readonly storeBytes?: number;
   readonly logBytes?: number;
@@ -14,7 +18,10 @@ interface Ceilings {
   readonly callBytes?: number;
 }
 
-/** The `given` options stay. Throws `RAFT_OVERLOADED` if the address space is too small for them. */
+/**
+ * Returns `defaults` lowered to fit this process, keeping the options set in `given`. Throws
+ * `RAFT_OVERLOADED` if the address space is too small for them.
+ */
 export function withinProcess<Options extends Sizes>(
   defaults: Options,
   given: Partial<Limits>,
@@ -35,6 +42,10 @@ export function withinProcess<Options extends Sizes>(
   return { ...lowered(nodes, given, ceilings), memoryLimit };
 }
 
+/**
+ * Caps each limit that is not set in `given` at its ceiling, and updates the limits derived from
+ * it.
+ */
 function lowered<Options extends Sizes>(
   options: Options,
   given: Partial<Limits>,

@@ -1,4 +1,14 @@
-/** Starts the gateway of a cluster that has a `dataDir` (`sharing/gateway/gateway.ts`). */
+/**
+ * Starts and controls a cluster's gateway thread from the supervisor's side.
+ *
+ * The gateway (`sharing/gateway/gateway.ts`) listens on a socket in the data directory, and lets
+ * other processes reach the nodes: operators such as CLI commands, and the client processes of a
+ * shared store. Every cluster with a `dataDir` has one. The process that runs the nodes is called
+ * the host.
+ *
+ * `GatewayThread` keeps the gateway informed of membership changes and cluster events. On exit it
+ * removes the socket, or leaves a marker from which the next host can tell that this one crashed.
+ */
 
 import type { Child } from '../actor/supervisor/child.js';
 import type { Inheritance } from '../actor/supervisor/preloads.js';
@@ -34,7 +44,10 @@ export interface GatewayParts {
   readonly access: Access;
 }
 
-/** 130 and 143 are the usual codes of handlers for SIGINT and SIGTERM. */
+/**
+ * Exit codes that do not count as a crash. SIGINT and SIGTERM handlers usually exit with 130 and
+ * 143.
+ */
 const orderlyExitCodes = [0, 130, 143];
 
 export class GatewayThread {
@@ -43,7 +56,7 @@ export class GatewayThread {
   readonly #parts: GatewayParts;
   readonly #folder: SocketFolder;
   #host: HostRun = thisProcess();
-  /** What has to happen before the nodes serve. */
+  /** The startup steps that must still finish before the nodes can serve requests. */
   readonly #awaited = new Set(['replay', 'election']);
   #isStarted = false;
   #lastRun: EndedRun | undefined;
@@ -54,31 +67,39 @@ export class GatewayThread {
     this.#folder = new SocketFolder(socketPlacesOf(options.layout?.founders ?? {}));
     this.actor = supervisor.allocateActor();
     for (const node of members.nodes) this.#note(node);
-    // Nobody runs yet, so the links are there at once.
+    // No actor is running yet, so these connections complete immediately.
     for (const { actor } of members.nodes) void supervisor.connect(this.actor, actor);
   }
 
-  /** Removes what dead processes have left. The directories must be locked. */
+  /**
+   * Removes what dead processes left in the socket directory. The data directories must be locked.
+   */
   sweep(): Promise<void> {
     return sweepFolder(this.#folder);
   }
 
-  /** Whether the start of the cluster waits for it. If not, only an operator may ever come. */
+  /**
+   * Whether the cluster's start must wait for the gateway. That is the case unless the store is
+   * private and no other process has a liveness socket, because then only a future operator can
+   * need it.
+   */
   get isNeededAtOnce(): boolean {
     return this.#parts.access !== 'private' || this.#folder.signs.length > 0;
   }
 
-  /** What a node knows of it. */
+  /** Returns the gateway-related fields of a node's startup data. */
   describeTo({ id }: MemberRow): Required<Pick<NodeRecord, 'gateway' | 'timeline'>> {
-    // A node that joins asks which history the watches of other processes need.
+    // With `hasPeers`, a starting node asks which history the watches of other processes still
+    // need.
     const hasPeers = this.#isStarted || this.#folder.signs.length > 0;
     const { timeline } = this.#nodes.get(id) as GatewayNode;
     return { gateway: { actor: this.actor, hasPeers }, timeline };
   }
 
   /**
-   * Call it after the node has its row and occupies its slot. It may start when this has resolved.
-   * The gateway then has its memory and its links, or gets them when it starts.
+   * Registers a new node with the gateway. Call this once the node is in the member table and has
+   * its memory slot, and start the node only after it resolves. By then the gateway has the node's
+   * memory and links, or will get them when it starts.
    */
   async addNode(node: MemberNode): Promise<void> {
     this.#note(node);
@@ -86,7 +107,10 @@ export class GatewayThread {
     await this.#send('setNodes', () => this.#present);
   }
 
-  /** Call it after the row is gone and the slot is vacated, before the actor is used again. */
+  /**
+   * Unregisters a removed node. Call this after the node has left the member table and its memory
+   * slot, and before its actor id is reused.
+   */
   async removeNode({ id, actor }: MemberRow): Promise<void> {
     const node = this.#nodes.get(id);
     if (node === undefined) return;
@@ -109,7 +133,10 @@ export class GatewayThread {
     return this.#parts.supervisor.children.find(({ actor }) => actor === this.actor);
   }
 
-  /** Tells the processes of a shared store. They hear nothing while the thread is down. */
+  /**
+   * Forwards an event to the client processes of a shared store. Events are dropped while the
+   * gateway is down.
+   */
   publish(event: ClusterEvent): void {
     if (event.kind === 'leader-elected') this.noteDone('election');
     const child = this.#child;
@@ -117,7 +144,10 @@ export class GatewayThread {
     child.call('publish', [event]).catch(() => undefined);
   }
 
-  /** The last of the two steps of a start ends the downtime that operators see. */
+  /**
+   * Marks a startup step as finished. After both, records the time at which the host became ready,
+   * which operators see as the end of the downtime.
+   */
   noteDone(step: 'replay' | 'election'): void {
     if (!this.#awaited.delete(step) || this.#awaited.size > 0) return;
     const readyAt = wallClockMs();
@@ -125,7 +155,10 @@ export class GatewayThread {
     this.#send('noteReady', () => readyAt).catch(() => undefined);
   }
 
-  /** A thread that is down, or dies now, finds the news in the record of its next start. */
+  /**
+   * Sends an update to the gateway. If the thread is down or dies during the call, it gets the same
+   * information in the startup data of its next start.
+   */
   async #send(method: 'setNodes' | 'noteReady', news: () => unknown): Promise<void> {
     const child = this.#child;
     if (child?.state === 'starting') await this.#untilStarted();
@@ -137,7 +170,7 @@ export class GatewayThread {
     }
   }
 
-  /** Resolves when the thread is ready or has ended. Its start has a time limit. */
+  /** Resolves when the thread is ready or has exited. The startup timeout limits the wait. */
   #untilStarted(): Promise<void> {
     return new Promise((resolve) => {
       const listener = this.#parts.supervisor.subscribe((event) => {
@@ -148,7 +181,7 @@ export class GatewayThread {
     });
   }
 
-  /** Resolves when it listens. The directories must be locked. */
+  /** Starts the gateway, and resolves when it is listening. The data directories must be locked. */
   async start(clusterId: string, inheritance: Inheritance): Promise<void> {
     const { supervisor, members, options, access } = this.#parts;
     const data = (): GatewayRecord => ({
@@ -163,7 +196,7 @@ export class GatewayThread {
       failures: members.failures,
       nodes: this.#present,
     });
-    // No node may have this name, also none that is added later.
+    // The id must differ from the name of every node, including nodes that are added later.
     const id = `the gateway of run ${options.newClusterId}`;
     this.#isStarted = true;
     const { showsCrash: followsCrash } = this.#folder;
@@ -187,24 +220,28 @@ export class GatewayThread {
   }
 
   /**
-   * Call it when the thread has ended, and before the directories are unlocked. The next host takes
-   * what is left for a crash. So an exit with an error leaves a file, as a kill leaves the socket.
+   * Removes the gateway's socket. Call this after the thread has exited, and before the directories
+   * are unlocked.
+   *
+   * The next host interprets a leftover socket as a crash. A killed process leaves its socket
+   * behind, so an exit with an error code leaves a marker file to the same effect.
    */
   removeSocket(exitCode = 0): void {
     if (!this.#isStarted) return;
     const folder = this.#folder;
     folder.removeWithDrafts(hostName);
     const { isCommand, followsCrash } = this.#host;
-    // A command only passes on what it has found.
+    // A CLI command preserves the crash marker that it found, whatever its own exit code.
     const isCrash = isCommand ? followsCrash : !orderlyExitCodes.includes(exitCode);
     if (isCrash) folder.markCrash();
     else folder.removeIfEmpty();
   }
 }
 
+/** Extracts the settings that the processes of a shared store compare when they connect. */
 export function settingsOf(options: ResolvedOptions): Settings {
   const { entryBytesMax, valueBytesMax, outstandingMax, syncPolicy, tickMs } = options;
-  // Processes that start at different times agree on the founders.
+  // Use the initial members, on which processes agree no matter when they started.
   const nodes = options.layout?.stored?.founders ?? options.nodes;
   const limits = { entryBytesMax, valueBytesMax, outstandingMax, syncPolicy, tickMs };
   const codec = options.statedCodec ?? (options.isRaw ? 'balsa' : options.codec);

@@ -1,4 +1,8 @@
-/** `Cluster.transferLeadership`: asks whoever leads to hand over, until the wanted node leads. */
+/**
+ * Implements `Cluster.transferLeadership`. It asks the current leader to hand over to the target
+ * node, and repeats the request with whichever node leads next, until the target is the leader or
+ * the call times out.
+ */
 import { isRaftError } from '../base/errors.js';
 import { checkOptions, invalidValue } from '../base/options/options.js';
 import { timedOut, type WaitOptions, waitOptions } from '../base/time/waiting.js';
@@ -24,7 +28,7 @@ export async function transferLeadership(
   const { clock } = assembly;
   const deadlineMs = clock.nowMs() + limit.timeoutMs;
   while (observer.status().leaderId !== to) {
-    // A change of members may come in between.
+    // Check again on every attempt, because a membership change may have happened in between.
     checkSuccessor(assembly, to);
     if (clock.nowMs() > deadlineMs) throw timedOut(`${to} to lead`, limit.timeoutMs);
     const timeoutMs = Math.max(1, deadlineMs - clock.nowMs());
@@ -34,8 +38,7 @@ export async function transferLeadership(
     const isAsked = await orderTransfer(assembly, leader, to, left);
     if (!isAsked) continue;
     const { electionTimeout } = assembly.options;
-    // A transfer that has failed is over after an election timeout. Then the leader is asked
-    // again.
+    // The leader abandons a failed transfer after an election timeout, and can then be asked again.
     const patienceMs = Math.min(timeoutMs, 2 * electionTimeout.maxMs);
     const isDone = await waits
       .until(`${to} to lead`, { signal, timeoutMs: patienceMs }, () =>
@@ -49,6 +52,7 @@ export async function transferLeadership(
   }
 }
 
+/** Throws unless `to` is a member of the cluster and not a learner. */
 function checkSuccessor({ members }: Assembly, to: NodeId): void {
   members.node(to);
   if (members.table.configuration.learners.includes(to)) {
@@ -56,7 +60,10 @@ function checkSuccessor({ members }: Assembly, to: NodeId): void {
   }
 }
 
-/** Asks the leader to hand over; false if it cannot be asked. */
+/**
+ * Asks the leader to hand over. Resolves to true if the caller should wait for a new leader, and to
+ * false if the leader rejected the request.
+ */
 async function orderTransfer(
   assembly: Assembly,
   leader: NodeId,
@@ -69,7 +76,8 @@ async function orderTransfer(
     return result.accepted || result.reason === 'not-leader';
   } catch (error) {
     if (!isRaftError(error, 'RAFT_NODE_DOWN')) throw error;
-    // It no longer leads. The caller waits for the next leader as if this one had agreed.
+    // A node that is down no longer leads, so the caller waits for the next leader as if this one
+    // had agreed.
     return true;
   }
 }

@@ -1,4 +1,11 @@
-/** What becomes of a node whose directory may have passed to another process. */
+/**
+ * Takes a node out of service when this process has lost the ownership claim (lock file) on the
+ * node's data directory. Another process may then be running a node on the same files.
+ *
+ * An idle node never touches its disk, so it would not notice the loss. Clients also read directly
+ * from the leader's shared memory, which they trust as long as a majority of the nodes has
+ * published no later term there. That memory stays readable even after a node has stopped.
+ */
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import type { NodeId } from '../raft/index.js';
 import { MemoryView } from '../state-machine/memory/memory.js';
@@ -11,7 +18,10 @@ interface Owner {
   fail(nodeId: NodeId, error: unknown): void;
 }
 
-/** An idle node does not look at its disk. Its memory answers reads, even after it has ended. */
+/**
+ * Withdraws the node from the majority that validates shared-memory reads. If the node is running,
+ * also stops it with `error` as a storage failure.
+ */
 export function deposeNode(cluster: Owner, nodeId: NodeId, error: unknown): void {
   const node = cluster.members.nodes.find(({ id }) => id === nodeId);
   if (node === undefined) return;
