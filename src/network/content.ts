@@ -1,18 +1,24 @@
-/** How a rule picks messages by what they say. */
+/**
+ * The `content` filter of a network fault rule, which restricts the rule to Raft messages with
+ * particular contents, such as `{ term: 2 }`. This file validates the filter and tests a decoded
+ * message against it.
+ */
 
 import { isRecord } from '../base/options/fields.js';
 import type { Option } from '../base/options/options.js';
 
 /**
- * A function of the message, or the fields that the message must have, compared by `Object.is`.
- * The message is a `Message` of `balsa/raft`. Its bytes are valid only during the call. If the
- * function throws, the error is an uncaught exception, and the message does not match.
+ * A filter on messages: a predicate, or the field values that a message must have.
+ *
+ * Fields are compared with `Object.is`. The message is a `Message` from `balsa/raft`, and its bytes
+ * are valid only during the call. If the function throws, the error becomes an uncaught exception
+ * and the message does not match.
  */
 export type ContentPredicate =
   | ((content: unknown) => boolean)
   | Readonly<Record<string, string | number | boolean>>;
 
-/** A checked `ContentPredicate`. */
+/** A validated `ContentPredicate`: the function itself, or the required fields as a list. */
 export type ContentTest =
   | ((content: unknown) => boolean)
   | readonly [name: string, value: unknown][];
@@ -25,6 +31,7 @@ export const contentOption: Option<ContentTest> = {
   },
 };
 
+/** Whether a decoded message satisfies the filter. */
 export function passes(test: ContentTest, content: unknown): boolean {
   if (typeof test === 'function') return test(content);
   return test.every(([name, value]) => Object.is(Object(content)[name], value));

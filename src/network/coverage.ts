@@ -1,4 +1,11 @@
-/** The links that a rule or a partition acts on: how they are checked, and how they are asked. */
+/**
+ * Describes which links a network fault (a rule or a partition) applies to.
+ *
+ * A link is one direction between two endpoints, and an endpoint is a node or a client. This file
+ * validates the user's `between` option into a `Coverage`, and `covers` tests a link against it.
+ * Groups such as 'nodes' are expanded on each test, so they include endpoints that were added after
+ * the fault was installed.
+ */
 
 import {
   flag,
@@ -12,14 +19,15 @@ import {
 import { type Link, linkOption } from './link.js';
 
 /**
- * The ends that 'nodes', 'clients' and an id stand for. They may change while a rule is installed.
+ * The current endpoints, which the groups 'nodes' and 'clients' and explicit ids refer to. The sets
+ * may change while a rule is installed.
  */
 export interface Participants {
   readonly nodes: ReadonlySet<string>;
   readonly clients: ReadonlySet<string>;
 }
 
-/** A checked `Between`. */
+/** A validated `Between`: either a direction between two sets of endpoints, or explicit links. */
 export type Coverage = CheckedDirection | { readonly destinations: DestinationsBySource };
 
 interface CheckedDirection {
@@ -31,6 +39,7 @@ interface CheckedDirection {
 type CheckedEnds = 'nodes' | 'clients' | 'everyone' | readonly string[];
 type DestinationsBySource = ReadonlyMap<string, ReadonlySet<string>>;
 
+/** Whether `link` is one of the links that `coverage` describes. */
 export function covers(coverage: Coverage, link: Link, participants: Participants): boolean {
   const { source, destination } = link;
   if ('destinations' in coverage)
@@ -44,6 +53,7 @@ export function covers(coverage: Coverage, link: Link, participants: Participant
   return bothWays && has(from, destination) && has(to, source);
 }
 
+/** The validator for a rule's `between` option. Ids are checked against `participants`. */
 export function betweenIn(participants: Participants): Option<Coverage> {
   const ends = endsIn(participants);
   const direction = group<CheckedDirection>({ from: ends, to: ends, bothWays: flag(false) });
@@ -59,8 +69,9 @@ export function betweenIn(participants: Participants): Option<Coverage> {
 }
 
 /**
- * Exactly these links. An end that nobody knows is refused with `RAFT_UNKNOWN_NODE`, and so is a
- * link from an end to itself, which no network carries.
+ * The validator for an explicit list of links. An unknown endpoint is rejected with
+ * `RAFT_UNKNOWN_NODE`. A link from an endpoint to itself, which never crosses the network, is
+ * rejected with `RAFT_INVALID_OPTION`.
  */
 export function linksIn(participants: Participants): Option<Coverage> {
   const list = listOf(linkOption, 'links');

@@ -1,22 +1,29 @@
-/** How long a frame travels, as a distribution to draw from. */
+/**
+ * Probability distributions for injected network latency. This file defines the distributions that
+ * users can give to a `delay` fault, validates them, and samples delays from a seeded random number
+ * generator.
+ */
 
 import { assertNever } from '../base/errors.js';
 import { decimal, type Option, variants } from '../base/options/options.js';
 import type { Prng } from '../base/prng.js';
 
-/** A distribution of delays. All times are ms from 0 to 3,600,000, fractions allowed. */
+/**
+ * A probability distribution of delays. All times are in milliseconds, from 0 to 3,600,000, and may
+ * be fractional.
+ */
 export type Distribution =
   /** Always the same delay. */
   | {
       readonly kind: 'fixed';
-      /** @deprecated Give the number itself instead of a distribution. */
+      /** @deprecated Pass the number itself instead of a distribution. */
       readonly ms: number;
     }
   /** Every delay from `minMs` to `maxMs` is equally likely. */
   | { readonly kind: 'uniform'; readonly minMs: number; readonly maxMs: number }
   /**
-   * `meanMs` on average, often short and seldom long, as independent small causes add up. A longer
-   * delay is cut to `maxMs` (at least `meanMs`, default 60,000). None is shorter than `minMs` (at
+   * Exponentially distributed delays that average `meanMs`: most are short, a few are long. Delays
+   * are capped at `maxMs` (at least `meanMs`, default 60,000). No delay is shorter than `minMs` (at
    * most `meanMs`, default 0).
    */
   | {
@@ -26,9 +33,9 @@ export type Distribution =
       readonly maxMs?: number;
     }
   /**
-   * The heavy tail of real networks: P(delay > x) = (minMs / x) ^ shape. `minMs` is at least 0.001.
-   * `shape` is 0.1 to 100; a smaller one has a heavier tail, and 3 resembles a LAN. A longer delay
-   * is cut to `maxMs` (at least `minMs`, default 60,000).
+   * The heavy-tailed delays of real networks: P(delay > x) = (minMs / x) ^ shape. `minMs` is at
+   * least 0.001. `shape` is 0.1 to 100; a smaller value gives a heavier tail, and 3 resembles a
+   * LAN. Delays are capped at `maxMs` (at least `minMs`, default 60,000).
    */
   | {
       readonly kind: 'pareto';
@@ -37,10 +44,10 @@ export type Distribution =
       readonly maxMs?: number;
     };
 
-/** No delay is longer: an hour. */
+/** The longest allowed delay: one hour. */
 export const delayMsMax = 3_600_000;
 
-/** The default of `maxMs`, which cuts the tail of a distribution: a minute. */
+/** The default for `maxMs`, which truncates the tail of a distribution: one minute. */
 const tailMsMax = 60_000;
 
 /** A fixed delay, or a distribution with every default filled in. */
@@ -63,13 +70,13 @@ export const distributions: Option<Required<Distribution>> = variants<Required<D
   },
 });
 
-/** A delay: a distribution, or a plain number of ms. */
+/** The validator for a delay, which is a distribution or a plain number of milliseconds. */
 export const delayOption: Option<CheckedDelay> = {
   expected: `${anyMs.expected}, or a distribution`,
   accept: (delay, name) => (typeof delay === 'number' ? anyMs : distributions).accept(delay, name),
 };
 
-/** Draws one delay in ms. A fixed one draws nothing. */
+/** Samples one delay in milliseconds. A fixed delay consumes no random numbers. */
 export function drawMs(delay: CheckedDelay, prng: Prng): number {
   if (typeof delay === 'number') return delay;
   switch (delay.kind) {

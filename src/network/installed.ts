@@ -1,60 +1,71 @@
 /**
- * The handles of installed faults. A handle takes its fault away again.
+ * Handles for injected network faults, and the options for installing a partition.
+ *
+ * Installing a fault (a rule or a partition) returns an `Installed` handle, and releasing or
+ * disposing the handle removes the fault. Some faults hold frames (messages in transit) instead of
+ * dropping them, so the caller of `release` can choose whether those frames are delivered.
  */
 
 import { checkOptions, flag, type OptionTable, oneOf, text } from '../base/options/options.js';
 import type { Coverage } from './coverage.js';
 
-/** What happens to held frames when they are let go. */
+/** What happens to held frames when the fault that holds them is removed. */
 export interface ReleaseOptions {
   /**
-   * Whether they are delivered. Otherwise they are dropped, and counted as `discard`. Default:
-   * true.
+   * Whether the held frames are delivered. Otherwise they are dropped and counted as `discard`.
+   * Default: true.
    */
   readonly deliver?: boolean;
 }
 
 export const releaseOptions: OptionTable<Required<ReleaseOptions>> = { deliver: flag(true) };
 
-/** Whether held frames are delivered. Throws `RAFT_INVALID_OPTION`. */
+/**
+ * Validates the options and returns whether to deliver held frames. Throws `RAFT_INVALID_OPTION`.
+ */
 export function isDelivered(options: ReleaseOptions = {}): boolean {
   return checkOptions(releaseOptions, options, 'release').deliver;
 }
 
-/** A fault that can be taken away. Disposing is releasing with delivery. Both may be repeated. */
+/**
+ * A handle for removing an installed fault. Disposing it is the same as calling `release` with
+ * delivery of held frames. Both are idempotent.
+ */
 export interface Installed extends Disposable {
   readonly name: string;
   readonly isInstalled: boolean;
   release(options?: ReleaseOptions): void;
 }
 
-/** How a partition treats frames on links that it cuts: 'drop' loses them, 'hold' keeps them. */
+/** What a partition does with frames on cut links: 'drop' loses them, 'hold' keeps them. */
 export type PartitionMode = 'drop' | 'hold';
 
-/** How a partition is installed. */
+/** Options for installing a partition. */
 export interface PartitionOptions {
   /**
    * Whether messages on the cut links are lost, or held until the partition is healed. Default:
    * 'drop'.
    */
   readonly mode?: PartitionMode;
-  /** What it is called in lists; need not be unique. Default: 'partition'. */
+  /**
+   * The name of the partition in lists of faults. Names need not be unique. Default: 'partition'.
+   */
   readonly name?: string;
 }
 
-/** How a partition is installed, with every default filled in. */
+/** The validators and defaults for `PartitionOptions`. */
 export const partitionOptions: OptionTable<Required<PartitionOptions>> = {
   mode: { ...oneOf<PartitionMode>(['drop', 'hold']), default: 'drop' },
   name: { ...text('a name'), default: 'partition' },
 };
 
-/** What a handle needs from the network. */
+/** The callbacks through which a handle queries and removes its faults. */
 interface Grip {
   isInstalled(): boolean;
   release(deliver: boolean): void;
 }
 
-/** The handle of one fault, or of several that go together. */
+/** The handle for one fault, or for several that were installed together. */
 export class Handle implements Installed {
   readonly name: string;
   readonly #grip: Grip;
@@ -78,7 +89,7 @@ export class Handle implements Installed {
   }
 }
 
-/** A partition while it is installed. */
+/** An installed partition: the links that it cuts, and what happens to their frames. */
 export interface ActivePartition {
   readonly mode: PartitionMode;
   readonly between: Coverage;

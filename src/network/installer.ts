@@ -1,4 +1,11 @@
-/** Checks faults as users write them, gives them to a network as data, and returns their handles. */
+/**
+ * The shared front end for injecting network faults.
+ *
+ * `Installer` validates rules and partitions as users write them, converts them to plain data, and
+ * returns a handle that removes them again. Subclasses put the validated faults into effect by
+ * implementing `add`, `remove` and `has`: `Network` is the deterministic model, and `LiveNetwork`
+ * serves a running cluster.
+ */
 
 import { checkOption, checkOptions } from '../base/options/options.js';
 import { linksIn, type Participants } from './coverage.js';
@@ -17,17 +24,17 @@ export type CheckedFault = CheckedRule | ActivePartition;
 export abstract class Installer {
   protected abstract readonly participants: Participants;
 
-  /** Puts a fault in force. Returns its id, which is never used again. */
+  /** Puts a validated fault into effect. Returns its id, which is never reused. */
   abstract add(fault: CheckedFault): number;
 
-  /** Takes a fault away. `deliver`: whether the frames that it holds go on, or are dropped. */
+  /** Removes a fault. `deliver` says whether the frames that it holds are delivered or dropped. */
   abstract remove(id: number, options: { readonly deliver: boolean }): void;
 
   protected abstract has(id: number): boolean;
 
   /**
-   * Installs a rule behind the existing ones. Throws `RAFT_INVALID_OPTION`, or `RAFT_UNKNOWN_NODE`
-   * for an unknown end, and changes nothing then.
+   * Installs a rule after the existing ones. Throws `RAFT_INVALID_OPTION`, or `RAFT_UNKNOWN_NODE`
+   * for an unknown endpoint, in which case nothing is installed.
    */
   install(rule: Rule): Installed {
     const checked = checkRule(rule, this.participants);
@@ -35,23 +42,26 @@ export abstract class Installer {
   }
 
   /**
-   * Makes links lossy, slow, …: installs one rule for each option that is given. The handle takes
-   * away all of them. Throws as `install` does.
+   * Degrades links with loss, delay and so on, by installing one rule for each option given. The
+   * returned handle removes all of them. Throws the same errors as `install`.
    *
    * @example
+   * ```
    * using storm = network.link({ between: { from: 'n1' }, lossRate: 0.1, delayMs: 20 });
+   * ```
    */
   link(options: LinkOptions): Installed {
     return this.#install('link', checkLink(options, this.participants));
   }
 
   /**
-   * Cuts links; `partition.ts` has the shapes. A link is cut while at least one partition cuts it;
-   * if one of those drops, its frames are dropped, else held.
+   * Cuts the given links. `partition.ts` computes the links for common partition shapes. A link
+   * stays cut while at least one partition covers it. Its frames are dropped if any of those
+   * partitions is in 'drop' mode, and held otherwise.
    *
-   * Releasing a partition that holds frames releases all frames that any partition holds on its
-   * links, even where another one still cuts the link (chistributed 6.2). Throws
-   * `RAFT_UNKNOWN_NODE`, and `RAFT_INVALID_OPTION` for a link from an end to itself.
+   * Releasing a 'hold' partition releases every frame that any partition holds on its links, even
+   * if another partition still cuts the link (chistributed 6.2). Throws `RAFT_UNKNOWN_NODE`, or
+   * `RAFT_INVALID_OPTION` for a link from an endpoint to itself.
    */
   partition(links: readonly Link[], options: PartitionOptions = {}): Installed {
     const { mode, name } = checkOptions(partitionOptions, options, 'partition');

@@ -1,8 +1,11 @@
 /**
- * The ends of a network, and the state of each link between them.
+ * The network model's table of endpoints (nodes and clients), installed faults, and per-link state.
+ * A link is one direction between two endpoints. `Network` consults the table for every frame to
+ * find the rules that apply to its link, and whether a partition cuts the link.
  *
- * The rules of a link, and whether it is cut, are computed at the first question after a change. So
- * a frame costs two look-ups, however many rules other links have.
+ * Link state is created on first use and cached. Changing the faults only increments the table's
+ * `revision`, and each link is recomputed the next time it is looked up. A frame therefore costs
+ * two map lookups, no matter how many rules apply to other links.
  */
 
 import { checkOption, invalidValue, text } from '../base/options/options.js';
@@ -13,36 +16,36 @@ import { addCounters, createCounters } from './link.js';
 import type { LinkOrder } from './pending.js';
 import { type ActiveRule, createLane, isSpent, type RuleLane } from './verdict.js';
 
-/** A rule that acts on a link, and its memory of that link. */
+/** A rule that applies to a link, together with the rule's state for that link. */
 export interface LinkRule {
   readonly rule: ActiveRule;
   readonly lane: RuleLane;
 }
 
-/** One link, up to date. */
+/** The state of one link. `LinkTable.of` brings it up to date before returning it. */
 export interface LinkState extends LinkOrder {
-  /** In order of installation. */
+  /** The rules that apply to this link, in order of installation. */
   rules: readonly LinkRule[];
   cut: PartitionMode | undefined;
   /** The revision of the table for which `rules` and `cut` were computed. */
   revision: number;
 }
 
-/** All that a table knows, as plain data. */
+/** The entire state of a table, as plain data that can be moved to another thread. */
 export interface TableState {
   readonly nodes: Set<string>;
   readonly clients: Set<string>;
-  /** The installed faults, by their ids, in the order of installation. */
+  /** The installed rules and partitions by fault id, in order of installation. */
   readonly rules: Map<number, ActiveRule>;
   readonly partitions: Map<number, ActivePartition>;
-  /** By source and destination. */
+  /** The link states, keyed by source and then by destination. */
   readonly links: Map<string, Map<string, LinkState>>;
-  /** The counts of links whose ends are gone. */
+  /** The accumulated traffic counters of links whose endpoints were removed. */
   readonly retired: TrafficCounters;
   revision: number;
 }
 
-/** The ends of a network and the links between them. */
+/** The endpoints of a network and the links between them. */
 export class LinkTable {
   state: TableState = {
     nodes: new Set(),
@@ -63,7 +66,10 @@ export class LinkTable {
     this.state[group].add(id);
   }
 
-  /** Forgets an end and its links, but keeps their counts. False if there is no such end. */
+  /**
+   * Removes an endpoint and its links, and adds their counters to `retired`. Returns false if there
+   * is no such endpoint.
+   */
   removeEnd(id: string): boolean {
     if (!this.state.nodes.delete(id) && !this.state.clients.delete(id)) return false;
     for (const link of this.known()) {
@@ -75,7 +81,7 @@ export class LinkTable {
     return true;
   }
 
-  /** One link; `undefined` if one of its ends does not exist. */
+  /** Returns the up-to-date state of a link, or `undefined` if either endpoint does not exist. */
   of(source: string, destination: string): LinkState | undefined {
     const link =
       this.state.links.get(source)?.get(destination) ?? this.#create(source, destination);
@@ -83,7 +89,7 @@ export class LinkTable {
     return link;
   }
 
-  /** The links that were asked for so far. */
+  /** The links that have been looked up so far. */
   *known(): Generator<LinkState> {
     for (const links of this.state.links.values()) yield* links.values();
   }
@@ -98,7 +104,7 @@ export class LinkTable {
     }
   }
 
-  /** Call this when rules or partitions were added, removed or used up. */
+  /** Marks every link as stale. Call it when a fault is added or removed, or a rule is used up. */
   invalidate(): void {
     this.state.revision += 1;
   }
@@ -126,7 +132,7 @@ export class LinkTable {
   #refresh(link: LinkState): void {
     const { source, destination } = link;
     link.revision = this.state.revision;
-    // What a node sends to itself does not touch the network.
+    // Messages from a node to itself do not cross the network, so no fault applies to them.
     if (source === destination) return;
     const { state } = this;
     const known = new Map(link.rules.map((one) => [one.rule, one]));
@@ -135,7 +141,7 @@ export class LinkTable {
       .map((rule) => known.get(rule) ?? { rule, lane: createLane(rule, source, destination) });
     link.cut = undefined;
     for (const partition of state.partitions.values()) {
-      // A frame that one partition would hold and another drops is dropped.
+      // If several partitions cover the link, 'drop' takes precedence over 'hold'.
       if (link.cut !== 'drop' && covers(partition.between, link, state)) link.cut = partition.mode;
     }
   }

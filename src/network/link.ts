@@ -1,8 +1,10 @@
 /**
- * A link: one direction between two ends, its frames, and what became of them.
+ * The basic types of the network model that injects faults: links, the frames that travel on them,
+ * and traffic counters that record what happened to those frames.
  *
- * An end is a node (`n1`) or a client (`c1`). The link from n1 to n2 and the one from n2 to n1
- * share nothing, so a network may fail one way only.
+ * A link is one direction between two endpoints, and an endpoint is a node (`n1`) or a client
+ * (`c1`). The link from n1 to n2 is independent of the link from n2 to n1, so a fault can affect
+ * one direction only. A frame is one encoded message in transit.
  */
 
 import { group, type Option, text } from '../base/options/options.js';
@@ -21,20 +23,20 @@ export const linkOption: Option<Link> = group<Link>({
 });
 
 /**
- * One message on its way, as the network sees it. `T` belongs to the caller; the network never
- * reads it.
+ * One message in transit, as the network sees it. The payload `T` belongs to the caller, and the
+ * network never reads it.
  */
 export interface NetworkFrame<T> extends Link {
-  /** The name of the message kind, `append-entries`. Rules may ask for it. */
+  /** The name of the message kind, such as `append-entries`. Rules can filter on it. */
   readonly kind: string;
-  /** The size on the wire: what bandwidth and queues are counted in. Whole bytes >= 0. */
+  /** The size on the wire, used for bandwidth and queue limits. A non-negative integer. */
   readonly byteLength: number;
   /**
    * Whether the frame uses the control lane of its mailbox, as heartbeats and votes do. On a link
    * with limited bandwidth, such a frame does not queue behind data. Default: false.
    */
   readonly isControl?: boolean;
-  /** Decodes the message, for rules with `content`. Valid only while the frame is submitted. */
+  /** Decodes the message for rules with a `content` filter. Valid only during the `submit` call. */
   readonly content?: (() => unknown) | undefined;
   readonly payload: T;
 }
@@ -42,15 +44,15 @@ export interface NetworkFrame<T> extends Link {
 /** A frame that has arrived. */
 export interface Arrival<T> {
   readonly frame: NetworkFrame<T>;
-  /** When it entered the network. */
+  /** When the frame entered the network. */
   readonly submittedMs: number;
-  /** The earliest time at which it could be delivered. */
+  /** The earliest time at which the frame can be delivered. */
   readonly dueMs: number;
-  /** Whether it is an extra copy that a rule made. */
+  /** Whether this is an extra copy made by a `duplicate` rule. */
   readonly isCopy: boolean;
   /**
-   * Present if a rule damaged the frame. The frame is delivered with this bit flipped. The receiver
-   * notices it by the checksum.
+   * The bit to flip on delivery, present if a rule corrupted the frame. The receiver detects the
+   * corruption through the frame's checksum.
    */
   readonly corruption?: Corruption;
 }
@@ -64,43 +66,49 @@ export interface Corruption {
 }
 
 /**
- * Why a frame was dropped: a drop rule (`loss`); a link that is cut (`partition`); a link that is
- * too slow for its load (`throttle`); a network whose queues are full (`overflow`); the caller, who
- * let go of held frames without delivery, discarded them, or removed an end (`discard`).
+ * Why a frame was dropped.
+ *
+ * - `loss`: a `drop` rule discarded it.
+ * - `partition`: its link was cut.
+ * - `throttle`: its link was too slow for the load, and the link's queue was full.
+ * - `overflow`: the network-wide limit on waiting frames was reached.
+ * - `discard`: the caller released held frames without delivery, discarded frames, or removed an
+ *   endpoint.
  */
 export type DropReason = (typeof dropReasons)[number];
 
 export const dropReasons = ['loss', 'partition', 'throttle', 'overflow', 'discard'] as const;
 
 /**
- * What happened on a link so far. A copy that a rule made counts like a frame of its own.
+ * Counts of what has happened to the frames on a link. Each copy made by a `duplicate` rule counts
+ * as a separate frame.
  *
- * Law: submitted + duplicated = delivered + dropped + what is pending (scheduled or held).
+ * Invariant: submitted + duplicated = delivered + dropped + pending (scheduled or held) frames.
  */
 export interface TrafficCounters {
   submitted: number;
-  /** Extra copies that rules made. */
+  /** Extra copies made by `duplicate` rules. */
   duplicated: number;
-  /** Handed out by `due`. */
+  /** Frames returned by `due`. */
   delivered: number;
   /** The sum of `droppedBy`. */
   dropped: number;
   droppedBy: Record<DropReason, number>;
-  /** Due at once when submitted. */
+  /** Frames that were due immediately when they were submitted. */
   passed: number;
-  /** Due later than submitted. */
+  /** Frames that were scheduled for a time after their submission. */
   delayed: number;
-  /** Put aside, when submitted or by a partition that caught it on its way. */
+  /** Frames that were held, either on submission or by a partition installed while in flight. */
   held: number;
-  /** Delayed by a bandwidth rule, among others. */
+  /** Frames that were delayed by a `throttle` rule, possibly in addition to other rules. */
   throttled: number;
-  /** Released from the order of the link. */
+  /** Frames that a `reorder` rule exempted from the link's FIFO order. */
   reordered: number;
-  /** Given a flipped bit. Such a frame is still delivered. */
+  /** Frames in which a bit was flipped. Such frames are still delivered. */
   corrupted: number;
 }
 
-/** Counters that are all zero. */
+/** Creates counters that are all zero. */
 export function createCounters(): TrafficCounters {
   return {
     submitted: 0,

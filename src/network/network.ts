@@ -1,24 +1,32 @@
 /**
- * The network between nodes: what happens to each frame, and when it arrives.
+ * The network model behind balsa's fault injection. It decides what happens to each frame (an
+ * encoded message between nodes or clients) and when the frame arrives.
  *
- * A `Network` is pure and deterministic. It has no timer, no thread and no clock: the caller says
- * what time it is, hands in frames with `submit`, and gets those that have arrived from `due`. The
- * live router drives it by the clock of the machine, the simulator by a virtual one. The same seed,
- * calls and frames at the same times give the same deliveries.
+ * Frames travel on links, and a link is one direction between two endpoints. There are two kinds of
+ * fault. A rule (`rule.ts`) drops, delays, duplicates, reorders, corrupts, throttles or holds the
+ * frames that it matches. A partition (`partition.ts`) cuts a set of links. `link-table.ts` tracks
+ * which faults apply to each link, `verdict.ts` evaluates the rules for a frame, and `pending.ts`
+ * queues the frame until it is due.
  *
  *     submit(frame, now) --> rules, partitions --+--> scheduled --> due(now) --> the destination
  *                                                +--> held      --> released, or dropped
  *                                                +--> dropped (and counted)
  *
- * Order: frames of one link arrive in the order in which they were submitted. There are three
- * exceptions: a `reorder` rule releases frames from this order, other frames overtake a held one,
- * and control frames overtake data that is queued by a `throttle` rule.
+ * A `Network` is pure and deterministic, with no timer, thread or clock. The caller supplies the
+ * current time, passes frames in with `submit`, and collects the ones that have arrived with `due`.
+ * The router of a running cluster (`live/router.ts`) drives it with the real clock, and the
+ * simulator with a virtual one. The same seed, calls and frames at the same times produce the same
+ * deliveries.
  *
- * Healing is disposing. Disposing a rule ends the delays that it added to frames on their way, and
- * releases the frames that it holds. Released frames are delivered, no earlier than their delays
- * allow; `release({ deliver: false })` drops them instead. A rule acts only on frames that are
- * submitted after it was installed. A partition also drops, or holds, frames that are already on
- * their way.
+ * Frames on a link arrive in the order in which they were submitted, with three exceptions: a
+ * `reorder` rule exempts frames from this order, other frames overtake a held one, and control
+ * frames (such as heartbeats and votes) overtake data that is queued by a `throttle` rule.
+ *
+ * A fault is healed by disposing its handle. Disposing a rule cancels the delays that it added to
+ * frames in flight, and releases the frames that it holds. Released frames are delivered, no
+ * earlier than their remaining delays allow; `release({ deliver: false })` drops them instead. A
+ * rule applies only to frames submitted after it was installed, whereas a partition also drops or
+ * holds frames that are already in flight.
  */
 
 import { invalidValue } from '../base/options/options.js';
@@ -51,37 +59,41 @@ import {
   treatmentOf,
 } from './verdict.js';
 
-/** What a network is made of. */
+/** Options for creating a `Network`. */
 export interface NetworkOptions<T = unknown> extends QueueBounds {
-  /** Ids of the nodes, in their order. */
+  /** The ids of the nodes, in order. */
   readonly nodes: readonly string[];
   /** Ids of the clients. Default: none. */
   readonly clients?: readonly string[];
-  /** Fixes every draw of every rule: a safe integer or any string. */
+  /** Seeds all random choices of the rules: a safe integer or any string. */
   readonly seed: number | string;
   /**
-   * Called at the end of each call that changed rules, partitions or ends, or that discarded
-   * frames. Also called when a rule has passed its `skip` or reached its `limit`. After that, other
-   * links may be clean, and other frames due. Default: no call.
+   * Called at the end of each call that changed rules, partitions or endpoints, or that discarded
+   * frames. Also called when a rule gets past its `skip` or reaches its `limit`. After such a
+   * change, different links may be clean (see `isClean`) and more frames may be due. Default: no
+   * call.
    */
   readonly onChange?: () => void;
   /**
-   * Called for each frame, and each copy, at the moment when it is dropped. It must not call the
-   * network. Default: no call.
+   * Called for each frame or copy at the moment it is dropped. The callback must not call back into
+   * the network. Default: no call.
    */
   readonly onDrop?: (frame: NetworkFrame<T>, isCopy: boolean, reason: DropReason) => void;
 }
 
-/** Structured-cloneable, unless a rule or a frame has a function as its `content`. */
+/**
+ * The complete state of a network, as returned by `save`. It is structured-cloneable unless a rule
+ * or a frame has a function as its `content`.
+ */
 export interface NetworkState<T> {
   readonly table: TableState;
   readonly frames: readonly PendingFrame<T>[];
-  /** How many of each there have been. */
+  /** Running totals, which provide fault ids, rule seeds and frame sequence numbers. */
   readonly counts: { faults: number; rules: number; frames: number };
   readonly nowMs: number;
 }
 
-/** The network of one cluster. `T` is what its frames carry. */
+/** The network of one cluster. `T` is the payload type of its frames. */
 export class Network<T> extends Installer {
   readonly #links = new LinkTable();
   readonly #pending: Pending<T>;
@@ -103,11 +115,12 @@ export class Network<T> extends Installer {
   }
 
   /**
-   * Accepts a frame at `nowMs` and decides what happens to it. Time never goes back: an earlier
-   * `nowMs` counts as the latest one seen. A frame from or to an unknown end is dropped.
+   * Accepts a frame at `nowMs` and decides what happens to it. Time never goes backwards: an
+   * earlier `nowMs` is treated as the latest time seen. A frame from or to an unknown endpoint is
+   * dropped.
    *
-   * Returns when it arrives if no fault begins or ends meanwhile, or `undefined` if it is lost or
-   * held.
+   * Returns the time at which the frame will arrive if no fault is added or removed before then, or
+   * `undefined` if the frame is lost or held.
    */
   submit(frame: NetworkFrame<T>, nowMs: number): number | undefined {
     this.#advance(nowMs);
@@ -128,7 +141,7 @@ export class Network<T> extends Installer {
     return arrivesMs;
   }
 
-  /** Takes out the frames that have arrived by `nowMs`, in the order of arrival. */
+  /** Removes and returns the frames that have arrived by `nowMs`, in order of arrival. */
   due(nowMs: number): Arrival<T>[] {
     this.#advance(nowMs);
     const deliveries: Arrival<T>[] = [];
@@ -140,12 +153,12 @@ export class Network<T> extends Installer {
     }
   }
 
-  /** The latest time that it was told. */
+  /** The latest time that was passed to `submit` or `due`. */
   get nowMs(): number {
     return this.#nowMs;
   }
 
-  /** When to call `due` next; `undefined` if no frame is scheduled. It may be in the past. */
+  /** When to call `due` next, possibly in the past, or `undefined` if no frame is scheduled. */
   nextDueMs(): number | undefined {
     return this.#pending.nextDueMs;
   }
@@ -193,7 +206,10 @@ export class Network<T> extends Installer {
     return this.#links.state;
   }
 
-  /** Its state, which is not copied. A network with the same seed and bounds goes on from there. */
+  /**
+   * Returns the network's state without copying it. Another network with the same seed and queue
+   * limits can `load` the state and continue from there.
+   */
   save(): NetworkState<T> {
     return {
       table: this.#links.state,
@@ -203,7 +219,7 @@ export class Network<T> extends Installer {
     };
   }
 
-  /** Call it before the first frame is submitted. */
+  /** Restores a state returned by `save`. Call it before the first frame is submitted. */
   load({ table, frames, counts, nowMs }: NetworkState<T>): void {
     this.#links.state = table;
     this.#pending.load(frames);
@@ -212,8 +228,8 @@ export class Network<T> extends Installer {
   }
 
   /**
-   * Removes all rules and partitions. Held frames are delivered, unless `options` say otherwise,
-   * and delayed ones are due at once, all in the order in which they were submitted.
+   * Removes all rules and partitions. Held frames are delivered unless `options` say otherwise, and
+   * delayed frames become due immediately, all in the order in which they were submitted.
    */
   heal(options?: ReleaseOptions): void {
     const deliver = isDelivered(options);
@@ -225,7 +241,7 @@ export class Network<T> extends Installer {
     this.#changed();
   }
 
-  /** What is held, oldest first. */
+  /** The frames that are currently held, oldest first. */
   held(): Pick<Arrival<T>, 'frame' | 'submittedMs'>[] {
     return this.#pending.held.map(({ frame, submittedMs }) => ({ frame, submittedMs }));
   }
@@ -242,9 +258,9 @@ export class Network<T> extends Installer {
   }
 
   /**
-   * Whether frames of this link may bypass the network: no rule acts on the link, no partition cuts
-   * it, and none of its frames waits here. (The next frame would overtake those that wait.) A rule
-   * that has reached its `limit` no longer acts.
+   * Whether frames on this link may bypass the network. That requires that no rule applies to the
+   * link, no partition cuts it, and none of its frames are waiting here, because a bypassing frame
+   * would overtake them. A rule that has reached its `limit` no longer applies.
    */
   isClean(source: string, destination: string): boolean {
     const link = this.#links.of(source, destination);
@@ -253,7 +269,7 @@ export class Network<T> extends Installer {
     return isIdle && link.cut === undefined && link.rules.length === 0;
   }
 
-  /** Whether no frame gets through this link until a fault is taken away. */
+  /** Whether this link is certain to let no frame through until a fault is removed. */
   isBlocked(source: string, destination: string): boolean {
     const link = this.#links.of(source, destination);
     if (link === undefined) return false;
@@ -273,7 +289,7 @@ export class Network<T> extends Installer {
     return sum;
   }
 
-  /** The sum over all links, including those of removed ends. */
+  /** The counters summed over all links, including the links of removed endpoints. */
   totals(): TrafficCounters {
     const sum = createCounters();
     addCounters(sum, this.#links.state.retired);
@@ -287,15 +303,15 @@ export class Network<T> extends Installer {
     this.#changed();
   }
 
-  /** Removes a node or a client, and all frames that wait from or to it. Ignores an unknown id. */
+  /**
+   * Removes a node or a client, and drops all waiting frames from or to it. Ignores an unknown id.
+   */
   removeEnd(id: string): void {
     this.discard(({ source, destination }) => source === id || destination === id);
     if (this.#links.removeEnd(id)) this.#changed();
   }
 
-  /**
-   * Drops the waiting frames that match, such as those of a node that died. Returns their number.
-   */
+  /** Drops the waiting frames that match, such as those of a crashed node. Returns how many. */
   discard(isDiscarded: (frame: NetworkFrame<T>) => boolean): number {
     const matches = ({ frame }: PendingFrame<T>): boolean => isDiscarded(frame);
     const scheduled = this.#pending.removeScheduled(matches);
@@ -334,7 +350,9 @@ export class Network<T> extends Installer {
     return arrivesMs;
   }
 
-  /** Decides when a frame, or a copy of it, arrives. */
+  /**
+   * Queues a frame or a copy of it. Returns its arrival time, or `undefined` if held or dropped.
+   */
   #schedule(
     link: LinkState,
     frame: NetworkFrame<T>,
@@ -378,6 +396,7 @@ export class Network<T> extends Installer {
     else this.#dropAll(this.#pending.removeHeld(isLetGo), 'discard');
   }
 
+  /** Holds the in-flight frames on links that a new 'hold' partition cuts. */
   #catch(isCaught: (frame: PendingFrame<T>) => boolean): void {
     const { caught, refused } = this.#pending.catch(isCaught);
     for (const { link } of caught) link.counters.held += 1;

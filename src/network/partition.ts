@@ -1,9 +1,12 @@
 /**
- * Partitions: from a list of nodes to the links that are cut, as pure functions with Jepsen's
- * names.
+ * Network partition shapes for fault injection, named as in Jepsen. Each shape is a pure function
+ * from a list of nodes to the one-way links that the partition cuts. Links that are not in the
+ * result keep working.
  *
- * Links that are not in the list stay whole. Where a shape leaves a choice, the order of the nodes
- * decides. For a random choice, shuffle them first, or give `cutLinks` a context.
+ * `cutLinks` is the entry point: it validates a `PartitionShape`, resolves roles such as 'leader',
+ * and makes random choices with the context's generator. The functions for individual shapes are
+ * not random. Where a shape leaves a choice, the order of the nodes decides, so shuffle the nodes
+ * first to randomize it.
  */
 
 import { assertNever } from '../base/errors.js';
@@ -20,19 +23,22 @@ import {
 
 /** The shape of a network partition. */
 export type PartitionShape =
-  /** Groups that cannot reach each other. One group alone is cut off from all other nodes. */
+  /** Groups that cannot reach each other. A single group is cut off from all other nodes. */
   | { readonly kind: 'symmetric'; readonly groups: readonly Selector[] }
-  /** `to` hears nothing from `from`. The default of each is all other nodes. */
+  /** `to` receives nothing from `from`. The default of each is all other nodes. */
   | { readonly kind: 'one-way'; readonly from?: Selector; readonly to?: Selector }
-  /** Each of these nodes is alone. */
+  /** Each of these nodes is cut off from every other node. */
   | { readonly kind: 'isolate'; readonly nodes: Selector }
-  /** Two random halves, the smaller one first. Neither half of an even number has a majority. */
+  /**
+   * Two random halves, the smaller one first. With an even number of nodes, neither half has a
+   * majority.
+   */
   | { readonly kind: 'halves' }
-  /** A minority is cut off: this one, or a random one. */
+  /** A minority is cut off from the rest: the given one, or a random one. */
   | { readonly kind: 'majority-minority'; readonly minority?: Selector }
-  /** Two random halves, and one node (this one, or a random one) that hears both. */
+  /** Two random halves, and one node (the given one, or a random one) connected to both. */
   | { readonly kind: 'bridge'; readonly bridge?: Selector }
-  /** Every node hears a majority, and no two nodes the same one. */
+  /** Every node can reach a majority, but no two nodes reach the same majority. */
   | { readonly kind: 'majorities-ring' }
   /** Exactly these links, each in one direction. */
   | { readonly kind: 'links'; readonly links: readonly Link[] };
@@ -51,9 +57,10 @@ const shapeOption = variants<PartitionShape>({
 });
 
 /**
- * The links that a shape cuts right now.
+ * Returns the links that a shape cuts, given the current nodes and leader.
  *
- * Throws what `resolve` throws, and `RAFT_INVALID_OPTION` for a shape that needs more nodes.
+ * Throws the same errors as `resolve`, and `RAFT_INVALID_OPTION` if there are too few nodes for the
+ * shape.
  */
 export function cutLinks(given: PartitionShape, context: SelectorContext): Link[] {
   const clients = new Set(context.clients);
@@ -103,8 +110,8 @@ function linksOf(shape: PartitionShape, context: SelectorContext): Link[] {
 }
 
 /**
- * Cuts every link between two groups, both ways. Nodes in no group keep all their links; a node in
- * two groups is cut off from the other members of both.
+ * Cuts every link between different groups, in both directions. Nodes in no group keep all their
+ * links. A node in two groups is cut off from the other members of both.
  */
 export function symmetric(groups: readonly (readonly string[])[]): Link[] {
   const cut = new LinkSet();
@@ -123,14 +130,14 @@ export function linksBetween(from: readonly string[], to: readonly string[]): Li
   return links.links;
 }
 
-/** Cuts all links of each node in `lonely`, also those among them. */
+/** Cuts all links of each node in `lonely`, including the links among those nodes. */
 export function isolate(nodes: readonly string[], lonely: readonly string[]): Link[] {
   const cut = new LinkSet();
   cut.addBoth(lonely, nodes);
   return cut.links;
 }
 
-/** Cuts between the first half of the nodes, the smaller one, and the second. */
+/** Cuts the first half of the nodes off from the second. The first half is the smaller one. */
 export function halves(nodes: readonly string[]): Link[] {
   return symmetric(bisect(nodes));
 }
@@ -147,8 +154,8 @@ function majorityMinority(nodes: readonly string[], minority: readonly string[])
 }
 
 /**
- * Cuts the network in half, except for one node in the middle, which keeps all its links. Default:
- * the first node of the second half. With fewer than 3 nodes there is nothing to cut.
+ * Cuts the network in half, except for the `middle` node, which keeps all its links. `middle`
+ * defaults to the first node of the second half. With fewer than 3 nodes there is nothing to cut.
  */
 export function bridge(nodes: readonly string[], middle?: string): Link[] {
   const centre = middle ?? bisect(nodes)[1][0];
@@ -156,19 +163,20 @@ export function bridge(nodes: readonly string[], middle?: string): Link[] {
 }
 
 /**
- * Leaves every node links to a bare majority only (itself included), in both directions, and no two
- * nodes the same majority. If both the number of nodes and that of its neighbours are odd, as for 3
- * and 7 nodes, one node hears one more.
+ * Leaves each node connected, in both directions, to a bare majority only (counting itself), such
+ * that no two nodes see the same majority. If both the number of nodes and the number of neighbours
+ * per node are odd, as with 3 or 7 nodes, one node gets an extra neighbour.
  *
- * Jepsen's ring cuts one way only where a majority is even; this one is the Harary graph H(m-1, n),
- * whose links work in both directions: neighbours on the ring, and spokes across where the majority
- * is even. Two nodes or fewer stay whole.
+ * Jepsen's ring cuts some links in one direction only when the majority size is even. This version
+ * instead keeps the Harary graph H(m-1, n) for n nodes and a majority of m, whose links work in
+ * both directions: neighbours on the ring, plus spokes across it when m is even. With two nodes or
+ * fewer, nothing is cut.
  *
- *       n1            5 nodes: each hears its two neighbours
- *      /  \
- *    n5    n2
- *     |     |
- *    n4 -- n3
+ *           n1            5 nodes: each reaches its two neighbours
+ *          /  \
+ *        n5    n2
+ *         |     |
+ *        n4 -- n3
  */
 export function majoritiesRing(nodes: readonly string[]): Link[] {
   const count = nodes.length;
@@ -182,14 +190,14 @@ export function majoritiesRing(nodes: readonly string[]): Link[] {
     for (let distance = 1; distance <= reach; distance++) keep(position, distance);
   }
   if (neighbours % 2 === 1) {
-    // An even count has count / 2 spokes; an odd one needs half a spoke more, so one node gets two.
+    // An even count has count / 2 spokes. An odd count is rounded up, so one node gets two spokes.
     const across = Math.floor(count / 2);
     for (let position = 0; position < Math.ceil(count / 2); position++) keep(position, across);
   }
   return linksBetween(nodes, nodes).filter((link) => !kept.has(link));
 }
 
-/** A set of links in the order in which they were added, without links from a node to itself. */
+/** An insertion-ordered set of links that ignores links from a node to itself. */
 export class LinkSet {
   readonly links: Link[] = [];
   readonly #destinations = new Map<string, Set<string>>();

@@ -1,59 +1,62 @@
 /**
- * The frames between `submit` and `due`: scheduled ones in a heap, held ones in a list.
+ * The network model's queue of frames (messages) that were submitted but not yet delivered.
+ * Scheduled frames wait in a heap ordered by due time. Held frames, which a fault keeps back until
+ * it is removed, wait in a list.
  *
- * This file keeps the order of a link. A frame that keeps the order is due no earlier than the one
- * before it on its link, held ones included, and what is due at the same time leaves in the order
- * of submission; so a slow frame holds up those behind it, as TCP does. On a link with limited
- * bandwidth, a control frame waits only for the control frames before it.
+ * This file enforces FIFO order on each link. Unless a rule reordered it, a frame is due no earlier
+ * than the previous frame on its link, including held ones, and frames that are due at the same
+ * time leave in order of submission. A slow frame therefore holds up those behind it, as in TCP. On
+ * a link with limited bandwidth, a control frame (such as a heartbeat or a vote) waits only for
+ * earlier control frames.
  *
- * Bounds: scheduled frames have a maximum number and a maximum of bytes, and so have held ones. A
- * frame that would exceed them is refused. A frame that is due at once is never refused.
+ * Scheduled frames and held frames are each limited in number and in total bytes, and a frame that
+ * would exceed a limit is rejected. A frame that is due immediately is never rejected.
  */
 
 import { DueHeap } from '../base/time/due-heap.js';
 import type { Arrival, TrafficCounters } from './link.js';
 import type { ActiveRule, Delay } from './verdict.js';
 
-/** How much may wait at once, on all links together. */
+/** Limits on the frames that may be waiting at one time, across all links. */
 export interface QueueBounds {
-  /** Frames that may be delayed. Default: 100,000. */
+  /** The maximum number of delayed frames. Default: 100,000. */
   readonly delayedFramesMax?: number;
-  /** Their bytes. Default: 2^28. */
+  /** The maximum total size of delayed frames, in bytes. Default: 2^28. */
   readonly delayedBytesMax?: number;
-  /** Frames that may be held. Default: 100,000. */
+  /** The maximum number of held frames. Default: 100,000. */
   readonly heldFramesMax?: number;
-  /** Their bytes. Default: 2^28. */
+  /** The maximum total size of held frames, in bytes. Default: 2^28. */
   readonly heldBytesMax?: number;
 }
 
-/** What a link knows about its order and its load. */
+/** The per-link state that the queue needs to keep frames in order and to count them. */
 export interface LinkOrder {
   readonly source: string;
   readonly destination: string;
   readonly counters: TrafficCounters;
-  /** When the last frame that keeps the order is due. */
+  /** The due time of the last in-order frame. Later frames must not be due before it. */
   tailMs: number;
-  /** When the last control frame that keeps the order is due. */
+  /** The due time of the last in-order control frame. */
   controlTailMs: number;
   scheduled: number;
   held: number;
 }
 
-/** A frame that waits. */
+/** A frame that is scheduled or held. */
 export interface PendingFrame<T> extends Arrival<T> {
   readonly link: LinkOrder;
-  /** Order of submission over all links. */
+  /** The frame's position in the order of submission, across all links. */
   readonly sequence: number;
   readonly isReordered: boolean;
   delays: readonly Delay[];
   dueMs: number;
-  /** Who holds it, if it is held. */
+  /** The fault that holds the frame, or `undefined` if the frame is scheduled. */
   heldBy: ActiveRule | 'partition' | undefined;
 }
 
 type FramePredicate<T> = (frame: PendingFrame<T>) => boolean;
 
-/** All frames that wait. */
+/** All scheduled and held frames of one network. */
 export class Pending<T> {
   readonly #bounds: QueueBounds;
   readonly #scheduled = new DueHeap<PendingFrame<T>>();
@@ -66,7 +69,7 @@ export class Pending<T> {
     this.#bounds = bounds;
   }
 
-  /** Oldest first. */
+  /** The held frames, oldest first. */
   get held(): readonly PendingFrame<T>[] {
     return this.#held;
   }
@@ -76,7 +79,10 @@ export class Pending<T> {
     return [...this.#scheduled.elements, ...this.#held];
   }
 
-  /** Fills an empty queue with `all` of another one. Their links have counted them already. */
+  /**
+   * Fills an empty queue with the frames from another queue's `all`. Their links have already
+   * counted them, so the per-link counts are reset first.
+   */
   load(frames: readonly PendingFrame<T>[]): void {
     for (const { link } of frames) Object.assign(link, { scheduled: 0, held: 0 });
     for (const frame of frames) {
@@ -89,7 +95,7 @@ export class Pending<T> {
     return this.#scheduled.first?.dueMs;
   }
 
-  /** Accepts a new frame and computes when it is due. False if there is no room for it. */
+  /** Adds a new frame and computes when it is due. Returns false if a queue limit is exceeded. */
   enter(frame: PendingFrame<T>, nowMs: number): boolean {
     frame.dueMs = dueMsOf(frame);
     const { byteLength } = frame.frame;
@@ -104,7 +110,7 @@ export class Pending<T> {
     return true;
   }
 
-  /** Takes out the next frame that is due, the earliest first. */
+  /** Removes and returns the earliest frame that is due by `nowMs`, if any. */
   takeDue(nowMs: number): PendingFrame<T> | undefined {
     const first = this.#scheduled.first;
     if (first === undefined || first.dueMs > nowMs) return undefined;
@@ -113,7 +119,7 @@ export class Pending<T> {
     return first;
   }
 
-  /** Schedules held frames again. Those whose time has passed are due at once. */
+  /** Reschedules the matching held frames. Those whose due time has passed are due immediately. */
   release(isReleased: FramePredicate<T>): void {
     for (const frame of this.#takeHeld(isReleased)) {
       frame.heldBy = undefined;
@@ -121,21 +127,24 @@ export class Pending<T> {
     }
   }
 
-  /** Takes out frames that are held. */
+  /** Removes and returns the matching held frames. */
   removeHeld(isRemoved: FramePredicate<T>): PendingFrame<T>[] {
     const removed = this.#takeHeld(isRemoved);
     this.#close(removed);
     return removed;
   }
 
-  /** Takes out frames that are scheduled. */
+  /** Removes and returns the matching scheduled frames. */
   removeScheduled(isRemoved: FramePredicate<T>): PendingFrame<T>[] {
     const removed = this.#takeScheduled(isRemoved);
     this.#close(removed);
     return removed;
   }
 
-  /** Holds scheduled frames. `refused` are those for which there was no room; they are gone. */
+  /**
+   * Holds the matching scheduled frames on behalf of a partition. Frames that exceed the limits for
+   * held frames are removed from the queue and returned in `refused`.
+   */
   catch(isCaught: FramePredicate<T>): { caught: PendingFrame<T>[]; refused: PendingFrame<T>[] } {
     const caught: PendingFrame<T>[] = [];
     const refused: PendingFrame<T>[] = [];
@@ -153,7 +162,7 @@ export class Pending<T> {
     return { caught, refused };
   }
 
-  /** Takes back the delays that a rule has added, or all of them. */
+  /** Cancels the delays that one rule added to waiting frames, or those of all rules. */
   endDelays(rule: ActiveRule | 'all'): void {
     let isChanged = false;
     for (const frame of this.all) {
@@ -165,7 +174,9 @@ export class Pending<T> {
     if (isChanged) this.#restoreOrder();
   }
 
-  /** Closes the gaps that removed frames leave: no frame waits behind one that is gone. */
+  /**
+   * Recomputes due times after frames were removed, so that no frame waits behind a removed one.
+   */
   #close(removed: readonly PendingFrame<T>[]): void {
     if (removed.length === 0) return;
     for (const { link } of removed) clearTail(link);
@@ -229,6 +240,7 @@ export class Pending<T> {
   }
 }
 
+/** The submission time plus all delays, postponed as needed to keep the link's FIFO order. */
 function dueMsOf<T>(frame: PendingFrame<T>): number {
   let ownDueMs = frame.submittedMs;
   for (const { ms } of frame.delays) ownDueMs += ms;

@@ -1,23 +1,31 @@
-/** Which clients the faults of the network keep from every node that could answer them. */
+/**
+ * Works out which clients are cut off by injected network faults, meaning that they cannot reach
+ * any node that could serve their requests.
+ *
+ * A client normally reads directly from the nodes' shared memory, which no network fault can block.
+ * The cluster uses this result to turn off that fast path for clients that are cut off, and to make
+ * them lose their leases.
+ */
 import type { Configuration } from '../raft/index.js';
 import { hasQuorum } from '../raft/quorum.js';
 
 export interface ReachContext {
   readonly nodes: readonly string[];
-  /** Who votes. Default: all nodes. */
+  /** The voters and learners. Default: all nodes are voters. */
   readonly configuration?: Configuration;
   /** The nodes that are neither down nor paused. */
   readonly running: readonly string[];
-  /** The node that was elected last. It may be down, or cut off. */
+  /** The most recently elected leader, which may be down or cut off. */
   readonly leaderId: string | undefined;
   /** Whether no frame gets through in this direction. */
   readonly isBlocked: (source: string, destination: string) => boolean;
 }
 
 /**
- * A client needs a link in both directions to a node that serves. If no node serves, the cluster
- * has the fault. Then a link to any node is enough. A client whose own links are all open is never
- * cut off.
+ * Returns the clients that have no link in both directions to a serving node.
+ *
+ * If no node can serve, the problem lies with the cluster and not with the client, so a link to any
+ * node is enough. A client whose own links are all open is never cut off.
  */
 export function cutOffClients(clients: Iterable<string>, context: ReachContext): Set<string> {
   const serving = servingNodes(context);
@@ -27,7 +35,10 @@ export function cutOffClients(clients: Iterable<string>, context: ReachContext):
   return new Set([...clients].filter(isCutOff));
 }
 
-/** The nodes that hear the leader. If it has no majority, they hear a node that can get one. */
+/**
+ * The nodes that can serve requests: the leader and the running nodes connected to it. If the
+ * leader cannot reach a majority, every node that could be elected takes its place.
+ */
 function servingNodes(context: ReachContext): string[] {
   const { nodes, running, leaderId, configuration = { voters: nodes, learners: [] } } = context;
   const peersOf = (node: string): string[] =>

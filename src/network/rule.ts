@@ -1,7 +1,9 @@
 /**
- * A rule: which frames, and what happens to them.
+ * Network fault rules: their public types and their validation. A rule selects frames (messages in
+ * transit) by link, kind and content, and applies one effect to them, such as dropping or delaying
+ * them. `LinkOptions` is a shorthand that expands into several rules.
  *
- * Rules are plain data, unless their `content` is a function. So they can be written in a script,
+ * Rules are plain data unless their `content` is a function, so they can be written in a script,
  * sent to another thread and printed. `verdict.ts` applies them to frames.
  */
 
@@ -21,81 +23,85 @@ import { betweenIn, type Coverage, type Participants } from './coverage.js';
 import { type CheckedDelay, type Distribution, delayMsMax, delayOption } from './distribution.js';
 import type { Link } from './link.js';
 
-/** Which frames a rule applies to, and the one thing that it does to them. */
+/** A network fault: which frames it applies to, and the one effect that it has on them. */
 export interface Rule {
   /** What happens to the frames that match. */
   readonly effect: Effect;
-  /** On which links. Default: 'nodes'. */
+  /** The links that the rule applies to. Default: 'nodes'. */
   readonly between?: Between;
-  /** Only messages of these kinds, such as `append-entries` or `write-reply`. Default: all. */
+  /** Matches only these message kinds, such as `append-entries` or `write-reply`. Default: all. */
   readonly kinds?: readonly string[];
-  /** Only messages of Raft with this content: `{ term: 2 }`. Default: all frames. */
+  /** Matches only Raft messages with this content, such as `{ term: 2 }`. Default: all frames. */
   readonly content?: ContentPredicate;
-  /** Leaves this many matching frames alone before it begins. Default: 0. */
+  /** The number of matching frames to let through before the rule takes effect. Default: 0. */
   readonly skip?: number;
-  /** Applies to this many frames, then to no more. Default: `Infinity`. */
+  /** The maximum number of frames that the rule applies to. Default: `Infinity`. */
   readonly limit?: number;
   /**
-   * Fixes the random choices of this rule, whatever the seed of the cluster is. A safe integer or
-   * a string. Default: derived from the seed of the cluster and the number of earlier rules.
+   * Seeds this rule's random choices, independently of the cluster's seed. A safe integer or a
+   * string. Default: derived from the seed of the cluster and the number of earlier rules.
    */
   readonly seed?: number | string;
-  /** What the rule is called in lists and traces. Default: the kind of its effect. */
+  /** The name of the rule in lists and traces. Default: the kind of its effect. */
   readonly name?: string;
 }
 
 /** What a rule does. Rates are probabilities from 0 to 1 for each frame, 1 by default. */
 export type Effect =
-  /** Loses a frame. */
+  /** Drops the frame. */
   | { readonly kind: 'drop'; readonly rate?: number }
-  /** Delays a frame, by a fixed time if this is a number (ms). The link keeps its order. */
+  /**
+   * Delays the frame, by a fixed time if `delay` is a number (ms). Frames on the link stay in
+   * order.
+   */
   | { readonly kind: 'delay'; readonly delay: number | Distribution }
   /** Sends `copies` (1 to 100, default 1) extra copies after the frame. */
   | { readonly kind: 'duplicate'; readonly rate?: number; readonly copies?: number }
   /**
-   * Releases a frame from the order of its link and adds a uniform delay from 0 to `withinMs` (up
-   * to 3,600,000). It overtakes delayed frames, and others overtake it while it waits.
+   * Lets the frame arrive out of order. The frame gets a uniformly distributed delay from 0 to
+   * `withinMs` (up to 3,600,000). It can overtake delayed frames, and others can overtake it while
+   * it waits.
    */
   | { readonly kind: 'reorder'; readonly rate?: number; readonly withinMs: number }
-  /** Flips one bit. A frame without bytes stays whole. */
+  /** Flips one bit of the frame. An empty frame is left unchanged. */
   | { readonly kind: 'corrupt'; readonly rate?: number }
   /**
-   * Each link carries `bytesPerSecond` (1 to 1e12). Frames that have to wait form a queue of at
-   * most `queueBytesMax` (1 to 2^30, default 2^20). A frame that does not fit is dropped, unless
-   * the queue is empty. Heartbeats, votes and acknowledgements share the bandwidth, but have a
-   * separate queue, so they do not wait behind log entries or snapshots.
+   * Limits the bandwidth of each link to `bytesPerSecond` (1 to 1e12). Frames that have to wait
+   * form a queue of at most `queueBytesMax` (1 to 2^30, default 2^20). A frame that does not fit is
+   * dropped, unless the queue is empty. Heartbeats, votes and acknowledgements share the bandwidth,
+   * but have a separate queue, so they do not wait behind log entries or snapshots.
    */
   | {
       readonly kind: 'throttle';
       readonly bytesPerSecond: number;
       readonly queueBytesMax?: number;
     }
-  /** Keeps frames aside until the rule is released or disposed. */
+  /** Holds frames back until the rule is released or disposed. */
   | { readonly kind: 'hold' };
 
 /**
- * On which links a rule acts. 'nodes': all links between nodes, so clients are not affected.
- * 'everyone': all links. A list: exactly these links. A direction: all links that lead `from` some
- * endpoints `to` others.
+ * The links that a rule applies to. 'nodes' means all links between nodes, so clients are not
+ * affected. 'everyone' means all links. A list means exactly those links. A direction means all
+ * links that lead `from` some endpoints `to` others.
  */
 export type Between = 'nodes' | 'everyone' | Direction | readonly Link[];
 
 /**
- * Links by their endpoints. A cluster refuses a `from` or `to` that is `undefined` or an empty
- * list.
+ * Selects links by their endpoints. A cluster rejects a `from` or `to` that is `undefined` or an
+ * empty list.
  */
 export interface Direction {
   /** The senders. Default: 'nodes'. */
   readonly from?: Ends;
   /** The receivers. Default: 'nodes'. */
   readonly to?: Ends;
-  /** Also the links of the opposite direction. Default: false. */
+  /** Whether to include the links in the opposite direction. Default: false. */
   readonly bothWays?: boolean;
 }
 
 /**
- * Endpoints of links: a group, an id, or a list of ids. If an endpoint has the name of a group, put
- * it in a list.
+ * Endpoints of links: a group, an id, or a list of ids. To select an endpoint whose id is also the
+ * name of a group, put the id in a list.
  */
 export type Ends = 'nodes' | 'clients' | 'everyone' | (string & {}) | readonly string[];
 
@@ -106,20 +112,20 @@ export type CheckedEffect =
 
 type Complete<T> = T extends unknown ? Required<T> : never;
 
-/** A rule that was checked, ready to be asked. */
+/** A validated rule with every default filled in. */
 export interface CheckedRule {
   readonly name: string;
   readonly effect: CheckedEffect;
   readonly skip: number;
   readonly limit: number;
   readonly between: Coverage;
-  /** Only frames of these kinds; `undefined`: all. */
+  /** The message kinds that the rule matches, or `undefined` for all kinds. */
   readonly kinds: readonly string[] | undefined;
   readonly content: ContentTest | undefined;
   readonly seed: number | string | undefined;
 }
 
-/** Which frames: what `Rule` and `LinkOptions` have in common, checked. */
+/** The validated options that select frames, which `Rule` and `LinkOptions` have in common. */
 type Scope = Pick<CheckedRule, 'between' | 'kinds' | 'content'>;
 
 const rate = decimal({ min: 0, max: 1, default: 1 });
@@ -137,12 +143,14 @@ export const effectOption: Option<CheckedEffect> = variants<CheckedEffect>({
   hold: {},
 });
 
-/** Checks a rule. Throws `RAFT_INVALID_OPTION`, or `RAFT_UNKNOWN_NODE` for an unknown end. */
+/**
+ * Validates a rule. Throws `RAFT_INVALID_OPTION`, or `RAFT_UNKNOWN_NODE` for an unknown endpoint.
+ */
 export function checkRule(rule: Rule, participants: Participants): CheckedRule {
   return checkOptions(ruleOptions(participants), rule, 'rule');
 }
 
-/** The options of a `Rule` between these ends. */
+/** The validators and defaults for a `Rule`. Ids are checked against `participants`. */
 export function ruleOptions(participants: Participants): OptionTable<CheckedRule> {
   return {
     effect: effectOption,
@@ -177,19 +185,19 @@ function scopeIn(participants: Participants): OptionTable<Scope> {
   };
 }
 
-/** Several faults of links at once. Each option that is given adds one `Rule`. */
+/** Several link faults combined. Each option that is given adds one `Rule`. */
 export interface LinkOptions extends Pick<Rule, 'between' | 'kinds' | 'content'> {
-  /** The share of frames that is lost. Default: 0. */
+  /** The fraction of frames that are lost. Default: 0. */
   readonly lossRate?: number;
-  /** The delay of each frame: ms, or a distribution. Default: 0. */
+  /** The delay of each frame, in milliseconds or as a distribution. Default: 0. */
   readonly delayMs?: number | Distribution;
-  /** The share of frames that arrives twice. Default: 0. */
+  /** The fraction of frames that arrive twice. Default: 0. */
   readonly duplicateRate?: number;
-  /** The share of frames in which a bit flips. Default: 0. */
+  /** The fraction of frames in which a bit is flipped. Default: 0. */
   readonly corruptRate?: number;
-  /** The share of frames that leaves the order of its link. Default: 0. */
+  /** The fraction of frames that may arrive out of order. Default: 0. */
   readonly reorderRate?: number;
-  /** How much later a reordered frame may be. Default: 10. */
+  /** The maximum extra delay of a reordered frame, in milliseconds. Default: 10. */
   readonly reorderWithinMs?: number;
   /** Bandwidth of each link. Default: no limit. */
   readonly bytesPerSecond?: number;
@@ -197,10 +205,10 @@ export interface LinkOptions extends Pick<Rule, 'between' | 'kinds' | 'content'>
   readonly queueBytesMax?: number;
 }
 
-/** The options of links that modify the effect of another option. */
+/** The `LinkOptions` that modify the effect of another option. */
 type Modifier = 'reorderWithinMs' | 'queueBytesMax';
 
-/** The options of links that stand for one effect each. */
+/** The `LinkOptions` that each produce one effect. */
 type EffectName = Exclude<keyof LinkOptions, keyof Scope | Modifier>;
 
 type CheckedLink = Scope &
@@ -208,7 +216,7 @@ type CheckedLink = Scope &
     readonly [Name in EffectName]: CheckedEffect | undefined;
   };
 
-/** The `LinkOptions` between these ends. */
+/** The validators and defaults for `LinkOptions`. Ids are checked against `participants`. */
 export function linkOptions(participants: Participants): OptionTable<CheckedLink> {
   return {
     ...scopeIn(participants),
@@ -229,7 +237,7 @@ export function linkOptions(participants: Participants): OptionTable<CheckedLink
   };
 }
 
-/** The rules that make links lossy, slow, … as asked for: one for each option that is given. */
+/** Validates `LinkOptions` and expands them into rules, one for each effect that is given. */
 export function checkLink(options: LinkOptions, participants: Participants): CheckedRule[] {
   const checked = checkOptions(linkOptions(participants), options, 'link');
   const { between, kinds, content, reorderWithinMs: _, queueBytesMax: __, ...effects } = checked;
@@ -240,7 +248,7 @@ export function checkLink(options: LinkOptions, participants: Participants): Che
   });
 }
 
-/** Checks a value as `option` does, and turns it into an effect. */
+/** Wraps a validator so that it converts the accepted value into an effect. */
 function effectOf<T>(
   { expected, accept }: Option<T>,
   toEffect: (value: T) => CheckedEffect,

@@ -1,6 +1,8 @@
 /**
- * The nodes that a fault is for, by role. A role is resolved when the fault happens, not when it is
- * written.
+ * Selectors name the nodes that an injected fault targets, either by id or by role, such as
+ * 'leader' or 'minority without the leader'. `resolve` turns a selector into node ids. Roles are
+ * resolved when the fault is applied, not when it is written, so they refer to the leader at that
+ * moment.
  */
 
 import { RaftError } from '../base/errors.js';
@@ -9,12 +11,12 @@ import { Prng } from '../base/prng.js';
 import { majorityOf, minorityOf } from '../raft/quorum.js';
 
 /**
- * Nodes by role, by id, or a list that mixes both. If a node has the name of a role, the name means
- * the node.
+ * Selects nodes by role, by id, or with a list that mixes both. If a node has the same name as a
+ * role, the name refers to the node.
  *
- * A majority is the smallest possible one, a minority the largest possible one: 3 and 2 of 5 nodes,
- * 3 and 1 of 4. Their members are random. 'followers' are all nodes except the leader, or all nodes
- * while no leader is known. A majority and a minority have only voters.
+ * A majority is the smallest possible one and a minority is the largest possible one: 3 and 2 of 5
+ * nodes, or 3 and 1 of 4. Their members are chosen at random, and only from the voters. 'followers'
+ * are all nodes except the leader, or all nodes while no leader is known.
  */
 export type Selector = SelectorRole | (string & {}) | readonly (SelectorRole | (string & {}))[];
 
@@ -38,7 +40,9 @@ const quotedRoles = roles.map((role) => `'${role}'`);
 /** The roles by which nodes can be selected. A role is resolved when the fault happens. */
 export type SelectorRole = (typeof roles)[number];
 
-/** A selector as users write it. Whether its nodes exist is checked when it is resolved. */
+/**
+ * The validator for a selector's syntax. Whether its nodes exist is checked when it is resolved.
+ */
 export const selectorOption: Option<Selector> = {
   expected: 'a role, the id of a node, or a list of those',
   accept: (who) => {
@@ -47,26 +51,27 @@ export const selectorOption: Option<Selector> = {
   },
 };
 
-/** What a selector is resolved with. */
+/** The state of the cluster against which a selector is resolved. */
 export interface SelectorContext {
-  /** All nodes, in their order. */
+  /** The ids of all nodes, in order. */
   readonly nodes: readonly string[];
-  /** Those of the nodes that have no vote. Default: none. */
+  /** The non-voting nodes among `nodes`. Default: none. */
   readonly learners?: readonly string[];
   /** The clients that a partition may name. Default: none. */
   readonly clients?: readonly string[];
   /** The leader, if one is known. */
   readonly leaderId?: string | undefined;
-  /** Draws what is random. */
+  /** The source of randomness for roles such as 'random' and 'minority'. */
   readonly prng: Prng;
 }
 
 /**
- * The nodes that a selector means right now, each once, in the order of `nodes`.
+ * Returns the nodes that a selector currently refers to, without duplicates and in the order of
+ * `nodes`.
  *
  * Throws `RAFT_UNKNOWN_NODE` for a name that is neither a role nor a node, `RAFT_NO_LEADER` if the
- * leader is needed and unknown, and `RAFT_INVALID_OPTION` if there are too few nodes, as for the
- * minority of two.
+ * leader is needed but unknown, and `RAFT_INVALID_OPTION` if there are too few nodes, as with a
+ * minority of a two-node cluster.
  */
 export function resolve(selector: Selector, context: SelectorContext): string[] {
   const who = checkOption(selectorOption, 'selector', selector);
@@ -78,7 +83,7 @@ export function resolve(selector: Selector, context: SelectorContext): string[] 
   return context.nodes.filter((id) => selected.has(id));
 }
 
-/** As `resolve`, but the selector may also name clients. They follow the nodes. */
+/** Like `resolve`, but the selector may also name clients, which are listed after the nodes. */
 export function resolveEnds(selector: Selector, context: SelectorContext): string[] {
   const { nodes, clients = [] } = context;
   const names = [checkOption(selectorOption, 'selector', selector)].flat();
@@ -89,8 +94,8 @@ export function resolveEnds(selector: Selector, context: SelectorContext): strin
 }
 
 /**
- * Whether a selector cannot be resolved without a leader. It draws nothing, and throws for a
- * mistake as `resolve` does.
+ * Whether resolving a selector requires a known leader. This consumes none of the caller's random
+ * numbers, and throws for an invalid selector as `resolve` does.
  */
 export function needsLeader(selector: Selector, nodes: readonly string[]): boolean {
   resolve(selector, { nodes, leaderId: nodes[0], prng: new Prng(0) });

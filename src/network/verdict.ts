@@ -1,14 +1,15 @@
 /**
- * What rules do to one frame. It follows from the frame, the rules of its link and their random
- * numbers.
+ * Evaluates the network fault rules for one frame (a message in transit): whether it is dropped,
+ * duplicated, delayed, reordered, corrupted or held. `Network` first calls `actingRulesOf` to find
+ * the rules that match, and passes them to `isLostBy`, `copiesOf` and `treatmentOf`.
  *
- * All matching rules act together, so their order rarely matters. One rule is enough to drop or
- * hold the frame, delays and copies add up, and the frame passes bandwidth rules one after the
- * other.
+ * All matching rules take effect together, so their order rarely matters. One rule is enough to
+ * drop or hold the frame, delays and copies add up, and the frame passes through bandwidth rules
+ * one after the other.
  *
- * The random choices for a frame depend on the seed of the rule, on the link, and on how many
- * frames of that link the rule has had before. They do not depend on other rules or links. So a
- * test may add or dispose a rule, or send more on one link, and everything else stays the same.
+ * The random choices for a frame depend only on the rule's seed, the link, and the number of frames
+ * that the rule has already handled on that link. They do not depend on other rules or links, so a
+ * test can add or dispose a rule, or send more traffic on one link, without changing anything else.
  */
 
 import { assertNever } from '../base/errors.js';
@@ -18,22 +19,22 @@ import { drawMs } from './distribution.js';
 import type { Corruption } from './link.js';
 import type { CheckedEffect, CheckedRule } from './rule.js';
 
-/** A rule while it is installed. */
+/** An installed rule, with its runtime state. */
 export interface ActiveRule extends CheckedRule {
-  /** The parent of the random streams of its links. */
+  /** The key from which the random stream of each link is derived. */
   readonly key: Key;
-  /** How many frames matched, including those that `skip` and `limit` leave alone. */
+  /** The number of frames that matched, including those exempted by `skip` and `limit`. */
   matched: number;
 }
 
-/** What one rule remembers of one link. */
+/** The state that one rule keeps for one link. */
 export interface RuleLane {
   readonly key: Key;
-  /** Frames that the rule took on this link. */
+  /** The number of frames on this link that the rule has applied to. */
   frames: number;
-  /** When the bandwidth is free again. */
+  /** For a `throttle` rule, when the link will have transmitted everything that is queued. */
   freeAtMs: number;
-  /** When the last control frame has been transmitted. */
+  /** For a `throttle` rule, when the last queued control frame will have been transmitted. */
   controlFreeAtMs: number;
 }
 
@@ -45,14 +46,14 @@ interface FrameView {
   readonly content?: (() => unknown) | undefined;
 }
 
-/** A rule that acts on the current frame, with its random numbers for this frame. */
+/** A rule that applies to the current frame, with a random generator for this frame only. */
 export interface ActingRule {
   readonly rule: ActiveRule;
   readonly lane: RuleLane;
   readonly draws: Prng;
 }
 
-/** A delay that a rule added. It ends when the rule is disposed. */
+/** A delay that a rule added to a frame. It is cancelled when the rule is disposed. */
 export interface Delay {
   readonly rule: ActiveRule;
   readonly ms: number;
@@ -65,24 +66,28 @@ export interface Treatment {
   readonly isThrottled: boolean;
   readonly corruption?: Corruption;
   readonly heldBy?: ActiveRule;
-  /** Present if it did not fit into the queue of a bandwidth rule. */
+  /** Present if the frame did not fit into the queue of a `throttle` rule. */
   readonly isDropped?: true;
 }
 
 /**
- * Call it for a rule that is taken away. It may still act on the frame that its own function is
- * looking at, and that frame must not keep the function: it could not move to another thread.
+ * Strips the `content` function from a rule that is being removed, and makes the rule match
+ * nothing.
+ *
+ * The function may remove its own rule while it inspects a frame, and the rule can still apply to
+ * that frame. The frame then refers to the rule, and a function would prevent it from being cloned
+ * to another thread.
  */
 export function retire(rule: ActiveRule): void {
   if (typeof rule.content === 'function') Object.assign(rule, { content: undefined, kinds: [] });
 }
 
-/** Whether the rule has done all that its `limit` allows. */
+/** Whether the rule has reached its `limit`. */
 export function isSpent(rule: ActiveRule): boolean {
   return rule.matched >= rule.skip + rule.limit;
 }
 
-/** Whether the rule lets no frame through from now on, as long as it is installed. */
+/** Whether the rule will let no frame through for as long as it stays installed. */
 export function isBlocking({ effect, kinds, content, limit, skip, matched }: ActiveRule): boolean {
   if (kinds !== undefined || content !== undefined || limit < Infinity) return false;
   if (skip > 0 && matched <= skip) return false;
@@ -91,24 +96,30 @@ export function isBlocking({ effect, kinds, content, limit, skip, matched }: Act
   return loses || effect.kind === 'hold';
 }
 
-/** Whether the frame that it has just acted on was its first after `skip`, or its last. */
+/**
+ * Whether the rule just started or stopped applying: the frame that it last handled was its first
+ * after `skip`, or the last within its `limit`.
+ */
 export function hasTurned(rule: ActiveRule): boolean {
   return isSpent(rule) || (rule.skip > 0 && rule.matched === rule.skip + 1);
 }
 
-/** The lane of a link, for a rule that is new to it. */
+/** Creates a rule's state for a link that it has not applied to before. */
 export function createLane(rule: ActiveRule, source: string, destination: string): RuleLane {
   const key = keyOf(forkSeed(keyOf(forkSeed(rule.key, source)), destination));
   return { key, frames: 0, freeAtMs: -Infinity, controlFreeAtMs: -Infinity };
 }
 
-/** Those of `rules` that act on this frame, in their order. None of `rules` may be spent. */
+/**
+ * Returns the rules that apply to this frame, in order, and counts the frame against each matching
+ * rule. None of `rules` may have reached its `limit`.
+ */
 export function actingRulesOf(
   frame: FrameView,
   rules: readonly { readonly rule: ActiveRule; readonly lane: RuleLane }[],
 ): ActingRule[] {
   const actingRules: ActingRule[] = [];
-  // All rules are asked first, so a predicate that throws changes no count.
+  // All filters run before any count is updated, so a predicate that throws changes nothing.
   for (const { rule, lane } of rules.filter((one) => matches(one.rule, frame))) {
     rule.matched += 1;
     if (rule.matched <= rule.skip) continue;
@@ -125,7 +136,7 @@ function matches({ kinds, content: test }: CheckedRule, frame: FrameView): boole
   return content !== undefined && passes(test, content);
 }
 
-/** Whether a rule loses the frame. */
+/** Whether any rule drops the frame. */
 export function isLostBy(actingRules: readonly ActingRule[]): boolean {
   return actingRules.some(({ rule: { effect }, draws }) => {
     return effect.kind === 'drop' && draws.chance(effect.rate);
@@ -142,7 +153,10 @@ export function copiesOf(actingRules: readonly ActingRule[]): number {
   return copies;
 }
 
-/** What happens to the frame. Asked once for the frame itself, then for each copy of it. */
+/**
+ * Decides how the frame is delayed, reordered, corrupted or held. Called once for the frame itself,
+ * and then once for each copy of it.
+ */
 export function treatmentOf(
   frame: FrameView,
   actingRules: readonly ActingRule[],
@@ -195,7 +209,7 @@ export function treatmentOf(
   };
 }
 
-/** A rule, installed. `number` counts the rules of its network from 1. */
+/** Creates the runtime state for a rule. `number` counts the network's rules, starting at 1. */
 export function activate(rule: CheckedRule, number: number, parent: Key): ActiveRule {
   return { ...rule, key: keyOf(rule.seed ?? forkSeed(parent, number)), matched: 0 };
 }
@@ -206,9 +220,9 @@ function drawCorruption(byteLength: number, rate: number, draws: Prng): Corrupti
 }
 
 /**
- * When the last byte has left a link of this bandwidth; `undefined` if the frame finds the queue
- * full. The frame that is being sent does not count as queued, so one larger than the queue passes
- * an idle link.
+ * Queues a frame on a bandwidth-limited link. Returns the time at which its last byte leaves, or
+ * `undefined` if the queue is full. The frame being transmitted does not count as queued, so a
+ * frame larger than the queue can still pass an idle link.
  *
  * A control frame waits only for other control frames, as if its packets were interleaved with
  * those of the data. It still uses bandwidth, which delays the data that is submitted after it.
