@@ -1,15 +1,19 @@
 /**
- * The network of a live cluster, as the program's thread sees it. It decides where the one router
- * runs, and moves it with all its faults and frames:
+ * Network fault injection for a running cluster, as seen from the application's thread.
  *
- *                      there is a rule, and no function to call
- *     program's thread ───────────────────────────────────────────▶ its own thread
- *                      ◀───────────────────────────────────────────
- *                      there is a `content` function, or a viewer
+ * Frames (messages) on a healthy link go straight to their destination. Frames on a link with a
+ * fault pass through the cluster's single `Router`, which drops, delays or holds them.
+ * `LiveNetwork` forwards fault changes to that router, decides which thread it runs in, and moves
+ * it between threads together with its faults and waiting frames:
  *
- * In its own thread a busy program cannot hold frames up. Partitions alone need no thread, because
- * they let no frame through. A function of the program must see a frame before it arrives, and
- * cannot leave its thread.
+ *                         a rule exists, and no application callback is needed
+ *     application thread ─────────────────────────────────────────────────────▶ router thread
+ *                        ◀─────────────────────────────────────────────────────
+ *                         a rule has a `content` function, or traffic is watched
+ *
+ * A dedicated thread keeps a busy application from delaying frames. Partitions alone do not need
+ * one, because they let no frame through. An application callback must see each frame before it is
+ * delivered, and cannot be moved to another thread, so the router has to come back to it.
  */
 import type { ActorId } from '../../actor/space.js';
 import type { Supervisor } from '../../actor/supervisor/supervisor.js';
@@ -30,12 +34,12 @@ import { RouterThread, type ThreadSpec } from './router-thread.js';
 
 export interface LiveNetworkOptions extends FrameReader {
   readonly supervisor: Supervisor;
-  /** From `Supervisor.allocateRouter`. */
+  /** The router's actor id, from `Supervisor.allocateRouter`. */
   readonly actor: ActorId;
   readonly seed: number | string;
-  /** How to start the router's thread; `undefined` if it is to have none. */
+  /** Returns how to start the router thread, or `undefined` if no such thread should be used. */
   readonly threadSpec: () => ThreadSpec | undefined;
-  /** Faults or ends have changed, so other links may be blocked. */
+  /** Called when faults or endpoints have changed, so that different links may be blocked. */
   readonly onChange: () => void;
   readonly onSeen: (seen: SeenFrame) => void;
 }
@@ -49,7 +53,7 @@ export class LiveNetwork extends Installer {
   readonly #routerOptions: RouterOptions;
   readonly #faults = new Map<number, CheckedFault>();
   #host: LocalRouter | RouterThread;
-  /** `failed`: the system has refused a thread. */
+  /** The router thread, started on first use. `failed` means that it could not be created. */
   #thread: RouterThread | 'failed' | undefined;
   #isWatched = false;
   #isClosed = false;
@@ -67,7 +71,10 @@ export class LiveNetwork extends Installer {
     this.#host = this.#localRouter();
   }
 
-  /** For the calls that change neither faults nor ends. Do not keep it. */
+  /**
+   * The router, for calls that change neither faults nor endpoints. Do not cache the result,
+   * because the router may move to another thread.
+   */
   get router(): Pick<RouterHost, 'call'> {
     return this.#host;
   }
@@ -77,7 +84,8 @@ export class LiveNetwork extends Installer {
   }
 
   add(fault: CheckedFault): number {
-    // The links stay express while the thread starts, so the start deposes no leader.
+    // Move the router first. Links keep bypassing it while its thread starts, so the startup delay
+    // cannot depose a leader.
     this.#place([...this.#faults.values(), fault]);
     const id = this.#host.call('add', fault);
     this.#faults.set(id, fault);
@@ -102,7 +110,7 @@ export class LiveNetwork extends Installer {
     this.#options.onChange();
   }
 
-  /** Call it when the links of the end exist. */
+  /** Registers a node or a client. Its shared-memory links must already exist. */
   addEnd(end: End): void {
     if (this.#isClosed) return;
     this.#host.call('addEnd', end, this.#options.supervisor.linksOf(end.actor));
@@ -116,13 +124,18 @@ export class LiveNetwork extends Installer {
     this.#options.onChange();
   }
 
-  /** While it is watched, each routed frame passes `onSeen`. */
+  /**
+   * Turns traffic watching on or off. While it is on, each routed frame is reported to `onSeen`.
+   */
   setWatched(isWatched: boolean): void {
     this.#isWatched = isWatched;
     this.#place();
   }
 
-  /** Routes no more, and lets go of all rings. Faults can still be asked for and released. */
+  /**
+   * Stops routing and drops all references to ring buffers. Faults can still be queried and
+   * released afterwards.
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     const isLost = this.#host instanceof RouterThread && !this.#host.isReady;
@@ -132,7 +145,7 @@ export class LiveNetwork extends Installer {
     if (typeof this.#thread === 'object') await this.#thread.close();
   }
 
-  /** Brings the router to where these faults need it. */
+  /** Moves the router to the thread that these faults require (see the diagram above). */
   #place(faults: readonly CheckedFault[] = [...this.#faults.values()]): void {
     if (this.#isClosed) return;
     const rules = faults.filter((fault) => 'effect' in fault);

@@ -1,14 +1,24 @@
-/** A router in the supervisor's thread, which is the program's. */
+/**
+ * Runs the `Router`, which applies injected network faults to frames, in the application's thread.
+ * `router-thread.ts` is the alternative that uses a dedicated thread.
+ *
+ * The router has no timer or loop of its own. This class registers it with the supervisor's actor
+ * loop, so that it runs when frames arrive, and sets an alarm for the time when the next delayed
+ * frame is due.
+ */
 import { throwUncaught } from '../../actor/actor.js';
 import type { Loop } from '../../actor/loop.js';
 import { afterInput, type Cancel, systemClock } from '../../base/time/clock.js';
 import type { Router, RouterHost, RouterState } from './router.js';
 
-/** A timer may be this late. So the event loop is polled for the last part of a delay. */
+/** How late a timer may fire. The last part of a delay is spent polling the event loop instead. */
 const timerErrorMs = 1;
 
 export class LocalRouter implements RouterHost {
-  /** Whether the caller is code of the program that the router has called. It cannot move then. */
+  /**
+   * True during a router iteration, which may call application code. The router must not be moved
+   * to another thread while this is set.
+   */
   isInTurn = false;
   readonly #router: Router;
   readonly #loop: Loop;
@@ -21,7 +31,7 @@ export class LocalRouter implements RouterHost {
     this.#loop = loop;
   }
 
-  /** Gives the router its turns from now on. Until then it costs the loop nothing. Idempotent. */
+  /** Registers the router with the actor loop. Until then it adds no overhead. Idempotent. */
   start(): void {
     const { mailbox } = this.#router;
     this.#registration ??= this.#loop.enter({ mailbox, turn: this.#turn, fail: throwUncaught });
@@ -47,7 +57,10 @@ export class LocalRouter implements RouterHost {
     return hasMore;
   };
 
-  /** The loop has a timer, too, but slow motion and fake timers change its clock. */
+  /**
+   * Schedules a wake-up for the next due frame. The actor loop's own timer is not used, because
+   * slow motion and fake timers alter its clock.
+   */
   #setAlarm(): void {
     const { dueMs } = this.#router;
     if (dueMs >= this.#alarmMs || this.#registration === undefined) return;

@@ -1,17 +1,28 @@
-/** The shared memory that a router works on: its own links, and those between the ends. */
+/**
+ * The shared-memory links used by the `Router`, which applies injected network faults. A link is a
+ * pair of ring buffers from one actor to another. There are three kinds here:
+ *
+ * - Links from the endpoints (nodes and clients) to the router, which feed its mailbox.
+ * - Links from the router to each endpoint, on which it forwards frames.
+ * - Direct links between endpoints. The router switches these between direct and routed delivery,
+ *   and records on them when it drops a routed frame.
+ */
 import { type LinkBuffers, LinkMemory, LinkWriter } from '../../actor/mailbox/link.js';
 import { Mailbox } from '../../actor/mailbox/mailbox.js';
 import type { ActorId, Space } from '../../actor/space.js';
 import type { Link } from '../link.js';
 
-/** A node or a client. */
+/** An endpoint of the network: a node or a client. */
 export interface End {
   readonly id: string;
   readonly group: 'nodes' | 'clients';
   readonly actor: ActorId;
 }
 
-/** Structured-cloneable. Rings keep their positions in shared memory, so any thread can go on. */
+/**
+ * The router's links in structured-cloneable form. Ring buffers keep their positions in shared
+ * memory, so any thread can continue from this state.
+ */
 export interface SavedLinks {
   readonly ends: readonly End[];
   readonly buffers: readonly LinkBuffers[];
@@ -22,7 +33,7 @@ export class RouterLinks {
   readonly #space: Space;
   readonly #ends = new Map<ActorId, End>();
   readonly #writers = new Map<ActorId, LinkWriter>();
-  /** By the ids of source and destination. */
+  /** The direct links between endpoints, keyed by source id and then by destination id. */
   readonly #memories = new Map<string, Map<string, LinkMemory>>();
   readonly #buffers = new Set<LinkBuffers>();
 
@@ -36,7 +47,10 @@ export class RouterLinks {
     return { ends: [...this.#ends.values()], buffers: [...this.#buffers] };
   }
 
-  /** Ignores a link to an actor that is no end yet. That end brings it again. */
+  /**
+   * Registers endpoints and their links. A link to an actor that is not yet an endpoint is ignored,
+   * because it is passed again when that endpoint is added.
+   */
   add({ ends, buffers }: SavedLinks): void {
     for (const end of ends) {
       this.#ends.set(end.actor, end);
@@ -69,7 +83,7 @@ export class RouterLinks {
     return this.#ends.get(actor);
   }
 
-  /** The link from the router to an end. */
+  /** The link from the router to an endpoint. */
   to(actor: ActorId): LinkWriter | undefined {
     return this.#writers.get(actor);
   }

@@ -1,6 +1,12 @@
 /**
- * The router's own thread, from inside; `router-thread.ts` has the outside. It never returns to its
- * event loop, whose timers count whole ms. It sleeps in `Atomics.wait`, which takes fractions.
+ * The main loop of the router thread, which applies injected network faults to frames so that a
+ * busy application cannot delay them. `router-thread.ts` controls this thread from the
+ * application's side.
+ *
+ * The loop routes frames, executes calls from the application's thread, and sleeps until the next
+ * frame is due. A call and its result travel over a `MessagePort`, and a `phase` word in shared
+ * memory signals them. The thread never returns to its event loop, whose timers have millisecond
+ * resolution. It sleeps in `Atomics.wait` instead, which accepts fractions of a millisecond.
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import { type ActorId, Space, type SpaceBuffers, supervisorId } from '../../actor/space.js';
@@ -13,9 +19,9 @@ export interface RouterRecord {
   readonly actor: ActorId;
   readonly seed: number | string;
   readonly time: number | undefined;
-  /** In shared memory; see `word`. */
+  /** Control words in shared memory, indexed by `word`. */
   readonly words: Int32Array;
-  /** Brings a `RouterCall`, and takes its result back. */
+  /** The port on which the thread receives each `RouterCall` and returns its result. */
   readonly calls: MessagePort;
 }
 
@@ -26,17 +32,22 @@ export type RouterCall =
 
 export const word = { phase: 0, hasRuleTurned: 1 } as const;
 
-/** Only the caller leaves `idle`, and only the thread enters it. Either may set `ended`, for good. */
+/**
+ * The values of the phase word. Only the caller changes it from `idle` to `called`, and only the
+ * router thread sets it to `idle`. Either side may set `ended`, which is permanent.
+ */
 export const phase = { starting: 0, idle: 1, called: 2, ended: 3 } as const;
 
-/** A sleep lasts about this much too long. So it is ordered shorter, and any rest is polled. */
+/**
+ * A sleep typically overshoots by this much, so the loop sleeps less and polls for the remainder.
+ */
 const oversleepMs = 0.08;
 
 export class RouterLoop {
   readonly #record: RouterRecord;
   readonly #reader: FrameReader;
   readonly #space: Space;
-  /** Absent while the router is in the program's thread. */
+  /** The router, or `undefined` while it runs in the application's thread. */
   #router: Router | undefined;
 
   constructor(record: RouterRecord, reader: FrameReader) {
@@ -46,7 +57,7 @@ export class RouterLoop {
     this.#space = new Space(record.space);
   }
 
-  /** Returns when the cluster closes. */
+  /** Runs the loop until the cluster closes. */
   run(): void {
     const { words } = this.#record;
     try {
@@ -65,7 +76,7 @@ export class RouterLoop {
   #step(): void {
     const { actor, calls } = this.#record;
     const isCalled = this.#phase === phase.called;
-    // Frames that were sent before a call meet the faults of before that call.
+    // Route first, so that frames sent before a call see the faults as they were before that call.
     if (this.#router !== undefined) this.#space.takeReasons(actor);
     const hasMore = this.#router?.turn();
     if (isCalled) {

@@ -1,7 +1,10 @@
 /**
- * The router's own thread, from outside; `router-loop.ts` has the inside. A fault is in force when
- * its method returns, so the start of the thread and each call block the caller. The thread never
- * waits for its caller, so the two cannot deadlock.
+ * Starts and controls the router thread, which applies injected network faults to frames. This is
+ * the application's side; `router-loop.ts` is the code that runs in the thread.
+ *
+ * A fault must be in effect by the time the method that installs it returns, so starting the thread
+ * and each call to it block the caller in `Atomics.wait`. The router thread never waits for its
+ * caller, so the two cannot deadlock.
  */
 import { MessageChannel, receiveMessageOnPort, type WorkerOptions } from 'node:worker_threads';
 import { throwUncaught } from '../../actor/actor.js';
@@ -20,7 +23,10 @@ export interface ThreadSpec {
 
 const startMsMax = 5_000;
 const callMsMax = 60_000;
-/** A wait counts its slices, so the time in which the process is frozen costs only one. */
+/**
+ * Timeouts are counted in slices of this length, so a period in which the whole process is frozen
+ * uses up only one slice.
+ */
 const sliceMs = 100;
 
 export class RouterThread implements RouterHost {
@@ -29,7 +35,9 @@ export class RouterThread implements RouterHost {
   readonly #calls = new MessageChannel();
   readonly #started: StartedThread;
 
-  /** Waits for the thread. `isReady` says whether it has come in time. */
+  /**
+   * Starts the thread and blocks until it is ready or the wait times out. Check `isReady` after.
+   */
   constructor(spec: ThreadSpec, options: RouterOptions) {
     this.#options = options;
     const { space, actor, seed } = options;
@@ -51,7 +59,7 @@ export class RouterThread implements RouterHost {
     this.#started.thread.unref();
     this.#started.thread.on('error', (error) => {
       const before = exchangeFenced(this.#words, word.phase, phase.ended);
-      // A thread that never started has lost nothing.
+      // A thread that failed during startup had no router state to lose, so the error is ignored.
       if (before !== phase.starting) throwUncaught(error);
     });
     this.#waitWhile(phase.starting, startMsMax);
@@ -71,13 +79,17 @@ export class RouterThread implements RouterHost {
     return this.#call(['handOver']);
   }
 
-  /** Whether a rule has turned since the last call. The thread reminds the supervisor of that. */
+  /**
+   * Whether a rule got past its `skip` or reached its `limit` since the last call. The router
+   * thread wakes the supervisor when it sets this flag.
+   */
   takeRuleTurn(): boolean {
     return exchangeFenced(this.#words, word.hasRuleTurned, 0) === 1;
   }
 
   async close(): Promise<void> {
-    // Deno terminates no thread that stays away from its event loop.
+    // Ask the loop to exit, because Deno cannot terminate a thread that never returns to its event
+    // loop.
     Atomics.store(this.#words, word.phase, phase.ended);
     this.#options.space.endWait(this.#options.actor);
     this.#started.thread.ref();
@@ -91,7 +103,7 @@ export class RouterThread implements RouterHost {
     this.#options.space.endWait(this.#options.actor);
     this.#waitWhile(phase.called, callMsMax);
     if (this.isReady) return receiveMessageOnPort(this.#calls.port1)?.message;
-    // A late answer must not be taken for that of the next call.
+    // Give up on the thread, so that a late response cannot be mistaken for that of the next call.
     Atomics.store(this.#words, word.phase, phase.ended);
     const message =
       'the thread that applies network faults has ended; close the cluster, and create another one';

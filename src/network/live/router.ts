@@ -1,10 +1,14 @@
 /**
- * The supervisor's router: it takes routed frames from its mailbox, asks the pure `Network` what
- * happens to each, and sends it on when it is due. It has no timer, and can run in any thread.
+ * The router applies injected network faults to the traffic of a running cluster. It reads frames
+ * (messages) from its mailbox, submits each to the deterministic `Network` model, and forwards it
+ * to its destination when it is due. The router has no timer and can run in any thread: a
+ * `RouterHost` calls `turn` when frames arrive or `dueMs` is reached.
  *
- * The router owns the switch of every link. A link that a rule or a partition touches is *routed*.
- * It becomes *express* again when the network is clean for it. Its producer then waits until
- * everything that it sent on the detour has settled, so the link keeps its order.
+ * The router also controls the mode of every link. A healthy link is *express*: its frames go
+ * straight to the destination. A link affected by a rule or a partition is *routed*: its frames
+ * take a detour through the router. The link becomes express again once no fault applies to it and
+ * none of its frames are waiting. The sender then keeps using the detour until every frame that it
+ * sent there has settled (been delivered or dropped), which preserves the order of the link.
  */
 import { envelopeBytes, markDuplicate, sentMsOf } from '../../actor/mailbox/envelope.js';
 import type { Lane } from '../../actor/mailbox/link.js';
@@ -16,7 +20,7 @@ import type { Arrival, Link, NetworkFrame, TrafficCounters } from '../link.js';
 import { Network, type NetworkState } from '../network.js';
 import { type End, RouterLinks, type SavedLinks } from './router-links.js';
 
-/** A frame on its detour: the bytes with their envelope, and where they go. */
+/** A frame passing through the router: its bytes, including the envelope, and its addressing. */
 export interface RoutedFrame {
   readonly bytes: Uint8Array;
   readonly lane: Lane;
@@ -24,34 +28,36 @@ export interface RoutedFrame {
   readonly destination: ActorId;
 }
 
-/** A frame has entered the network. */
+/** Reports that a frame has entered the network. */
 export interface SeenFrame {
   readonly frame: RoutedFrame;
   readonly at: number;
-  /** `undefined` if it is lost or held. */
+  /** When the frame will arrive, or `undefined` if it is lost or held. */
   readonly arrivesAt: number | undefined;
 }
 
-/** What rules may ask of a frame. */
+/** Decodes the parts of a frame that rules can filter on. */
 export interface FrameReader {
   readonly kindOf: (kind: number) => string;
-  /** The message in a frame, or `undefined`. Called only for rules with `content`. */
+  /**
+   * Decodes the message in a frame, if it has one. Called only for rules with a `content` filter.
+   */
   readonly contentOf: (frame: Frame, source: string, destination: string) => unknown;
 }
 
 export interface RouterOptions extends FrameReader {
   readonly space: Space;
-  /** The owner of its mailbox. */
+  /** The actor id that owns the router's mailbox. */
   readonly actor: ActorId;
   readonly seed: number | string;
   readonly nowMs: () => number;
-  /** A rule has passed its `skip`, or reached its `limit`. */
+  /** Called when a rule gets past its `skip` or reaches its `limit`. */
   readonly onRuleTurned: () => void;
-  /** Called before a delayed frame goes on. */
+  /** Called for each routed frame. For a delayed frame, the call precedes its delivery. */
   readonly onSeen?: (seen: SeenFrame) => void;
 }
 
-/** What a router takes along to another thread. */
+/** The state that is transferred when the router moves to another thread. */
 export interface RouterState {
   readonly network: NetworkState<RoutedFrame>;
   readonly links: SavedLinks;
@@ -61,24 +67,30 @@ export interface RouterState {
 /** The methods that may be called from another thread. */
 export type RouterMethod = Exclude<keyof Router, 'mailbox' | 'dueMs' | 'turn' | 'handOver'>;
 
-/** A router, with the thread that gives it its turns. */
+/** Runs a router in some thread, and gives access to its methods. */
 export interface RouterHost {
   call<Method extends RouterMethod>(
     method: Method,
     ...args: Parameters<Router[Method]>
   ): ReturnType<Router[Method]>;
-  /** The router ends here. */
+  /** Stops the router on this host, and returns its state so that another host can continue. */
   handOver(): RouterState;
 }
 
-/** Frames that may wait for room in the ring of one destination. Any more are lost. */
+/**
+ * The maximum number of due frames that may wait for space in one destination's ring buffer.
+ * Further frames are dropped.
+ */
 const waitingMax = 10_000;
 
 export class Router {
   readonly #options: RouterOptions;
   readonly #network: Network<RoutedFrame>;
   readonly #links: RouterLinks;
-  /** Due frames that found no room, in order. Their destination rings when it has room again. */
+  /**
+   * Due frames that did not fit into their destination's ring buffer, in order. The destination
+   * wakes the router when it has space again.
+   */
   readonly #waiting: RouterState['waiting'];
   #isRouting = false;
 
@@ -99,12 +111,14 @@ export class Router {
     return this.#links.mailbox;
   }
 
-  /** When it needs a turn even if nobody rings. */
+  /** When `turn` must next be called, even if no new frame arrives. */
   get dueMs(): number {
     return this.#network.nextDueMs() ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Routes what has come, and sends on what is due. True if more is in the mailbox. */
+  /**
+   * Routes incoming frames and forwards those that are due. Returns true if the mailbox has more.
+   */
   turn(): boolean {
     this.mailbox.drain(this.#route);
     this.mailbox.release();
@@ -112,7 +126,9 @@ export class Router {
     return !this.mailbox.isDrained;
   }
 
-  /** Call it between two turns, and use this router no more. */
+  /**
+   * Returns the router's state. Call it between calls of `turn`, and do not use the router after.
+   */
   handOver(): RouterState {
     return {
       network: this.#network.save(),
@@ -143,12 +159,12 @@ export class Router {
     this.#network.removeEnd(id);
   }
 
-  /** Delivers a frame past all faults. False if its destination has no room. */
+  /** Delivers a frame, bypassing all faults. Returns false if its destination has no space. */
   inject({ destination, lane, bytes }: RoutedFrame): boolean {
     return this.#links.to(destination)?.forward(lane, bytes) ?? false;
   }
 
-  /** What is held between nodes, oldest first. */
+  /** The held frames between nodes (not clients), oldest first. */
   held(): RoutedFrame[] {
     const frames = this.#network.held().map(({ frame }) => frame.payload);
     return frames.filter((frame) => this.#isBetweenNodes(frame));
@@ -167,7 +183,7 @@ export class Router {
   readonly #route = (frame: Frame): void => {
     const { kindOf, contentOf, nowMs, onSeen } = this.#options;
     const bytes = Buffer.from(frame.bytes.subarray(frame.start - envelopeBytes, frame.end));
-    // The time that the router took to wake up is a part of the delay.
+    // Measure from the send time, so that the router's wake-up latency counts toward the delay.
     const at = Math.max(sentMsOf(bytes, nowMs()), this.#network.nowMs);
     const payload = {
       bytes,
@@ -175,7 +191,7 @@ export class Router {
       source: frame.source,
       destination: frame.destination,
     };
-    // No end has an empty id, so the network drops the frame of an end that is gone.
+    // No endpoint has an empty id, so the network drops frames from or to a removed endpoint.
     const source = this.#links.endOf(frame.source)?.id ?? '';
     const destination = this.#links.endOf(frame.destination)?.id ?? '';
     const submitted: NetworkFrame<RoutedFrame> & { content: unknown } = {
@@ -190,9 +206,10 @@ export class Router {
     this.#isRouting = true;
     const arrivesAt = this.#network.submit(submitted, at);
     this.#isRouting = false;
-    // A frame that waits must be able to move to another thread.
+    // Remove the closure, so that a waiting frame can be cloned to another thread.
     submitted.content = undefined;
-    // A viewer that cuts the link must not catch a frame that has already arrived.
+    // Deliver an undelayed frame first. Otherwise an `onSeen` callback that cuts the link would
+    // catch a frame that has already arrived.
     if (arrivesAt === at) this.#pump();
     onSeen?.({ frame: payload, at, arrivesAt });
     if (this.dueMs <= at) this.#pump();
@@ -208,6 +225,7 @@ export class Router {
     for (const link of this.#network.links()) this.#switch(link);
   }
 
+  /** Makes a link routed if a fault or a waiting frame affects it, and express otherwise. */
   #switch(link: Link): void {
     this.#links.memoryOf(link)?.setRouted(!this.#network.isClean(link.source, link.destination));
   }
@@ -234,7 +252,7 @@ export class Router {
     else this.#drop(arrival);
   }
 
-  /** False when the frame has to wait. */
+  /** Forwards a frame, applying any corruption. Returns false if the destination's ring is full. */
   #send({ frame, isCopy, corruption }: Arrival<RoutedFrame>): boolean {
     const { bytes, lane, destination } = frame.payload;
     const link = this.#links.to(destination);
@@ -249,12 +267,13 @@ export class Router {
     return link.forward(lane, sent);
   }
 
+  /** Marks a dropped frame as settled on its link. Copies were never counted there. */
   #drop({ frame, isCopy }: Pick<Arrival<RoutedFrame>, 'frame' | 'isCopy'>): void {
     if (!isCopy) this.#links.memoryOf(frame)?.settle(bufferOf(frame.payload));
   }
 }
 
-/** A `Buffer` that has come from another thread is a plain array of bytes. */
+/** Returns the frame's bytes as a `Buffer`, which becomes a plain `Uint8Array` when cloned. */
 export function bufferOf({ bytes }: RoutedFrame): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
