@@ -54,7 +54,8 @@ interface JobExtras {
    * Delays the job by `ms` milliseconds once the handler returns, and then runs it again. Snoozing
    * does not use up an attempt, and the job keeps its priority and its place in its group.
    *
-   * @example mails.work((job) => (isThrottled ? job.snooze(30_000) : send(job.data)));
+   * @example
+   *     mails.work((job) => (isThrottled ? job.snooze(30_000) : send(job.data)));
    */
   snooze(ms: number): undefined;
 }
@@ -155,33 +156,37 @@ export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
    * The queue's `callTimeoutMs` does not limit the wait. A `RAFT_TIMEOUT` error has `details.jobId`
    * if the job timed out, but not if the wait did.
    *
-   * @example const { id } = await reports.add({ user }, { keepMs: 3_600_000 });
-   * ```
+   * @example
+   *     const { id } = await reports.add({ user }, { keepMs: 3_600_000 });
+   *     const url = await reports.result(id, { timeoutMs: 60_000 });
    */
   result(id: string, options?: QueueCallOptions): Promise<R>;
   result(id: string): Promise<R>;
 
-  /** @hidden For wrappers. */
+  /** @hidden Lets wrappers forward their arguments (see `passed-on.ts`). */
   cancel(id: never, options?: PassedOn): Promise<boolean>;
   /**
-   * Removes a waiting, delayed or running job. The signal of a running one aborts with
-   * `RAFT_JOB_CANCELLED`, and its `finish` is refused. Resolves to false for any other job.
+   * Removes a waiting, delayed or running job. If the job is running, its signal aborts with
+   * `RAFT_JOB_CANCELLED` and its `finish` rejects. Resolves to false for any other job.
    */
   cancel(id: string, options?: JobChangeOptions): Promise<boolean>;
   cancel(id: string): Promise<boolean>;
 
-  /** No worker claims a job until `resume`. Running jobs go on, and jobs can still be added. */
+  /**
+   * Stops all workers from claiming jobs until `resume` is called. Running jobs continue, and jobs
+   * can still be added.
+   */
   pause(options?: QueueCallOptions): Promise<void>;
 
-  /** Ends a pause. */
+  /** Resumes a paused queue. */
   resume(options?: QueueCallOptions): Promise<void>;
 
-  /** Whether the queue is paused. */
+  /** Resolves to whether the queue is paused. */
   isPaused(options?: QueueCallOptions): Promise<boolean>;
 
-  /** Replaces all limits of the queue. `{}` removes them. Running jobs go on. */
+  /** Replaces all limits of the queue. Pass `{}` to remove them. Running jobs continue. */
   setLimits(limits: WorkLimits, options?: QueueCallOptions): Promise<void>;
 
-  /** Reads the limits that are set. */
+  /** Reads the limits that are currently set. */
   limits(options?: QueueCallOptions): Promise<WorkLimits>;
 }

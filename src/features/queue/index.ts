@@ -1,6 +1,32 @@
 /**
- * `balsa/queue`: a job queue whose jobs commit with the data. It stands on the public store, so it
- * works embedded, shared, on etcd and in `simulate`.
+ * The entry point of `balsa/queue`, a job queue whose jobs can be committed atomically with the
+ * application's data. The queue uses only the public store API, and no Raft node knows about it. It
+ * therefore works on an embedded store, on a shared store, on etcd and inside `simulate`.
+ *
+ * A job is a single key, whose prefix is the job's state (`keys.ts`):
+ *
+ *                         ┌──────── worker lost ────────┐
+ *                         v                             │
+ *     add ──> blocked ──> waiting ── claim ──> active ──┼──> removed, or completed
+ *      │         ^          ^                    │      └──> failed
+ *      v         │          │                    │
+ *     delayed ───┴──────────┘ <─ backoff, snooze ┘
+ *
+ * Only a job that has to wait for another job is `blocked`. All others skip that state.
+ *
+ * - `openQueue` returns a `StoreQueue` (`queue.ts`), which implements the public `BalsaQueue`.
+ * - `JobStore` (`job-store.ts`) reads the queue's keys. `JobWriter` (`writer.ts`) moves jobs
+ *   between states, and updates the per-state counters in the same commit.
+ * - `queue.work` starts a `QueueWorker` (`worker/worker.ts`). A worker holds a lease and watches
+ *   the counters. It claims waiting jobs by moving their keys under its own name, runs the handler,
+ *   and commits each outcome.
+ * - Every worker also does maintenance (`maintenance/`): it promotes delayed jobs, recovers the
+ *   jobs of dead workers, fires schedules and trims failed jobs. Each of these writes is
+ *   conditional on what was read, so no leader has to be elected.
+ * - `groups/` runs the jobs of a group one at a time, and `worker/limits/` enforces the queue-wide
+ *   concurrency and rate limits.
+ *
+ * docs/internals/queue.md describes the design in more detail.
  */
 import type { BalsaStore } from '../../api/balsa-store.js';
 import type { Call } from '../../api/bounds/bounded-call.js';
@@ -20,14 +46,15 @@ export { PermanentError } from './permanent-error.js';
 export type * from './types.js';
 
 /**
- * Opens the queue of this name, which has up to 128 bytes. It reads and writes nothing, and needs
- * no closing. All threads and processes of the store see the same jobs. `T` is the type of their
- * data, and `R` that of their results.
+ * Opens a named job queue in `store`. The name can be up to 128 bytes long. Opening a queue does
+ * not read or write anything, and you don't need to close it. All threads and processes that use
+ * the store see the same jobs. `T` is the type of the jobs' data, and `R` is the type of their
+ * results.
  *
  * @example
- * const mails = openQueue<Mail>(store, 'mails');
- * await mails.add({ to: 'ann@example.com' });
- * const worker = mails.work((job) => send(job.data), { concurrency: 8 });
+ *     const mails = openQueue<Mail>(store, 'mails');
+ *     await mails.add({ to: 'ann@example.com' });
+ *     const worker = mails.work((job) => send(job.data), { concurrency: 8 });
  */
 export function openQueue<T = Value, R = unknown>(
   store: BalsaStore,
@@ -37,11 +64,14 @@ export function openQueue<T = Value, R = unknown>(
   return queueOf<T, R>(store, name, options, queueLimits);
 }
 
-/** @hidden For wrappers. */
+/** @hidden Lets wrappers forward their arguments (see `passed-on.ts`). */
 export function listQueues(store: never, options?: PassedOn): Promise<string[]>;
-/** The names of the queues that have had a job, a schedule or a worker since their last `clear`. */
+/**
+ * Lists the names of the queues in `store`. A queue is listed if it has had a job, a schedule or a
+ * worker since its last `clear`.
+ */
 export function listQueues(store: BalsaStore, options?: QueueCallOptions): Promise<string[]>;
-/** The same as a callback, as in `stores.map(listQueues)`. */
+/** Lets you pass the function as a callback, as in `stores.map(listQueues)`. */
 export function listQueues(store: BalsaStore): Promise<string[]>;
 export async function listQueues(store: BalsaStore, options?: QueueCallOptions): Promise<string[]> {
   checkStore(store);
@@ -50,11 +80,14 @@ export async function listQueues(store: BalsaStore, options?: QueueCallOptions):
   );
 }
 
-/** @hidden For wrappers. */
+/** @hidden Lets wrappers forward their arguments (see `passed-on.ts`). */
 export function queuePrometheus(store: never, options?: PassedOn): Promise<string>;
-/** The metrics of all queues as text for Prometheus. Append it to that of the store. */
+/**
+ * Returns the metrics of all queues in the Prometheus text format. You can append the text to the
+ * store's own metrics.
+ */
 export function queuePrometheus(store: BalsaStore, options?: QueueCallOptions): Promise<string>;
-/** The same as a callback, as in `stores.map(queuePrometheus)`. */
+/** Lets you pass the function as a callback, as in `stores.map(queuePrometheus)`. */
 export function queuePrometheus(store: BalsaStore): Promise<string>;
 export async function queuePrometheus(
   store: BalsaStore,

@@ -1,15 +1,15 @@
-/** The error with which a handler fails its job for good. */
+/** `PermanentError`, which a job queue handler throws to fail its job without further retries. */
 
 const brand: unique symbol = Symbol.for('balsa.permanent-error');
 
 /**
- * Throw it from a handler: the job fails at once, whatever attempts it has left.
+ * Throw this error from a handler to fail the job immediately, even if it has attempts left.
  *
  * @example
- * if (!(await store.has(job.data.user))) throw new PermanentError('no such user');
+ *     if (!(await store.has(job.data.user))) throw new PermanentError('no such user');
  */
 export class PermanentError extends Error {
-  /** Makes the error, as `new Error` does. */
+  /** Takes the same arguments as `new Error`. */
   constructor(message?: string, options?: { readonly cause?: unknown }) {
     super(message, options);
     this.name = 'PermanentError';
@@ -17,7 +17,10 @@ export class PermanentError extends Error {
   }
 }
 
-/** `import` and `require` load two copies of balsa, so `instanceof` would not do. */
+/**
+ * Whether a thrown value is a `PermanentError`. The check uses a global symbol instead of
+ * `instanceof`, because `import` and `require` load separate copies of balsa.
+ */
 export function isPermanent(thrown: unknown): boolean {
   return brand in Object(thrown);
 }
