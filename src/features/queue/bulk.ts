@@ -1,4 +1,9 @@
-/** Retries, removes or cancels many jobs, for the dashboard and `balsa queue`. */
+/**
+ * Bulk operations on a job queue, for the dashboard and the `balsa queue` command: retrying,
+ * removing or cancelling many jobs. Each job is changed in its own commit, with a limited number in
+ * flight. These functions report errors in their result instead of rejecting, so that the caller
+ * can show how far the operation got.
+ */
 
 import type { BalsaStore } from '../../api/balsa-store.js';
 import { isRaftError } from '../../base/errors.js';
@@ -8,18 +13,23 @@ import { edit } from './edits.js';
 
 import { JobStore, type StoredJob } from './job-store.js';
 
-/** So many jobs are changed at the same time. */
+/** How many jobs are changed concurrently. */
 const batchMax = 32;
 
 export interface BulkResult<Job> {
   readonly changed: number;
-  /** The jobs that do not exist, or whose state forbids the change. */
+  /**
+   * The jobs that were skipped, because they do not exist or their state does not allow the change.
+   */
   readonly refused: readonly Job[];
-  /** Why it has stopped early. With `isUnknown`, some more jobs may have changed. */
+  /**
+   * Why the operation stopped early. If `isUnknown` is set, more jobs than `changed` may have
+   * changed.
+   */
   readonly failure?: { readonly error: unknown; readonly isUnknown: boolean };
 }
 
-/** Never rejects, so that the caller can say how far it has come. */
+/** Calls `change` for each id, and counts the calls that resolve to true. Never rejects. */
 export function changeJobs(
   ids: readonly string[],
   change: (id: string) => Promise<boolean>,
@@ -31,7 +41,10 @@ export function changeJobs(
   return changeEach(batches, change, signal);
 }
 
-/** The same for all jobs that are failed now. It spares one that has changed since it was listed. */
+/**
+ * Retries or removes all jobs that are currently failed. Skips a job that changed after it was
+ * listed, or that has a replacement (a successor) waiting for its id.
+ */
 export function changeFailedJobs(
   { store, name }: { readonly store: BalsaStore; readonly name: string },
   verb: 'retry' | 'remove',
@@ -47,7 +60,10 @@ export function changeFailedJobs(
   return changeEach(endedJobs(jobStore, 'failed'), change, signal);
 }
 
-/** Removes the completed jobs that are kept now, also one whose id another job has taken. */
+/**
+ * Removes all completed jobs that are currently kept, including those whose id now belongs to
+ * another job.
+ */
 export function removeCompletedJobs(
   { store, name }: { readonly store: BalsaStore; readonly name: string },
   signal: AbortSignal,
@@ -60,7 +76,7 @@ export function removeCompletedJobs(
   );
 }
 
-/** Resolves to false if the job has changed since it was read. */
+/** Removes one completed job. Resolves to false if the job changed after it was read. */
 async function removeCompleted(jobStore: JobStore, job: StoredJob): Promise<boolean> {
   const pointer = await jobStore.read<string>(`id/${job.id}`);
   const write = jobStore.store.atomic().check(job).delete(job.key);
@@ -68,7 +84,7 @@ async function removeCompleted(jobStore: JobStore, job: StoredJob): Promise<bool
   return (await write.commit(reserve)).succeeded;
 }
 
-/** After an error or an abort, no further batch begins. */
+/** Applies `change` to one batch at a time. No further batch starts after an error or an abort. */
 async function changeEach<Job>(
   batches: Iterable<Job[]> | AsyncIterable<Job[]>,
   change: (job: Job) => Promise<boolean>,
@@ -95,8 +111,11 @@ async function changeEach<Job>(
 }
 
 /**
- * A job that fails again goes to the end of the list. So the newest failure at the start is the
- * last one. The count ends the list, too, because the clock of a worker may be behind.
+ * Lists the failed or completed jobs in batches, oldest first.
+ *
+ * A retried job that fails again moves to the end of the list, so the listing stops at the job that
+ * was the newest when it began. It also stops after the initial number of jobs, because a worker
+ * whose clock is behind can insert a new failure before that point.
  */
 async function* endedJobs(
   jobStore: JobStore,

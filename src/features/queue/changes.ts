@@ -1,4 +1,15 @@
-/** What becomes of a job, and how such changes are divided into commits. */
+/**
+ * The job queue's state transitions, and the code that commits them in batches.
+ *
+ * A `Change` pairs a job, as it was read, with its next state and record. Functions such as
+ * `afterFailure`, `afterSnooze` and `afterLoss` only compute changes. `batchOf` packs as many
+ * changes as fit into one atomic write, which is conditional on the jobs being unmodified, and
+ * `commitAll` commits such batches until all changes are stored.
+ *
+ * A full store rejects writes that grow it, unless they pass `reserveBytes` to use its reserved
+ * space. That space has three parts, of which the last is for small writes such as leases and
+ * claims. The constants in this file decide which parts a commit may use.
+ */
 
 import type { BalsaAtomic } from '../../api/balsa-store.js';
 import { isRaftError } from '../../base/errors.js';
@@ -21,23 +32,33 @@ import {
   type Target,
 } from './writer.js';
 
-/** Each counter may take one operation, and so may a notice, and the key of a worker or schedule. */
+/**
+ * Operations set aside in each commit for keys that its jobs share: one per counter, one for the
+ * groups' change marker, and one for the key of a worker or schedule.
+ */
 const otherOperations = 8;
 
 /**
- * For claims, leases and other small or temporary growth. It can use all three parts of a full
- * store's reserve (docs/operations/limits-in-detail.md). New jobs get no reserve.
+ * Commit options for claims, leases and other small or temporary growth. Such a commit can use all
+ * three parts of a full store's reserved space (docs/operations/limits-in-detail.md). New jobs may
+ * not use any.
  */
 export const reserve: { readonly reserveBytes: number } = { reserveBytes: 2 ** 19 };
-/** For permanent growth. The store denies the third part to calls that ask for more than 512 KiB. */
+/**
+ * Commit options for permanent growth. The store denies the third part of its reserved space to
+ * calls that request more than 512 KiB.
+ */
 export const lastingReserve: typeof reserve = { reserveBytes: 2 ** 20 };
 
-/** A full store accepts such a commit only if it does not grow by it. */
+/** Commit options for a commit that a full store accepts only if it does not grow the store. */
 export const noReserve: typeof reserve = { reserveBytes: 0 };
 
 const backoffMsMax = 86_400_000;
 
-/** The most time between two jobs in `afterLoss`, and for all of them. */
+/**
+ * How `afterLoss` spreads out jobs that lost a worker before: the maximum gap between two jobs, and
+ * the maximum delay across all of them.
+ */
 const suspectMs = { gap: 1_000, all: 10_000 } as const;
 
 export const workerLost: JobError = {
@@ -46,7 +67,7 @@ export const workerLost: JobError = {
   message: 'the worker of this attempt has died, or has lost its lease',
 };
 
-/** What is left of one commit. Its first job always fits. */
+/** Tracks how many more operations and bytes fit into one commit. The first job always fits. */
 export class CommitCapacity {
   operations: number;
   #bytes: number;
@@ -57,7 +78,10 @@ export class CommitCapacity {
     this.#bytes = Math.min(limits.commitBytesMax, records.bytesMax);
   }
 
-  /** `bytes`: of the values. Returns false, and takes nothing, if they do not fit. */
+  /**
+   * Takes capacity for some operations, whose values have `bytes` bytes in total. If they do not
+   * fit, takes nothing and returns false.
+   */
   take(operations: number, bytes: number): boolean {
     const fits = operations <= this.operations && bytes <= this.#bytes;
     if (!fits && !this.#isEmpty) return false;
@@ -68,33 +92,38 @@ export class CommitCapacity {
   }
 }
 
-/** An atomic write with the first of some changes. */
+/** An uncommitted atomic write that contains the first `count` changes of a list. */
 export interface Batch {
   readonly write: BalsaAtomic;
-  /** How many of the changes it has: at least one, if there is one. */
+  /** How many changes the write contains. At least 1, unless the list was empty. */
   readonly count: number;
-  /** How many operations may be added. */
+  /** How many more operations the caller may add to the write. */
   readonly operationsLeft: number;
-  /** Of the records that it writes. */
+  /** The total size of the job records that the batch writes. */
   readonly bytes: number;
 }
 
 interface BatchOptions {
   readonly fences?: readonly Check[];
-  /** Other workers make such commits all the time, so they should share no counter on etcd. */
+  /**
+   * Whether other workers make such commits all the time. If so, the commit avoids shared counter
+   * keys on etcd, where they would conflict.
+   */
   readonly isConcurrent?: boolean;
 }
 
+/** Whether `error` is the rejection of a write by a store that has no space left. */
 export function isStoreFull(error: unknown): boolean {
   return isRaftError(error, 'RAFT_OVERLOADED') && error.details['resource'] === 'store';
 }
 
+/** Whether a change records a failed attempt. */
 export function isFailure({ job, to }: Change): boolean {
   return (to?.record.attempts ?? 0) > (job.record.attempts ?? 0);
 }
 
 /**
- * Whether a change needs space that stays in use. A job's first failure or snooze adds fields and a
+ * Whether a change takes up space permanently. A job's first failure or snooze adds fields and a
  * key for its id, a kept job gets a TTL, and a final failure may store a longer error.
  */
 export function grows({ job, to }: Change): boolean {
@@ -108,18 +137,26 @@ function errorLengthOf({ error }: JobRecord): number {
   return error?.message.length ?? 0;
 }
 
-/** How much of the reserve a batch of these changes may take. */
+/**
+ * Chooses how much of a full store's reserved space the batch may use, depending on whether its
+ * changes grow the store permanently.
+ */
 export function reserveFor({ count, bytes }: Batch, changes: readonly Change[]): typeof reserve {
   return bytes > 0 && changes.slice(0, count).some(grows) ? lastingReserve : reserve;
 }
 
+/** Whether a change puts an active job back into the queue. */
 function runsAgain({ job, to }: Change): boolean {
   return job.state === 'active' && (to?.state === 'blocked' || keepsTurn(to));
 }
 
 /**
- * A job with a successor must not run again: a claim might be faster than the succession. Resolves
- * to a function that makes such a change remove its job.
+ * Looks up the successors of the active jobs that `changes` would requeue. A successor is a job
+ * that was added with `replace` while the job with its id was running.
+ *
+ * A replaced job must not be requeued, because a worker might claim it before its successor takes
+ * over. Resolves to a function that turns the change of a replaced job into a removal. For any
+ * other change, the function sets the `nextRevision` that the commit has to check.
  */
 export async function readReplaced(
   jobStore: JobStore,
@@ -140,8 +177,9 @@ export async function readReplaced(
 }
 
 /**
- * It fails as a whole if one of its jobs has changed since it was read, or one of the `fences`, or
- * if a replaced job would run again.
+ * Builds an atomic write from as many of the leading `changes` as fit into one commit. The whole
+ * write fails if one of its jobs or `fences` changed after it was read, or if it would requeue a
+ * job that has been replaced.
  */
 export function batchOf(
   jobStore: JobStore,
@@ -170,14 +208,19 @@ export function batchOf(
   return { write, count, operationsLeft: capacity.operations, bytes };
 }
 
-/** The store may have been restarted with a lower `valueBytesMax`. Only `move` can help then. */
+/**
+ * Adds one change to `write`. `size` is the size of the job's new record.
+ *
+ * The record can be too large to write if the store was restarted with a lower `valueBytesMax`. In
+ * that case the job's key is renamed with `move`, and the record stays as it was.
+ */
 export function writeChange(
   { jobStore, write, writer }: { jobStore: JobStore; write: BalsaAtomic; writer: JobWriter },
   change: Change,
   size: number,
 ): void {
   const { job, to } = change;
-  // It gets the turn of its group only if that is free.
+  // A job of a group may become `waiting` only if no other job holds the group.
   if (job.state === 'blocked' && to?.state === 'waiting' && groupIn(job.rank)) {
     write.check({ key: `${jobStore.prefix}busy/${groupIn(job.rank)}` });
   }
@@ -185,15 +228,18 @@ export function writeChange(
     writer.change(change);
     return;
   }
-  // Its attempts cannot be counted, so it gets no further one.
+  // The attempt count cannot be updated, so a job that would be retried or delayed fails instead.
   const state = isFailure(change) || to.state === 'delayed' ? 'failed' : to.state;
   write.move({ prefix: job.key, limit: 1 }, writer.relocate({ ...change, to: { ...to, state } }));
 }
 
 /**
- * Commits changes in batches. Resolves to false as soon as somebody else was faster.
- * `complete` may add to each batch. The end of the reserve is for small calls, so there it commits
- * one change at a time.
+ * Commits `changes` in as many batches as needed. Resolves to false as soon as a batch conflicts
+ * with another writer. Earlier batches stay committed.
+ *
+ * `complete` may add operations to each batch before it is committed. If a full store rejects a
+ * batch, the remaining changes are committed one at a time, because the last parts of the reserved
+ * space accept only small writes.
  */
 export async function commitAll(
   jobStore: JobStore,
@@ -220,7 +266,11 @@ export async function commitAll(
   return true;
 }
 
-/** Removes failed jobs. Resolves to false as soon as another one has left since `departures`. */
+/**
+ * Removes failed jobs. `departures` are the counters of the jobs that left the `failed` state, as
+ * the caller read them. Resolves to false as soon as another writer has removed or retried a failed
+ * job since that read.
+ */
 export async function trimFailed(
   jobStore: JobStore,
   jobs: readonly StoredJob[],
@@ -238,17 +288,25 @@ export async function trimFailed(
   return true;
 }
 
-/** Where a job goes that is due now. */
+/**
+ * Returns the state for a delayed job that is now due: `blocked` if it must wait for its group, and
+ * otherwise `waiting`.
+ */
 export function dueStateOf(job: StoredJob): 'waiting' | 'blocked' {
   return hasTurn(job) ? 'waiting' : lineOf(job.rank);
 }
 
-/** The job goes on as it is. Its record stays, so a full store does not grow by it. */
+/**
+ * Moves a job to `state` with its record unchanged, so that the change does not grow a full store.
+ */
 export function passed(job: StoredJob, state: Target['state']): Change {
   return { job, to: { state, record: job.record } };
 }
 
-/** The job in another state, with another record. */
+/**
+ * Moves a job to `state` with the given record. The record also gets the job's id, so that the job
+ * can be found through its `id/ID` key.
+ */
 export function moved(
   job: StoredJob,
   state: Target['state'],
@@ -257,7 +315,10 @@ export function moved(
   return { job, to: { state, record: { ...record, id: job.id } } };
 }
 
-/** A failed or delayed job is due now. A failed one begins anew. */
+/**
+ * Returns the change for `queue.retry`, which makes a failed or delayed job due now. A failed job
+ * starts over with all its attempts. Returns `undefined` for any other state.
+ */
 export function retried(job: StoredJob): Change | undefined {
   const dueAt = nowMs();
   if (job.state === 'delayed') return moved(job, dueStateOf(job), { ...job.record, dueAt });
@@ -266,7 +327,10 @@ export function retried(job: StoredJob): Change | undefined {
   return moved(job, lineOf(job.rank), { ...record, dueAt, attempts: 0, losses: 0 });
 }
 
-/** An attempt has failed. The next one is due after `pauseMs`. With `Infinity`, there is none. */
+/**
+ * Returns the change for a failed attempt. The next attempt is due after `pauseMs`. The job fails
+ * permanently if it has no attempts left, or if `pauseMs` is `Infinity`.
+ */
 export function afterFailure(
   job: StoredJob,
   record: JobRecord,
@@ -280,29 +344,40 @@ export function afterFailure(
   return moved(job, pauseMs > 0 ? 'delayed' : 'waiting', next);
 }
 
+/**
+ * Returns the change for `job.snooze`: the job is due again after `pauseMs`, and keeps its
+ * attempts.
+ */
 export function afterSnooze(job: StoredJob, record: JobRecord, pauseMs: number): Change {
   const fields = { snoozes: (record.snoozes ?? 0) + 1, dueAt: nowMs() + pauseMs };
   const next = { ...without(record, 'isSpared'), ...fields };
   return moved(job, pauseMs > 0 ? 'delayed' : 'waiting', next);
 }
 
-/** The pause after a handler has thrown. */
+/**
+ * Returns the delay before the next attempt after a handler throws: exponential backoff, plus up to
+ * 50% of jitter.
+ */
 export function backoffOf({ attempts = 0, backoffMs }: JobRecord): number {
   const grownMs = backoffMs * 2 ** Math.min(attempts, 40);
   return Math.ceil(Math.min(grownMs, Math.max(backoffMs, backoffMsMax)) * (1 + random() / 2));
 }
 
 /**
- * The jobs of a dead worker. One of them may kill each worker, and must not take the others with
- * it. So a last attempt fails only if it ran `alone` (`worker/isolation.ts`), and jobs that have
- * lost a worker before become due one after the other.
+ * Returns the changes for the active jobs of a dead worker.
+ *
+ * One of the jobs may be a poison job that kills every worker that runs it, and it must not make
+ * the others fail too. A last attempt is therefore repeated instead of counted, unless it ran
+ * `alone` (`worker/isolation.ts`) or the job allows fewer than three attempts. Jobs that lost a
+ * worker before get staggered due times, so that the poison job is likely to run alone next time.
  */
 export function afterLoss(jobs: readonly StoredJob[], alone: StoredJob | undefined): Change[] {
   const suspects = jobs.filter(({ record }) => record.losses);
   const gapMs = Math.ceil(Math.min(suspectMs.gap, suspectMs.all / suspects.length));
   return jobs.map((job) => {
     const before = without(job.record, 'progress');
-    // The culprit is found, and this job had only waited for it.
+    // Another job ran alone and is the culprit. This job was only waiting for it, so no loss is
+    // counted.
     if (alone && alone !== job && before.isSpared)
       return moved(job, 'waiting', without(before, 'isSpared'));
     const record = { ...before, losses: (before.losses ?? 0) + 1 };
@@ -312,7 +387,11 @@ export function afterLoss(jobs: readonly StoredJob[], alone: StoredJob | undefin
   });
 }
 
-/** Beside large data, an error has to be short, and the progress has to go. */
+/**
+ * Shrinks the record of a change until it fits into one value, and returns the change with the
+ * record's size. In order, it drops the progress, shortens the error, drops the data of a completed
+ * job, and empties the error. The record may still be too large after that.
+ */
 export function fitted({ records }: JobStore, change: Change): { change: Change; size: number } {
   const { to } = change;
   if (to === undefined) return { change, size: 0 };

@@ -1,11 +1,14 @@
 /**
- * The counters of a queue: `meta/DIRECTION/STATE-SHARD`. A state has as many jobs as have entered
- * it, less those of all other directions. A claim changes no counter, so an active job counts as
- * waiting here.
+ * The job queue's per-state counters, which let `counts()` work without scanning jobs.
  *
- * etcd cannot add, so commits that increment one key take turns there. A handle's own commits come
- * one after the other, and use one of a few shards. A commit that may run beside many others writes
- * a _delta_: a shard that nobody else has. Deltas are added up later.
+ * Each counter is a key `meta/DIRECTION/STATE-SHARD` that only increases. The number of jobs in a
+ * state is its `entered` counter minus those of all other directions (`completed`, `deducted` and
+ * `departed`). Claiming a job changes no counter, so an active job counts as waiting here.
+ *
+ * etcd has no atomic increment, so commits that increment the same key conflict there. The commits
+ * that a queue handle makes sequentially use one of a few shards. A commit that may run
+ * concurrently with many others writes a _delta_ instead: a shard with a unique name. Deltas are
+ * merged into the regular shards later.
  */
 import type { BalsaStore } from '../../api/balsa-store.js';
 import type { StoreEntry } from '../../api/store.js';
@@ -21,7 +24,7 @@ export interface Totals extends Record<CountedState, number> {
   failedTotal: number;
 }
 
-/** As much of a ledger as the counters need. */
+/** The part of `JobStore` that the counters need. */
 interface Source {
   readonly store: BalsaStore;
   readonly traits: StoreTraits;
@@ -35,12 +38,15 @@ const etcdShards = 8;
 
 const allCounters = { prefix: 'meta/', lt: 'meta/f' } as const;
 
-/** What a commit needs beside the counters that it adds up. */
+/** Operations set aside for the increments in a commit that merges counters. */
 const sumOperations = 16;
 
 /**
- * The counter of a job that leaves a state. Release 0.4.0 knows only `departed`, and subtracts the
- * other names all the same. So that name tells that it has moved a job (`groups/repair.ts`).
+ * Returns the name (`DIRECTION/STATE`) of the counter for a job that leaves `state`.
+ *
+ * Release 0.4.0 writes only the direction `departed`, but subtracts any other direction too. This
+ * release uses `departed` only for failed jobs, so any other `departed` counter shows that 0.4.0
+ * has moved a job (`groups/repair.ts`).
  */
 export function departureOf(state: CountedState, isCompleted = false): string {
   if (state === 'failed') return 'departed/failed';
@@ -49,7 +55,7 @@ export function departureOf(state: CountedState, isCompleted = false): string {
 
 export class Counters {
   readonly #source: Source;
-  /** Which of the shards this handle increments. */
+  /** The shard that this queue handle increments. */
   readonly #shard: number;
   #token: string | undefined;
   #serial = 0;
@@ -60,18 +66,25 @@ export class Counters {
     this.#shard = source.traits.isEtcd ? Math.floor(random() * etcdShards) : 0;
   }
 
-  /** `counter`: `DIRECTION/STATE`. */
+  /** Returns the key for a shard of `counter`, which has the form `DIRECTION/STATE`. */
   keyOf(counter: string, shard: number | string = this.#shard): string {
     return `${this.#source.prefix}meta/${counter}-${shard}`;
   }
 
-  /** All keys that a failed job may change when it leaves. It never writes a delta. */
+  /**
+   * All counter keys that can change when a job leaves the `failed` state. This counter never uses
+   * deltas.
+   */
   get keysOfFailed(): string[] {
     const length = this.#source.traits.isEtcd ? etcdShards : 1;
     return Array.from({ length }, (_, shard) => this.keyOf(departureOf('failed'), shard));
   }
 
-  /** Rises with each job that is added. No clock takes part, and a migration keeps it. */
+  /**
+   * Reads the queue's position, which determines the order of new jobs. The position is the sum of
+   * the `entered` counters, so it increases with every added job, does not depend on a clock, and
+   * survives a migration.
+   */
   async position(): Promise<number> {
     const { records, limits } = this.#source;
     let [sum, deltas] = [0, 0];
@@ -83,7 +96,10 @@ export class Counters {
     return sum;
   }
 
-  /** At one revision. `view`: the ledger of the call. */
+  /**
+   * Reads the totals at a single revision. `view` is the job store to read from, which may carry a
+   * call's timeout and signal.
+   */
   async totals(view: Source = this.#source): Promise<Totals> {
     const totals = { waiting: 0, blocked: 0, delayed: 0, failed: 0 };
     let [completedTotal, failedTotal] = [0, 0];
@@ -98,18 +114,27 @@ export class Counters {
     return { ...totals, completedTotal, failedTotal };
   }
 
-  /** For the deltas and the notice of one commit. Random bytes for each would cost too much. */
+  /**
+   * Returns a unique name for the deltas and the change marker of one commit. A serial number is
+   * used because generating random bytes for every commit would be too slow.
+   */
   newName(): string {
     this.#token ??= newToken();
     return this.#token + (this.#serial++).toString(16);
   }
 
-  /** Chance decides who adds the deltas up, so that processes which write only a few do it, too. */
+  /**
+   * Called for each commit that writes deltas. Starts a merge with probability `1 / deltasMax`, so
+   * that deltas are merged even if each process writes only a few.
+   */
   noteDelta(): void {
     if (random() * this.#source.limits.deltasMax < 1) void this.#sumDeltas();
   }
 
-  /** Moves the numbers of these keys to the handle's shard. It stops if one of them has changed. */
+  /**
+   * Merges counter keys: adds their values to this handle's shard of `counterOf(key)`, and deletes
+   * them. Stops if one of them changed after it was read.
+   */
   async sum(
     entries: readonly StoreEntry[],
     counterOf: (key: string) => string = this.#counterIn,
@@ -129,7 +154,10 @@ export class Counters {
     }
   }
 
-  /** Nobody waits for it. If it fails, the counts are still right, and the next one does its work. */
+  /**
+   * Merges all deltas in the background. If the merge fails, the counts are still correct, and the
+   * next merge does the work.
+   */
   async #sumDeltas(): Promise<void> {
     if (this.#isSumming) return;
     this.#isSumming = true;
@@ -140,7 +168,7 @@ export class Counters {
       }
       await this.sum(deltas);
     } catch {
-      // The call that has caused it reports a store that does not answer.
+      // If the store is unavailable, the call that triggered the merge reports it.
     }
     this.#isSumming = false;
   }
@@ -149,7 +177,9 @@ export class Counters {
     key.slice(this.#source.prefix.length + 'meta/'.length, key.lastIndexOf('-'));
 }
 
-/** The shard of a delta is a long name. */
+/**
+ * Whether a counter key is a delta. A regular shard is a single digit, and a delta has a long name.
+ */
 export function isDelta(key: string): boolean {
   return key.at(-2) !== '-';
 }

@@ -1,6 +1,14 @@
 /**
- * Changes the jobs of one id: it reads them, lets the caller decide, and commits if they are still
- * the same. It works by itself, or within a transaction of the user.
+ * The job queue's read-modify-write operation on the jobs with one id. `retry`, `remove`, `cancel`
+ * and `add` with `replace` are all built on it.
+ *
+ * An id can refer to two jobs: the job itself, which the key `id/ID` points to, and its successor,
+ * which `meta/next/ID` points to. A successor is a replacement that was added while the job was
+ * running, and that waits for it to finish.
+ *
+ * `edit` reads both jobs, lets a callback decide what to change, and commits only if nothing
+ * changed in between. Otherwise it retries. `editWithin` and `addWithin` do the same inside a
+ * user's transaction.
  */
 
 import type { BalsaAtomic, BalsaTransaction } from '../../api/balsa-store.js';
@@ -14,27 +22,34 @@ import { nextPath, pathsOf } from './keys.js';
 import { observedCommit } from './observed.js';
 import { type Change, JobWriter } from './writer.js';
 
+/** The jobs that have a given id. */
 export interface Found {
   readonly job: StoredJob | undefined;
-  /** The job that takes the place of `job` as soon as that has ended. */
+  /** The replacement that takes the place of `job` as soon as that job finishes. */
   readonly successor: StoredJob | undefined;
 }
 
 export interface Edit {
   readonly changes: readonly Change[];
-  /** Writes a new job, after the changes. */
+  /** Writes a new job, after the changes are written. */
   readonly add?: (writer: JobWriter) => void;
 }
 
-/** Without an edit, nothing is written. It may be called several times. */
+/**
+ * Decides what to change, or returns `undefined` to write nothing. Called again after each
+ * conflict.
+ */
 export type Decide = (found: Found) => Promise<Edit | undefined> | Edit | undefined;
 
-/** Removes those that exist. */
+/** Returns changes that remove the given jobs, ignoring `undefined`. */
 export function removalsOf(...jobs: (StoredJob | undefined)[]): Change[] {
   return jobs.filter((job) => job !== undefined).map((job) => ({ job }));
 }
 
-/** Resolves to whether it has written. */
+/**
+ * Reads the jobs with this id and commits the edit that `decide` returns, retrying on conflicts.
+ * Resolves to whether anything was written.
+ */
 export async function edit(jobStore: JobStore, id: string, decide: Decide): Promise<boolean> {
   for (;;) {
     const checks = await Promise.all([`id/${id}`, nextPath + id].map((one) => jobStore.read(one)));
@@ -67,15 +82,22 @@ export async function edit(jobStore: JobStore, id: string, decide: Decide): Prom
   }
 }
 
-/** After an abort of `signal`, nothing is written: the caller may go on with its transaction. */
+/**
+ * A user's transaction, and the signal of the queue call that is made in it. Nothing is written
+ * once `signal` aborts, because the caller may still commit the transaction.
+ */
 interface Within {
   readonly tx: BalsaTransaction;
   readonly signal: AbortSignal | undefined;
 }
 
-/** The last edit of each id in a run of a transaction. Those of one id come one after the other. */
+/**
+ * The latest edit of each id, per run of a transaction. Edits of the same id are chained, so that
+ * they run one at a time.
+ */
 const lastIn = new WeakMap<BalsaTransaction, Map<string, Promise<unknown>>>();
 
+/** Like `edit`, but reads and writes inside a user's transaction. */
 export function editWithin(
   within: Within,
   jobStore: JobStore,
@@ -85,7 +107,10 @@ export function editWithin(
   return writeWithin(within, jobStore, id, () => foundWithin(within.tx, jobStore, id).then(decide));
 }
 
-/** Adds a job, unless one has this id. */
+/**
+ * Adds a job inside a user's transaction, unless the id is in use. Resolves to whether it was
+ * added.
+ */
 export function addWithin(
   within: Within,
   jobStore: JobStore,
@@ -121,7 +146,10 @@ function writeWithin(
   return done;
 }
 
-/** Only the key that decides counts against the limits of the transaction. */
+/**
+ * Whether a job or a successor has this id. The candidate keys are probed with optional reads, so
+ * only the key that decides the result counts against the transaction's size limits.
+ */
 async function isTakenWithin(
   tx: BalsaTransaction,
   jobStore: JobStore,
@@ -137,13 +165,17 @@ async function isTakenWithin(
     if (value === undefined) return false;
     return !places.includes(key) || jobStore.jobOf({ key, revision: 0, value }).id === id;
   });
-  // Only a range tells the key of an active job. If the run is too old to see it, its commit fails.
+  // Finding the key of an active job takes a range read, which is made outside the transaction. If
+  // the transaction's snapshot is too old to contain that key, its commit fails.
   if (key === undefined && places.length > 0) key = (await jobStore.find(id))?.key;
   if (key !== undefined && (await tx.get(key)) !== undefined) return true;
   return (await tx.get(pointer)) !== undefined;
 }
 
-/** It reads single keys, so the transaction conflicts with no other job. */
+/**
+ * Finds the jobs with this id inside a transaction. The transaction reads only single keys, so it
+ * does not conflict with changes to other jobs.
+ */
 async function foundWithin(tx: BalsaTransaction, jobStore: JobStore, id: string): Promise<Found> {
   const { prefix, records } = jobStore;
   const at = async (path: string): Promise<StoredJob | undefined> => {
@@ -160,10 +192,11 @@ async function foundWithin(tx: BalsaTransaction, jobStore: JobStore, id: string)
     const job = await at(one);
     if (job?.id === id) return { job, successor };
   }
-  // Only a range tells the key of an active job, so that is read outside.
+  // Finding the key of an active job takes a range read, which is made outside the transaction.
   const outside = paths.length > 0 ? await jobStore.find(id) : undefined;
   const job = outside && (await at(jobStore.pathOf(outside.key)));
-  // The job has moved since the run began. Only a run that writes is checked, and runs again.
+  // The job moved after the transaction took its snapshot. Only a transaction that writes is
+  // checked for conflicts and rerun, so add a write that has no effect.
   if (outside && !job) tx.delete(`${prefix}id/`);
   return { job, successor };
 }

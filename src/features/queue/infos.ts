@@ -1,4 +1,11 @@
-/** Jobs as `job` and `jobs` show them. */
+/**
+ * Implements the job queue's `queue.job(id)` and `queue.jobs(state)`: reads stored jobs and
+ * converts them to the public `JobInfo` and `JobPage`.
+ *
+ * Two storage details are hidden from users. A `blocked` job, which waits for its group or for the
+ * job that it replaces, is reported as `waiting` and listed after the other waiting jobs. And the
+ * progress of an active job is read from a separate key.
+ */
 
 import { orNothing } from '../../base/errors.js';
 import { invalidValue } from '../../base/options/options.js';
@@ -7,7 +14,10 @@ import { priorityIn, timeIn } from './keys.js';
 import type { Packed } from './records.js';
 import type { JobInfo, JobPage, JobState, PageOptions } from './types.js';
 
-/** A cursor within the blocked jobs, which are listed after the waiting ones, begins with this. */
+/**
+ * The prefix of a cursor that points into the blocked jobs, which are listed after the waiting
+ * ones.
+ */
 const blockedCursor = 'waiting/~';
 
 export async function jobInfo<T, R>(
@@ -18,7 +28,8 @@ export async function jobInfo<T, R>(
     const job = await jobStore.current(id);
     if (job?.state !== 'active') return job && infoOf(jobStore, job, job.record.progress);
     const { value } = await jobStore.read<Packed>(progressPathOf(jobStore, job));
-    // The progress goes with the end of the attempt, and must not seem to be set back.
+    // The progress key is deleted when the attempt finishes. If both it and the job's key are gone,
+    // read the job again, so that its progress does not appear to be reset.
     if (value !== undefined || (await jobStore.at(jobStore.pathOf(job.key)))) {
       return infoOf(jobStore, job, value);
     }
@@ -30,6 +41,10 @@ export function checkCursor(state: string, after: string | undefined): void {
   throw invalidValue('after', after, `the next of a page of ${state} jobs`);
 }
 
+/**
+ * Reads one page of the jobs in `state`. The cursor `after` encodes the path of the last job of the
+ * previous page.
+ */
 export async function jobPage<T, R>(
   jobStore: JobStore,
   state: JobState | 'completed',
@@ -42,8 +57,8 @@ export async function jobPage<T, R>(
   };
   const isInBlocked = cursor !== after;
   const hasBlocked = state === 'waiting' && (!reverse || isInBlocked || after === undefined);
-  // A job can move from `blocked/` to `waiting/` between the two reads. So `blocked/` is read first:
-  // such a job is then found twice, and listed once. The other order would miss it.
+  // A job can move from `blocked/` to `waiting/` between the two reads. Reading `blocked/` first
+  // finds such a job twice, and the duplicate is dropped below. The other order would miss it.
   const blocked = hasBlocked ? await read('blocked/') : [];
   const others = isInBlocked && !reverse ? [] : await read(`${state}/`);
   const all = reverse ? [...blocked, ...others] : [...others, ...blocked];
@@ -63,7 +78,10 @@ export async function jobPage<T, R>(
   return { jobs, next };
 }
 
-/** By key. The progress of active jobs has their order. */
+/**
+ * Reads the progress of active jobs, by progress key. `jobs` must be in ascending order. Progress
+ * keys sort like their jobs, so one range read covers them all.
+ */
 async function progressOf(jobStore: JobStore, jobs: StoredJob[]): Promise<Map<string, Packed>> {
   const values = new Map<string, Packed>();
   const [gte, lte] = [jobs[0], jobs.at(-1)].map((job) => job && progressPathOf(jobStore, job));
@@ -78,7 +96,7 @@ function progressPathOf(jobStore: JobStore, job: StoredJob): string {
   return jobStore.pathOf(jobStore.besideOf(job, 'progress'));
 }
 
-/** The state of a job as users know it. */
+/** The state of a job as users see it: `blocked` is reported as `waiting`. */
 export function stateOf({ state }: Pick<StoredJob, 'state'>): JobState | 'completed' {
   return state === 'blocked' ? 'waiting' : state;
 }
@@ -86,7 +104,8 @@ export function stateOf({ state }: Pick<StoredJob, 'state'>): JobState | 'comple
 function infoOf<T, R>({ records }: JobStore, job: StoredJob, progress?: Packed): JobInfo<T, R> {
   const { id, state, rank, record } = job;
   const { attempts = 0, attemptsMax, addedAt, dueAt = addedAt, error, schedule, group } = record;
-  // A value that this Node.js cannot create must not hide the other jobs.
+  // A value that this Node.js version cannot decode must not prevent the other jobs from being
+  // listed.
   const shown = <V>(packed: Packed | undefined): V => orNothing(() => records.unpack(packed)) as V;
   return {
     id,

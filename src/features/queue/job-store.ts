@@ -1,4 +1,14 @@
-/** Reads the keys of one queue. `writer.ts` writes them. */
+/**
+ * Read access to the keys of one job queue.
+ *
+ * `JobStore` wraps the user's store with the queue's key prefix, value encoding, counters and
+ * limits, and is passed to almost every part of the queue. It finds jobs by id or by key range, and
+ * lists the workers. `writer.ts` does the writing, and `keys.ts` describes the key layout.
+ *
+ * A _path_ is a key without the queue's prefix, such as `waiting/RANK`. A _rank_ is the unique sort
+ * key that a job keeps in every state. A _successor_ is a job that was added with `replace` while
+ * the job with its id was running.
+ */
 
 import type { BalsaStore } from '../../api/balsa-store.js';
 import type { Call } from '../../api/bounds/bounded-call.js';
@@ -19,19 +29,22 @@ import { type JobRecord, Records } from './records.js';
 import { keepsId } from './succession.js';
 import type { JobCounts } from './types.js';
 
-/** A key as it was read, for the check of a commit. The revision of an absent key is 0. */
+/**
+ * A key with the revision at which it was read, for use as a commit condition. An absent key has
+ * revision 0.
+ */
 export interface Check {
   readonly key: string;
   readonly revision: number;
 }
 
-/** A job as it was read. A change of it commits only if its key still has this revision. */
+/** A job as it was read. A change to the job commits only if its key still has this revision. */
 export interface StoredJob extends Place, Check {
   readonly id: string;
   readonly record: JobRecord;
 }
 
-/** Keys below the prefix of the queue. */
+/** A range of paths, which are keys relative to the queue's prefix. */
 export interface PathRange {
   readonly prefix: string;
   readonly gt?: string | undefined;
@@ -42,17 +55,18 @@ export interface PathRange {
   readonly reverse?: boolean;
 }
 
+/** The value of the key `meta/worker/WORKER`, which exists while that worker is alive. */
 export interface WorkerRecord {
   readonly pid: number;
   readonly startedAt: number;
-  /** Of the keys that it understands. A worker of 0.4.0 has none. */
+  /** The version of the key layout that the worker understands. Absent for a 0.4.0 worker. */
   readonly version?: number;
-  /** Since version 3. */
+  /** How many jobs the worker can run concurrently. Present since key layout version 3. */
   readonly concurrency?: number;
 }
 
 type Origin = Partial<Pick<JobStore, 'limits' | 'records' | 'counters' | 'unbound'>> & {
-  /** All reads see the store as it was then. */
+  /** If set, key and range reads see the store as of this revision. */
   readonly revision?: number;
 };
 
@@ -64,12 +78,17 @@ export class JobStore {
   readonly records: Records;
   readonly prefix: string;
   readonly counters: Counters;
-  /** The view that belongs to no call. */
+  /** The view of this queue that is not tied to any call's timeout or signal. */
   readonly unbound: JobStore;
-  /** The last arguments of each read. */
+  /**
+   * The trailing argument of each read: the revision to read at, or nothing for the latest state.
+   */
   readonly #past: [] | [{ readonly revision: number }];
 
-  /** With a ledger as its `origin`, it is another view of that one. */
+  /**
+   * If `origin` is another job store, the new one is a view of it and shares its counters and
+   * limits.
+   */
   constructor(store: BalsaStore, name: string, traits: StoreTraits, origin?: Origin) {
     this.name = name;
     this.store = store;
@@ -82,12 +101,12 @@ export class JobStore {
     this.#past = origin?.revision === undefined ? [] : [{ revision: origin.revision }];
   }
 
-  /** The same queue, as one call must use it. */
+  /** Returns a view whose requests obey the timeout and signal of `call`. */
   boundTo(call: Call): JobStore {
     return call.signal ? new JobStore(call.bind(this.store), this.name, this.traits, this) : this;
   }
 
-  /** The same queue, as it was at a revision. */
+  /** Returns a view of the queue as of a past revision. */
   asOf(revision: number): JobStore {
     const { store, name, traits, limits, records, counters } = this;
     return new JobStore(store, name, traits, { limits, records, counters, revision });
@@ -97,7 +116,7 @@ export class JobStore {
     return key.slice(this.prefix.length);
   }
 
-  /** The key of that name beside an active job. */
+  /** Returns the key of an active job's companion, such as `progress/WORKER/CLAIM/RANK`. */
   besideOf({ key }: StoredJob, name: 'progress' | 'alone' | 'cancelled'): string {
     return this.prefix + name + key.slice(this.prefix.length + 'active'.length);
   }
@@ -127,7 +146,7 @@ export class JobStore {
     return paths;
   }
 
-  /** One key, with its revision. */
+  /** Reads and decodes one key, with its revision. */
   async read<T>(path: string): Promise<Check & { readonly value: T | undefined }> {
     const key = this.prefix + path;
     const entry = await this.store.entry(key, ...this.#past);
@@ -135,14 +154,18 @@ export class JobStore {
     return { key, revision: entry?.revision ?? 0, value };
   }
 
+  /** Reads the job at a path, if there is one. */
   async at(path: string): Promise<StoredJob | undefined> {
     const entry = await this.store.entry(this.prefix + path, ...this.#past);
     return entry && this.jobOf(entry);
   }
 
   /**
-   * Looks in the order in which a job moves, so it misses none. A job gets to `waiting/` again only
-   * with a write of its `id/` key. It does not look for a successor.
+   * Finds the job with this id, ignoring any successor.
+   *
+   * The reads are not atomic, but they check the states in the order in which a job passes through
+   * them, so a job that moves concurrently is not missed. A job can return to `waiting/` only
+   * together with a write to its `id/` key, so the lookup is retried while that key changes.
    */
   async find(id: string): Promise<StoredJob | undefined> {
     const job = await this.#findGenerated(id);
@@ -156,7 +179,10 @@ export class JobStore {
     }
   }
 
-  /** The job that an id stands for. Once a job has ended, that is its successor. */
+  /**
+   * Finds the job that an id refers to from the user's point of view. Once a replaced job has
+   * finished, that is its successor.
+   */
   async current(id: string): Promise<StoredJob | undefined> {
     const keys = [`${this.prefix}id/${id}`, this.prefix + nextPath + id];
     for (let seen: string | undefined; ; ) {
@@ -171,7 +197,7 @@ export class JobStore {
     }
   }
 
-  /** The living workers, sorted by name. */
+  /** Lists the live workers, sorted by name. */
   async workers(): Promise<(WorkerRecord & { readonly name: string })[]> {
     const workers = [];
     for await (const { key, value } of this.entries({ prefix: workerPath })) {
@@ -186,7 +212,8 @@ export class JobStore {
       this.counters.totals(this),
       this.activeCount(),
     ]);
-    // The two reads may see different revisions. The sum of the counts is that of the first.
+    // The two reads may see different revisions. Capping `active` keeps the sum of the counts equal
+    // to that of the counters.
     const active = Math.min(claimed, waiting);
     return { waiting: waiting - active + blocked, delayed, active, failed, ...totals };
   }
@@ -203,7 +230,10 @@ export class JobStore {
     return undefined;
   }
 
-  /** The job at a path, or where a claim has moved it from there. */
+  /**
+   * Reads the job at a path. If a waiting job is gone, looks for it among the active jobs, because
+   * a claim moves a job without updating its `id/` key.
+   */
   async #follow(path: string): Promise<StoredJob | undefined> {
     const job = await this.at(path);
     const { state, rank } = placeOf(path);

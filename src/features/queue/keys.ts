@@ -1,46 +1,57 @@
 /**
- * The keys of a queue, below `balsa-queue/v1/NAME/`. They are stored data (docs/formats.md).
+ * The key layout of a job queue, with functions that build and parse its keys. These keys are a
+ * stored format (docs/formats.md), and are all under `balsa-queue/v1/NAME/`.
  *
- *     waiting/RANK                  the record of a job, which moves from state to state
- *     waiting/ORDER/RANK            it follows a job of its group, and lets another job go first
- *     blocked/GROUP/ORDER/RANK      it waits for its group
- *     blocked/next/RANK             a successor: it waits for the running job that it replaces
- *     active/WORKER/CLAIM/RANK
- *     delayed/TIME/RANK
- *     failed/TIME/RANK
- *     completed/TIME/RANK
- *     id/ID                         the key of a job that its id alone does not lead to
- *     busy/GROUP                    the id of the job whose turn it is
- *     progress/WORKER/CLAIM/RANK    ┐ beside an active job
- *     alone/WORKER/CLAIM/RANK       │
- *     cancelled/WORKER/CLAIM/RANK   ┘
- *     starts                        the latest claims of a queue with limits
- *     ticket/WORKER                 how many jobs it is about to claim, on etcd
- *     probe/TOKEN                   asks a full store whether its reserve has room
- *     meta/DIRECTION/STATE-SHARD    counters                                 ┐
- *     meta/fence                    is written when a rule changes           │
- *     meta/hints                    whether groups have urgent or late jobs  │
- *     meta/joined                   a new worker's slots exceed `activeMax`  │
- *     meta/next/ID                  the key of a successor                   │ what the
- *     meta/notice/TIME-TOKEN        groups that may have a job to admit      │ workers watch
- *     meta/parked/WORKER            how many of its active jobs still run    │
- *     meta/refund                   a worker has given prepaid starts back   │
- *     meta/schedule/NAME                                                     │
- *     meta/stopping/GROUP           the handler of its cancelled job runs    │
- *     meta/worker/WORKER            lives as long as its lease               ┘
+ * A job is one key, which moves to another prefix whenever the job changes state:
  *
- * A job keeps its rank for life. Ranks sort by priority, and then by the order of adding.
+ *     waiting/RANK                  ready to be claimed by a worker
+ *     waiting/ORDER/RANK            the same, for a group's job that lets another job go first
+ *     blocked/GROUP/ORDER/RANK      waiting for the earlier jobs of its group
+ *     blocked/next/RANK             a successor, waiting for the running job that it replaces
+ *     active/WORKER/CLAIM/RANK      claimed by a worker; CLAIM numbers that worker's claims
+ *     delayed/TIME/RANK             due at TIME
+ *     failed/TIME/RANK              failed permanently at TIME
+ *     completed/TIME/RANK           completed at TIME, and kept for `keepMs`
+ *
+ * A job's RANK is unique and never changes. Ranks sort by priority, and then by the order in which
+ * the jobs were added. The other keys are for bookkeeping:
+ *
+ *     id/ID                         the path of a job, if it cannot be derived from the id
+ *     busy/GROUP                    the id of the one job of the group that may run
+ *     progress/WORKER/CLAIM/RANK    the progress of an active job
+ *     alone/WORKER/CLAIM/RANK       this active job is the only one running in its thread
+ *     cancelled/WORKER/CLAIM/RANK   this active job was cancelled
+ *     starts                        the recent job starts of a queue with limits
+ *     ticket/WORKER                 on etcd, how many jobs the worker is about to claim
+ *     probe/TOKEN                   tests whether a full store has reserved space left
+ *
+ * Workers watch the keys under `meta/`:
+ *
+ *     meta/DIRECTION/STATE-SHARD    counts the jobs that entered or left a state
+ *     meta/fence                    checked by workers' commits; written to invalidate them
+ *     meta/hints                    whether groups have high-priority or late-joining jobs
+ *     meta/joined                   written by a new worker whose slots exceed `activeMax`
+ *     meta/next/ID                  the path of a successor
+ *     meta/notice/TIME-TOKEN        a change marker: groups that may have a job to admit
+ *     meta/parked/WORKER            how many of the worker's active jobs are still running
+ *     meta/refund                   a worker returned unused starts to the rate limit
+ *     meta/schedule/NAME            a cron schedule
+ *     meta/stopping/GROUP           the handler of the group's cancelled job is still running
+ *     meta/worker/WORKER            a live worker; expires with the worker's lease
  */
 import { createHash } from 'node:crypto';
 import { escapedName } from '../shared/arguments.js';
 import type { JobState } from './types.js';
 
-/** Of all keys of all queues. */
+/** The prefix of all keys of all queues. */
 export const featurePrefix = 'balsa-queue/';
 
 export const rootPrefix = 'balsa-queue/v1/';
 
-/** Each version only adds keys and fields, and keeps the prefix, so all can have workers. */
+/**
+ * The version of the key layout. Each version only adds keys and fields, and keeps the prefix, so
+ * workers of different releases can share a queue.
+ */
 export const keysVersion = 3;
 
 export const workerPath = 'meta/worker/';
@@ -53,11 +64,14 @@ export const parkedPath = 'meta/parked/';
 export const refundPath = 'meta/refund';
 export const stoppingPath = 'meta/stopping/';
 
-/** Why a notice was written. In its key, this character stands between the time and the token. */
+/**
+ * Why a change marker was written. The character separates the time from the token in the marker's
+ * key.
+ */
 export const noticeMarks = { changed: '-', ended: '+', retried: '!' } as const;
 export type NoticeCause = keyof typeof noticeMarks;
 
-/** In the place of a group, for a successor. */
+/** Takes the place of GROUP in the key of a successor: `blocked/next/RANK`. */
 export const nextSection = 'next';
 
 export const priorityMax: number = 2 ** 31 - 1;
@@ -71,44 +85,66 @@ export function prefixOf(name: string): string {
   return `${rootPrefix}${escapedName(name)}/`;
 }
 
-/** The pause and the limits are outside of the prefix, so `clear` leaves them. */
+/**
+ * The key that holds a queue's paused state and limits. It is outside the queue's prefix, so that
+ * `clear` preserves it.
+ */
 export function rulesKeyOf(name: string): string {
   return `balsa-queue/rules/${name}`;
 }
 
-/** A copy of the key `starts` that outlasts `clear`, as its limit does. 0.5.0 knows only the original. */
+/**
+ * The key of a copy of `starts` that survives `clear`, as the rate limit does. Release 0.5.0 knows
+ * only the original key.
+ */
 export function startsCopyOf(name: string): string {
   return `balsa-queue/starts/${name}`;
 }
 
-/** Where a job stands in line. `position`: how many jobs had entered the queue before. */
+/**
+ * Builds a job's rank. `position` is the number of jobs that had entered the queue before. `serial`
+ * orders the jobs that one queue handle writes, and that handle's random `token` makes the rank
+ * unique.
+ */
 export function rankOf(priority: number, position: number, serial: number, token: string): string {
   return `${priorityPart(priority)}-${sortable(position)}-${sortable(serial)}-${token}`;
 }
 
-/** What the ranks of a group's jobs end with. So every key of a job tells its group. */
+/**
+ * The suffix for the ranks of a group's jobs, which is a hash of the group's name. It lets the
+ * group be derived from any key of a job.
+ */
 export function suffixOf(group: string): string {
   return `_${createHash('sha256').update(group).digest('hex').slice(0, 16)}`;
 }
 
-/** The group of a job, as keys name it. */
+/** Extracts the group's hash from a rank or a path. Returns `undefined` if the job has no group. */
 export function groupIn(rank: string): string | undefined {
   const at = rank.indexOf('_');
   return at < 0 ? undefined : rank.slice(at + 1);
 }
 
-/** Within a group, the priority does not count. Retried jobs come before all others. */
+/**
+ * The path of a job that waits for its group. Within a group, priority is ignored, and retried jobs
+ * sort before all others.
+ */
 export function blockedPathOf(rank: string, isRetried = false): string {
   const [, position, serial] = rank.split('-');
   return `blocked/${groupIn(rank)}/${isRetried ? '0-' : ''}${position}-${serial}/${rank}`;
 }
 
-/** The id of a job that is added without one says where that is. So it needs no key `id/ID` yet. */
+/**
+ * The id of a job that is added without one. The id encodes the job's path, so the job needs no
+ * `id/ID` key at first.
+ */
 export function generatedId(rank: string, dueAt: number | undefined): string {
   return dueAt === undefined ? rank : `${rank}-${timePart(dueAt)}`;
 }
 
-/** Where a job with a generated id may be, in the order of its way. None for any other id. */
+/**
+ * The paths that a job with a generated id may have, in the order in which it passes through them.
+ * Empty for any other id.
+ */
 export function pathsOf(id: string): string[] {
   const [, rank, time] = generatedPattern.exec(id) ?? [];
   if (rank === undefined) return [];
@@ -119,6 +155,7 @@ export function pathsOf(id: string): string[] {
   ];
 }
 
+/** Encodes a priority with a fixed width, so that higher priorities sort first. */
 export function priorityPart(priority: number): string {
   return (priorityMax - priority).toString(36).padStart(priorityDigits, '0');
 }
@@ -131,23 +168,30 @@ export function timePart(ms: number): string {
   return Math.floor(ms).toString(36).padStart(timeDigits, '0');
 }
 
-/** A blocked job waits for another job. Users see it as `waiting`. */
+/**
+ * The states that appear in keys. A `blocked` job waits for another job, and users see it as
+ * `waiting`.
+ */
 export type StoredState = JobState | 'blocked' | 'completed';
 
-/** What the key of a job says. */
+/** The information in a job's key. */
 export interface Place {
   readonly state: StoredState;
   readonly rank: string;
-  /** The worker of an active job, the group of a blocked one, and else a time. */
+  /**
+   * The segment after the state: the worker of an active job, the group of a blocked job, or the
+   * time of a delayed, failed or completed job.
+   */
   readonly section: string;
 }
 
-/** `path`: the key without the prefix of its queue. */
+/** Parses a job's path, which is its key without the queue's prefix. */
 export function placeOf(path: string): Place {
   const parts = path.split('/');
   return { state: parts[0] as StoredState, section: parts[1] ?? '', rank: parts.at(-1) ?? '' };
 }
 
+/** The time in the key of a delayed, failed or completed job, in ms since 1970. */
 export function timeIn({ section }: Place): number {
   return Number.parseInt(section, 36);
 }
@@ -156,17 +200,20 @@ export function isSuccessor({ state, section }: Place): boolean {
   return state === 'blocked' && section === nextSection;
 }
 
-/** Whether the job will not run again by itself. */
+/** Whether the job is failed or completed, and so will not run again automatically. */
 export function hasEnded({ state }: Place): boolean {
   return state === 'failed' || state === 'completed';
 }
 
-/** Whether the job runs, or will run. */
+/** Whether the job exists, and is running or will run. */
 export function isPending(job: Place | undefined): boolean {
   return job !== undefined && !hasEnded(job);
 }
 
-/** Its number of digits comes first, so a longer number sorts later. */
+/**
+ * Encodes a non-negative integer so that the strings sort in numeric order: the number of base-36
+ * digits, followed by the digits.
+ */
 export function sortable(number: number): string {
   const digits = number.toString(36);
   return digits.length.toString(36) + digits;

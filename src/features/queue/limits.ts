@@ -1,25 +1,42 @@
-/** The internal bounds of a queue. Handles of one queue may have different ones. */
+/**
+ * The job queue's internal batch sizes and other tuning limits. They are not user options, but
+ * tests pass tiny values to reach edge cases. Handles of the same queue may use different values.
+ */
 
 export interface QueueLimits {
-  /** So much data keeps a commit short. A larger job has a commit of its own. */
+  /**
+   * The maximum job data in one commit, which keeps commits fast. A larger job gets its own commit.
+   */
   readonly commitBytesMax: number;
-  /** The writes of one commit, unless the store allows fewer. */
+  /** The maximum number of writes in one commit, unless the store allows fewer. */
   readonly commitOperationsMax: number;
-  /** Of the calls of `add` that wait for a commit. More are refused. */
+  /** The maximum size of the `add` calls that wait for a commit. Further calls are rejected. */
   readonly waitingBytesMax: number;
-  /** How many jobs are read at once. */
+  /** How many jobs are read per request. */
   readonly pageJobs: number;
-  /** A new worker moves up to so many pages of due jobs before its first claim: they may be first. */
+  /**
+   * How many pages of due jobs a new worker promotes from `delayed` before its first claim, since
+   * those jobs may belong at the front of the queue.
+   */
   readonly firstPages: number;
-  /** Beyond so many workers, the turns are shared. */
+  /**
+   * The number of steps by which workers stagger their work. Any further workers share the longest
+   * delay.
+   */
   readonly turnsMax: number;
-  /** So many parts of counters may lie apart on etcd before they are added up. */
+  /** How many counter deltas may accumulate on etcd before they are merged. */
   readonly deltasMax: number;
-  /** The notices of groups that are read at once. One commit on etcd can delete so many. */
+  /** How many group change markers are read per request. One etcd commit can delete this many. */
   readonly pageNotices: number;
-  /** Beyond so many times in the record of the latest starts, the closest ones are merged. */
+  /**
+   * The maximum number of timestamps in the rate limiter's log of recent starts. Above it, the
+   * closest ones are merged.
+   */
   readonly startTimesMax: number;
-  /** So many workers of a store start at once, and so many queues are measured at once. */
+  /**
+   * How many workers of a store start up concurrently, and how many queues have their metrics read
+   * concurrently.
+   */
   readonly queuesAtOnce: number;
 }
 

@@ -1,6 +1,16 @@
 /**
- * Every write of a job: it enters a state, leaves one, or both. The same commit keeps the counters,
- * the key of its id, and the turn of its group.
+ * The job queue's low-level writer. `JobWriter` turns a job's state change into sets and deletes on
+ * an atomic write or a transaction, and leaves the commit to its caller.
+ *
+ * A job's state is the prefix of its key, so a state change deletes one key and sets another. The
+ * same commit keeps everything consistent that depends on the job:
+ *
+ * - The per-state counters.
+ * - The key `id/ID` that points to the job. A successor, which is a replacement that waits for the
+ *   running job with its id, uses `meta/next/ID` instead.
+ * - The key `busy/GROUP`. The jobs of a group run one at a time, and this key names the job that
+ *   currently holds the group.
+ * - A change marker (`meta/notice/…`), which lists the groups that may now have a job to admit.
  */
 
 import type { BalsaTransaction } from '../../api/balsa-store.js';
@@ -23,77 +33,98 @@ import {
 } from './keys.js';
 import { hasBegun, isRetried, type JobRecord } from './records.js';
 
-/** Where a job goes. */
+/** The state and record that a job changes to. */
 export interface Target {
   readonly state: CountedState | 'completed';
   readonly record: JobRecord;
-  /** It is blocked by the running job with its id, and not by its group. */
+  /** The job is blocked by the running job with the same id, and not by its group. */
   readonly isSuccessor?: boolean;
-  /** Of a waiting job: it sorts as this, and not as its rank. Its record needs an `id`. */
+  /** For a waiting job, a sort key that overrides its rank. The record must then have an `id`. */
   readonly order?: string | undefined;
-  /** Of a completed job. Default: its `keepMs`. */
+  /** The TTL of a completed job. Default: its `keepMs`. */
   readonly ttlMs?: number;
 }
 
-/** Without a target, the job is removed. */
+/** A state change of one job. If `to` is absent, the job is removed. */
 export interface Change {
   readonly job: StoredJob;
   readonly to?: Target | undefined;
-  /** Only its worker's key and the fence have to be checked: nobody else changes the job alone. */
+  /**
+   * The job is active on the worker that commits the change. The commit then checks only the
+   * worker's key and the fence key, because anyone else who changes the job also changes one of
+   * those.
+   */
   readonly isOwned?: boolean;
   readonly isCompleted?: boolean;
-  /** The job runs, so its worker has to learn of the change. */
+  /** The job is cancelled while it runs, so its worker has to be notified. */
   readonly isCancelled?: boolean;
-  /** Its group stays busy until its handler has ended (`groups/grace.ts`). */
+  /** The group of the cancelled job stays busy until the handler exits (`groups/grace.ts`). */
   readonly hasGrace?: boolean;
-  /** Default: an active job may have. */
+  /** Whether an active job may have a progress key to delete. Default: true. */
   readonly hasProgress?: boolean;
-  /** The caller deletes the key `alone/…` later. */
+  /** Leaves the job's `alone/…` key in place, for the caller to delete later. */
   readonly keepsMark?: boolean;
-  /** Of the key `meta/next/ID`, if that successor replaces another job than this one. */
+  /**
+   * The expected revision of `meta/next/ID`. Non-zero if that successor replaces a different job.
+   */
   readonly nextRevision?: number;
-  /** Called once the change is known to be stored. */
+  /** Called once the change is known to be committed. */
   readonly onCommit?: () => void;
 }
 
-/** What an atomic write and a transaction have in common. */
+/** The methods that an atomic write and a transaction have in common. */
 interface Writes {
   set(key: string, value: Value, options?: ExpiryOptions): unknown;
   delete(key: string): unknown;
   increment(key: string, by: number): unknown;
 }
 
-/** With fewer attempts, the user has asked for few runs, and a job gets no additional one. */
+/**
+ * The smallest `attemptsMax` for which a crashed last attempt may be repeated. With a lower value,
+ * the user asked for few runs, so the job never gets an extra one.
+ */
 const sparedAttemptsMin = 3;
 
-/** The worker deletes the key of a cancelled job. If it never does, the key ends after this time. */
+/** The TTL of the `cancelled/…` key, in case the job's worker never deletes it. */
 const cancelledMs = 3_600_000;
 
-/** The writers of a run of a transaction, by the prefix of their queue. */
+/** The writers for each run of a transaction, by queue prefix. */
 const writersIn = new WeakMap<BalsaTransaction, Map<string, JobWriter>>();
 
-/** Writes jobs. Call `flush` after the last one. */
+/**
+ * Adds job changes to an atomic write or a transaction. Writes to keys that jobs share are
+ * buffered, so call `flush` after the last change.
+ */
 export class JobWriter {
   readonly #jobStore: JobStore;
   readonly #writes: Writes;
   readonly #usesDeltas: boolean;
   readonly #counts = new Map<string, number>();
-  /** Keys that two jobs of one commit may both write. Without a value, the key is deleted. */
+  /**
+   * Buffered writes, by path, to keys that several jobs in one commit may write. The last write
+   * wins, and `undefined` deletes the key.
+   */
   readonly #shared = new Map<string, { value: string; expiry?: ExpiryOptions } | undefined>();
   readonly #groups = new Set<string>();
-  /** Names the deltas and the notice of the commit. */
+  /** The unique name of this commit's counter deltas and change marker. */
   #token: string | undefined;
   #noticeKey: string | undefined;
   #cause: NoticeCause = 'changed';
 
-  /** `isConcurrent`: many such commits of one handle may be under way. */
+  /**
+   * Set `isConcurrent` if many such commits may be in flight. On etcd, the writer then uses
+   * uniquely named delta keys instead of incrementing shared counters (`counters.ts`).
+   */
   constructor(jobStore: JobStore, writes: Writes, isConcurrent = false) {
     this.#jobStore = jobStore;
     this.#writes = writes;
     this.#usesDeltas = isConcurrent && jobStore.traits.isEtcd;
   }
 
-  /** All calls within a transaction share the keys of their counters and of their notice. */
+  /**
+   * Returns the writer of a queue for `tx`. All queue calls in a transaction share one writer, and
+   * so share the keys of their counters and change marker.
+   */
   static within(tx: BalsaTransaction, jobStore: JobStore): JobWriter {
     const writers = writersIn.get(tx) ?? new Map<string, JobWriter>();
     const writer = writers.get(jobStore.prefix) ?? new JobWriter(jobStore, tx, true);
@@ -101,7 +132,10 @@ export class JobWriter {
     return writer;
   }
 
-  /** Returns the key of the job. `hasId`: false if another job has taken its id. */
+  /**
+   * Writes a job in its target state, and returns its key. Pass false for `hasId` if another job
+   * has taken the id, so that `id/ID` is left alone.
+   */
   add(rank: string, to: Target, hasId = true): string {
     const key = this.#enter(rank, to, hasId);
     const value = this.#jobStore.records.toValue(to.record);
@@ -110,6 +144,7 @@ export class JobWriter {
     return key;
   }
 
+  /** Moves a job to its target state, or removes it if the change has no target. */
   change(change: Change): void {
     const { job, to } = change;
     this.#writes.delete(job.key);
@@ -119,28 +154,38 @@ export class JobWriter {
     else if (job.record.id !== undefined || job.state === 'failed') this.#erase(`id/${job.id}`);
   }
 
-  /** For a record that the caller moves as it is. Returns its new key. */
+  /**
+   * Like `change`, but leaves it to the caller to rename the job's key with `move`, which keeps the
+   * old record. Returns the new key.
+   */
   relocate(change: Change & { readonly to: Target }): string {
     const { job, to } = change;
     this.#depart(change);
-    // A record without an id would leave its `id/` key behind when the job is completed.
+    // If the stored record has no id, an `id/` key would be left behind when the job completes.
     const hasId = to.state === 'failed' || job.record.id !== undefined;
     if (!hasId) this.#erase(`id/${job.id}`);
     return this.#enter(job.rank, hasId ? to : { state: to.state, record: job.record }, hasId);
   }
 
-  /** The next job of the group may start. `isFollower`: it lets another job go first. */
+  /**
+   * Frees a group, so that its next job can be admitted. With `isFollower`, that job is queued
+   * behind one other waiting job (`groups/fairness.ts`).
+   */
   release(group: string, { isFollower }: { isFollower: boolean }): void {
     if (isFollower) this.#cause = 'ended';
     this.#erase(`busy/${group}`);
     this.notice(group);
   }
 
-  /** The admission has to look at the group. */
+  /** Adds a group to this commit's change marker, so that the admission step checks it. */
   notice(group: string): void {
     this.#groups.add(group);
   }
 
+  /**
+   * Adds the buffered writes: shared keys, counters and the change marker. May be called
+   * repeatedly.
+   */
   flush(): void {
     const { prefix, records, counters } = this.#jobStore;
     const writes = this.#writes;
@@ -211,7 +256,10 @@ export class JobWriter {
     }
   }
 
-  /** The fence makes the worker look at its jobs. The other key says why one is gone. */
+  /**
+   * Notifies a worker that its job is cancelled. The write to the fence key makes the worker
+   * re-read its jobs, and the `cancelled/…` key tells it why this one is gone.
+   */
   #tellWorker(job: StoredJob): void {
     const jobStore = this.#jobStore;
     const path = jobStore.pathOf(jobStore.besideOf(job, 'cancelled'));
@@ -228,28 +276,37 @@ export class JobWriter {
   }
 }
 
-/** Whether no other job of its group may start. A delayed job has its turn only if it has begun. */
+/**
+ * Whether the job holds its group, so that no other job of the group may start. A delayed job holds
+ * it only if it has already run, that is, during a backoff or a snooze.
+ */
 export function hasTurn({ state, record }: StoredJob): boolean {
   if (state === 'delayed') return hasBegun(record);
   return state === 'waiting' || state === 'active';
 }
 
-/** Whether a job that has the turn of its group still has it there. */
+/** Whether a job that holds its group still holds it after changing to `to`. */
 export function keepsTurn(to: Target | undefined): boolean {
   return to?.state === 'waiting' || to?.state === 'delayed';
 }
 
-/** Where a job that is due goes if it has no turn yet. */
+/**
+ * Returns the state in which a due job enters the queue: `blocked` if it belongs to a group, where
+ * it waits to be admitted, and otherwise `waiting`.
+ */
 export function lineOf(rank: string): 'waiting' | 'blocked' {
   return groupIn(rank) === undefined ? 'waiting' : 'blocked';
 }
 
-/** This is its last attempt, which is repeated if it dies beside another job. */
+/**
+ * Whether this is the job's last attempt, and would be repeated if the worker died while other jobs
+ * were also running (`worker/isolation.ts`).
+ */
 export function mayBeSpared({ attempts = 0, attemptsMax }: JobRecord): boolean {
   return attemptsMax >= sparedAttemptsMin && attempts + 1 >= attemptsMax;
 }
 
-/** The most writes that a change takes, without those that all jobs of a commit share. */
+/** The maximum number of writes for a change, excluding those that all jobs in a commit share. */
 export function operationsOf({ job, hasProgress = true }: Change): number {
   const beside = job.state === 'active' ? Number(hasProgress) + Number(mayBeSpared(job.record)) : 0;
   return 3 + beside + Number(groupIn(job.rank) !== undefined) + Number(isSuccessor(job));
