@@ -1,4 +1,8 @@
-/** What an operator wants to know of the queues of a store. */
+/**
+ * Monitoring for job queues: lists the queues of a store, reads each queue's job counts and the age
+ * of its oldest due job, and formats these metrics for Prometheus. Used by `queue.metrics`,
+ * `listQueues`, `queuePrometheus`, the CLI and the dashboard.
+ */
 
 import type { BalsaStore } from '../../api/balsa-store.js';
 import { familyOf, quoted } from '../../status/prometheus-text.js';
@@ -10,11 +14,11 @@ import { JobStore, type StoredJob } from './job-store.js';
 import { isSuccessor, placeOf, priorityIn, priorityPart, rootPrefix, timeIn } from './keys.js';
 import { queueLimits } from './limits.js';
 
-/** The search for the oldest due job reads at most so much of each state. */
+/** Limits on the requests and bytes that the search for the oldest due job spends on each state. */
 const requestsMax = 200;
 const scannedBytesMax = 32 * 2 ** 20;
 
-/** It sorts behind every character of a rank. */
+/** Sorts after every character that a rank (a job's sort key) can contain. */
 const afterRanks = '~';
 
 export async function metricsOf(jobStore: JobStore): Promise<BalsaQueueMetrics> {
@@ -28,12 +32,12 @@ export async function namesIn(store: BalsaStore): Promise<string[]> {
   return names.sort();
 }
 
-/** In the order of their keys, from this queue on. */
+/** Yields the names of the store's queues in key order, starting at `first`. */
 export function namesFrom(store: BalsaStore, first?: string): AsyncGenerator<string> {
   return namesBelow(store, { root: rootPrefix, pageKeys: queueLimits.pageJobs, first });
 }
 
-/** The metrics of all queues, by name. */
+/** Reads the metrics of all queues, sorted by name. */
 export function allMetrics(store: BalsaStore): Promise<(BalsaQueueMetrics & { name: string })[]> {
   const traits = traitsOf(store);
   return readEach(store, async (name) => {
@@ -41,7 +45,7 @@ export function allMetrics(store: BalsaStore): Promise<(BalsaQueueMetrics & { na
   });
 }
 
-/** Reads something of each queue, by name. */
+/** Calls `read` for each queue, a few at a time, and returns the results sorted by queue name. */
 export async function readEach<T>(
   store: BalsaStore,
   read: (name: string) => Promise<T>,
@@ -86,7 +90,10 @@ export function prometheusOf(queues: readonly (BalsaQueueMetrics & { name: strin
   ].join('');
 }
 
-/** A delayed job is due, too, if no worker has moved it yet. `Infinity` if there is no job. */
+/**
+ * Returns the earliest due time of any job that has yet to start, or `Infinity` if there is none.
+ * Delayed jobs are included, because a due job stays `delayed` until a worker moves it.
+ */
 async function oldestDueAt(jobStore: JobStore): Promise<number> {
   const [[delayed], ...times] = await Promise.all([
     jobStore.paths({ prefix: 'delayed/', limit: 1 }),
@@ -99,10 +106,16 @@ async function oldestDueAt(jobStore: JobStore): Promise<number> {
 }
 
 /**
- * The jobs of a priority, or of a group, are in the order of adding, and none is due before it was
- * added. So the rest of them is skipped once a job was added after the oldest due time so far.
- * Mostly that is the first job. Only delayed and retried jobs keep a place that is older than they.
- * A job of a group may stand behind newer ones, but among the first `depth` of its priority.
+ * Finds the earliest due time among the jobs under `prefix` without reading all of them.
+ *
+ * The jobs of one priority, or of one group, form a section that is sorted by the time of adding,
+ * and no job is due before it was added. The rest of a section can therefore be skipped once a job
+ * is found that was added at or after the earliest due time so far. Usually that is the section's
+ * first job, because only delayed and retried jobs have a place in the order that is older than
+ * their due time.
+ *
+ * A job of a group may be queued behind newer jobs, but is always among the first `depth` jobs of
+ * its priority, so at least that many are read.
  */
 async function oldestIn(jobStore: JobStore, prefix: string, depth: number): Promise<number> {
   const counts = new Map<string, number>();
@@ -122,7 +135,8 @@ async function oldestIn(jobStore: JobStore, prefix: string, depth: number): Prom
     const isDone =
       last.record.addedAt >= oldest && (counts.get(sectionPrefixOf(last)) ?? 0) > depth;
     gt = isDone ? sectionPrefixOf(last) + afterRanks : jobStore.pathOf(last.key);
-    // A page of one long line was read in vain. Short lines, and unfinished ones, need longer pages.
+    // If the page lay within one long section, most of it was wasted, so go back to single jobs.
+    // Short sections and unfinished ones need larger pages.
     const wasInVain =
       isDone && limit > 1 && sectionPrefixOf(jobs[0] as StoredJob) === sectionPrefixOf(last);
     limit = wasInVain ? 1 : Math.min(2 * limit, jobStore.limits.pageJobs);
@@ -130,7 +144,10 @@ async function oldestIn(jobStore: JobStore, prefix: string, depth: number): Prom
   return oldest;
 }
 
-/** What the paths of all jobs of its priority, or of its group, begin with. */
+/**
+ * The path prefix shared by all waiting jobs with this job's priority, or by all blocked jobs of
+ * its group.
+ */
 function sectionPrefixOf(job: StoredJob): string {
   const priority = priorityPart(priorityIn(job.rank));
   if (job.state === 'waiting') return `waiting/${priority}`;

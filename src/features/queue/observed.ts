@@ -1,4 +1,12 @@
-/** What the queue tells `simulate`. Outside a simulation, all of it does nothing. */
+/**
+ * The job queue's hooks for `simulate`, balsa's deterministic fault simulator for user code.
+ * Outside a simulation, the hooks have no effect.
+ *
+ * When a simulation fails, its report shows queue calls and job events ("attempt 2 of 3 starts")
+ * instead of the queue's raw store operations. The hooks also add a warning if injected faults used
+ * up a job's attempts, and ask the simulator to hold back faults while a job is on its last
+ * attempt.
+ */
 
 import { outcomeSaidBy } from '../../api/write-outcome.js';
 import { orNothing } from '../../base/errors.js';
@@ -7,7 +15,7 @@ import type { JobStore, StoredJob } from './job-store.js';
 import { featurePrefix, type StoredState } from './keys.js';
 import type { JobRecord } from './records.js';
 
-/** As much of a `Change` as is told. */
+/** The part of a `Change` that is reported to the simulator. */
 interface Move {
   readonly job: StoredJob;
   readonly to?: { readonly state: StoredState; readonly record: JobRecord } | undefined;
@@ -15,7 +23,7 @@ interface Move {
 
 const feature = { name: 'the queue', prefix: featurePrefix };
 
-/** The errors with which a fault ends an attempt. */
+/** The error codes with which an injected fault can fail an attempt. */
 const faultCodes = [
   'RAFT_LEASE_ENDED',
   'RAFT_TIMEOUT',
@@ -28,16 +36,23 @@ export function observer(): FeatureObserver | undefined {
   return simulatedObserver(feature);
 }
 
+/** Runs `run`, and shows it in the simulation's report as one call named `method`. */
 export function observedCall<T>(method: string, run: () => Promise<T>): Promise<T> {
   return observer()?.call(method, [], run) ?? run();
 }
 
-/** For a call of the store that has no key. */
+/**
+ * Hides a store call from the simulation's report. The queue's other calls are hidden by their key
+ * prefix, so only calls without a key need this.
+ */
 export function unobserved<T>(run: () => Promise<T>): Promise<T> {
   return observer()?.hide(run) ?? run();
 }
 
-/** A watch from this revision on misses nothing that happens after the call. */
+/**
+ * Returns the store's current revision, by committing an empty write. A watch that starts from this
+ * revision misses nothing that happens after the call.
+ */
 export async function presentRevision({ store }: JobStore, signal?: AbortSignal): Promise<number> {
   return (await unobserved(() => store.atomic().commit(signal && { signal }))).revision;
 }
@@ -46,7 +61,7 @@ export function noteStart(jobStore: JobStore, job: StoredJob): void {
   observer()?.event(`${attemptText(jobStore, job)} starts`, valuesOf(jobStore, job), 'ok');
 }
 
-/** How an attempt has ended, in the words of its line. */
+/** The ways in which an attempt can finish, with the wording for the simulation's report. */
 const endings = {
   completed: 'ends',
   snoozed: 'snoozes',
@@ -58,7 +73,10 @@ const endings = {
 
 export type Ending = keyof typeof endings;
 
-/** `change`: what the worker is going to write. Without one, the job is finished or gone. */
+/**
+ * Reports that an attempt finished. `change` is what the worker is about to write. It is absent if
+ * the job was completed by `job.finish` or is gone.
+ */
 export function noteEnd(jobStore: JobStore, job: StoredJob, how: Ending, change?: Move): void {
   const seen = observer();
   if (seen === undefined) return;
@@ -70,7 +88,10 @@ export function noteEnd(jobStore: JobStore, job: StoredJob, how: Ending, change?
   if (isAway && hasOneAttemptLeft(job.record)) seen.release(idOf(jobStore, job));
 }
 
-/** Notes a commit that has the first `count` changes, and returns it. */
+/**
+ * Reports the job events of a commit that contains the first `count` of `changes`, and returns
+ * `commit` unchanged.
+ */
 export function observedCommit<Result extends { readonly succeeded: boolean }>(
   jobStore: JobStore,
   { changes, count }: { readonly changes: readonly Move[]; readonly count: number },
@@ -79,7 +100,8 @@ export function observedCommit<Result extends { readonly succeeded: boolean }>(
   const seen = observer();
   if (seen === undefined) return commit;
   const moves = changes.slice(0, count);
-  // Others may see the commit before this worker hears of it, which a fault may delay for ever.
+  // Other clients may see the commit before this worker gets the response, which a fault can delay
+  // indefinitely. The warnings are therefore added now, and withdrawn if the commit fails.
   const warnings = moves.flatMap(({ job, to }) => {
     if (to?.state === 'waiting' && hasOneAttemptLeft(to.record)) seen.spare(idOf(jobStore, job));
     const warning = to?.state === 'failed' ? warningOf(jobStore, to.record) : undefined;
@@ -91,7 +113,7 @@ export function observedCommit<Result extends { readonly succeeded: boolean }>(
   };
   commit.then(
     ({ succeeded }) => end(succeeded),
-    // A write whose answer was lost has mostly happened.
+    // A write whose response was lost has usually been applied.
     (error: unknown) => end(outcomeSaidBy(error) === 'unknown'),
   );
   return commit;
@@ -108,7 +130,10 @@ function noteMove(seen: FeatureObserver, jobStore: JobStore, { job, to }: Move):
     seen.release(idOf(jobStore, job));
 }
 
-/** For the record of a failed job. `undefined` if no fault can have had a part in that. */
+/**
+ * Returns a warning for a permanently failed job, or `undefined` if no injected fault can have
+ * contributed to the failure.
+ */
 function warningOf({ name }: JobStore, record: JobRecord): string | undefined {
   const { losses, attemptsMax, error } = record;
   const advice = 'If the test needs it done, raise attemptsMax. The job';
@@ -121,7 +146,10 @@ function warningOf({ name }: JobStore, record: JobRecord): string | undefined {
   return `The last attempt of a job of ${name} has failed with ${why}. ${advice}`;
 }
 
-/** A job that has only one attempt from the start is not spared: it would never meet a fault. */
+/**
+ * Whether the job is down to its last attempt, during which the simulator holds back faults. A job
+ * that has only one attempt to begin with does not qualify, or it would never meet a fault.
+ */
 function hasOneAttemptLeft({ attempts = 0, attemptsMax }: JobRecord): boolean {
   return attempts > 0 && attempts === attemptsMax - 1;
 }

@@ -1,4 +1,8 @@
-/** Checks the arguments of `openQueue`, and makes the handle. */
+/**
+ * The implementation of `openQueue`: validates the arguments and creates the job queue handle.
+ * Unlike the public function, `queueOf` also takes the queue's internal limits, so that tests can
+ * shrink them.
+ */
 import type { BalsaStore } from '../../api/balsa-store.js';
 import { checkOption, checkOptions } from '../../base/options/options.js';
 import { checkStore, nameOption } from '../shared/arguments.js';
@@ -10,7 +14,10 @@ import { queueOptions } from './options.js';
 import { StoreQueue } from './queue.js';
 import type { QueueOptions } from './types.js';
 
-/** All methods but `work`, which returns at once. */
+/**
+ * The methods that a simulation (`simulate`) reports as calls: all except `work`, which is
+ * synchronous.
+ */
 const callNames = Object.getOwnPropertyNames(StoreQueue.prototype).filter(
   (name) => name !== 'constructor' && name !== 'work',
 );

@@ -1,4 +1,9 @@
-/** The options and arguments of a queue. */
+/**
+ * The validation tables for the job queue's options and arguments. Each table gives the accepted
+ * range and the default of every option of one call, and the `Checked…` types describe the options
+ * after validation. The reference documentation takes its ranges and defaults from these tables.
+ * `types.ts` explains what the options mean.
+ */
 import type { BalsaTransaction } from '../../api/balsa-store.js';
 import { type Bounds, callTimeout } from '../../api/bounds/call-limit.js';
 import type { Value } from '../../api/store.js';
@@ -69,7 +74,10 @@ export const idOption: Option<string> = shortText(256);
 const states = ['waiting', 'delayed', 'active', 'failed'] as const;
 export const anyStateOption: Option<JobState | 'completed'> = oneOf([...states, 'completed']);
 const delayOption: Option<number> = whole({ min: 0, max: centuryMs });
-/** A handler computes this time, and a refusal would cost its job an attempt. */
+/**
+ * The argument of `job.snooze`. Fractions are accepted, because handlers often compute this value,
+ * and a validation error would cost the job an attempt.
+ */
 export const snoozeOption: Option<number> = decimal({ min: 0, max: centuryMs });
 
 export const timeZoneOption: Option<string> = {
@@ -92,7 +100,7 @@ export const limitOptions: OptionTable<Required<WorkLimits>> = {
 
 const anyLimits = group(limitOptions);
 
-/** Only those that are set. */
+/** Validates the argument of `setLimits`, and returns only the limits that are set. */
 export function limitsOf(limits: unknown): WorkLimits {
   const { activeMax, startsMax, windowMs } = checkOption(anyLimits, 'limits', limits);
   if ((startsMax === undefined) !== (windowMs === undefined)) {
@@ -111,7 +119,7 @@ export const jobOptions: OptionTable<CheckedJob> = {
   priority: whole({ min: -priorityMax, max: priorityMax, default: 0 }),
   attemptsMax: whole({ min: 1, default: 3 }),
   backoffMs: whole({ min: 0, max: 365 * dayMs, default: 1_000 }),
-  // One timer of Node.js lasts for 24.8 days at most.
+  // A Node.js timer can last at most 24.8 days.
   timeoutMs: optional(whole({ min: 1, max: 24 * dayMs })),
   keepMs: optional(delayOption),
   group: optional(idOption),

@@ -1,4 +1,7 @@
-/** What the dashboard and `balsa queue` show of a queue, beside its jobs. */
+/**
+ * Read-only summaries of a job queue for the dashboard and the `balsa queue` command: its metrics
+ * and settings, its live workers and its schedules.
+ */
 import type { BalsaStore } from '../../api/balsa-store.js';
 import { traitsOf } from '../shared/traits.js';
 import type { BalsaQueueMetrics, WorkLimits } from './balsa-queue.js';
@@ -22,12 +25,12 @@ export interface QueueOverview extends BalsaQueueMetrics {
 export interface WorkerOverview {
   readonly pid: number;
   readonly startedAt: number;
-  /** How many jobs it runs. */
+  /** How many active jobs the worker has. */
   readonly active: number;
 }
 
 export interface ScheduleOverview extends ScheduleInfo {
-  /** The last due time that has added a job. Absent if none has. */
+  /** The most recent due time for which a job was added, or `undefined` if there is none. */
   readonly lastAt: number | undefined;
 }
 
@@ -42,7 +45,7 @@ export async function queueOverviewOf(store: BalsaStore, name: string): Promise<
   return { name, ...metrics, kept, workers: workers.length, isPaused, limits };
 }
 
-/** The living workers, the oldest first. */
+/** Lists the live workers, oldest first. */
 export async function workersOf(store: BalsaStore, name: string): Promise<WorkerOverview[]> {
   const jobStore = new JobStore(store, name, traitsOf(store));
   const workers = (await jobStore.workers()).map(async ({ name: worker, pid, startedAt }) => {
@@ -52,7 +55,7 @@ export async function workersOf(store: BalsaStore, name: string): Promise<Worker
   return (await Promise.all(workers)).sort((a, b) => a.startedAt - b.startedAt);
 }
 
-/** The schedules by name, from `first` on. */
+/** Lists the schedules sorted by name, starting at `first`. */
 export async function schedulesOf(
   store: BalsaStore,
   name: string,

@@ -1,4 +1,15 @@
-/** The methods of a queue. They check their arguments, and leave the rest to the other files. */
+/**
+ * `StoreQueue`, the job queue handle that `openQueue` returns. It implements the public
+ * `BalsaQueue` interface, where each method is documented.
+ *
+ * The class is a thin layer. Each method validates its arguments, applies the call's timeout and
+ * signal, and delegates: to `Adder` for new jobs, to `edit` for changes to an existing job, and to
+ * `QueueWorker` for running jobs. All job state is in the store, so any number of handles in any
+ * process can use the same queue.
+ *
+ * In the methods that change a job, `successor` is a replacement that was added with `replace`
+ * while the job with its id was running.
+ */
 
 import { type Bounds, CallLimit } from '../../api/bounds/call-limit.js';
 import type { Value } from '../../api/store.js';
@@ -47,7 +58,10 @@ const known = {
   page: group(tables.pageOptions, {}),
 };
 
-/** A wait for a result takes as long as the job, so the queue's timeout is not for it. */
+/**
+ * Waiting for a result takes as long as the job does, so the queue's default timeout does not
+ * apply.
+ */
 const noLimit = new CallLimit(undefined);
 
 export class StoreQueue<T, R> implements BalsaQueue<T, R> {
@@ -68,7 +82,8 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 
   async add(data: T, options?: api.AddOptions, extra?: unknown): Promise<api.AddResult> {
-    // In other queues a name comes first. Its options must not be ignored.
+    // Other queue libraries use `add(name, data, options)`. Reject such a call, so that its options
+    // are not silently ignored.
     if (extra !== undefined) throw invalidValue('the third argument', extra, 'add(data, options)');
     const call = checkOption(known.add, '', options);
     const { id, replace, tx } = call;
@@ -97,7 +112,8 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
       adder: this.#adder,
       handler: handler as BalsaJobHandler<Value>,
       concurrency,
-      // Only etcd needs renewals. Elsewhere the time passes only for a worker that is dead or cut off.
+      // Only on etcd does the lease need renewals, and therefore a long TTL. Other stores let the
+      // TTL run only while the worker is dead or cut off.
       leaseTtlMs: leaseTtlMs ?? (this.#jobStore.traits.isEtcd ? 10_000 : 1_000),
       failed: this.#failed,
       callTimeoutMs: this.#limit.timeoutMs,
@@ -152,7 +168,8 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
       (call) => endOf({ jobStore: watches.boundTo(call), watches }, id, call.signal),
       boundsOf(options),
     );
-    // Within the call, the job's own timeout would be taken for that of the call.
+    // Throw the job's error outside the timed call. Inside it, the job's own `RAFT_TIMEOUT` would
+    // be mistaken for a timeout of the call.
     return resultOf<R>(watches, job);
   }
 
@@ -265,7 +282,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 }
 
-/** The living worker that runs the job, if one does. */
+/** Returns the live worker that is running the job, if any. */
 async function workerOf(jobStore: JobStore, job?: StoredJob): Promise<WorkerRecord | undefined> {
   if (job?.state !== 'active') return undefined;
   return (await jobStore.read<WorkerRecord>(workerPath + job.section)).value;

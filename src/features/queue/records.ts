@@ -1,4 +1,12 @@
-/** What a queue stores of a job, and how that becomes a value under each codec. */
+/**
+ * The stored form of a job in the job queue, and its encoding.
+ *
+ * `JobRecord` is the value of a job's key. The job's state and priority are in the key itself
+ * (`keys.ts`). `Records` converts records to and from store values under any of the store's codecs,
+ * and enforces their size limit. User values (data, progress and result) are encoded separately
+ * inside the record, so the queue can move a job without decoding them. This file also converts
+ * thrown values to the stored `JobError`.
+ */
 import type { Codec } from '../../api/codec.js';
 import type { Value } from '../../api/store.js';
 import { isRaftError, orNothing, RaftError } from '../../base/errors.js';
@@ -8,10 +16,16 @@ import type { StoreTraits } from '../shared/traits.js';
 import type { CheckedJob } from './options.js';
 import type { JobError } from './types.js';
 
-/** A value of the user, encoded by itself. Only its reader pays for it, or fails if it cannot. */
+/**
+ * A user value that is encoded separately from its record. Only code that needs the value pays for
+ * decoding it, or fails if it cannot be decoded.
+ */
 export type Packed = Uint8Array | string;
 
-/** What all attempts of a job, and all jobs of a schedule, have in common. */
+/**
+ * The data and options of a job, which are the same for all its attempts and for all jobs of a
+ * schedule.
+ */
 export interface JobBody {
   readonly data?: Packed;
   readonly attemptsMax: number;
@@ -21,47 +35,63 @@ export interface JobBody {
   readonly group?: string;
 }
 
-/** A field that is absent is 0, or has the value that its comment names. */
+/**
+ * The stored value of a job. An absent numeric field means 0, unless its comment names a default.
+ */
 export interface JobRecord extends JobBody {
-  /** Default: `generatedId`. A job that has this field also has the key `id/ID`. */
+  /** Default: the result of `generatedId`. A job that has this field also has the key `id/ID`. */
   readonly id?: string;
   readonly addedAt: number;
   /** Default: `addedAt`. */
   readonly dueAt?: number;
-  /** Those that have failed. */
+  /** How many attempts have failed. */
   readonly attempts?: number;
-  /** How often its worker was lost. */
+  /** How many times the job's worker died or lost its lease while it had the job. */
   readonly losses?: number;
-  /** Its last attempt is repeated, because another job may have killed the process. */
+  /** The job's last attempt is being repeated, because another job may have killed the process. */
   readonly isSpared?: true;
   readonly snoozes?: number;
-  /** Of a completed job: why it has no result. */
+  /**
+   * The error of the latest failed attempt. For a completed job, the reason why it has no result.
+   */
   readonly error?: JobError;
   readonly schedule?: string;
   readonly progress?: Packed;
   readonly result?: Packed;
-  /** The job is completed by `finish`, and its handler on this worker has yet to return. */
+  /**
+   * Set while `job.finish` has completed the job but the handler has not returned yet. Names the
+   * worker that will store the result.
+   */
   readonly worker?: string;
-  /** Of a successor: the rank of the job that it replaces. Default: any job with its id. */
+  /**
+   * For a job that was added with `replace` and waits for a running job: the rank (sort key) of
+   * that job. Default: any job with the same id.
+   */
   readonly replaces?: string;
 }
 
-/** A body, and a bound on the bytes of a new record with it. */
+/** A job body, with the encoded size of its variable parts: the data and the group name. */
 export interface SizedBody {
   readonly body: JobBody;
   readonly bytes: number;
 }
 
-/** What a record may take beside its data, if it has a brief error. */
+/** The space allowed for a record's fields other than its data, assuming a shortened error. */
 export const headBytes = 1_024;
 
-/** etcd refuses a request of 1.5 MiB. A job just below that could be added, but never claimed. */
+/**
+ * etcd rejects requests of 1.5 MiB. A job just below that size could be added but never claimed, so
+ * the limit is lower.
+ */
 const etcdBytesMax = 2 ** 20;
 
 const causesMax = 3;
 const messageLengthMax = 2_000;
 
-/** For a thrown value that has no message. Apart from its length, these are the defaults. */
+/**
+ * The `inspect` options for a thrown value that has no message. Apart from the length limit, these
+ * are the defaults.
+ */
 const thrownLimits = {
   lengthMax: messageLengthMax,
   depth: 2,
@@ -70,14 +100,22 @@ const thrownLimits = {
   breakLength: Infinity,
 };
 
+/** Encodes and decodes the queue's values for one store, according to its codec and size limits. */
 export class Records {
-  /** Of one record. A commit needs room for the keys, too. */
+  /** The maximum size of one record. It leaves space in a commit for the keys. */
   readonly bytesMax: number;
-  /** What a commit has room for beside the largest record and the keys. */
+  /** The bytes left in a commit after a record of the maximum size and the keys. */
   readonly spareBytes: number;
   readonly #codec: Codec;
-  /** The codec `bytes` stores no objects, so the queue writes JSON. */
+  /**
+   * Whether the store uses the `bytes` codec. That codec cannot store objects, so the queue writes
+   * JSON.
+   */
   readonly #isRaw: boolean;
+  /**
+   * Whether the codec can store binary data inside an object. If not, user values are packed as
+   * JSON text.
+   */
   readonly #hasBytes: boolean;
 
   constructor({ codec, valueBytesMax, writeBytesMax, isEtcd }: StoreTraits) {
@@ -89,7 +127,10 @@ export class Records {
     this.#hasBytes = orNothing(() => codec.encode(0n)) !== undefined;
   }
 
-  /** Copies the data. Throws `RAFT_VALUE_TOO_LARGE` and `RAFT_VALUE_NOT_CLONEABLE`. */
+  /**
+   * Builds a job body from a copy of `data` and the job's options. Throws `RAFT_VALUE_TOO_LARGE` or
+   * `RAFT_VALUE_NOT_CLONEABLE`.
+   */
   bodyOf(data: Value, job: CheckedJob, recordBytesMax: number = this.bytesMax): SizedBody {
     const { attemptsMax, backoffMs, timeoutMs, keepMs, group } = job;
     const options = {
@@ -106,7 +147,10 @@ export class Records {
     return { body: { data: packed, ...options }, bytes: bytes + groupBytes };
   }
 
-  /** Copies a value, and tells its bytes within a record. Throws as `bodyOf` does. */
+  /**
+   * Encodes a user value, and returns it with its size inside a record. `what` names the value in
+   * error messages. Throws the same errors as `bodyOf`.
+   */
   pack(what: string, value: Value, bytesMax: number): { packed: Packed; bytes: number } {
     try {
       if (this.#hasBytes) {
@@ -149,22 +193,27 @@ export class Records {
   }
 }
 
-/** Whether an attempt of the job has ended since it was added or retried. */
+/**
+ * Whether the job has failed an attempt or snoozed since it was added or last retried with `retry`.
+ */
 export function hasBegun({ attempts, snoozes }: JobRecord): boolean {
   return Boolean(attempts || snoozes);
 }
 
-/** Whether an attempt of the job has ever ended, even before a `retry`. */
+/** Whether the job has ever failed an attempt or snoozed, even before a `retry`. */
 export function hasRun(record: JobRecord): boolean {
   return hasBegun(record) || isRetried(record);
 }
 
-/** Only `retry` of a failed job stores this 0. */
+/**
+ * Whether `retry` revived this failed job, and no attempt has failed since. Only `retry` stores an
+ * explicit 0.
+ */
 export function isRetried({ attempts }: JobRecord): boolean {
   return attempts === 0;
 }
 
-/** What a job keeps of anything that was thrown. */
+/** Converts any thrown value to the form in which it is stored with a job. */
 export function jobErrorOf(thrown: unknown): JobError {
   const field = (name: string): string | undefined => {
     const value = orNothing(() => Object(thrown)[name]);
@@ -179,7 +228,10 @@ export function jobErrorOf(thrown: unknown): JobError {
   };
 }
 
-/** With its causes: `fetch` only says that it has failed, and `connect` says nothing itself. */
+/**
+ * Returns an error's message followed by those of its causes. The causes matter: `fetch` only says
+ * that it failed, and the error of `connect` has no message of its own.
+ */
 function messageOf(thrown: unknown, causes: number): string {
   if (typeof thrown === 'string') return thrown;
   const { message, errors, cause = errors?.[0] } = Object(thrown);
@@ -188,17 +240,23 @@ function messageOf(thrown: unknown, causes: number): string {
   return message.includes(why) ? message : [message, why].filter(Boolean).join(': ');
 }
 
-/** For a job that will run again: there may be millions of those. */
+/**
+ * Drops an error's stack and truncates its message. Used for jobs that will run again, of which
+ * there may be millions.
+ */
 export function brief({ stack: _, message, ...rest }: JobError, lengthMax = 200): JobError {
   return { ...rest, message: cut(message, lengthMax) };
 }
 
-/** The reason for a job that its worker no longer has. */
+/** Creates the error for a job that its worker no longer owns. */
 export function lost(why: string): RaftError {
   return new RaftError('RAFT_LEASE_ENDED', why, { details: { outcome: 'rejected' } });
 }
 
-/** The record without some fields. A field that is `undefined` would be stored. */
+/**
+ * Returns the record without the named fields. Setting them to `undefined` is not enough, because
+ * they would still be stored.
+ */
 export function without(record: JobRecord, ...names: (keyof JobRecord)[]): JobRecord {
   if (!names.some((name) => name in record)) return record;
   const kept = Object.entries(record).filter(([name]) => !names.includes(name as keyof JobRecord));

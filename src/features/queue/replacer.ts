@@ -1,4 +1,11 @@
-/** `add` with `replace`. Of the calls for one id that wait together, only the last one is written. */
+/**
+ * Implements the job queue's `add` with `replace: true`, which debounces jobs by id.
+ *
+ * The new job replaces the existing job with its id. If that job is running, the new one is stored
+ * as its _successor_, which stays blocked until the running job finishes. Outside a transaction,
+ * one commit per id is in flight at a time. Of the calls that queue up in the meantime, only the
+ * last one is written, and they all settle together.
+ */
 
 import type { BalsaTransaction } from '../../api/balsa-store.js';
 import type { Call } from '../../api/bounds/bounded-call.js';
@@ -17,7 +24,7 @@ interface Waiting {
 export class Replacer {
   readonly #jobStore: JobStore;
   readonly #adder: Adder;
-  /** By id, as long as a commit for that id is under way. */
+  /** The calls waiting for each id. An id has an entry while its commits are in progress. */
   readonly #lines = new Map<string, Set<Waiting>>();
 
   constructor(jobStore: JobStore, adder: Adder) {
@@ -51,7 +58,7 @@ export class Replacer {
 
   async #sendAll(id: string, line: Set<Waiting>): Promise<void> {
     this.#lines.set(id, line);
-    // The calls of one moment share the first commit.
+    // Yield once, so that calls made in the same tick share the first commit.
     await undefined;
     while (line.size > 0) {
       const calls = [...line];

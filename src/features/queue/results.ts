@@ -1,4 +1,11 @@
-/** The result of a job: how it is stored, and how `queue.result` waits for it. */
+/**
+ * Job results in the job queue: storing a handler's return value, and implementing `queue.result`.
+ *
+ * A job with `keepMs` stays in the store after it completes, with its result in its record. `endOf`
+ * waits for a job to complete or fail by watching its keys, and `resultOf` returns the result or
+ * throws the job's error. `job.finish` completes a job before its handler returns, so in that case
+ * the wait continues until the worker stores the result or dies.
+ */
 
 import type { Value } from '../../api/store.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
@@ -9,10 +16,13 @@ import { presentRevision } from './observed.js';
 import { brief, type JobRecord, jobErrorOf, without } from './records.js';
 import type { JobError } from './types.js';
 
-/** The names of `result` and `worker`, and the name of a worker. */
+/** Space for the field names `result` and `worker`, and for a worker's name. */
 const fieldBytes = 64;
 
-/** The record of a completed job. If the result cannot be stored, `refusal` is the reason. */
+/**
+ * Returns the record of a completed job with `value` as its result. If the value cannot be stored,
+ * the record gets an error instead, and `refusal` is the cause.
+ */
 export function withResult(
   { records }: JobStore,
   job: JobRecord,
@@ -35,10 +45,15 @@ export function withResult(
 }
 
 /**
- * Reads the job, and then watches the keys that change when it ends. After a change it reads the
- * job as it was then, because a short `keepMs` or `failedMax` may have removed it since.
+ * Waits until a job completes or fails permanently, and resolves to that job. Rejects with
+ * `RAFT_NO_JOB` if there is no such job.
  *
- * `watches`: the ledger without the bounds of the call, which `signal` stands for.
+ * The function reads the job, and then watches the keys that change when it finishes. After a
+ * change, it reads the job at the revision of that change, because a short `keepMs` or a low
+ * `failedMax` may have removed the job since.
+ *
+ * `jobStore` is bound to the call's timeout and signal. `watches` is the same job store without
+ * them, and its watches are stopped through `signal` instead.
  */
 export async function endOf(
   { jobStore, watches }: { readonly jobStore: JobStore; readonly watches: JobStore },
@@ -67,13 +82,16 @@ export async function endOf(
   }
 }
 
-/** Of a job that has ended. Throws its error, if it has one. */
+/** Returns the result of a finished job, or throws its error if it has one. */
 export function resultOf<R>({ records }: JobStore, { state, record, id }: StoredJob): R {
   if (state === 'failed' || record.error) throw errorOf(id, record.error);
   return records.unpack<R>(record.result);
 }
 
-/** None if the job has ended. */
+/**
+ * Returns the keys that change when the job finishes or gets its result. Empty if its outcome is
+ * final.
+ */
 async function keysToWatch(jobStore: JobStore, job: StoredJob): Promise<string[]> {
   const { state, record, key, id } = job;
   if (state === 'failed') return [];
@@ -81,12 +99,16 @@ async function keysToWatch(jobStore: JobStore, job: StoredJob): Promise<string[]
   if (state !== 'completed') return [record.id === undefined ? key : `${jobStore.prefix}id/${id}`];
   if (record.worker === undefined) return [];
   const worker = await jobStore.read(workerPath + record.worker);
-  // A worker that has closed may have stored the result before.
+  // If the worker is gone, it may have stored the result just before it closed, so read the job
+  // again.
   const isFinal = worker.revision === 0 && (await jobStore.at(jobStore.pathOf(key)))?.record.worker;
   return isFinal ? [] : [key, worker.key];
 }
 
-/** Resolves to its revision, or to `undefined` if a watch has ended without one. */
+/**
+ * Resolves to the revision of the first change to any of `keys`, or to `undefined` if a watch
+ * closes without a change.
+ */
 async function firstChange(
   { store }: JobStore,
   keys: readonly string[],
@@ -106,7 +128,10 @@ function noJob(id: string): RaftError {
   return new RaftError('RAFT_NO_JOB', message, { details: { outcome: 'rejected' } });
 }
 
-/** A job above a lowered `valueBytesMax` fails without an error. */
+/**
+ * Rebuilds an `Error` from its stored form. A failed job has no stored error if its record exceeds
+ * a `valueBytesMax` that was lowered after the job was added.
+ */
 function errorOf(jobId: string, stored: JobError | undefined): Error {
   const { name, message, code, stack } = stored ?? { name: 'Error', message: 'the job has failed' };
   const plain = Object.assign(new Error(message), code && { code });

@@ -1,8 +1,13 @@
 /**
- * The pause and the limits of a queue, and the refusal of rules that a worker of 0.4.0 would ignore.
+ * The _rules_ of a job queue: whether it is paused, and its concurrency and rate limits. They are
+ * stored together in one key.
  *
- * A change also writes the fence. Each commit of a worker checks that key, so no claim commits
- * under rules that no longer hold.
+ * Every change to the rules also writes the fence key (`meta/fence`). Each commit of a worker is
+ * conditional on that key, so no job can be claimed under outdated rules.
+ *
+ * This file also has the version checks for queues whose workers run different balsa releases. A
+ * 0.4.0 worker would ignore the rules and some job options, so using them fails with
+ * `RAFT_OLD_WORKER` while such a worker is alive.
  */
 
 import { RaftError } from '../../base/errors.js';
@@ -23,7 +28,10 @@ export async function readRules(jobStore: JobStore): Promise<Rules> {
   return (await rulesEntryOf(jobStore)).rules;
 }
 
-/** Every process may set the same limits at its start, also in a full store. */
+/**
+ * Applies `change` to the rules, retrying on conflicts. Writes nothing if the rules stay the same,
+ * so every process can set the same limits at startup, even when the store is full.
+ */
 export async function changeRules(
   jobStore: JobStore,
   change: (rules: Rules) => Rules,
@@ -44,21 +52,31 @@ export async function changeRules(
   }
 }
 
+/** Whether the worker runs balsa 0.4.0. */
 export function isOld({ version }: WorkerRecord): boolean {
   return version === undefined;
 }
 
-/** Whether it draws tickets, and frees a group after the grace of a cancelled job. */
+/**
+ * Whether the worker understands key layout version 3. Such a worker uses tickets to claim jobs on
+ * etcd, and frees a group after the grace period of a cancelled job.
+ */
 export function isCurrent({ version = 1 }: WorkerRecord): boolean {
   return version >= 3;
 }
 
-/** A worker of 0.5.0 does not state its slots. */
+/**
+ * The total concurrency of the workers. A 0.5.0 worker does not report its concurrency, which then
+ * counts as `Infinity`.
+ */
 export function slotsOf(workers: readonly WorkerRecord[]): number {
   return workers.reduce((sum, { concurrency = Infinity }) => sum + concurrency, 0);
 }
 
-/** `rule`: as the user has written it. */
+/**
+ * Throws `RAFT_OLD_WORKER` if a 0.4.0 worker is alive. `rule` names the feature that it would
+ * ignore, as the user wrote it.
+ */
 export async function refuseOldWorkers(jobStore: JobStore, rule: string): Promise<void> {
   const worker = (await jobStore.workers()).find(isOld);
   if (worker) throw ignoredBy(jobStore, worker, rule);

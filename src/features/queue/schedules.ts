@@ -1,4 +1,11 @@
-/** Schedules. Each is one key with its next due time, which moves on in the commit of its job. */
+/**
+ * The job queue's cron schedules: storing, listing and firing them.
+ *
+ * A schedule is one key, which holds its cron pattern, a template for its jobs, and its next due
+ * time. When that time comes, any worker may call `fire`. The commit that adds the job also
+ * advances the due time, and is conditional on the schedule's revision, so a due time never adds
+ * two jobs. Due times that were missed during downtime are merged into a single job.
+ */
 
 import { Cron } from 'croner';
 import type { StoreEntry } from '../../api/store.js';
@@ -30,10 +37,10 @@ interface ScheduleRecord extends Pattern {
   readonly priority: number;
   readonly body: JobBody;
   readonly nextAt: number;
-  /** The last due time that has got its job. */
+  /** The most recent due time for which a job was added, or 0. */
   readonly lastAt: number;
   readonly overlap?: 'skip';
-  /** The id of its last job. Only a schedule that skips keeps it. */
+  /** The id of the most recent job. Stored only if `overlap` is `skip`. */
   readonly lastId?: string;
 }
 
@@ -47,12 +54,15 @@ const cronOption = text(
   "a cron pattern of five fields, or of six with seconds first, such as '0 3 * * *'",
 );
 
-/** A due time that is later than this is merged with the one before. */
+/** Due times that are overdue by more than this are merged into one job. */
 const lateMsMax = 60_000;
 
-/** Clocks that differ by more than this are wrong. */
+/**
+ * The largest plausible clock skew. A clock that is further ahead than this is considered wrong.
+ */
 const skewMsMax = 3_600_000;
 
+/** Creates or replaces a schedule. An unchanged pattern keeps its next due time. */
 export async function declare(
   jobStore: JobStore,
   { name, cron }: { readonly name: string; readonly cron: string },
@@ -62,7 +72,8 @@ export async function declare(
   const { timeZone, priority, data, overlap } = options;
   const pattern = { cron: checkOption(cronOption, 'cron', cron).trim(), timeZone };
   checkPattern(pattern);
-  // The commit of a due time has the data twice.
+  // Halve the size limit, because the commit that fires a schedule writes the data twice: in the
+  // job and in the schedule.
   const { body } = records.bodyOf(data, options, records.bytesMax / 2);
   const rule = overlap === 'skip' ? "overlap: 'skip'" : ruleOf({ body });
   if (rule) await refuseOldWorkers(jobStore, rule);
@@ -72,12 +83,14 @@ export async function declare(
     const old = value === undefined ? undefined : records.fromValue<ScheduleRecord>(value);
     const trusted = old && !isFromFuture(old) ? old : undefined;
     const lastAt = trusted?.lastAt ?? 0;
-    // A restart declares it again, and must not skip a due time of the downtime.
+    // Applications declare their schedules again on restart. Keeping `nextAt` ensures that a due
+    // time that fell in the downtime is not skipped.
     const isSame = trusted?.cron === pattern.cron && trusted.timeZone === timeZone;
     const nextAt = isSame ? trusted.nextAt : nextAfter(pattern, Math.max(nowMs(), lastAt));
     const skips = overlap === 'skip' && { overlap, ...(old?.lastId && { lastId: old.lastId }) };
     const record = { ...pattern, priority, body, nextAt, lastAt, ...skips };
-    // Every process declares it, also in a full store.
+    // Skip the write if nothing changed, so that every process can declare the schedule even when
+    // the store is full.
     if (!old || !records.areEqual(record, old)) tx.set(key, records.toValue(record));
   });
 }
@@ -108,8 +121,11 @@ export function scheduleInfoOf({ name, record }: StoredSchedule): ScheduleInfo {
 }
 
 /**
- * Adds a job for each schedule, which is due. The same job stands for the further due times before
- * `sinceMs`. Resolves to false if somebody else was faster.
+ * Adds one job for each of the given schedules, which must be due, and advances their due times.
+ *
+ * `sinceMs` is when the oldest live worker started. Any further due times before then were missed
+ * during downtime, and are covered by the same job. Resolves to false if another writer changed one
+ * of the schedules first.
  */
 export async function fire(
   parts: { readonly jobStore: JobStore; readonly adder: Adder },
@@ -119,7 +135,8 @@ export async function fire(
   const { jobStore } = parts;
   const atMs = nowMs();
   const mergedMs = Math.max(Math.min(sinceMs, atMs), atMs - lateMsMax);
-  // A schedule can fail, for example if this Node.js lacks its time zone. The others still run.
+  // One schedule can fail, for example if this Node.js build lacks its time zone. The others still
+  // fire, and the first error is thrown at the end.
   const errors: unknown[] = [];
   const batches: Firing[][] = [];
   const known = new Map<string, number>();
@@ -185,12 +202,19 @@ async function commit(
   return (await write.commit()).succeeded;
 }
 
+/**
+ * Whether a schedule with `overlap: 'skip'` must skip this due time, because its previous job is
+ * unfinished.
+ */
 async function isSkipped(jobStore: JobStore, { lastId }: ScheduleRecord): Promise<boolean> {
   const last = lastId === undefined ? undefined : await jobStore.current(lastId);
   return last !== undefined && !hasEnded(last);
 }
 
-/** A worker with a wrong clock has moved it on. It would be silent until that time. */
+/**
+ * Whether a worker with a wrong clock advanced the schedule too far. If its times were trusted, the
+ * schedule would add no jobs until then.
+ */
 function isFromFuture(record: ScheduleRecord): boolean {
   const latestMs = nowMs() + skewMsMax;
   return (
@@ -198,7 +222,10 @@ function isFromFuture(record: ScheduleRecord): boolean {
   );
 }
 
-/** Croner only computes here. Without a function it starts no timer. */
+/**
+ * Returns the first due time after `afterMs`. Croner starts no timer, because it is given no
+ * callback.
+ */
 function nextAfter({ cron, timeZone }: Pattern, afterMs: number): number {
   const options = {
     timezone: timeZone,
@@ -215,7 +242,7 @@ function checkPattern(pattern: Pattern): void {
   if (orNothing(() => new Intl.DateTimeFormat('en', { timeZone })) === undefined) {
     throw invalidValue('timeZone', timeZone, timeZoneOption.expected);
   }
-  // Croner would take a text with a colon for a date.
+  // Croner would parse a string that contains a colon as a date.
   if (cron.length > patternLengthMax || cron.includes(':')) {
     throw invalidValue('cron', cron, cronOption.expected);
   }

@@ -1,18 +1,31 @@
-/** Which of two jobs with one id comes first: the one that has the id, or its successor. */
+/**
+ * Decides which of two queued jobs with the same id takes precedence.
+ *
+ * When `add` is called with `replace` while the job with that id is running, the new job is stored
+ * as a _successor_. It records the rank (the unique sort key) of the job that it replaces, and
+ * takes over the id when that job stops running.
+ *
+ * Occasionally a third job takes the id in between, because its `add` did not check for a successor
+ * (docs/internals/queue.md). That job is not replaced: it runs first, with all its attempts, and
+ * the successor waits for it.
+ */
 import { isPending, type Place } from './keys.js';
 import type { JobRecord } from './records.js';
 
 type PlacedJob = Place & { readonly record: JobRecord };
 
 /**
- * False for a job that has taken the id without seeing the successor (docs/internals/queue.md).
- * Revisions cannot tell: a migration renumbers them, and a worker of 0.4.0 retries a replaced job.
+ * Whether `successor` replaces this particular job. False for a job that took the id without seeing
+ * the successor.
+ *
+ * The check compares ranks because revisions are unreliable here: a migration renumbers them, and a
+ * 0.4.0 worker rewrites a replaced job to retry it.
  */
 export function isReplacedBy(job: PlacedJob, successor: PlacedJob | undefined): boolean {
   return successor !== undefined && (successor.record.replaces ?? job.rank) === job.rank;
 }
 
-/** Whether the id stands for the job, and a successor has to wait. */
+/** Whether the id still refers to `job`, so that a successor, if there is one, has to wait. */
 export function keepsId(job: PlacedJob | undefined, successor: PlacedJob | undefined): boolean {
   if (job === undefined) return false;
   if (successor === undefined || job.state === 'active') return true;
