@@ -1,21 +1,21 @@
 /**
- * Assertions: the core throws for one reason only, a broken invariant. An expected refusal is a
- * value.
+ * Assertions for the Raft core. A running node throws only when an invariant is violated. Expected
+ * failures, such as a proposal made on a follower, are reported as return values.
  *
- * After an InvariantError the state is not to be trusted: the caller must stop the node, never go
- * on.
+ * After an `InvariantError` the node's state cannot be trusted, so the caller must stop the node
+ * rather than catch the error and continue.
  */
 
 /**
- * A fact that Raft guarantees turned out false: a bug here, or a peer or a disk that broke its
- * promise.
+ * Thrown when one of Raft's invariants is violated. The cause is either a bug in the core, or a
+ * peer or storage layer that broke its contract. The node must be stopped.
  */
 export class InvariantError extends Error {
   /** Always `'InvariantError'`. */
   override readonly name: string = 'InvariantError';
 }
 
-/** Throws an InvariantError unless the condition holds. */
+/** Throws an `InvariantError` unless `condition` holds. `invariant` becomes the message. */
 export function assert(condition: boolean, invariant: string): asserts condition {
   if (!condition) throw new InvariantError(invariant);
 }

@@ -1,44 +1,62 @@
 /**
- * The configuration: who belongs to the cluster, and who counts.
+ * The Raft core's cluster configuration: which nodes are members, and which of them vote.
+ *
+ * A configuration lists voters and learners (members that receive the log but do not vote). During
+ * joint consensus (§6) it also lists the outgoing voters, so C_old is `outgoing` and C_new is
+ * `voters`. A "membership" is a configuration together with the index of the log entry that
+ * introduced it. This file defines these types, validates them and answers simple queries about
+ * them. The transitions between configurations are in `membership/change.ts`.
  */
 
-/** Name of a node: `n1`, `n2`, … Unique in a cluster. */
+/** The id of a node, such as `n1` or `n2`. Ids are unique within a cluster. */
 export type NodeId = string;
 
 /**
- * A simple or a joint configuration.
+ * The members of a cluster, as a simple or a joint configuration.
  *
- * Invariant: no id appears twice in `voters`, twice in `outgoing`, or in `learners` and a voter
- * list. Each of `demoted` is in `outgoing` and not in `voters`.
+ * Invariant: no id appears twice in `voters`, twice in `outgoing`, or in both `learners` and a
+ * voter list. Every id in `demoted` is in `outgoing` and not in `voters`.
  */
 export interface Configuration {
-  /** The nodes whose majority elects and commits. Empty only if a node knows no members yet. */
+  /**
+   * The voting members, a majority of which elects leaders and commits entries. Empty only on a
+   * node that does not know any members yet.
+   */
   readonly voters: readonly NodeId[];
-  /** Set while a joint configuration is in force (§6): a majority of these is needed as well. */
+  /**
+   * The old voters, present only during joint consensus (§6). Elections and commits then also need
+   * a majority of these nodes.
+   */
   readonly outgoing?: readonly NodeId[];
-  /** Nodes that receive the log and do not vote. */
+  /** The members that receive the log but do not vote. */
   readonly learners: readonly NodeId[];
-  /** The outgoing voters that stay as learners when the joint phase ends. Absent if none does. */
+  /**
+   * The outgoing voters that become learners when joint consensus ends. Absent if there are none.
+   */
   readonly demoted?: readonly NodeId[];
 }
 
-/** A configuration, and its place in the log. It is plain data that JSON keeps. */
+/** A configuration and its position in the log. It can be serialized as JSON. */
 export interface RaftMembership {
-  /** The index of the log entry with this configuration. The first configuration has 0. */
+  /** The index of the entry that holds the configuration, or 0 for the initial one. */
   readonly index: number;
-  /** The members from that entry on. */
+  /** The members of the cluster from that entry on. */
   readonly configuration: Configuration;
 }
 
-/** What a node counts with that waits to be added to a cluster. */
+/** The empty membership of a node that is waiting to be added to a cluster. */
 export const noMembership: RaftMembership = {
   index: 0,
   configuration: { voters: [], learners: [] },
 };
 
 /**
- * The membership that holds at a snapshot, given what the node knows without it. The first
- * configuration is in no entry, so a node that has joined may have saved a snapshot without it.
+ * Returns the membership in effect at a snapshot, choosing between the one stored with the snapshot
+ * (`saved`) and the one that the node knows without it (`own`).
+ *
+ * `saved` wins if it comes from a log entry, or if the node knows no voters. Otherwise `own` wins:
+ * the initial configuration is not in any entry, so a node that joined later may have saved a
+ * snapshot without knowing it.
  */
 export function membershipOfSnapshot(
   saved: RaftMembership | undefined,
@@ -48,19 +66,19 @@ export function membershipOfSnapshot(
   return saved.index > 0 || own.configuration.voters.length === 0 ? saved : own;
 }
 
-/** What a caller writes; absent lists are empty. */
+/** A configuration as the caller specifies it. Omitted lists are empty. */
 export interface ConfigurationOptions {
-  /** The nodes whose majority elects and commits; at least one. */
+  /** The voting members. At least one is required. */
   readonly voters: readonly NodeId[];
-  /** The old voters, while a joint configuration is in force (§6). Default: none. */
+  /** The old voters, if the configuration is joint (§6). Default: none. */
   readonly outgoing?: readonly NodeId[];
-  /** Nodes that receive the log and do not vote. Default: none. */
+  /** The members that receive the log but do not vote. Default: none. */
   readonly learners?: readonly NodeId[];
-  /** The outgoing voters that stay as learners. Default: none. */
+  /** The outgoing voters that become learners when joint consensus ends. Default: none. */
   readonly demoted?: readonly NodeId[];
 }
 
-/** Checks and completes a configuration. Throws TypeError or RangeError saying what is wrong. */
+/** Validates and normalizes a configuration. Throws a TypeError or RangeError if it is invalid. */
 export function createConfiguration(options: ConfigurationOptions): Configuration {
   const { voters, outgoing, learners = [], demoted = [] } = options;
   checkIds(voters, 'voters');
@@ -83,22 +101,22 @@ export function createConfiguration(options: ConfigurationOptions): Configuratio
   return { voters, outgoing, learners };
 }
 
-/** True when the node's vote counts. */
+/** Whether the node is a voter. In a joint configuration, outgoing voters count too. */
 export function isVoter(configuration: Configuration, id: NodeId): boolean {
   return configuration.voters.includes(id) || (configuration.outgoing?.includes(id) ?? false);
 }
 
-/** True when the node belongs to the cluster, as voter or learner. */
+/** Whether the node belongs to the cluster, as a voter or as a learner. */
 export function isMember(configuration: Configuration, id: NodeId): boolean {
   return isVoter(configuration, id) || configuration.learners.includes(id);
 }
 
-/** All nodes whose votes count, each once, in a fixed order. */
+/** Lists all voters, including outgoing ones, without duplicates and in a deterministic order. */
 export function votersOf(configuration: Configuration): NodeId[] {
   return [...new Set([...configuration.voters, ...(configuration.outgoing ?? [])])];
 }
 
-/** All nodes, each once, in a fixed order: voters first. */
+/** Lists all members without duplicates and in a deterministic order, voters first. */
 export function membersOf(configuration: Configuration): NodeId[] {
   return [...votersOf(configuration), ...configuration.learners];
 }

@@ -1,5 +1,12 @@
 /**
- * The voter's half of an election: answers PreVote and RequestVote, in any role.
+ * The voter's side of a Raft election: decides whether to grant a PreVote or RequestVote, and sends
+ * the response. `step.ts` calls these handlers whatever the node's role is. The candidate's side is
+ * in `roles/candidate.ts`.
+ *
+ * A node grants at most one vote per term, and only to a candidate whose log is at least as
+ * up-to-date as its own (§5.2, §5.4.1). Two more checks keep a healthy leader from being disrupted
+ * (dissertation 4.2.3): `isLeaderProtected` and `isDisturbance`. They run before the request's term
+ * is adopted. The last few rejections are recorded with their reasons, for diagnostics only.
  */
 import { isVoter } from './configuration.js';
 import { lastIndex, lastTerm } from './log.js';
@@ -8,10 +15,12 @@ import { send, sendAfterDurable } from './outbox.js';
 import type { VoteRefusal } from './ready.js';
 import { hasRecentLeaderContact, type RaftState } from './state.js';
 
+/** How many of the most recent vote rejections are kept for `Raft.election`. */
 const refusalsMax = 8;
 
 /**
- * §5.4.1: "up-to-date" compares the term of the last entry first and the length second.
+ * Whether the candidate's log is at least as up-to-date as this node's. §5.4.1: compare the terms
+ * of the last entries first, and the lengths of the logs second.
  */
 function isUpToDate(
   { log }: RaftState,
@@ -21,7 +30,10 @@ function isUpToDate(
   return lastLogIndex >= lastIndex(log);
 }
 
-/** True when a leader is protected from this request: it is heard, and did not order it. */
+/**
+ * Whether a RequestVote must be rejected because this node has recently heard from a leader. The
+ * rule applies only with CheckQuorum, and not to an election that is part of a leadership transfer.
+ */
 export function isLeaderProtected(
   state: RaftState,
   { isTransfer }: MessageOf<'request-vote'>,
@@ -30,9 +42,12 @@ export function isLeaderProtected(
 }
 
 /**
- * True when a request must not even move the term, because its sender is no voter here
- * (dissertation 4.2.3). It is heard if it could get the vote: it may be a voter by entries that
- * this node lacks. Only such entries let it take over from a leader that is heard.
+ * Whether a RequestVote from a non-voter must be rejected without adopting its term, so that a
+ * removed node cannot disrupt the cluster (dissertation 4.2.3).
+ *
+ * The sender may have become a voter through entries that this node lacks, so its request is
+ * handled normally if its log is up-to-date. While this node is in contact with a leader, the
+ * request must also be a leadership transfer, and the sender's log must be strictly ahead.
  */
 export function isDisturbance(state: RaftState, message: MessageOf<'request-vote'>): boolean {
   if (isVoter(state.configuration, message.from)) return false;
@@ -42,34 +57,35 @@ export function isDisturbance(state: RaftState, message: MessageOf<'request-vote
   return hasRecentLeaderContact(state) && !(message.isTransfer && isAhead);
 }
 
-/** Answers a request for a vote in the current term. */
+/** Handles a RequestVote for the current term. The response is sent once the vote is durable. */
 export function answerRequestVote(state: RaftState, message: MessageOf<'request-vote'>): void {
   const { votedFor, leaderId } = state;
   const isFree = votedFor === undefined && leaderId === undefined;
   const granted = (isFree || votedFor === message.from) && isUpToDate(state, message);
   if (granted) {
     state.votedFor = message.from;
-    // Only a granted vote gives the candidate time; a refused one must not silence this node
-    // (§5.2).
+    // §5.2: only a granted vote resets the election timer. Otherwise a candidate that cannot win
+    // could keep this node from ever campaigning.
     state.timers.electionResetAt = state.timers.now;
   }
   if (!granted) noteRefusal(state, message);
   sendAfterDurable(state, message.from, { kind: 'request-vote-response', granted });
 }
 
-/** Refuses a vote whatever the terms are; the answer carries this node's own. */
+/** Rejects a RequestVote, whatever its term. The response carries this node's current term. */
 export function refuseVote(state: RaftState, message: MessageOf<'request-vote'>): void {
   noteRefusal(state, message);
   sendAfterDurable(state, message.from, { kind: 'request-vote-response', granted: false });
 }
 
-/** Answers a pre-vote without touching anything: no term, no vote, no timer (dissertation 9.6). */
+/** Handles a PreVote. The term, vote and election timer stay unchanged (dissertation 9.6). */
 export function answerPreVote(state: RaftState, message: MessageOf<'pre-vote'>): void {
   const granted =
     message.term > state.currentTerm &&
     isUpToDate(state, message) &&
     !hasRecentLeaderContact(state);
-  // A refusal has this node's own term: an asker with an older one would ask in vain for ever.
+  // A rejection carries this node's own term, so that a pre-candidate with an older term can catch
+  // up. Otherwise it would keep requesting a term that can never be granted.
   const term = granted ? message.term : state.currentTerm;
   send(state, message.from, { kind: 'pre-vote-response', granted }, term);
   if (!granted) noteRefusal(state, message);
@@ -82,7 +98,9 @@ function noteRefusal(state: RaftState, message: MessageOf<'request-vote' | 'pre-
   state.refusals = [...state.refusals, refusal].slice(-refusalsMax);
 }
 
-/** The first of the rules above that the request has broken. */
+/**
+ * Explains a rejection for diagnostics, by finding the first voting rule that the request fails.
+ */
 function reasonOf(
   state: RaftState,
   message: MessageOf<'request-vote' | 'pre-vote'>,

@@ -1,5 +1,13 @@
 /**
- * Handover: gathers a `Ready`, and keeps account of what of it is on stable storage by now.
+ * The two ends of the Raft core's exchange with its caller: building a `Ready`, and processing the
+ * report that it has been persisted. These functions implement `Raft.hasReady`, `Raft.ready` and
+ * `Raft.durable`.
+ *
+ * The core does no I/O. Instead, `takeReady` collects all pending work (entries and hard state to
+ * persist, messages to send, the commit index, finished reads) into one numbered batch, the
+ * `Ready`. The caller may have several batches on their way to disk, so `state.handed` tracks what
+ * has been handed out and which of those writes are outstanding. When `confirmDurable` learns that
+ * a write has completed, it counts the node's own vote and its own copy of the entries.
  */
 
 import { takeUntaken, termAt } from './log.js';
@@ -11,7 +19,7 @@ import { recordOwnVote } from './roles/candidate.js';
 import { forgetOvertaken } from './snapshot.js';
 import { createOutbox, hardStateOf, type RaftState } from './state.js';
 
-/** True when a `Ready` taken now would ask for something. */
+/** Whether there is pending work, that is, whether `takeReady` would return a non-empty batch. */
 export function isReadyDue(state: RaftState): boolean {
   const { outbox, handed, log, leadership } = state;
   return (
@@ -31,7 +39,12 @@ export function isReadyDue(state: RaftState): boolean {
   );
 }
 
-/** Takes everything that is to be done. */
+/**
+ * Returns all pending work as the next `Ready`, and records it as handed out.
+ *
+ * Work that benefits from batching is generated here rather than when it was requested: the next
+ * step of a membership change, the ReadIndex request for all waiting reads, and AppendEntries.
+ */
 export function takeReady(state: RaftState): Ready {
   if (state.leadership !== undefined && isChangeDue(state, state.leadership)) {
     advanceChange(state, state.leadership);
@@ -53,7 +66,8 @@ export function takeReady(state: RaftState): Ready {
   if (hardState !== undefined || entries.length > 0) {
     handed.writes.push({ batch: handed.batch, firstIndex: entries[0]?.index, hardState });
   }
-  // Written out: every write takes several of these, and a spread is slow.
+  // The common case is a plain object literal because spreading is slow, and every client write
+  // takes several batches.
   const ready: Ready = {
     batch: handed.batch,
     entries,
@@ -73,14 +87,20 @@ export function takeReady(state: RaftState): Ready {
   };
 }
 
-/** What the caller reports as stored. */
+/**
+ * The caller's report that all batches up to `batch`, and the log up to entry (`index`, `term`),
+ * are on stable storage.
+ */
 export interface DurableReport {
   readonly index: number;
   readonly term: number;
   readonly batch: number;
 }
 
-/** Notes what is on stable storage, and does what waited for it. */
+/**
+ * Records what is now on stable storage, then does what was waiting for it: a candidate counts its
+ * own vote, and a leader advances its commit index.
+ */
 export function confirmDurable(state: RaftState, { index, term, batch }: DurableReport): void {
   const { handed, log } = state;
   const { writes } = handed;
@@ -88,8 +108,11 @@ export function confirmDurable(state: RaftState, { index, term, batch }: Durable
     handed.durableHardState = writes[0].hardState ?? handed.durableHardState;
     writes.shift();
   }
-  // Another term at the index: what was written has been replaced since. Later batches, and entries
-  // not even handed out, may replace the tail of it with the same term again (A, B, A).
+  // If the log has a different term at `index`, the persisted entry has been replaced since, and
+  // the report says nothing about the current log. A matching term is not sufficient either: an
+  // entry can be replaced and then restored (A, B, A), with those rewrites still pending. The
+  // stable index therefore stays below any entry that is in an outstanding write or not yet handed
+  // out.
   if (termAt(log, index) === term) {
     let stable = Math.min(index, log.untakenIndex - 1);
     for (const { firstIndex } of writes) {

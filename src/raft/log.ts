@@ -1,65 +1,79 @@
 /**
- * The log as the core sees it: headers only, and where each entry stands on its way to the disk.
+ * The Raft core's in-memory view of the log. It holds entry metadata (index, term, kind, size) and
+ * tracks how far the entries have been persisted. The payloads live in the caller's storage.
  *
- *       baseIndex                stableIndex     untakenIndex          last
- *     ┄┄┄┄┄┄┼────────────────────────┼────────────────┼─────────────────┤
- *     compacted   durable              handed out,       payloads still
- *     (or never   here                 write under way   in the core
- *      held)
+ *           baseIndex               stableIndex        untakenIndex            lastIndex
+ *     ┄┄┄┄┄┄┄┄┄┄┼────────────────────────┼──────────────────┼──────────────────────┤
+ *     compacted (or       durable on       handed to caller,   not handed out yet,
+ *     never received)     this node        write in progress   payloads still here
  *
- * The payload of an entry stays here until `ready()` has handed it out; from then on storage has
- * it. A log may be long, so it keeps one number for each entry, and makes headers when asked.
+ * A new entry is "untaken" until `Raft.ready()` hands it to the caller for persisting, and only
+ * until then does the core keep its payload. Because a log can be long, the representation is
+ * compact: one number per entry (a running total of payload bytes), run-length encoded terms, and
+ * full headers only for the rare entries that are not commands. Other headers are built on demand.
  */
 import { assert } from './assert.js';
 import { membershipOfSnapshot, noMembership, type RaftMembership } from './configuration.js';
 import type { Entry, EntryHeader } from './message.js';
 import type { RecoveredLog } from './options.js';
 
-/** A maximal stretch of entries of one term; terms never decrease along the log. */
+/** A maximal run of consecutive entries with the same term. Terms never decrease along the log. */
 interface TermRun {
   readonly term: number;
   readonly firstIndex: number;
 }
 
 /**
+ * The metadata of the entries from `baseIndex + 1` to `lastIndex(log)`.
+ *
  * Invariant: baseIndex <= stableIndex < untakenIndex <= lastIndex + 1.
  */
 export interface Log {
-  /** The newest entry that is no longer held, and its term. */
+  /** The index of the entry just before the first retained one. `baseTerm` is its term. */
   baseIndex: number;
   baseTerm: number;
   /**
-   * Payload bytes from the creation of this core through each entry. `bytesThrough[dropped + i]`
-   * is for the entry `baseIndex + 1 + i`; the dropped ones are cut off in bulk.
+   * Running totals of payload bytes, one per entry, counted from the creation of this log.
+   * `bytesThrough[dropped + i]` is the total up to and including entry `baseIndex + 1 + i`.
    */
   bytesThrough: number[];
+  /** How many leading elements of `bytesThrough` are compacted. They are removed in bulk. */
   dropped: number;
+  /** The running total of payload bytes at `baseIndex`. */
   baseBytes: number;
-  /** Oldest first. */
+  /** The terms of the retained entries, oldest first. */
   runs: TermRun[];
-  /** The held entries that are no commands, oldest first. */
+  /** The headers of the retained entries that are not commands, oldest first. */
   others: EntryHeader[];
-  /** Oldest first, and never empty: the first is committed, and the others are held entries. */
+  /**
+   * The configurations in the log, oldest first. Never empty: the first is committed, and each of
+   * the others belongs to a retained entry.
+   */
   memberships: RaftMembership[];
-  /** Payloads from `untakenIndex` on, not yet handed out. */
+  /** The payloads of the entries from `untakenIndex` on, which no `Ready` has included yet. */
   untaken: Uint8Array[];
   untakenIndex: number;
-  /** Everything up to here is on stable storage at this node. */
+  /** The highest index up to which the log is on this node's stable storage. */
   stableIndex: number;
 }
 
-/** A position in the log. */
+/** The index and term of a log entry. */
 export interface Position {
   readonly index: number;
   readonly term: number;
 }
 
-/** Builds the log from what storage recovered; all of it counts as durable. */
+/**
+ * Builds the log from what storage recovered at startup. All recovered entries count as durable.
+ */
 export function createLog(recovered: RecoveredLog, membership: RaftMembership = noMembership): Log {
   const { snapshotIndex, snapshotTerm } = recovered;
   let entries = recovered.entries;
   let base: Position = { index: snapshotIndex, term: snapshotTerm };
   const first = entries[0];
+  // Entries that the snapshot already covers are kept for lagging followers, so the base is just
+  // before the first of them. If the term there is unknown, the first entry itself becomes the
+  // base.
   if (first !== undefined && first.index <= snapshotIndex) {
     const baseTerm = first.index === 1 ? 0 : recovered.baseTerm;
     base = baseTerm === undefined ? first : { index: first.index - 1, term: baseTerm };
@@ -92,7 +106,7 @@ export function lastTerm(log: Log): number {
   return log.runs.at(-1)?.term ?? log.baseTerm;
 }
 
-/** Copies the header out of an entry. Commands and noops all get one shape. */
+/** Copies an entry's header, without the payload. Commands and no-ops share one object shape. */
 export function headerOf(entry: EntryHeader): EntryHeader {
   const { index, term, kind, byteLength } = entry;
   if (kind !== 'configuration' || entry.configuration === undefined) {
@@ -105,13 +119,16 @@ export function newestMembership({ memberships }: Log): RaftMembership {
   return memberships[memberships.length - 1] ?? noMembership;
 }
 
-/** The membership that holds at the index. Undefined after the end, or if it is forgotten. */
+/**
+ * Returns the membership in effect at `index`. Returns undefined if the index is past the end of
+ * the log, or if compaction has discarded that membership.
+ */
 export function membershipAt(log: Log, index: number): RaftMembership | undefined {
   if (index > lastIndex(log)) return undefined;
   return log.memberships.findLast((membership) => membership.index <= index);
 }
 
-/** The entry at the index, if it is held. */
+/** Returns the header of the entry at `index`, or undefined if the log does not contain it. */
 function headerAt(log: Log, index: number): EntryHeader | undefined {
   const term = index > log.baseIndex ? termAt(log, index) : undefined;
   if (term === undefined) return undefined;
@@ -120,21 +137,19 @@ function headerAt(log: Log, index: number): EntryHeader | undefined {
   return { index, term, kind: 'command', byteLength: bytesBetween(log, index - 1, index) | 0 };
 }
 
-/**
- * Term of the entry at the index; also answers for the base. Undefined before it and after the end.
- */
+/** Returns the term at `index`, or undefined unless `baseIndex <= index <= lastIndex(log)`. */
 export function termAt(log: Log, index: number): number | undefined {
   if (index === log.baseIndex) return log.baseTerm;
   if (!(index > log.baseIndex && index <= lastIndex(log))) return undefined;
   return log.runs.findLast((run) => run.firstIndex <= index)?.term;
 }
 
-/** Payload bytes of the entries after one index and up to another, as far as they are held. */
+/** Sums the payload bytes of the retained entries in the range (`afterIndex`, `throughIndex`]. */
 export function bytesBetween(log: Log, afterIndex: number, throughIndex: number): number {
   return bytesUpTo(log, throughIndex) - bytesUpTo(log, afterIndex);
 }
 
-/** The headers from one index to another, both inclusive. */
+/** Returns the headers of the entries in the inclusive range [`from`, `to`]. */
 export function headersFrom(log: Log, from: number, to: number): EntryHeader[] {
   const headers: EntryHeader[] = [];
   for (let index = from; index <= to; index += 1) {
@@ -144,14 +159,14 @@ export function headersFrom(log: Log, from: number, to: number): EntryHeader[] {
   return headers;
 }
 
-/** Appends one entry with its payload at the end. */
+/** Appends an entry, and keeps its payload until `takeUntaken` hands it out. */
 export function append(log: Log, header: EntryHeader, payload: Uint8Array): void {
   assert(header.index === lastIndex(log) + 1, 'an entry is appended right after the last one');
   pushHeader(log, header);
   log.untaken.push(payload);
 }
 
-/** Forgets all entries from the index on: a leader has others there. */
+/** Removes the entry at `index` and all later ones, because they conflict with the leader's log. */
 export function truncateFrom(log: Log, index: number): void {
   assert(index > log.baseIndex, 'what was compacted is committed and never removed');
   log.bytesThrough.length = slot(log, index);
@@ -160,11 +175,11 @@ export function truncateFrom(log: Log, index: number): void {
   while (newestMembership(log).index >= index) log.memberships.pop();
   log.untaken.length = Math.max(0, index - log.untakenIndex);
   log.untakenIndex = Math.min(log.untakenIndex, index);
-  // What is written now may be the old entry: it no longer counts as stored.
+  // Storage may still hold the removed entries, so these indexes no longer count as durable.
   log.stableIndex = Math.min(log.stableIndex, index - 1);
 }
 
-/** Hands out the entries that no `ready()` had yet. */
+/** Returns the entries that no `Ready` has included yet, and releases their payloads. */
 export function takeUntaken(log: Log): Entry[] {
   const { untaken, untakenIndex } = log;
   if (untaken.length === 0) return [];
@@ -180,8 +195,12 @@ export function takeUntaken(log: Log): Entry[] {
 }
 
 /**
- * The last position that is not above the given index and whose term is not above the given term.
- * In logs of two nodes, all positions between the result and the given one are sure to differ.
+ * Returns the last position whose index and term are both at most the given ones, or the base if
+ * there is none.
+ *
+ * Both sides use this to skip whole terms after a rejected AppendEntries. Given a position in
+ * another node's log, the two logs are certain to differ at every index after the result, up to
+ * that position.
  */
 export function lastNotAbove(log: Log, { index, term }: Position): Position {
   let limit = Math.min(index, lastIndex(log));
@@ -191,11 +210,11 @@ export function lastNotAbove(log: Log, { index, term }: Position): Position {
     if (run.term <= term) return { index: limit, term: run.term };
     limit = run.firstIndex - 1;
   }
-  // At the base or before it, where everything is committed and so the same everywhere.
+  // Everything up to the base is committed, and is therefore identical on all nodes.
   return { index: log.baseIndex, term: log.baseTerm };
 }
 
-/** Forgets the metadata of all entries up to the index. */
+/** Discards the metadata of the entries up to and including `index`, which becomes the new base. */
 export function compactThrough(log: Log, index: number): void {
   const header = headerAt(log, index);
   if (header === undefined) return;
@@ -215,8 +234,9 @@ export function compactThrough(log: Log, index: number): void {
 }
 
 /**
- * A snapshot has taken the place of everything up to a position. If the log holds the entry there
- * with the same term it goes on behind it; else it is forgotten (§7).
+ * Updates the log after a snapshot up to (`index`, `term`) was installed (§7). If the log contains
+ * that entry, the entries after it are kept. Otherwise the whole log is discarded. `saved` is the
+ * membership that came with the snapshot.
  */
 export function restoreLog(log: Log, { index, term }: Position, saved?: RaftMembership): void {
   assert(index > log.baseIndex, 'a snapshot that is installed is ahead of the last one');
@@ -239,7 +259,10 @@ export function restoreLog(log: Log, { index, term }: Position, saved?: RaftMemb
   log.stableIndex = index;
 }
 
-/** The newest index behind which the log holds at least so many payload bytes; the base if none. */
+/**
+ * Returns the highest index that has at least `byteLength` payload bytes after it, or `baseIndex`
+ * if there is none. Compacting through that index leaves a log tail of at least that size.
+ */
 export function indexLeaving(log: Log, byteLength: number): number {
   const limit = bytesUpTo(log, lastIndex(log)) - byteLength;
   let [low, high] = [log.baseIndex, lastIndex(log)];
@@ -251,6 +274,7 @@ export function indexLeaving(log: Log, byteLength: number): number {
   return low;
 }
 
+/** Converts a log index to its position in `bytesThrough`. */
 function slot(log: Log, index: number): number {
   return log.dropped + index - log.baseIndex - 1;
 }
@@ -267,7 +291,8 @@ function pushHeader(log: Log, header: EntryHeader): void {
   }
   if (header.kind === 'configuration' && header.configuration !== undefined) {
     const { index, configuration } = header;
-    // At a start, entries that the snapshot covers may be older than its membership.
+    // At startup, a recovered entry that the snapshot covers may hold an older configuration than
+    // the snapshot does.
     if (index > newestMembership(log).index) log.memberships.push({ index, configuration });
   }
   if (header.kind !== 'command') log.others.push(header);

@@ -1,13 +1,18 @@
-/** A name for the type of each message. `MessageOf` gives the same types by their `kind`. */
+/**
+ * Deprecated aliases for the Raft message types, which `balsa/raft` exports for backward
+ * compatibility. New code should select a message type by its `kind`, using `MessageOf`.
+ */
 import type { Entry, EntryHeader, MessageOf } from './message.js';
 
-/** @deprecated Use `MessageOf<'append-entries'>`, or `OutboundMessage` for one that leaves. */
+/** @deprecated Use `MessageOf<'append-entries'>`, or `OutboundMessage` for an outgoing message. */
 export type AppendEntries<E extends EntryHeader = Entry> = Omit<
   MessageOf<'append-entries'>,
   'entries'
 > & { readonly entries: readonly E[] };
 
-/** @deprecated Use `OutboundMessage`, or `MessageOf<'install-snapshot'>` for one that arrives. */
+/**
+ * @deprecated Use `OutboundMessage`, or `MessageOf<'install-snapshot'>` for an incoming message.
+ */
 export type InstallSnapshot = Omit<MessageOf<'install-snapshot'>, 'bytes' | 'isLast'>;
 
 /** @deprecated Use `MessageOf<'append-entries-response'>`. */

@@ -1,199 +1,236 @@
 /**
- * Messages: everything that one core says to another.
+ * The messages that Raft nodes exchange, and the log entry types that they carry.
  *
- * `messageFields` describes each of them, once. The types below follow from it, and so do the
- * frame, the JSON record and the text for people (`replica/wire.ts`,
- * `replica/records/message-record.ts`). A new message is a row here and a handler in `step.ts`.
+ * The `messageFields` table is the single definition of every message. The TypeScript types below
+ * are derived from it, as are the binary encoding, the JSON record and the human-readable text
+ * (`replica/wire.ts`, `replica/records/message-record.ts`). To add a message, add a row to the
+ * table and a handler to `step.ts`.
  *
- * The core speaks about entries by their headers only; payload bytes live in storage. A message
- * that leaves the core (`OutboundMessage`) names the entries it carries, the caller adds the bytes
- * when it encodes the frame; a message that arrives (`Message`) has them.
+ * The Raft core keeps only entry headers, while payloads and snapshots live in the caller's
+ * storage. Messages therefore have two forms. An `OutboundMessage`, which the core produces, only
+ * identifies the entries or the snapshot part to send, and the caller adds the bytes when it
+ * encodes the message. A `Message`, which the core receives, includes the bytes.
  */
 import type { Configuration, NodeId, RaftMembership } from './configuration.js';
 
 export type { NodeId };
 
 /**
- * What an entry is for: `command` is client data, `noop` opens a term (§8), `configuration` changes
- * the membership. The core treats all of them alike when it replicates.
+ * The purpose of a log entry. A `command` holds client data, a `noop` starts a leader's term (§8),
+ * and a `configuration` changes the membership. All kinds are replicated in the same way.
  */
 export type EntryKind = 'command' | 'noop' | 'configuration';
 
 /**
- * An entry without its bytes.
+ * The metadata of a log entry, without its payload.
  *
- * Invariant: (index, term) names one entry, with one payload and one prefix, in the whole cluster
- * and for ever (Log Matching, §5.3).
+ * Invariant: across the whole cluster and for all time, (index, term) identifies one entry, with
+ * one payload and one sequence of preceding entries (Log Matching, §5.3).
  */
 export interface EntryHeader {
-  /** Position in the log; the first entry has index 1, 0 is "before the log". */
+  /** The position in the log. The first entry has index 1, and 0 means "before the log". */
   readonly index: number;
-  /** Term of the leader that created the entry. */
+  /** The term of the leader that created the entry. */
   readonly term: number;
-  /** What the entry is for. */
+  /** The purpose of the entry. */
   readonly kind: EntryKind;
-  /** Size of the payload; 0 for a noop. */
+  /** The size of the payload in bytes, which is 0 for a no-op. */
   readonly byteLength: number;
-  /** The new members, in a `configuration` entry. Store and send it with the header. */
+  /** The new members, in a `configuration` entry. Store and send this field with the header. */
   readonly configuration?: Configuration;
 }
 
 /**
- * An entry with its bytes. The payload may be a view that is valid only until the next `ready()`
- * was handled.
+ * A log entry with its payload. The payload may be a view into a buffer that is valid only until
+ * the next `Ready` has been processed.
  */
 export interface Entry extends EntryHeader {
   /** The bytes that were proposed. */
   readonly payload: Uint8Array;
 }
 
-/** What a node must find again after a crash (Figure 2, "persistent state"), besides its log. */
+/** The state that a node must persist besides its log (Figure 2, "persistent state"). */
 export interface HardState {
-  /** Latest term the node has seen; never decreases. */
+  /** The latest term that the node has seen. It never decreases. */
   readonly currentTerm: number;
   /**
-   * Who got the node's vote in `currentTerm`; absent when nobody did. Changes at most once a term.
+   * The candidate that the node voted for in `currentTerm`, if any. It changes at most once per
+   * term.
    */
   readonly votedFor?: NodeId;
 }
 
-/** What every message has, beside its `kind` and its fields. */
+/** The fields that all messages have in common, apart from `kind`. */
 export interface Envelope {
-  /** The node that sends it. */
+  /** The id of the sender. */
   readonly from: NodeId;
-  /** The node that it is for. */
+  /** The id of the recipient. */
   readonly to: NodeId;
   /**
-   * The sender's current term. Two exceptions, both of the pre-vote, which must not move anybody's
-   * term: PreVote carries the term that the sender would campaign in, and so does its granted
-   * answer.
+   * The sender's current term. There are two exceptions, because a pre-vote must not change any
+   * node's term: a PreVote request and a response that grants it both carry the term in which the
+   * pre-candidate would campaign.
    */
   readonly term: number;
 }
 
-/** A `number` is whole, from 0 to 2^53 - 1. A `number?` may be absent. */
+/**
+ * The type of a message field. A `number` is an integer from 0 to 2^53 - 1, and a `number?` is one
+ * that may be absent.
+ */
 export type FieldType = 'number' | 'number?' | 'boolean';
 
-/** The fields of each message, in the order in which they travel. Answers end in `-response`. */
+/** The fields of each kind of message, in wire order. The kinds of responses end in `-response`. */
 export const messageFields = {
   /**
-   * Leader to follower: entries, and the proof of where they belong (§5.3). Without entries it
-   * probes.
+   * Leader to follower: entries to append, and the position that they must follow (§5.3). Without
+   * entries, the message only probes whether the logs match at that position.
    */
   'append-entries': {
-    /** The index of the entry just before the first one; 0 at the start of the log. */
+    /** The index of the entry that precedes the new ones, or 0 at the start of the log. */
     prevLogIndex: 'number',
-    /** The term of that entry; 0 at the start of the log. */
+    /** The term of the entry at `prevLogIndex`, or 0 at the start of the log. */
     prevLogTerm: 'number',
-    /** The leader's commitIndex; the follower takes no more of it than this leader has verified. */
+    /**
+     * The leader's commit index. The follower adopts it only as far as its log is known to match
+     * this leader's.
+     */
     leaderCommit: 'number',
-    /** Every member has stored the log up to here; nobody will be asked for it again. */
+    /** The index up to which all members have stored the log. These entries need no resending. */
     replicatedByAll: 'number',
   },
-  /** Answer to AppendEntries; a success leaves only after the entries are durable. */
+  /** The response to AppendEntries. A success is sent only after the entries are durable. */
   'append-entries-response': {
-    /** Whether the follower has accepted the entries, or the whole snapshot. */
+    /** Whether the follower accepted the entries, or installed the complete snapshot. */
     success: 'boolean',
-    /** On success the last index that is known to equal the leader's log; never the log's end. */
+    /**
+     * On success, the last index known to match the leader's log. The follower's log may be longer,
+     * but the rest of it is unverified.
+     */
     matchIndex: 'number',
-    /** Echo of the request, by which the leader tells a stale refusal from a fresh one. */
+    /** The `prevLogIndex` of the request, which lets the leader recognize a stale rejection. */
     prevLogIndex: 'number',
     /**
-     * On refusal: the follower's last index that is not above `prevLogIndex` and whose term is not
-     * above `prevLogTerm`. All entries between there and `prevLogIndex` are sure to
-     * differ, so the leader skips whole terms at a time (§5.3, dissertation 3.5).
+     * On rejection, the follower's last index that is at most `prevLogIndex` and whose term is at
+     * most `prevLogTerm`. The logs are certain to differ after it, up to `prevLogIndex`, so the
+     * leader can skip whole terms at a time (§5.3, dissertation 3.5).
      */
     conflictIndex: 'number?',
-    /** On refusal: the term of the follower's entry at `conflictIndex`. */
+    /** On rejection, the term of the follower's entry at `conflictIndex`. */
     conflictTerm: 'number?',
     /** The index of the last entry in the follower's log. */
     lastLogIndex: 'number',
   },
-  /** Leader to follower: "I am here". Carries no entry and proves nothing about the log. */
+  /**
+   * Leader to follower: asserts leadership. Unlike the heartbeat in the Raft paper, it is not an
+   * AppendEntries, so it carries no entries and does not check that the logs match.
+   */
   heartbeat: {
-    /** The leader's commit index, but no more than this follower has acknowledged. */
+    /** The leader's commit index, capped at the index that this follower has acknowledged. */
     leaderCommit: 'number',
-    /** Every member has stored the log up to here. */
+    /** The index up to which all members have stored the log. */
     replicatedByAll: 'number',
-    /** The question that the answer confirms (`reads/read-index.ts`); 0 when no read waits. */
+    /**
+     * The id of the pending ReadIndex request, or 0 if there is none. The response confirms the
+     * sender's leadership for that request (`reads/read-index.ts`).
+     */
     readId: 'number',
-    /** The leader's lease clock, in ticks, when this was sent; a lease is counted from here. */
+    /** The send time in ticks, on the leader's lease clock. The read lease starts at this time. */
     sentAt: 'number',
-    /** The leader is quiescent: it may stop its heartbeats while nobody waits (`quiescence.ts`). */
+    /**
+     * Whether the leader is quiescent, so that it may stop sending heartbeats. The follower then
+     * pauses its election timer for as long as the cluster is idle (`quiescence.ts`).
+     */
     isResting: 'boolean',
   },
-  /** Answer to Heartbeat: echoes both numbers, or has 0 for both if its term was over. */
+  /**
+   * The response to a heartbeat. It echoes `readId` and `sentAt`, or has 0 for both if the
+   * heartbeat came from an earlier term.
+   */
   'heartbeat-response': {
     /** The `readId` of the heartbeat. */
     readId: 'number',
     /** The `sentAt` of the heartbeat. */
     sentAt: 'number',
   },
-  /** Candidate to all: vote for me (§5.2, §5.4.1). */
+  /** Candidate to the other voters: requests their vote (§5.2, §5.4.1). */
   'request-vote': {
     /** The index of the last entry in the candidate's log. */
     lastLogIndex: 'number',
-    /** The term of that entry. */
+    /** The term of the last entry in the candidate's log. */
     lastLogTerm: 'number',
-    /** The last leader asked for this election, or has ended, so voters need not protect it. */
+    /**
+     * Whether the previous leader requested this election, or is known to have stopped. If so, a
+     * node may vote even though it has recently heard from that leader.
+     */
     isTransfer: 'boolean',
   },
-  /** Answer to RequestVote. It leaves only after the vote is durable. */
+  /** The response to RequestVote. It is sent only after the vote is durable. */
   'request-vote-response': {
-    /** Whether the sender has voted for the candidate. */
+    /** Whether the sender voted for the candidate. */
     granted: 'boolean',
   },
-  /** Pre-candidate to all: would you vote for me? Changes nothing there (dissertation 9.6). */
+  /**
+   * Pre-candidate to the other voters: asks whether they would grant a vote. The recipient's term
+   * and vote do not change (dissertation 9.6).
+   */
   'pre-vote': {
     /** The index of the last entry in the pre-candidate's log. */
     lastLogIndex: 'number',
-    /** The term of that entry. */
+    /** The term of the last entry in the pre-candidate's log. */
     lastLogTerm: 'number',
   },
-  /** A refusal has the voter's own term, so that the asker catches up. */
+  /**
+   * The response to PreVote. A rejection carries the voter's own term, so that the pre-candidate
+   * can catch up.
+   */
   'pre-vote-response': {
     /** Whether the sender would vote for the pre-candidate. */
     granted: 'boolean',
   },
-  /** Leader to the node that shall succeed it: campaign now (dissertation 3.10). */
+  /** Leader to its chosen successor: start an election immediately (dissertation 3.10). */
   'timeout-now': {},
-  /** Follower to leader: up to which index must I have applied to read? (dissertation 6.4) */
+  /**
+   * Follower to leader: requests the index to apply before serving a linearizable read
+   * (dissertation 6.4).
+   */
   'read-index': {
-    /**
-     * The asker's number of this question; never used twice by one node, over all its incarnations.
-     */
+    /** The id of the request. A node never reuses an id, even after a restart. */
     readId: 'number',
   },
-  /** Answer to ReadIndex: the index that the asker has to wait for. */
+  /** The response to ReadIndex, with the index that the follower must wait for. */
   'read-index-response': {
     /** The `readId` of the request. */
     readId: 'number',
-    /** Serve the read once this index is applied; 0 when refused. */
+    /** The index that must be applied before the read is served, or 0 on rejection. */
     readIndex: 'number',
-    /** The leader's commit index, but no more than the asker has acknowledged. */
+    /** The leader's commit index, capped at the index that the follower has acknowledged. */
     leaderCommit: 'number',
-    /** The one asked is no leader, or has too many reads waiting: try again. */
+    /**
+     * Whether the request was rejected and should be retried. This happens if the recipient is not
+     * the leader, or has too many reads waiting.
+     */
     refused: 'boolean',
   },
   /** Leader to follower: the next part of a snapshot (§7). */
   'install-snapshot': {
     /** The index of the last entry that the snapshot covers. */
     snapshotIndex: 'number',
-    /** The term of that entry. */
+    /** The term of the entry at `snapshotIndex`. */
     snapshotTerm: 'number',
-    /** Where this part begins in the snapshot, in bytes. */
+    /** The byte offset of this part within the snapshot. */
     offset: 'number',
   },
   /**
-   * Answer to a part that is not the last: where the next one is to begin. The last part is
-   * answered like an append, once the snapshot is installed.
+   * The response to a snapshot part, with the offset to continue from. The last part gets an
+   * `append-entries-response` instead, once the snapshot is installed.
    */
   'install-snapshot-response': {
     /** The `snapshotIndex` of the part. */
     snapshotIndex: 'number',
     /** The `snapshotTerm` of the part. */
     snapshotTerm: 'number',
-    /** The offset of the part that the follower wants next; 0 to begin again. */
+    /** The byte offset of the part that the follower needs next, or 0 to start over. */
     nextOffset: 'number',
   },
 } as const;
@@ -201,37 +238,38 @@ export const messageFields = {
 /** The kinds of `Message`. */
 export type MessageKind = keyof typeof messageFields;
 
-/** The fields of a row that a transport may leave out. An absent flag means false. */
+/** The fields of a `messageFields` row that a transport may omit. An absent flag means false. */
 type Optional<F> = {
   [N in keyof F]: F[N] extends 'number?' ? N : N & ('isResting' | 'refused');
 }[keyof F];
 
 type ValueOf<Type> = Type extends 'boolean' ? boolean : number;
 
-/** The fields of a row as properties. */
+/** Converts a `messageFields` row to an object type. */
 type Properties<F> = { readonly [N in Exclude<keyof F, Optional<F>>]: ValueOf<F[N]> } & {
   readonly [N in Optional<F>]?: ValueOf<F[N]>;
 };
 
-/** What some messages carry beside their fields when they leave, and when they arrive. */
+/** What some outgoing messages carry in addition to their `messageFields` row. */
 interface SentLoad {
-  /** Consecutive, the first has index `prevLogIndex + 1`. */
+  /** The entries are consecutive, starting at index `prevLogIndex + 1`. */
   'append-entries': { readonly entries: readonly EntryHeader[] };
-  /** `membership`: the members at `snapshotIndex`. */
+  /** `membership` is the membership in effect at `snapshotIndex`. */
   'install-snapshot': { readonly membership?: RaftMembership };
 }
 
+/** What some incoming messages carry in addition to their `messageFields` row. */
 interface ReceivedLoad {
   'append-entries': {
     /** Consecutive entries from `prevLogIndex + 1` on. The sender adds each `payload`. */
     readonly entries: readonly Entry[];
   };
   'install-snapshot': {
-    /** The bytes of the snapshot from `offset` on. The sender adds them, and chooses how many. */
+    /** The snapshot's bytes from `offset` on. The sender adds them, and chooses how many. */
     readonly bytes: Uint8Array;
-    /** Whether the snapshot ends with these bytes. The sender adds it. */
+    /** Whether this is the last part of the snapshot. The sender adds this field. */
     readonly isLast: boolean;
-    /** The members at `snapshotIndex`. The core sets it. Store it with the snapshot. */
+    /** The membership at `snapshotIndex`, set by the core. Store it with the snapshot. */
     readonly membership?: RaftMembership;
   };
 }
@@ -242,19 +280,21 @@ type BodyOf<K extends MessageKind, Load> = { readonly kind: K } & Properties<
   (K extends keyof Load ? Load[K] : unknown);
 
 /**
- * A `kind` and the fields that `Message` lists for it, without `from`, `to` and `term`. It also
- * lacks what the sender adds: each entry's `payload`, and a snapshot part's `bytes` and `isLast`.
+ * The `kind` and fields of an outgoing message, without `from`, `to` and `term`. Unlike `Message`,
+ * it also lacks what the sender adds: each entry's `payload`, and a snapshot part's `bytes` and
+ * `isLast`.
  */
 export type MessageBody = { [K in MessageKind]: BodyOf<K, SentLoad> }[MessageKind];
 
 /**
- * A message as `ready()` hands it out. It has the kinds and fields of `Message`, but no bytes. So
- * the sender has to complete two kinds, and sends all others as they are:
+ * An outgoing message, as returned by `ready()`. It has the kinds and fields of `Message`, but no
+ * payload or snapshot bytes. You must complete two kinds before sending them, and can send all
+ * others as they are:
  *
  * - `'append-entries'`: each of `entries` is an `EntryHeader`. Add the `payload` that your log has
  *   at its `index`.
- * - `'install-snapshot'`: add `bytes`, a piece of your snapshot of `snapshotIndex` that begins at
- *   `offset`, and `isLast`, which is true if the piece reaches the end. Only the last piece may be
+ * - `'install-snapshot'`: add `bytes`, a chunk of your snapshot at `snapshotIndex` that starts at
+ *   `offset`, and `isLast`, which is true if the chunk reaches the end. Only the last chunk may be
  *   empty. If you no longer have that snapshot, send nothing and call `Raft.snapshotGone`.
  */
 export type OutboundMessage = Envelope & MessageBody;
@@ -263,15 +303,16 @@ export type OutboundMessage = Envelope & MessageBody;
 export type MessageOf<K extends MessageKind> = Envelope & BodyOf<K, ReceivedLoad>;
 
 /**
- * A message as `Raft.step` accepts it. It has `from`, `to` and `term` of `Envelope`, one of the
- * following as its `kind`, and the fields of that kind. Numbers are whole, from 0 to 2^53 - 1.
+ * An incoming message, as accepted by `Raft.step`. It has the `from`, `to` and `term` of
+ * `Envelope`, one of the following as its `kind`, and the fields of that kind. Numbers are integers
+ * from 0 to 2^53 - 1.
  */
 export type Message = { [K in MessageKind]: MessageOf<K> }[MessageKind];
 
-/** A part of a snapshot as it arrives. */
+/** One part of a snapshot, as the follower receives it. */
 export type SnapshotPart = MessageOf<'install-snapshot'>;
 
-/** True for answers. An answer counts only when a member of the configuration gave it. */
+/** Whether the message is a response. `step` ignores most responses from non-members. */
 export function isResponse({ kind }: Message): boolean {
   return responses.has(kind);
 }

@@ -1,7 +1,10 @@
 /**
- * Options of the core: documented, defaulted and validated here and nowhere else.
+ * The constructor options of the Raft core (`Raft`). This file is the only place that documents
+ * them, applies their defaults and validates them. Besides tuning parameters, the options carry the
+ * state that a restarting node recovered from storage: its term, vote and log metadata.
  *
- * All times are in ticks; how long a tick is, only the caller knows.
+ * All durations are in ticks, the core's abstract unit of time. The caller decides how long a tick
+ * is.
  */
 import {
   type Configuration,
@@ -13,106 +16,120 @@ import {
 } from './configuration.js';
 import type { EntryHeader, HardState, NodeId } from './message.js';
 
-/** The log as storage found it. */
+/** The log metadata that storage recovered at startup. */
 export interface RecoveredLog {
-  /** The newest entry that the state machine's snapshot contains; 0 without a snapshot. */
+  /** The index of the last entry that the snapshot covers, or 0 without a snapshot. */
   readonly snapshotIndex: number;
-  /** The term of that entry; 0 without a snapshot. */
+  /** The term of the entry at `snapshotIndex`, or 0 without a snapshot. */
   readonly snapshotTerm: number;
   /**
-   * The entries still stored, consecutive. The first has at most index `snapshotIndex + 1`: a node
-   * keeps older entries for followers that lag.
+   * The headers of the stored entries, which must be consecutive. The first index is at most
+   * `snapshotIndex + 1`. It can be lower, because a node keeps older entries for lagging followers.
    */
   readonly entries: readonly EntryHeader[];
   /**
-   * The term of the entry just before `entries`. It is needed only if these begin at or below
-   * `snapshotIndex`. Without it the first of them serves as the base of the log and can no longer
-   * be sent.
+   * The term of the entry just before `entries`. It is needed only if `entries` starts at or below
+   * `snapshotIndex`. If you omit it in that case, the first entry becomes the base of the log and
+   * can no longer be sent to followers.
    */
   readonly baseTerm?: number;
   /**
-   * The members at the snapshot. Use `configurationAt(snapshotIndex)`, or the `membership` of its
-   * parts. It may be left out only if the members had never changed by then.
+   * The membership in effect at the snapshot. Use `configurationAt(snapshotIndex)`, or the
+   * `membership` of the snapshot parts that were received. You may omit it only if the membership
+   * had never changed by then.
    */
   readonly membership?: RaftMembership;
 }
 
-/** How a node starts. All times are in ticks; the caller decides how long a tick is. */
+/**
+ * The options of a `Raft` node. All durations are in ticks, and the caller decides how long a tick
+ * is.
+ */
 export interface RaftOptions {
-  /** The name of this node. */
+  /** The id of this node. */
   readonly id: NodeId;
   /**
-   * The members that the cluster began with. A newer configuration in `log` takes their place.
-   * Leave it out for a node that joins later: it waits until a leader sends it the log.
+   * The initial members of the cluster. A newer configuration in `log` takes precedence. Omit this
+   * option for a node that joins later, which then waits until a leader sends it the log.
    */
   readonly configuration?: ConfigurationOptions;
-  /** Term and vote as stored; default term 0 and no vote, a node that never ran. */
+  /** The persisted term and vote; default term 0 and no vote, as for a new node. */
   readonly hardState?: HardState;
-  /** The log as stored. Default: an empty log. */
+  /** The persisted log. Default: an empty log. */
   readonly log?: RecoveredLog;
-  /** What the state machine has applied already; default `snapshotIndex`. */
+  /** The highest index that the state machine has already applied; default `snapshotIndex`. */
   readonly applied?: number;
-  /** The shortest election timeout. More than `heartbeatTicks`. */
+  /** The minimum election timeout. It must be greater than `heartbeatTicks`. */
   readonly electionTicksMin: number;
-  /** The longest election timeout. */
+  /** The maximum election timeout. */
   readonly electionTicksMax: number;
-  /** Time between two heartbeats of a leader. */
+  /** The interval between a leader's heartbeats. */
   readonly heartbeatTicks: number;
   /**
-   * Draws an election timeout, a whole number from min to max. It is the only source of randomness.
-   * Nodes must not share one sequence, or they collide for ever (§5.2).
+   * Returns a random election timeout, an integer from `min` to `max`. This is the core's only
+   * source of randomness. Each node needs a different random sequence, or elections can end in
+   * split votes indefinitely (§5.2).
    */
   readonly drawElectionTicks: (min: number, max: number) => number;
   /**
-   * Makes the payload of a configuration entry. It is for a caller that stores and sends only
-   * payloads. Default: the payload is empty.
+   * Encodes a configuration as the payload of its log entry. Use this if your storage or transport
+   * carries only payloads. Default: the payload is empty.
    */
   readonly encodeConfiguration?: (configuration: Configuration) => Uint8Array;
-  /** Ask before campaigning (dissertation 9.6); default true. */
+  /** Whether to run a PreVote round before each election (dissertation 9.6); default true. */
   readonly preVote?: boolean;
   /**
-   * A leader that hears no quorum for `electionTicksMin` steps down. Voters refuse to depose a
-   * leader that they hear (dissertation 4.2.3, 6.2). Leases need it. The same on all nodes; default
-   * true.
+   * Whether a leader steps down after `electionTicksMin` without contact with a quorum. With this
+   * option, nodes also reject vote requests while they are in contact with a leader (dissertation
+   * 4.2.3, 6.2). Lease reads require it. Use the same value on all nodes; default true.
    */
   readonly checkQuorum?: boolean;
-  /** Entries in flight to one follower; default 1,024. */
+  /** The maximum number of unacknowledged entries per follower; default 1,024. */
   readonly inflightEntriesMax?: number;
-  /** Payload bytes in flight to one follower; default 8 MiB. One entry always fits. */
+  /**
+   * The maximum unacknowledged payload bytes per follower; default 8 MiB. A single entry may exceed
+   * the limit.
+   */
   readonly inflightBytesMax?: number;
-  /** Payload bytes in one AppendEntries; default 1 MiB. One entry always fits. */
+  /**
+   * The maximum payload bytes in one AppendEntries; default 1 MiB. A single entry may exceed the
+   * limit.
+   */
   readonly appendBytesMax?: number;
-  /** Payload bytes of own-term entries that a leader holds uncommitted; default 64 MiB. */
+  /** The maximum uncommitted payload bytes from a leader's own term; default 64 MiB. */
   readonly uncommittedBytesMax?: number;
-  /** Reads waiting at this node, its own and those of its followers; default 65,536. */
+  /** The maximum number of waiting reads, local or from followers; default 65,536. */
   readonly readsMax?: number;
   /**
-   * The clock drift between two nodes during `electionTicksMin`, in ticks; default 2. It is
-   * subtracted from the lease, on top of the rounding of ticks.
+   * The maximum clock drift between two nodes over `electionTicksMin`; default 2. The read lease is
+   * shortened by this many ticks, in addition to a margin for rounding.
    */
   readonly leaseDriftTicks?: number;
   /**
-   * Whether a live leader may still rely on this node not to vote for another (`reads/lease.ts`).
-   * Pass false if all possible leaders are known to be gone: then the node votes and campaigns from
-   * its first tick on. Default: true for a node that ran before.
+   * Whether a live leader's read lease may still rely on this node (`reads/lease.ts`). Before a
+   * restart, the node may have promised not to vote for another candidate, so it keeps that promise
+   * for `electionTicksMin`. Pass false if all possible leaders are known to have stopped: the node
+   * can then vote and campaign from its first tick. Default: true for a node that ran before.
    */
   readonly mayHavePromised?: boolean;
   /**
-   * The delay before the first campaign, unless the node has heard a leader. It lets a caller that
-   * starts all nodes choose the first candidate with `leaderEnded`, which leaves at most three
-   * election timeouts of this wait. Default 0.
+   * The minimum delay before the node's first campaign. The delay ends early if the node hears from
+   * a leader. It lets a caller that starts all the nodes choose the first candidate with
+   * `leaderEnded`, which also shortens the remaining delay to at most three election timeouts.
+   * Default 0.
    */
   readonly startTicks?: number;
   /**
-   * A number that differs at each start of the node. It keeps read ids unique, so that a late
-   * answer to an earlier run is not mistaken for a new one. From 0 to 1,000,000; default 0.
+   * A number that must be different each time the node starts. It keeps read ids unique across
+   * restarts, so that a late response to an earlier run is not mistaken for a current one. From 0
+   * to 1,000,000; default 0.
    */
   readonly incarnation?: number;
 }
 
-/** Options with nothing left open. */
+/** Validated options, with all defaults applied. */
 export interface ResolvedRaftOptions extends Required<Omit<RaftOptions, 'configuration'>> {
-  /** The members at the snapshot, or at the start of the log. */
+  /** The membership in effect at the snapshot, or at the start of the log. */
   readonly membership: RaftMembership;
 }
 
@@ -120,7 +137,8 @@ const kibibyte = 1024;
 const mebibyte = 1024 * kibibyte;
 
 /**
- * Fills in the defaults and checks everything. Throws TypeError or RangeError saying what is wrong.
+ * Applies the defaults and validates the options. Throws a TypeError or RangeError if one is
+ * invalid.
  */
 export function resolveOptions(options: RaftOptions): ResolvedRaftOptions {
   const log = options.log ?? { snapshotIndex: 0, snapshotTerm: 0, entries: [] };
@@ -155,6 +173,7 @@ export function resolveOptions(options: RaftOptions): ResolvedRaftOptions {
   return resolved;
 }
 
+/** Returns the membership that the log starts from: the snapshot's, or else the initial one. */
 function firstMembership({ configuration }: RaftOptions, log: RecoveredLog): RaftMembership {
   const given =
     configuration === undefined
@@ -196,7 +215,7 @@ function checkRecovered(options: ResolvedRaftOptions): void {
   let index = first;
   let term = 0;
   for (const entry of log.entries) {
-    // Written out, since a log may hold very many entries and names are needed for bad ones only.
+    // A log can be very long, so test inline first and build the error labels only for a bad entry.
     if (entry.index !== index || entry.term < term || entry.term > hardState.currentTerm) {
       checkWhole('index of a log entry', entry.index, index, index);
       checkWhole(`term of log entry ${index}`, entry.term, term, hardState.currentTerm);

@@ -1,27 +1,33 @@
 /**
- * The two outboxes: what may leave at once, and what must not leave before the disk has it.
+ * Queues the Raft core's outgoing messages. The core does no I/O, so "sending" a message adds it to
+ * one of two lists that the caller receives in the next `Ready` batch:
+ *
+ * - `messages` may be sent immediately, in parallel with the batch's disk write.
+ * - `messagesAfterDurable` vouch for the node's term, vote or log, so the caller must hold them
+ *   back until the batch is on stable storage.
  */
 import { lastIndex } from './log.js';
 import type { MessageBody, NodeId, OutboundMessage } from './message.js';
 import type { RaftState } from './state.js';
 
-/** Sends at once: nothing in the message promises that something of this batch is stored. */
+/** Queues a message that may be sent immediately, because it does not depend on a disk write. */
 export function send(state: RaftState, to: NodeId, body: MessageBody, term?: number): void {
   state.outbox.messages.push(addressed(state, to, body, term));
 }
 
 /**
- * Sends once the batch is durable. Figure 2: term, vote and log are "updated on stable storage
- * before responding to RPCs"; the own request for votes counts as such a response, since it spends
- * the own vote.
+ * Queues a message to be sent once the current batch is durable. Figure 2: the term, vote and log
+ * are "updated on stable storage before responding to RPCs". A RequestVote is treated in the same
+ * way, because the candidate has voted for itself.
  */
 export function sendAfterDurable(state: RaftState, to: NodeId, body: MessageBody): void {
   state.outbox.messagesAfterDurable.push(addressed(state, to, body));
 }
 
 /**
- * Tells a leader up to where the log equals its own. Acknowledgements that follow each other melt
- * into the last of them.
+ * Queues a successful AppendEntries response, which reports that this node's log matches the
+ * leader's up to `matchIndex`. Consecutive acknowledgements to the same leader are merged into the
+ * last one.
  */
 export function acknowledge(
   state: RaftState,
@@ -39,7 +45,8 @@ export function acknowledge(
   ) {
     queue.pop();
   }
-  // Written out, as in `sendAppend`: these two are most of the messages.
+  // The message is built inline for speed, as in `sendAppend`. These two kinds are most of the
+  // traffic.
   queue.push({
     kind: 'append-entries-response',
     from: state.id,
@@ -52,7 +59,7 @@ export function acknowledge(
   });
 }
 
-/** Only a pre-vote and the consent to it have another term than the sender's own. */
+/** Adds the envelope to a message. Only a PreVote and a response that grants it override `term`. */
 function addressed(
   { id, currentTerm }: RaftState,
   to: NodeId,

@@ -1,5 +1,13 @@
 /**
- * Raft: one node's core behind one door. `index.ts` tells the contract.
+ * The `Raft` class, the public interface to one node of the Raft core.
+ *
+ * The core is a deterministic state machine with no I/O, clock or threads. The caller feeds it time
+ * (`tick`), messages (`step`) and requests (`propose`, `readIndex`). It then collects the resulting
+ * work with `ready()`, carries it out, and reports back with `durable` and `applied`. `index.ts`
+ * specifies this contract in full.
+ *
+ * The class is a thin facade. All state is in one `RaftState` object, and most methods delegate to
+ * functions in the neighboring files.
  */
 
 import { assert } from './assert.js';
@@ -39,36 +47,47 @@ import {
 import { electionOf, heardPeers, statusOf } from './status.js';
 import { step } from './step.js';
 
-/** What the caller knows of the cluster at a tick. */
+/** What the caller knows about the cluster's activity at a tick. */
 export interface TickOptions {
-  /** Whether a client waits for the cluster, or a node is down, paused or cut off. Default true. */
+  /**
+   * Whether a client is waiting for the cluster, or a node is down, paused or cut off. Passing
+   * false lets an idle cluster stop its heartbeats. Default true.
+   */
   readonly isAwaited?: boolean;
 }
 
-/** One node of Raft. Calls change its state, and `ready()` says what the caller has to do. */
+/**
+ * One Raft node. Method calls update its state, and `ready()` returns the work that the caller must
+ * then do.
+ */
 export class Raft {
   readonly #state: RaftState;
 
-  /** Throws TypeError or RangeError when an option is out of range. Starts as a follower. */
+  /**
+   * Creates a node, which starts as a follower. Throws a TypeError or RangeError if an option is
+   * invalid.
+   */
   constructor(options: RaftOptions) {
     this.#state = createState(resolveOptions(options));
   }
 
   /**
-   * Lets time pass. Call it before you handle the messages that came in that time. The lease clock
-   * advances by all of it. From one call of `tick` to the next, the timers advance by at most one
-   * heartbeat interval. So a stall of this node deposes nobody.
+   * Advances the node's clocks without firing any timers. Call it before you handle the messages
+   * that arrived during that time. The lease clock advances by the full amount. The election and
+   * heartbeat timers advance by at most one heartbeat interval between two calls to `tick`, so a
+   * stall of this node does not depose a leader.
    *
-   * Lease reads are safe only if every node passes all elapsed ticks to `elapse` or `tick`
-   * before each `step`.
+   * Lease reads are safe only if every node passes all elapsed ticks to `elapse` or `tick` before
+   * each `step`.
    */
   elapse(ticks: number): void {
     elapse(this.#state, ticks);
   }
 
   /**
-   * Lets time pass and does what is due. Call it with 0 if `elapse` has counted the ticks. With
-   * `isAwaited: false`, the cluster may be quiescent (`quiescence.ts`).
+   * Advances the node's clocks and fires the timers that are due. Pass 0 if you have already
+   * reported the ticks with `elapse`. With `isAwaited: false`, an idle cluster may become quiescent
+   * and stop sending heartbeats (`quiescence.ts`).
    */
   tick(elapsedTicks: number = 1, { isAwaited = true }: TickOptions = {}): void {
     const state = this.#state;
@@ -79,32 +98,37 @@ export class Raft {
     else tickElection(state);
   }
 
-  /** After how many ticks `tick` has something to do. Infinity: only when somebody waits. */
+  /**
+   * The number of ticks until `tick` should next be called. While the node is quiescent, this is
+   * `Infinity`: it needs no tick until a message arrives or a client is waiting.
+   */
   get dueTicks(): number {
     return dueTicks(this.#state);
   }
 
-  /** All ticks that have passed since this node started. */
+  /** The total number of ticks that have passed since this node started. */
   get ticks(): number {
     return this.#state.timers.leaseNow;
   }
 
-  /** Handles a message from a peer; one for another node is ignored. */
+  /** Handles a message from a peer. A message addressed to another node is ignored. */
   step(message: Message): void {
     step(this.#state, message);
   }
 
   /**
-   * Appends a command at the leader; elsewhere names the leader. Committed once `commitIndex` says
-   * so.
+   * Appends a command to the leader's log. Any other node rejects the proposal, and names the
+   * leader if it knows one. The entry is committed once `commitIndex` reaches its index, unless a
+   * later leader has replaced it.
    */
   propose(payload: Uint8Array): ProposeResult {
     return propose(this.#state, payload);
   }
 
   /**
-   * Begins a membership change at the leader. All steps are one change, and only one can be in
-   * progress. It is complete when `membership` has no outgoing voters and is committed.
+   * Starts a membership change on the leader. All the steps are applied as one change, and only one
+   * change can be in progress at a time. The change is complete when `membership` has no outgoing
+   * voters and is committed.
    */
   proposeChange(
     changes: readonly MemberChange[],
@@ -114,17 +138,18 @@ export class Raft {
   }
 
   /**
-   * Whether a peer of this leader answers, and has what was committed up to two heartbeats ago.
-   * Wait for that before you promote a learner. False if this node does not lead.
+   * Whether a peer is responsive and has the entries committed as of two heartbeats ago. Wait for
+   * this before you promote a learner. Returns false if this node is not the leader.
    */
   isCaughtUp(id: NodeId): boolean {
     return isCaughtUp(this.#state, id);
   }
 
   /**
-   * Starts an election now, as a timeout would. Does nothing at a leader and at a learner, nor
-   * under CheckQuorum while a leader is heard: this node has promised that leader not to (see
-   * `reads/lease.ts`); `transferLeadership` is the way to replace it.
+   * Starts an election immediately, as if the election timeout had expired. Does nothing on a
+   * leader or a learner. With CheckQuorum, it also does nothing while this node is in contact with
+   * a leader, because that leader's read lease relies on it (see `reads/lease.ts`). Use
+   * `transferLeadership` to replace a live leader.
    */
   campaign(): void {
     const state = this.#state;
@@ -133,13 +158,15 @@ export class Raft {
   }
 
   /**
-   * Reports that the leader of this term has stopped permanently. So this node no longer has to
-   * protect it from an election. It no longer protects earlier leaders either: that ended when this
-   * one was elected. A report that comes after the next election is ignored, so it never harms the
-   * successor. If `campaigns` is true, this node campaigns at once.
+   * Reports that the leader of `term` has stopped permanently. This node may then vote without
+   * waiting for that leader's lease to expire. Leaders of earlier terms do not matter either,
+   * because their leases ended when that leader was elected. If `campaigns` is true, this node
+   * starts an election immediately. If the node is already in a later term, its role and leader are
+   * unaffected, so a late report never harms the successor.
    *
    * `committed` is an index that another node knows to be committed. This node does not campaign
-   * until its log is that long. It could only win if a majority had lost entries, as old copies have.
+   * until its log reaches that index. With a shorter log it could win only if a majority had lost
+   * entries, for example because they were restored from old copies of their data.
    */
   leaderEnded(
     term: number,
@@ -158,23 +185,26 @@ export class Raft {
   }
 
   /**
-   * Asks the leader to hand over to a voter. Accepted means begun; it ends after electionTicksMin.
+   * Starts transferring leadership from this node to the voter `to`. The leader rejects proposals
+   * during the transfer, and abandons it if it has not completed after `electionTicksMin`.
    */
   transferLeadership(to: NodeId): TransferResult {
     return transferLeadership(this.#state, to);
   }
 
   /**
-   * Asks up to which index this node must have applied to serve a linearizable read. The answer
-   * comes as `reads` or `readsAborted` of a later `ready()`, under the id returned.
+   * Starts a linearizable read, using the ReadIndex protocol. The returned `readId` appears in a
+   * later `Ready`: either in `reads`, with the index to apply before serving the read, or in
+   * `readsAborted`.
    */
   readIndex(): ReadIndexResult {
     return askReadIndex(this.#state);
   }
 
   /**
-   * The index to serve a read at right now, when this leader's lease holds; otherwise undefined.
-   * `elapsedTicks` have passed since `elapse` or `tick`.
+   * Returns the index at which this leader can serve a read under its lease. Returns undefined if
+   * this node does not hold a valid lease. `elapsedTicks` is the time that has passed since the
+   * last call to `elapse` or `tick`.
    */
   leaseReadIndex(elapsedTicks: number = 0): number | undefined {
     const state = this.#state;
@@ -183,34 +213,35 @@ export class Raft {
     return commitIndex;
   }
 
-  /** True when `ready()` would ask for something. */
+  /** Whether `ready()` would return any work. */
   hasReady(): boolean {
     return isReadyDue(this.#state);
   }
 
-  /** Takes the batch of everything that is to be done. */
+  /** Returns all pending work as one batch. The caller must process every batch that it takes. */
   ready(): Ready {
     return takeReady(this.#state);
   }
 
   /**
-   * Reports that everything handed out up to entry (index, term) and the hard state are on stable
-   * storage. Without `batch` this speaks of all batches taken so far; with it of those up to that
-   * one.
+   * Reports that the hard state and the log up to entry (index, term) are on stable storage. The
+   * report covers the batches up to and including `batch`, or all batches taken so far if you omit
+   * it.
    */
   durable(index: number, term: number, batch: number = this.#state.handed.batch): void {
     confirmDurable(this.#state, { index, term, batch });
   }
 
   /**
-   * Reports that a message to the peer could not be sent; appends to it pause until it is heard.
+   * Reports that a message to a peer could not be sent. The leader pauses replication to that peer
+   * until it responds again.
    */
   reportUnreachable(id: NodeId): void {
     const { leadership } = this.#state;
     if (leadership !== undefined) handleUnreachable(leadership, id);
   }
 
-  /** Reports that the state machine has applied everything up to the index. */
+  /** Reports that the state machine has applied all entries up to and including `index`. */
   applied(index: number): void {
     const state = this.#state;
     assert(index <= state.commitIndex, 'only committed entries are applied');
@@ -219,8 +250,8 @@ export class Raft {
   }
 
   /**
-   * Forgets the metadata of entries up to the index, which must be applied, durable and in a
-   * snapshot. A follower that needs one of them gets the snapshot.
+   * Discards the metadata of the entries up to and including `index`. They must be applied, durable
+   * and covered by a snapshot. A follower that needs one of them is sent the snapshot instead.
    */
   compact(index: number): void {
     assert(index <= this.#state.lastApplied, 'only applied entries are compacted');
@@ -228,7 +259,7 @@ export class Raft {
     compactThrough(this.#state.log, index);
   }
 
-  /** Reports that the caller has a snapshot of everything up to entry (index, term). */
+  /** Reports that the caller has saved a snapshot that covers the log up to entry (index, term). */
   snapshotTaken(index: number, term: number): void {
     const state = this.#state;
     assert(index <= state.lastApplied, 'only what was applied is in a snapshot');
@@ -236,20 +267,23 @@ export class Raft {
   }
 
   /**
-   * Reports that the parts of a snapshot were put together, stored, and taken for the state of the
-   * state machine, which has now applied everything up to `index`. `membership` is that of the
-   * parts. It is needed if messages were handled since the batch with the last part.
+   * Reports that a snapshot from the leader has been stored and loaded. The state machine has then
+   * applied everything up to `index`. `membership` is the value from the snapshot's parts. It is
+   * required if you have called `step` since taking the batch with the last part.
    */
   installed(index: number, term: number, membership?: RaftMembership): void {
     completeInstall(this.#state, { index, term }, membership);
   }
 
-  /** Reports that the received snapshot is unusable. The leader is asked to send it again. */
+  /** Reports that the received snapshot is unusable, so that the leader has to send it again. */
   installRefused(): void {
     refuseInstall(this.#state);
   }
 
-  /** Reports that the snapshot that a peer is being sent is gone. */
+  /**
+   * Reports that the caller no longer has the snapshot that is being sent to `to`. The transfer
+   * restarts with the newest snapshot.
+   */
   snapshotGone(to: NodeId): void {
     const state = this.#state;
     const peer = state.leadership?.progress.get(to);
@@ -257,63 +291,69 @@ export class Raft {
   }
 
   /**
-   * The oldest snapshot that is being sent to a responsive peer. Keep it until it has been sent,
-   * and also the entries after it.
+   * The oldest snapshot that is being sent to a responsive peer. Keep this snapshot and the entries
+   * after it until the transfer is complete.
    */
   get transfer(): SnapshotPosition | undefined {
     return oldestTransfer(this.#state);
   }
 
-  /** The voters and learners in force at this node. */
+  /** The voters and learners currently in effect on this node. */
   get configuration(): Configuration {
     return this.#state.configuration;
   }
 
-  /** That configuration, and the index of its entry. */
+  /** The current configuration, together with the index of its log entry. */
   get membership(): RaftMembership {
     return this.#state.membership;
   }
 
   /**
-   * The membership that holds at the index, to be stored with a snapshot of that index. Undefined
-   * after the end of the log, and where compaction has forgotten it.
+   * Returns the membership in effect at `index`, to be stored with a snapshot at that index.
+   * Returns undefined if the index is past the end of the log, or if compaction has discarded that
+   * membership.
    */
   configurationAt(index: number): RaftMembership | undefined {
     return membershipAt(this.#state.log, index);
   }
 
-  /** The peers that a leader has heard from recently. None if this node does not lead. */
+  /** The peers that this leader has heard from recently. Empty if this node is not the leader. */
   get heardPeers(): NodeId[] {
     return heardPeers(this.#state);
   }
 
-  /** @internal Whether this node leads and a quorum has responded within an election timeout. */
+  /**
+   * @internal Whether this node is the leader and a quorum responded within an election timeout.
+   */
   get hasActiveQuorum(): boolean {
     const { leadership } = this.#state;
     return leadership !== undefined && hasRecentQuorumContact(this.#state, leadership);
   }
 
-  /** The newest index after which the log still holds at least `byteLength` payload bytes. */
+  /**
+   * Returns the highest index after which the log still holds at least `byteLength` payload bytes.
+   * Use it to choose how far to compact.
+   */
   indexLeaving(byteLength: number): number {
     return indexLeaving(this.#state.log, byteLength);
   }
 
-  /** The state of this node, as plain data. */
+  /** Returns a copy of this node's state as plain data. */
   status(): RaftStatus {
     return statusOf(this.#state);
   }
 
-  /** The election timer, and why this node has refused votes. */
+  /** The election timer and the most recent vote rejections, for monitoring. */
   get election(): ElectionStatus {
     return electionOf(this.#state);
   }
 
-  /** Term of the entry at the index; undefined outside what is held. */
+  /** Returns the term of the entry at `index`, or undefined if the index is outside the log. */
   termAt(index: number): number | undefined {
     return termAt(this.#state.log, index);
   }
 
-  /** What this node is in `currentTerm`. */
+  /** This node's role in `currentTerm`. */
   get role(): Role {
     return this.#state.role;
   }
@@ -323,7 +363,7 @@ export class Raft {
     return this.#state.currentTerm;
   }
 
-  /** Whom this node has voted for in `currentTerm`. */
+  /** The candidate that this node voted for in `currentTerm`, if any. */
   get votedFor(): NodeId | undefined {
     return this.#state.votedFor;
   }
@@ -343,17 +383,19 @@ export class Raft {
     return lastIndex(this.#state.log);
   }
 
-  /** The term of that entry. */
+  /** The term of the last entry in the log. */
   get lastLogTerm(): number {
     return lastTerm(this.#state.log);
   }
 
-  /** Everything up to here is on stable storage at this node. */
+  /** The highest index up to which the log is on this node's stable storage. */
   get stableIndex(): number {
     return this.#state.log.stableIndex;
   }
 
-  /** Every member has stored the log up to here. It goes back to 0 when a member is added. */
+  /**
+   * The index up to which all members have stored the log. It is reset to 0 when a member is added.
+   */
   get replicatedByAll(): number {
     return this.#state.replicatedByAll;
   }

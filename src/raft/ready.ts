@@ -1,5 +1,10 @@
 /**
- * Ready: one batch of what the core wants done. `index.ts` tells in which order.
+ * The public types that the Raft core returns to its caller.
+ *
+ * The main one is `Ready`. The core does no I/O, so it describes what has to be persisted, sent and
+ * applied in a `Ready` batch, and the caller carries it out in the order that `index.ts` specifies.
+ * The file also defines the results of the `Raft` methods that can reject a request, and the status
+ * reports for monitoring.
  */
 
 import type { RaftMembership } from './configuration.js';
@@ -7,67 +12,78 @@ import type { ChangeRefusal } from './membership/change.js';
 import type { Entry, HardState, NodeId, OutboundMessage, SnapshotPart } from './message.js';
 import type { ProgressState } from './progress.js';
 
-/** A pre-candidate asks whether it could win before it raises its term (dissertation 9.6). */
+/**
+ * The role of a node. A pre-candidate is checking whether it could win an election before it
+ * increments its term (dissertation 9.6).
+ */
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 
-/** A read that may be served once `lastApplied >= index`. */
+/** A linearizable read that may be served once `lastApplied >= index`. */
 export interface ConfirmedRead {
   /** The id that `Raft.readIndex` returned. */
   readonly readId: number;
-  /** The index that has to be applied first. */
+  /** The index that must be applied before the read is served. */
   readonly index: number;
 }
 
-/** Who leads, as this node sees it. */
+/** A node's role, and its view of the current term and leader. */
 export interface Leadership {
   /** The role of this node. */
   readonly role: Role;
-  /** Absent while no leader is known. */
+  /** The id of the leader, or absent if no leader is known. */
   readonly leaderId?: NodeId;
   /** The latest term that this node has seen. */
   readonly currentTerm: number;
 }
 
-/** One batch of what the caller has to store, send, apply and answer. */
+/** A batch of work for the caller: what to persist, send and apply, and which reads to serve. */
 export interface Ready {
-  /** Number of the batch, counted from 1; pass it to `durable()` when writes take time. */
+  /** The batch number, starting at 1. Pass it to `durable()` if your writes are asynchronous. */
   readonly batch: number;
   /**
-   * To be stored together with `entries`, before `messagesAfterDurable` are sent. Absent:
-   * unchanged.
+   * The new term and vote, or absent if they are unchanged. Persist them together with `entries`,
+   * before you send `messagesAfterDurable`.
    */
   readonly hardState?: HardState;
   /**
-   * To be appended. If the first index is not beyond the end of storage, truncate from there first.
+   * The entries to append to storage. If storage already has an entry at the first index, truncate
+   * the log from that index first.
    */
   readonly entries: readonly Entry[];
-  /** To be sent at once; a leader's appends overlap with its own write (dissertation 10.2.1). */
+  /**
+   * The messages to send immediately. This lets a leader replicate entries in parallel with its own
+   * disk write (dissertation 10.2.1).
+   */
   readonly messages: readonly OutboundMessage[];
-  /** To be sent once this batch and all earlier ones are on stable storage. */
+  /** The messages to send once this batch and all earlier ones are on stable storage. */
   readonly messagesAfterDurable: readonly OutboundMessage[];
   /**
-   * Parts of a snapshot to be stored, in order, after `entries`. When the last one is, the caller
-   * puts the state in the place of its own and calls `installed()`.
+   * The received snapshot parts to store, in order and after `entries`. Once the last part is
+   * stored, replace the state machine's state with the snapshot and call `installed()`.
    */
   readonly snapshotParts: readonly SnapshotPart[];
   /**
-   * Apply up to here, in pages of any size. Never decreases, never beyond the entries handed out.
+   * The index up to which entries may be applied, in chunks of any size. It never decreases, and
+   * never exceeds the last entry that has been handed out.
    */
   readonly commitIndex: number;
-  /** Confirmed reads, each reported once. */
+  /** The reads that have been confirmed. Each is reported once. */
   readonly reads: readonly ConfirmedRead[];
-  /** Reads that ended without an answer; asking again is safe. */
+  /** The ids of the reads that could not be confirmed. Retrying them is safe. */
   readonly readsAborted: readonly number[];
-  /** Present when role, leader or term differ from the batch before. */
+  /** The role, leader and term, if any of them changed since the previous batch. */
   readonly leadership?: Leadership;
   /**
-   * The configuration in force, if it has changed since the last batch, even by a rollback. Act on
-   * it first: the messages, commits and reads of this batch may depend on it.
+   * The configuration in effect, if it changed since the previous batch. A log truncation can also
+   * change it back. Handle this field first, because the messages, commits and reads of this batch
+   * may depend on it.
    */
   readonly membership?: RaftMembership;
 }
 
-/** The answer to a proposal. Accepted means appended here, not committed. */
+/**
+ * The result of `Raft.propose`. An accepted entry is in the leader's log, but is not committed yet.
+ */
 export type ProposeResult =
   | { readonly accepted: true; readonly index: number; readonly term: number }
   | {
@@ -77,9 +93,10 @@ export type ProposeResult =
     };
 
 /**
- * The answer to `Raft.proposeChange`. Accepted means appended and in force here, not committed.
- * `no-commit-in-term`: the leader is new, so try again soon. `stale-configuration`: `expectedIndex`
- * is not the index of the configuration.
+ * The result of `Raft.proposeChange`. An accepted change is in the leader's log and in effect
+ * there, but is not committed yet. `no-commit-in-term` means that the leader is newly elected, so
+ * retry shortly. `stale-configuration` means that `expectedIndex` is not the index of the current
+ * configuration.
  */
 export type ProposeChangeResult =
   | { readonly accepted: true; readonly index: number; readonly term: number }
@@ -90,7 +107,9 @@ export type ProposeChangeResult =
     }
   | ChangeRefusal;
 
-/** The answer to `Raft.transferLeadership`. Accepted means begun, not done. */
+/**
+ * The result of `Raft.transferLeadership`. An accepted transfer has started, but may still fail.
+ */
 export type TransferResult =
   | { readonly accepted: true }
   | {
@@ -99,40 +118,40 @@ export type TransferResult =
       readonly leaderId?: NodeId;
     };
 
-/** The answer to `Raft.readIndex`. A later `Ready` names an accepted read by its `readId`. */
+/** The result of `Raft.readIndex`. A later `Ready` identifies an accepted read by its `readId`. */
 export type ReadIndexResult =
   | { readonly accepted: true; readonly readId: number }
   | { readonly accepted: false; readonly reason: 'no-leader' | 'reads-limit' };
 
-/** A leader's view of one peer, for people and tests. */
+/** A leader's view of replication to one peer, for monitoring and tests. */
 export interface ProgressStatus {
-  /** How the leader sends to it. */
+  /** How the leader is currently replicating to the peer. */
   readonly state: ProgressState;
-  /** Whether it receives the log without a vote. */
+  /** Whether the peer is a learner, which receives the log but does not vote. */
   readonly isLearner: boolean;
-  /** The highest index that is known to be durable there and equal to the leader's log. */
+  /** The highest index known to be durable on the peer and to match the leader's log. */
   readonly matchIndex: number;
-  /** The index that is sent next. */
+  /** The index of the next entry to send. */
   readonly nextIndex: number;
-  /** Entries that were sent and are not acknowledged. */
+  /** The number of entries that were sent but not yet acknowledged. */
   readonly inflightEntries: number;
-  /** The payload bytes of those entries. */
+  /** The payload bytes that were sent but not yet acknowledged. */
   readonly inflightBytes: number;
-  /** While it gets a snapshot: which one, and how many bytes of it are there. */
+  /** During a snapshot transfer, the snapshot's index and the bytes received so far. */
   readonly snapshot?: { readonly index: number; readonly offset: number };
 }
 
-/** A snapshot of the core as plain data. */
+/** A point-in-time copy of a node's state, as plain data. */
 export interface RaftStatus {
-  /** The name of this node. */
+  /** The id of the node. */
   readonly id: NodeId;
-  /** What it is in `currentTerm`. */
+  /** The node's role in `currentTerm`. */
   readonly role: Role;
-  /** The latest term that it has seen. */
+  /** The latest term that the node has seen. */
   readonly currentTerm: number;
-  /** Whom it has voted for in that term. */
+  /** The candidate that the node voted for in `currentTerm`, if any. */
   readonly votedFor?: NodeId;
-  /** The leader of that term, if it is known. */
+  /** The leader of `currentTerm`, if known. */
   readonly leaderId?: NodeId;
   /** The highest index that is known to be committed. */
   readonly commitIndex: number;
@@ -140,47 +159,56 @@ export interface RaftStatus {
   readonly lastApplied: number;
   /** The index of the last entry in the log. */
   readonly lastLogIndex: number;
-  /** The term of that entry. */
+  /** The term of the last entry in the log. */
   readonly lastLogTerm: number;
-  /** First index still held; lastLogIndex + 1 when none is. */
+  /** The first index still in the log, or `lastLogIndex + 1` if the log is empty. */
   readonly firstLogIndex: number;
-  /** Everything up to here is on stable storage at this node. */
+  /** The highest index up to which the log is on this node's stable storage. */
   readonly stableIndex: number;
-  /** Every member has stored the log up to here. */
+  /** The index up to which all members have stored the log. */
   readonly replicatedByAll: number;
-  /** The node that a leader is handing over to. */
+  /** The target of the leadership transfer in progress, if any. */
   readonly transferee?: NodeId;
-  /** Reads waiting at this node, for its own clients and for followers. */
+  /** The number of reads waiting at this node, both local and from followers. */
   readonly readsWaiting: number;
-  /** The configuration in force. It is committed if its index is not above `commitIndex`. */
+  /** The configuration in effect. It is committed if its index is at most `commitIndex`. */
   readonly membership?: RaftMembership;
-  /** At a leader: every other member, and those whose removal it has yet to commit. */
+  /**
+   * On a leader, the replication progress of every other member. Removed nodes are included until
+   * their removal is committed.
+   */
   readonly progress?: Readonly<Record<NodeId, ProgressStatus>>;
 }
 
-/** What a viewer can show of a node's elections. */
+/** A node's election timer and recent vote rejections, for monitoring. */
 export interface ElectionStatus {
-  /** The election timer. Absent in a leader, in a node that may not campaign, and during quiescence. */
+  /**
+   * The election timer. Absent on a leader, on a node that may not campaign, and while the cluster
+   * is quiescent.
+   */
   readonly timer?: {
-    /** The timeout that the node has drawn. */
+    /** The randomized election timeout. */
     readonly timeoutTicks: number;
-    /** The node campaigns after these, unless it hears a leader or grants a vote. */
+    /** The ticks until the node campaigns, unless it hears from a leader or grants a vote. */
     readonly leftTicks: number;
   };
-  /** The last eight votes that the node has refused, oldest first. */
+  /** The last eight vote requests that the node rejected, oldest first. */
   readonly refusals: readonly VoteRefusal[];
 }
 
-/** A vote that a node has refused. */
+/** A vote request that a node rejected. */
 export interface VoteRefusal {
-  /** The refusals since the node started, with this one. */
+  /** The number of rejections since the node started, including this one. */
   readonly count: number;
-  /** Who has asked. */
+  /** The node that requested the vote. */
   readonly candidate: NodeId;
-  /** The term that it has asked for. */
+  /** The term for which the vote was requested. */
   readonly term: number;
-  /** The kind of its request. */
+  /** The kind of request. */
   readonly kind: 'request-vote' | 'pre-vote';
-  /** The candidate's term or log is behind, or this node has voted for another or knows a leader. */
+  /**
+   * Why the request was rejected. Either the candidate's term or log is out of date, or this node
+   * has already voted for another candidate or knows of a leader.
+   */
   readonly reason: 'old-term' | 'old-log' | 'has-voted' | 'has-leader';
 }
