@@ -1,78 +1,99 @@
 /**
- * Progress: a leader's view of one peer's log, and how much it may send to it.
+ * A Raft leader's replication state for one peer (a follower or learner), and the flow control that
+ * decides how much may be sent to it. `replication.ts` does the sending. A peer is in one of three
+ * states:
  *
- *     probe       the index where the logs meet is unknown: one message at a time, going back
- *     replicate   the index is known: a stream of messages, as many as the window allows
- *     snapshot    the log here begins after what the peer needs: it gets a snapshot, part by part
+ *     probe       The point where the two logs match is unknown. The leader sends one
+ *                 AppendEntries at a time, moving back after each rejection.
+ *     replicate   The match point is known. The leader pipelines AppendEntries, up to the
+ *                 limits of the in-flight window.
+ *     snapshot    The peer needs entries that were compacted, so it is sent a snapshot in parts.
  *
- * What is under way to a replicating peer is exactly the range between matchIndex and nextIndex. So
- * the window is computed from the log and not counted: an acknowledgement frees what it covers, a
- * stale one nothing, and no counter can leak.
+ * In the `replicate` state, the entries in flight are exactly those between `matchIndex` and
+ * `nextIndex`. The window's usage is therefore computed from the log instead of being counted. An
+ * acknowledgement frees exactly the entries that it covers, a stale one frees nothing, and there is
+ * no counter that could leak.
  *
  *        acknowledged        in flight         not sent
  *     ├──────────────────┼──────────────────┼─────────────┤
- *                    matchIndex        nextIndex - 1      last
+ *                    matchIndex        nextIndex - 1   lastIndex
  */
 import type { RaftMembership } from './configuration.js';
 import { bytesBetween, type Log, lastIndex } from './log.js';
 import type { NodeId } from './message.js';
 
 /**
- * `probe`: the leader searches where the two logs meet. `replicate`: it streams entries.
- * `snapshot`: it sends a snapshot, because it lacks the entries that the peer needs.
+ * How a leader replicates to a peer. In `probe`, it searches for the point where the two logs
+ * match. In `replicate`, it streams entries. In `snapshot`, it sends a snapshot, because it no
+ * longer has the entries that the peer needs.
  */
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
-/** Invariant: matchIndex < nextIndex; within a term matchIndex never decreases. */
+/**
+ * The leader's replication state for one peer.
+ *
+ * Invariant: matchIndex < nextIndex, and matchIndex never decreases within a term.
+ */
 export interface Progress {
   readonly id: NodeId;
   state: ProgressState;
-  /** Highest index known to be durable at the peer and equal to the leader's log. */
+  /** The highest index known to be durable on the peer and to match the leader's log. */
   matchIndex: number;
-  /** First index not sent yet (replicate), or the one tried next (probe). */
+  /** The first index not sent yet (in `replicate`), or the index to try next (in `probe`). */
   nextIndex: number;
   /** Whether the single AppendEntries of the `probe` state is waiting for its response. */
   probeSent: boolean;
-  /** Whether sending has failed. Appends are paused until the peer responds. */
+  /** Whether a send to the peer failed. Replication is paused until the peer responds. */
   isUnreachable: boolean;
-  /** The AppendEntries that is due because earlier ones may have been lost (`retransmission.ts`). */
+  /**
+   * The extra AppendEntries that is due because earlier ones may have been lost
+   * (`retransmission.ts`). A `check` repeats no entries, and a `resend` repeats the unacknowledged
+   * ones.
+   */
   retry: 'none' | 'check' | 'resend';
-  /** Rises when entries are lost, and falls back to 0 as they arrive without resends. */
+  /** A measure of recent loss. It rises when entries are lost, and decays as they arrive intact. */
   lossScore: number;
   /** How many heartbeats have resent entries since the peer last caught up or reported a loss. */
   resends: number;
-  /** Highest commit index that the peer was told and could take. */
+  /** The highest commit index sent to the peer, capped at what the peer was able to adopt. */
   commitSent: number;
-  /** Set exactly while `state` is snapshot. */
+  /** The snapshot transfer in progress. Set exactly while `state` is `snapshot`. */
   transfer: Transfer | undefined;
-  /** Tick of the leader at which the peer was last heard, for CheckQuorum. */
+  /** The leader's tick at which the peer last responded. CheckQuorum relies on it. */
   lastContactAt: number;
-  /** The newest question for reads that the peer has answered. */
+  /** The id of the newest ReadIndex request that the peer has acknowledged. */
   ackedReadId: number;
-  /** Send time of the newest heartbeat that the peer has answered, on the leader's lease clock. */
+  /**
+   * The send time of the newest heartbeat that the peer acknowledged, on the leader's lease clock.
+   */
   ackedSentAt: number;
 }
 
-/** A snapshot on its way to a peer. */
+/** The state of a snapshot transfer to a peer. */
 interface Transfer {
   readonly index: number;
   readonly term: number;
   readonly membership: RaftMembership;
-  /** Where the part begins that is under way, or is sent next. */
+  /** The byte offset of the part that is in flight, or is to be sent next. */
   offset: number;
   isSent: boolean;
-  /** The tick at which the part was sent, or was last known to wait behind earlier messages. */
+  /**
+   * The tick at which the part was sent, or was last known to be queued behind earlier messages.
+   */
   sentAt: number;
 }
 
-/** Bounds of the window of one peer. */
+/** The flow control limits for one peer. `RaftOptions` documents them. */
 export interface Window {
   readonly inflightEntriesMax: number;
   readonly inflightBytesMax: number;
   readonly appendBytesMax: number;
 }
 
-/** How a new leader sees a peer: it guesses that the peer has everything and probes (§5.3). */
+/**
+ * Creates the initial state for a peer. The leader optimistically assumes that the peer has every
+ * entry before `nextIndex`, and probes to find out (§5.3).
+ */
 export function createProgress(id: NodeId, { nextIndex, now }: ProgressStart): Progress {
   return {
     id,
@@ -94,11 +115,11 @@ export function createProgress(id: NodeId, { nextIndex, now }: ProgressStart): P
 
 export interface ProgressStart {
   readonly nextIndex: number;
-  /** Tick of the leader. */
+  /** The leader's current tick. */
   readonly now: number;
 }
 
-/** From now on one message at a time, from the index that is verified. */
+/** Switches to sending one AppendEntries at a time, starting just after `matchIndex`. */
 export function becomeProbe(progress: Progress): void {
   progress.state = 'probe';
   progress.transfer = undefined;
@@ -108,7 +129,7 @@ export function becomeProbe(progress: Progress): void {
   progress.retry = 'none';
 }
 
-/** The logs meet at matchIndex: stream. */
+/** Switches to pipelined replication, starting just after `matchIndex`. */
 export function becomeReplicate(progress: Progress): void {
   progress.state = 'replicate';
   progress.transfer = undefined;
@@ -118,7 +139,7 @@ export function becomeReplicate(progress: Progress): void {
   progress.retry = 'none';
 }
 
-/** True when a message can and should be sent to the peer now. */
+/** Whether there is something to send to the peer, and flow control allows sending it now. */
 export function isSendDue(progress: Progress, log: Log, window: Window): boolean {
   if (progress.retry !== 'none') return true;
   if (progress.state === 'probe') return !progress.probeSent;
@@ -126,7 +147,10 @@ export function isSendDue(progress: Progress, log: Log, window: Window): boolean
   return progress.nextIndex <= lastIndex(log) && fits(progress, log, window, progress.nextIndex);
 }
 
-/** The last index that fits into a message whose entries follow the index `before`. */
+/**
+ * Returns the last index to include in an AppendEntries whose `prevLogIndex` is `before`, given the
+ * message size limit and the in-flight window. Returns `before` if no entry can be sent.
+ */
 export function lastToSend(progress: Progress, log: Log, window: Window, before: number): number {
   const end = lastIndex(log);
   let last = before;
@@ -139,7 +163,7 @@ export function lastToSend(progress: Progress, log: Log, window: Window, before:
   return last;
 }
 
-/** Entries and payload bytes that were sent to the peer and not acknowledged. */
+/** Counts the entries and payload bytes that were sent to the peer but not yet acknowledged. */
 export function inflight(progress: Progress, log: Log): { entries: number; bytes: number } {
   if (progress.state !== 'replicate') return { entries: 0, bytes: 0 };
   const { matchIndex, nextIndex } = progress;
@@ -150,11 +174,11 @@ export function inflight(progress: Progress, log: Log): { entries: number; bytes
 }
 
 /**
- * True when the window still has room with everything up to the index under way; one entry always
- * fits.
+ * Whether the window allows all entries up to `index` to be in flight. The first entry always fits,
+ * however large it is.
  */
 function fits(progress: Progress, log: Log, window: Window, index: number): boolean {
-  // A probe is its own window: nothing else is under way.
+  // A probe is the only message in flight, so its window starts at its own first entry.
   const from = progress.state === 'probe' ? progress.nextIndex - 1 : progress.matchIndex;
   if (index === from + 1) return true;
   return (

@@ -1,41 +1,51 @@
 /**
- * Time and quiescence: how the timers advance, when they are due, and when nodes need no
- * heartbeats.
+ * Timekeeping for the Raft core, and quiescence: an idle cluster stops sending heartbeats and
+ * pauses its election timers, so that its nodes can sleep.
  *
- *     leader     nothing to do ─> `isResting` in each heartbeat ─> all have answered: silence
- *     follower                     timers stand still from here on
+ *     leader     idle ──> sets `isResting` in heartbeats ──> all peers respond ──> stops sending
+ *     follower            pauses its election timer
  *
- * Only the caller knows whether anybody waits for the cluster, and whether all nodes live. If nobody
- * has waited or campaigned for an election timeout, a leader with nothing to do says at its next
- * tick that it is quiescent. So after a write, one heartbeat brings both the commit and that news.
- * Once everybody has answered such a heartbeat, the leader sends no more.
+ * The core cannot know whether a client is waiting or whether all nodes are up, so the caller
+ * reports that with each tick (`TickOptions.isAwaited`). If no client has waited and no node has
+ * campaigned for an election timeout, a leader with no outstanding work announces quiescence at its
+ * next tick. After a write, a single heartbeat thus carries both the new commit index and the
+ * announcement. Once every peer has acknowledged such a heartbeat, the leader stops sending them.
  *
- * The election timer of a quiescent follower stands still. When somebody waits, the timer resumes
- * with its full timeout, and the leader immediately sends a heartbeat.
+ * When the caller reports activity again, a follower's election timer resumes with its full
+ * timeout, and the leader sends a heartbeat immediately.
  *
- * No safety depends on this: a timer that stands still only prolongs the promise of a voter. Leases
- * use real time, and so they end during quiescence.
+ * Safety does not depend on quiescence. A paused timer only extends the period in which a follower
+ * rejects other candidates. Read leases use a separate clock that never pauses (`timers.leaseNow`),
+ * so they expire during quiescence.
  */
 import { lastIndex } from './log.js';
 import type { LeaderState, RaftState } from './state.js';
 
-/** Lets time pass, without doing what is due then. */
+/**
+ * Advances the clocks without firing timers. While the node is quiescent, only the lease clock
+ * runs.
+ */
 export function elapse(state: RaftState, ticks: number): void {
   const { timers, options } = state;
   timers.leaseNow += ticks;
   if (ticks === 0 || isQuiescent(state)) return;
-  // No caller sleeps longer on purpose. More time is a stall, and that must depose nobody.
+  // `dueTicks` never lets an active node sleep for longer than a heartbeat interval. A longer gap
+  // means that this node stalled, which must not trigger an election or make a leader step down.
   timers.now = Math.min(timers.now + ticks, timers.tickedAt + options.heartbeatTicks);
 }
 
-/** After how many ticks something is due here. Infinity: never, because this node is quiescent. */
+/**
+ * Returns the number of ticks until the node next needs a tick: from 1 to `heartbeatTicks`, or
+ * Infinity while it is quiescent.
+ */
 export function dueTicks(state: RaftState): number {
   const { timers, options, leadership, commitIndex } = state;
   if (isQuiescent(state)) return Number.POSITIVE_INFINITY;
   if (leadership !== undefined && isAnnouncementDue(state, leadership)) return 1;
   const { now, heartbeatSentAt, electionResetAt, electionTicks } = timers;
   for (const { commitSent, matchIndex } of leadership?.progress.values() ?? []) {
-    // The next tick tells the follower what is committed, unless an append does so first.
+    // The next tick sends this follower the new commit index, unless an AppendEntries does so
+    // first.
     if (commitSent < Math.min(matchIndex, commitIndex)) return 1;
   }
   const dueAt =
@@ -45,7 +55,11 @@ export function dueTicks(state: RaftState): number {
   return Math.min(Math.max(1, dueAt - now), options.heartbeatTicks);
 }
 
-/** Somebody waits or campaigns, or the members change: the timers go on for an election timeout. */
+/**
+ * Wakes the node because a client is waiting, a node is campaigning, or the members or the leader
+ * are changing. A follower resumes its election timer. A leader keeps sending heartbeats for at
+ * least an election timeout, starting at its next tick if it had announced quiescence.
+ */
 export function endQuiescence({ timers, leadership, options }: RaftState): void {
   timers.isLeaderQuiescent = false;
   if (leadership === undefined) return;
@@ -55,14 +69,16 @@ export function endQuiescence({ timers, leadership, options }: RaftState): void 
   timers.heartbeatSentAt = timers.now - options.heartbeatTicks;
 }
 
-/** Whether this leader may be quiescent, and has not said so yet. */
+/**
+ * Whether the leader has been idle long enough to become quiescent, but has not announced it yet.
+ */
 export function isAnnouncementDue(state: RaftState, leadership: LeaderState): boolean {
   if (leadership.announcedAt !== undefined) return false;
   const isCalm = state.timers.leaseNow - leadership.busyAt >= state.options.electionTicksMax;
   return isCalm && hasNothingToDo(state, leadership);
 }
 
-/** Whether all nodes have stored all entries, and nobody waits for an answer. */
+/** Whether every entry is committed and stored on all nodes, with no read or transfer pending. */
 function hasNothingToDo({ log, commitIndex, reads }: RaftState, leadership: LeaderState): boolean {
   const last = lastIndex(log);
   if (commitIndex < last || log.stableIndex < last) return false;
@@ -70,6 +86,10 @@ function hasNothingToDo({ log, commitIndex, reads }: RaftState, leadership: Lead
   return leadership.transferee === undefined && reads.waiting.length === 0;
 }
 
+/**
+ * Whether the node's timers are paused. A follower is quiescent once its leader has announced it. A
+ * leader is quiescent once every peer has acknowledged the announcement.
+ */
 function isQuiescent(state: RaftState): boolean {
   const { leadership, leaderId, timers } = state;
   if (leadership === undefined) return timers.isLeaderQuiescent && leaderId !== undefined;

@@ -1,27 +1,31 @@
 /**
- * Quorum arithmetic: the one place where a majority is counted, for the core and all other modules.
+ * Quorum arithmetic for Raft elections, commits and reads. This is the only place that counts
+ * majorities, both for the Raft core and for the rest of balsa.
  *
- * A question about a running cluster takes its configuration, and a joint configuration needs a
- * majority of both voter lists (§6). Learners never count.
+ * A quorum is a majority of a configuration's voters. In a joint configuration, it must include a
+ * majority of both the new and the outgoing voters (§6). Learners never count.
  */
 import type { Configuration } from './configuration.js';
 import type { NodeId } from './message.js';
 
 export type VoteResult = 'won' | 'lost' | 'pending';
 
-/** How many of n nodes are a majority: 1 of 1, 2 of 2, 2 of 3, 3 of 4, 3 of 5. */
+/** The smallest majority of `count` nodes: 1 of 1, 2 of 2, 2 of 3, 3 of 4, 3 of 5. */
 export function majorityOf(count: number): number {
   return Math.floor(count / 2) + 1;
 }
 
-/** How many of n nodes may be missing from a majority: 0 of 1, 0 of 2, 1 of 3, 1 of 4, 2 of 5. */
+/**
+ * How many of `count` nodes can fail while a majority remains: 0 of 1 or 2, 1 of 3 or 4, 2 of 5.
+ */
 export function minorityOf(count: number): number {
   return Math.max(0, count - majorityOf(count));
 }
 
 /**
- * The highest value that a quorum has reached, where `reachedBy` tells it of each voter: with
- * match indexes, what is stored on a quorum; with times, since when a quorum has been heard.
+ * Returns the highest value that a quorum has reached, given each voter's value from `reachedBy`.
+ * For match indexes, the result is the highest index stored on a quorum. For last-contact times, it
+ * is the latest time since which a quorum has responded.
  */
 export function quorumValue(
   configuration: Configuration,
@@ -32,20 +36,23 @@ export function quorumValue(
   return outgoing === undefined ? incoming : Math.min(incoming, majorityValue(outgoing, reachedBy));
 }
 
-/** True when the nodes for which `has` answers true form a quorum. */
+/** Whether the voters for which `has` returns true form a quorum. */
 export function hasQuorum(configuration: Configuration, has: (id: NodeId) => boolean): boolean {
   return quorumValue(configuration, (id) => (has(id) ? 1 : 0)) === 1;
 }
 
 /**
- * The same for sets in which each node is a bit. `outgoing` is 0 unless the configuration is joint.
- * Every `get` asks this, so it allocates nothing.
+ * Like `hasQuorum`, but for bit sets with one bit per node. `outgoing` is 0 unless the
+ * configuration is joint. Every `get` on the store calls this, so it does not allocate.
  */
 export function hasQuorumOfBits(voters: number, outgoing: number, present: number): boolean {
   return hasMajority(voters, present) && (outgoing === 0 || hasMajority(outgoing, present));
 }
 
-/** Where an election stands. `votes` holds one answer per node; who is missing has not answered. */
+/**
+ * Returns the outcome of an election so far. `votes` has an entry for each node that has responded.
+ * The election is lost once the missing votes could no longer complete a quorum.
+ */
 export function voteResult(
   configuration: Configuration,
   votes: ReadonlyMap<NodeId, boolean>,
@@ -73,6 +80,6 @@ function majorityValue(voters: readonly NodeId[], reachedBy: (id: NodeId) => num
     for (; at > 0 && (values[at - 1] ?? 0) < value; at -= 1) values[at] = values[at - 1] ?? 0;
     values[at] = value;
   }
-  // The m-th largest of n values is reached by m nodes, and m is a majority.
+  // At least m nodes have reached the m-th largest value, so choose m to be a majority.
   return values[majorityOf(voters.length) - 1] ?? 0;
 }

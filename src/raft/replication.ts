@@ -1,5 +1,15 @@
 /**
- * Replication, the leader's half: sends appends, takes their answers, moves the commit index.
+ * The leader's side of Raft log replication (§5.3): sends AppendEntries and heartbeats, handles the
+ * AppendEntries responses, and advances the commit index. The follower's side is in
+ * `roles/follower.ts`.
+ *
+ * Each peer has a `Progress` (`progress.ts`). The leader first probes, one message at a time, for
+ * the point where the peer's log matches its own. It then pipelines entries within a flow control
+ * window. A rejection returns the peer to probing, and a peer that needs compacted entries is sent
+ * a snapshot (`snapshot.ts`). Heartbeats are separate messages that carry no entries.
+ *
+ * "Sending" only queues a message for the caller's next `Ready` batch. An AppendEntries holds entry
+ * headers, and the caller adds the payloads.
  */
 import { assert } from './assert.js';
 import { headersFrom, type Log, lastIndex, lastNotAbove, type Position, termAt } from './log.js';
@@ -11,7 +21,7 @@ import { recordAcknowledgement, recordLoss } from './retransmission.js';
 import { handleMissingSnapshot, offerSnapshot, sendSnapshotPart } from './snapshot.js';
 import { type LeaderState, type RaftState, recordPeerContact } from './state.js';
 
-/** True when an AppendEntries could leave now. */
+/** Whether `sendAppends` has anything to send to any peer. */
 export function areAppendsDue(state: RaftState, { progress }: LeaderState): boolean {
   for (const peer of progress.values()) {
     if (isSendDue(peer, state.log, state.options)) return true;
@@ -20,14 +30,15 @@ export function areAppendsDue(state: RaftState, { progress }: LeaderState): bool
 }
 
 /**
- * Sends every peer what its window allows. Called once per `ready()`, so all proposals of one drain
- * travel in one message.
+ * Sends each peer as many entries as its window allows, or its next snapshot part. This runs once
+ * per `ready()`, so that all proposals since the previous batch can share one message.
  */
 export function sendAppends(state: RaftState, leadership: LeaderState): void {
   const { log, options } = state;
   for (const peer of leadership.progress.values()) {
     startWithinLog(state, peer);
     while (isSendDue(peer, log, options)) {
+      // These messages restart the follower's election timer, which ends quiescence.
       leadership.announcedAt = undefined;
       if (peer.state === 'snapshot') sendSnapshotPart(state, peer);
       else sendAppend(state, peer);
@@ -35,7 +46,7 @@ export function sendAppends(state: RaftState, leadership: LeaderState): void {
   }
 }
 
-/** Sends the peer its next entries, or the retry that is due. */
+/** Sends the peer one AppendEntries, with its next entries or the retry that is due. */
 export function sendAppend(state: RaftState, peer: Progress): void {
   const { log, commitIndex, options } = state;
   const isProbe = peer.state === 'probe';
@@ -43,10 +54,12 @@ export function sendAppend(state: RaftState, peer: Progress): void {
   const prevLogIndex = isResend ? peer.matchIndex : peer.nextIndex - 1;
   const prevLogTerm = termAt(log, prevLogIndex);
   assert(prevLogTerm !== undefined, 'nextIndex lies within the log or right after it');
-  // A check must not repeat the entries of a probe. While replicating, it may carry new ones.
+  // A loss check (`retransmission.ts`) must not repeat the entries of an outstanding probe. In the
+  // `replicate` state, it may carry new entries.
   const isEmpty = peer.retry === 'check' && isProbe && peer.probeSent;
   const last = isEmpty ? prevLogIndex : lastToSend(peer, log, options, prevLogIndex);
-  // Written out: `send` copies the fields, which takes longer than all else here.
+  // The message is built inline because `send` copies the fields, which would take longer than the
+  // rest of this function.
   state.outbox.messages.push({
     kind: 'append-entries',
     from: state.id,
@@ -66,7 +79,8 @@ export function sendAppend(state: RaftState, peer: Progress): void {
 
 /** Sends a heartbeat, which carries the commit index and the id of the pending ReadIndex request. */
 export function sendHeartbeat(state: RaftState, peer: Progress): void {
-  // Never beyond matchIndex: a heartbeat proves nothing about what follows there.
+  // Cap the commit index at `matchIndex`. A heartbeat does not check the follower's log, which may
+  // differ from the leader's beyond that point.
   const leaderCommit = Math.min(peer.matchIndex, state.commitIndex);
   peer.commitSent = Math.max(peer.commitSent, leaderCommit);
   send(state, peer.id, {
@@ -79,31 +93,34 @@ export function sendHeartbeat(state: RaftState, peer: Progress): void {
   });
 }
 
-/** A follower answered an append. */
+/**
+ * Handles an AppendEntries response: records the peer's progress, or backs up after a rejection.
+ */
 export function handleAppendResponse(
   state: RaftState,
   message: MessageOf<'append-entries-response'>,
 ): void {
   const peer = recordPeerContact(state, message.from);
   if (peer === undefined || state.leadership === undefined) return;
-  // Also an append that was late or doubled has started the timers of that follower.
+  // Any AppendEntries, even a delayed or duplicated one, has restarted the follower's election
+  // timer, so quiescence has to be announced again.
   state.leadership.announcedAt = undefined;
   if (message.success) accept(state, peer, message);
   else backtrack(state, peer, message);
 }
 
-/** Resumes appends to a peer that was unreachable. */
+/** Resumes replication to a peer that was marked unreachable. */
 export function handleReachable(peer: Progress): void {
   if (!peer.isUnreachable) return;
   peer.isUnreachable = false;
   peer.probeSent = false;
 }
 
-/** Pauses appends after a failed send, until the peer responds to a heartbeat. */
+/** Pauses replication to a peer after a failed send, until it responds to a heartbeat. */
 export function handleUnreachable(leadership: LeaderState, id: NodeId): void {
   const peer = leadership.progress.get(id);
   if (peer === undefined) return;
-  // A part of a snapshot that was not sent counts as lost.
+  // An unsent snapshot part is treated like a lost one, and is resent when it becomes overdue.
   if (peer.state === 'snapshot') return;
   if (peer.state === 'replicate') becomeProbe(peer);
   peer.probeSent = true;
@@ -111,16 +128,19 @@ export function handleUnreachable(leadership: LeaderState, id: NodeId): void {
   peer.retry = 'none';
 }
 
-/** Moves the commit index to what a quorum stores durably. */
+/**
+ * On a leader, advances the commit index to the highest entry of the current term that is durable
+ * on a quorum. Also advances `replicatedByAll`, the index that is durable on every member.
+ */
 export function advanceCommit(state: RaftState): void {
   const { log, configuration, id, leadership } = state;
   if (leadership === undefined) return;
   const { progress } = leadership;
   const index = quorumValue(configuration, (voter) =>
-    // The own entries count once they are durable, like everybody's.
+    // As on any other node, the leader's own entries count only once they are durable.
     voter === id ? log.stableIndex : (progress.get(voter)?.matchIndex ?? 0),
   );
-  // §5.4.2: an entry of an older term is never committed by counting replicas.
+  // §5.4.2: only entries from the current term are committed by counting replicas.
   if (index > state.commitIndex && termAt(log, index) === state.currentTerm) {
     state.commitIndex = index;
   }
@@ -129,6 +149,7 @@ export function advanceCommit(state: RaftState): void {
   state.replicatedByAll = Math.max(state.replicatedByAll, stored);
 }
 
+/** Handles a successful response: advances the peer's `matchIndex`, and then the commit index. */
 function accept(
   state: RaftState,
   peer: Progress,
@@ -138,12 +159,12 @@ function accept(
   assert(matchIndex <= lastIndex(state.log), 'a follower acknowledges only what this leader sent');
   const hasAdvanced = matchIndex > peer.matchIndex;
   recordAcknowledgement(peer, message);
-  // A stale acknowledgement, delayed or doubled, changes nothing.
+  // Ignore a stale acknowledgement, which was delayed or duplicated.
   if (matchIndex < peer.matchIndex) return;
   peer.matchIndex = matchIndex;
   peer.nextIndex = Math.max(peer.nextIndex, matchIndex + 1);
-  // An old acknowledgement is no reason to give a transfer up. If the log was compacted beyond the
-  // snapshot meanwhile, the next thing that the peer gets is a newer one.
+  // Only an acknowledgement that reaches the snapshot's index ends a snapshot transfer. If the log
+  // has been compacted beyond that snapshot in the meantime, the peer is sent a newer one next.
   const isInstalled = matchIndex >= (peer.transfer?.index ?? Number.POSITIVE_INFINITY);
   if (peer.state === 'probe' || isInstalled) becomeReplicate(peer);
   if (!hasAdvanced) return;
@@ -151,7 +172,10 @@ function accept(
   orderTakeover(state, peer);
 }
 
-/** The peer's log differs at prevLogIndex: goes back by whole terms (§5.3). */
+/**
+ * Handles a rejection, which means that the peer lacks the entry at `prevLogIndex` or has a
+ * different one. Moves `nextIndex` back, skipping whole terms where possible (§5.3).
+ */
 function backtrack(
   state: RaftState,
   peer: Progress,
@@ -169,32 +193,38 @@ function backtrack(
     becomeProbe(peer);
     return;
   }
-  // Only the answer to the probe under way counts.
+  // Ignore a rejection of anything but the current probe.
   if (message.prevLogIndex !== peer.nextIndex - 1) return;
   const { conflictIndex, conflictTerm = Number.POSITIVE_INFINITY, prevLogIndex } = message;
   const hint = agreementHint(log, { index: conflictIndex ?? prevLogIndex - 1, term: conflictTerm });
-  // Whatever the hint says: at least one step back, and never below what is verified.
+  // Regardless of the hint, move back by at least one entry, but never to `matchIndex` or below.
   peer.nextIndex = Math.max(Math.min(hint + 1, prevLogIndex), peer.matchIndex + 1);
   peer.probeSent = false;
   startWithinLog(state, peer);
 }
 
-/** Where the logs may agree, judged by the own log. Before its start only the peer can tell. */
+/**
+ * Returns the last index at which the logs may match, refining the follower's hint with the
+ * leader's log. A hint below `baseIndex` cannot be checked here, so it is used as it is.
+ */
 function agreementHint(log: Log, conflict: Position): number {
   return conflict.index < log.baseIndex ? conflict.index : lastNotAbove(log, conflict).index;
 }
 
-/** The log begins after what the peer needs: it gets the snapshot that stands for the rest (§7). */
+/** Switches the peer to a snapshot transfer if the entries that it needs were compacted (§7). */
 function startWithinLog({ log, snapshot }: RaftState, peer: Progress): void {
   if (peer.state === 'snapshot' || peer.nextIndex > log.baseIndex) return;
   offerSnapshot(peer, snapshot);
 }
 
-/** The chosen successor has everything: tells it to campaign (dissertation 3.10). */
+/**
+ * Sends TimeoutNow if the peer is the target of a leadership transfer and has the leader's whole
+ * log (dissertation 3.10).
+ */
 export function orderTakeover(state: RaftState, peer: Progress): void {
   const { leadership, log } = state;
   if (leadership?.transferee !== peer.id || peer.matchIndex !== lastIndex(log)) return;
-  // A leader that leaves gives the order when it steps down.
+  // A leader that has lost its vote in a membership change sends TimeoutNow when it steps down.
   if (leadership.isLeaving) return;
   leadership.isLeaseForfeited = true;
   send(state, peer.id, { kind: 'timeout-now' });

@@ -1,29 +1,35 @@
 /**
- * Retransmission: how a leader recovers from lost AppendEntries messages and lost responses.
+ * Decides how a Raft leader recovers from lost AppendEntries messages and lost responses.
  *
- * In Figure 2 of the paper, every heartbeat is an AppendEntries with all unacknowledged entries.
- * That recovers quickly, but floods a link that is merely slow. Here, a follower with
+ * In Figure 2 of the Raft paper, every heartbeat is an AppendEntries with all unacknowledged
+ * entries. That recovers quickly, but floods a link that is merely slow. Here, a follower with
  * unacknowledged entries also gets an AppendEntries with every heartbeat, but normally only as a
- * check: it repeats no entries and arrives after them, so its response shows whether they were lost.
+ * "check". A check repeats no entries and arrives after them, so the follower rejects it if they
+ * were lost.
  *
- * On a link that keeps losing entries, heartbeats resend the entries themselves, as in the paper.
- * The follower's `lossScore` decides how many heartbeats in a row do so.
+ * On a link that keeps losing entries, the leader sends a "resend" instead, which repeats the
+ * entries as in the paper. Each follower's `lossScore` tracks its recent losses, and determines how
+ * many consecutive heartbeats come with a resend. This file only sets `Progress.retry`, and
+ * `replication.ts` sends the message.
  */
 import type { MessageOf } from './message.js';
 import type { Progress } from './progress.js';
 import { checkOverduePart } from './snapshot.js';
 import type { RaftState } from './state.js';
 
-/** What one loss adds to `lossScore`. This many deliveries without a resend cancel it. */
+/** How much one loss adds to `lossScore`. This many deliveries without a resend cancel it out. */
 const lossWeight = 8;
 
 /**
- * The number of resends in a row, by the number of recent losses. An isolated loss causes none. The
- * last limit suits 90% loss, where one round trip in 100 succeeds.
+ * The maximum number of consecutive resends, indexed by the number of recent losses. An isolated
+ * loss causes none. The last limit suits 90% loss, where one round trip in 100 succeeds.
  */
 const resendLimits = [0, 0, 1, 4, 16, 64, 256];
 
-/** Decides what a follower with unacknowledged entries gets with this heartbeat. */
+/**
+ * Decides whether a follower with unacknowledged entries gets a check or a resend along with this
+ * heartbeat.
+ */
 export function scheduleRetry(state: RaftState, peer: Progress): void {
   // A follower that seems to be down gets only heartbeats until it responds.
   const isSilent = state.timers.now - peer.lastContactAt > state.options.electionTicksMax;
@@ -54,7 +60,8 @@ export function recordAcknowledgement(
   const isDuplicate = prevLogIndex < peer.matchIndex;
   const isFirstTry = matchIndex > peer.matchIndex && peer.resends === 0;
   const isMoreInFlight = matchIndex < peer.nextIndex - 1;
-  // In these two cases messages may be queued, and resends would congest a narrow link.
+  // A duplicate delivery, or an acknowledgement while more entries are in flight, suggests that
+  // messages are queuing. Resends would congest such a link, so the score drops faster.
   const isSlow = isDuplicate || (isFirstTry && isMoreInFlight);
   if (isSlow || isFirstTry)
     peer.lossScore = Math.max(peer.lossScore - (isSlow ? lossWeight : 1), 0);

@@ -1,15 +1,18 @@
 /**
- * InstallSnapshot (§7): how a follower catches up whose entries the leader no longer has.
+ * Both sides of Raft's InstallSnapshot (§7), which brings a follower up to date when the leader has
+ * compacted the entries that it needs. The core only tracks the transfer. The caller reads, stores
+ * and loads the snapshot's bytes, and chooses the size of each part.
  *
- *     leader                                   follower
- *       ── part, offset 0 ──────────────────>    stores it
- *       <──────────── next part from 262,144 ──
- *       ── part, offset 262,144, the last ──>    installs it: log, state, then
- *       <──────────── append success, matchIndex = snapshotIndex ──
+ *     leader                                                  follower
+ *       ── part at offset 0 ────────────────────────────────>   stores the part
+ *       <──────────────────────────── nextOffset = 262,144 ──
+ *       ── last part, at offset 262,144 ────────────────────>   installs it: log, then state
+ *       <── AppendEntries success, matchIndex = snapshotIndex
  *
- * One part is under way at a time: a slow follower is not flooded, and heartbeats have a lane of
- * their own. The follower says where it wants to go on, so a transfer survives lost messages. From
- * another leader it begins anew: two nodes may write the same state in different bytes.
+ * Only one part is in flight at a time, so a slow follower is not flooded. Heartbeats are separate
+ * messages and do not have to wait for the transfer. Each response names the offset that the
+ * follower needs next, so a transfer survives lost messages. A transfer restarts from offset 0 if
+ * the leader changes, because two nodes may serialize the same state differently.
  */
 import { assert } from './assert.js';
 import type { RaftMembership } from './configuration.js';
@@ -26,7 +29,7 @@ import {
   savedSnapshot,
 } from './state.js';
 
-/** The leader has forgotten what the peer needs: it gets the snapshot instead. */
+/** Leader: starts a snapshot transfer to a peer that needs compacted entries. */
 export function offerSnapshot(peer: Progress, { index, term, membership }: SavedSnapshot): void {
   peer.state = 'snapshot';
   peer.retry = 'none';
@@ -34,7 +37,7 @@ export function offerSnapshot(peer: Progress, { index, term, membership }: Saved
   peer.transfer = { index, term, membership, offset: 0, isSent: false, sentAt: 0 };
 }
 
-/** Sends the part that the peer waits for; the caller puts the bytes in. */
+/** Leader: sends the part that the peer needs next. The caller adds the bytes to the message. */
 export function sendSnapshotPart(state: RaftState, peer: Progress): void {
   const { transfer } = peer;
   assert(transfer !== undefined, 'a peer that gets a snapshot has a transfer');
@@ -50,7 +53,7 @@ export function sendSnapshotPart(state: RaftState, peer: Progress): void {
   });
 }
 
-/** The follower says where it wants to go on. */
+/** Leader: continues the transfer from the offset that the follower requests. */
 export function handleSnapshotResponse(
   state: RaftState,
   message: MessageOf<'install-snapshot-response'>,
@@ -58,15 +61,16 @@ export function handleSnapshotResponse(
   const transfer = recordPeerContact(state, message.from)?.transfer;
   const { snapshotIndex, snapshotTerm, nextOffset } = message;
   if (transfer?.index !== snapshotIndex || transfer.term !== snapshotTerm) return;
-  // A doubled answer must not start a second stream of parts beside the first.
+  // A duplicate response must not start a second stream of parts alongside the first.
   if (nextOffset === transfer.offset) return;
   transfer.offset = nextOffset;
   transfer.isSent = false;
 }
 
 /**
- * Finds out whether an overdue part was lost or is still crossing a slow link. An empty
- * AppendEntries arrives after the part, and the peer rejects it unless the snapshot is installed.
+ * Leader: checks whether an overdue part was lost or is still crossing a slow link. The check is an
+ * empty AppendEntries, which arrives after the part. The peer rejects it unless the snapshot is
+ * installed.
  */
 export function checkOverduePart(state: RaftState, { id, transfer }: Progress): void {
   if (transfer === undefined || !isOverdue(state, transfer.sentAt)) return;
@@ -81,8 +85,9 @@ export function checkOverduePart(state: RaftState, { id, transfer }: Progress): 
 }
 
 /**
- * Handles a rejected AppendEntries during a transfer. If the current part is overdue, it counts as
- * lost. Otherwise the rejected message was sent before the part, which is yet to arrive.
+ * Leader: handles a rejected AppendEntries during a transfer. If the current part is overdue, it is
+ * considered lost and is sent again. Otherwise the rejected message was sent before the part, which
+ * has yet to arrive.
  */
 export function handleMissingSnapshot(state: RaftState, { transfer }: Progress): void {
   if (transfer === undefined) return;
@@ -94,7 +99,11 @@ function isOverdue({ timers, options }: RaftState, sentAt: number): boolean {
   return timers.now - sentAt >= options.electionTicksMin;
 }
 
-/** The caller has this snapshot no longer: begins again with the newest. */
+/**
+ * Leader: restarts a transfer with the newest snapshot, because the caller no longer has the one
+ * being sent. If the missing snapshot is the newest, replication pauses until the peer next
+ * responds to a heartbeat.
+ */
 export function restartTransfer(state: RaftState, peer: Progress): void {
   if (peer.state !== 'snapshot') return;
   if (peer.transfer?.index === state.snapshot.index) {
@@ -107,8 +116,8 @@ export function restartTransfer(state: RaftState, peer: Progress): void {
 }
 
 /**
- * The oldest snapshot under way to a peer that lives. One that is not heard of gets no part either,
- * and nothing is kept for it.
+ * Leader: returns the oldest snapshot that is being sent to a responsive peer, which the caller
+ * must keep. A silent peer is sent no further parts, so nothing is kept for it.
  */
 export function oldestTransfer(state: RaftState): SnapshotPosition | undefined {
   const { leadership, timers, options } = state;
@@ -121,14 +130,18 @@ export function oldestTransfer(state: RaftState): SnapshotPosition | undefined {
   return oldest;
 }
 
-/** The follower's side of a part. */
+/**
+ * Follower: handles a snapshot part. The expected part is passed to the caller in the next `Ready`.
+ * For any other part, the response tells the leader which offset to send.
+ */
 export function handleInstallSnapshot(
   state: RaftState,
   message: MessageOf<'install-snapshot'>,
 ): void {
   const { snapshotIndex, snapshotTerm, offset } = message;
   if (snapshotIndex <= state.commitIndex) {
-    // This node has all of it already: the leader goes on with entries.
+    // Everything in the snapshot is already committed here, so the leader can continue with
+    // entries.
     const { commitIndex } = state;
     acknowledge(state, message.from, { matchIndex: commitIndex, prevLogIndex: commitIndex });
     return;
@@ -141,7 +154,7 @@ export function handleInstallSnapshot(
     askForPart(state, message, nextOffset);
     return;
   }
-  // If two snapshots arrive before the caller takes one, the last to arrive counts.
+  // A new snapshot replaces the parts of an earlier one that the caller has not taken yet.
   if (!isSame) state.outbox.snapshotParts = [];
   const end = offset + message.bytes.byteLength;
   state.incoming = {
@@ -156,8 +169,8 @@ export function handleInstallSnapshot(
 }
 
 /**
- * Forgets a snapshot when the entries that it stands for were committed before it was complete: to
- * install it would take the state back.
+ * Follower: drops the queued parts of a snapshot if the commit index has reached the snapshot's
+ * index in the meantime. Installing it would roll the state machine back.
  */
 export function forgetOvertaken(state: RaftState): void {
   const { incoming, outbox, commitIndex } = state;
@@ -166,7 +179,10 @@ export function forgetOvertaken(state: RaftState): void {
   if (incoming !== undefined && incoming.index <= commitIndex) state.incoming = undefined;
 }
 
-/** The caller has stored the whole snapshot and put its state in the place of the old one. */
+/**
+ * Follower: finishes an installation after the caller has stored the whole snapshot and loaded it
+ * into the state machine. Updates the log and the membership, and acknowledges to the leader.
+ */
 export function completeInstall(
   state: RaftState,
   { index, term }: SnapshotPosition,
@@ -188,12 +204,15 @@ export function completeInstall(
   }
 }
 
-/** What was received could not be installed: the transfer begins again when the leader asks. */
+/**
+ * Follower: discards a snapshot that the caller could not install. When the leader next sends a
+ * part, the transfer starts over.
+ */
 export function refuseInstall(state: RaftState): void {
   state.incoming = undefined;
 }
 
-/** Tells the leader where the next part of its snapshot is to begin. */
+/** Follower: responds to a snapshot part with the offset that the leader should send next. */
 export function askForPart(
   state: RaftState,
   { from, snapshotIndex, snapshotTerm }: MessageOf<'install-snapshot'>,

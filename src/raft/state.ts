@@ -1,7 +1,11 @@
 /**
- * The state of one node, as plain data, in the names of Figure 2.
+ * The complete state of one Raft node, as plain data, and a few small operations on it. Nearly
+ * every function of the Raft core takes a `RaftState` as its first argument and mutates it. Field
+ * names follow Figure 2 of the Raft paper where it has them.
  *
- * It is changed by `roles/transition.ts` and by the handler that owns the field, nowhere else.
+ * A field is changed only by the role transitions in `roles/transition.ts` and by the handler that
+ * owns it. "The caller" is the code that drives the core and does its I/O. It receives its work in
+ * `Ready` batches, which are built from `outbox` and tracked in `handed`.
  */
 import { assert } from './assert.js';
 import type { Configuration, RaftMembership } from './configuration.js';
@@ -14,43 +18,50 @@ import type { ConfirmedRead, Leadership, Role, VoteRefusal } from './ready.js';
 export interface RaftState {
   readonly id: NodeId;
   readonly options: ResolvedRaftOptions;
-  /** The newest of the log, and its configuration. Changed by `adoptConfiguration` only. */
+  /**
+   * The newest membership in the log, committed or not. `configuration` is a shorthand for
+   * `membership.configuration`. Only `adoptConfiguration` changes the two.
+   */
   membership: RaftMembership;
   configuration: Configuration;
 
-  /** Invariant: never decreases. Changed by `raiseTerm` only. */
+  /** Invariant: the term never decreases. Only `raiseTerm` changes it. */
   currentTerm: number;
-  /** Invariant: set at most once a term, and cleared only when the term rises. */
+  /** Invariant: the vote is set at most once per term, and cleared only when the term increases. */
   votedFor: NodeId | undefined;
   role: Role;
-  /** The leader of `currentTerm`, once heard. Invariant: at most one per term. */
+  /** The leader of `currentTerm`, if known. Invariant: there is at most one per term. */
   leaderId: NodeId | undefined;
 
   readonly log: Log;
-  /** Invariant: lastApplied <= commitIndex <= last index; neither decreases. */
+  /** Invariant: lastApplied <= commitIndex <= lastIndex(log), and neither of the two decreases. */
   commitIndex: number;
   lastApplied: number;
-  /** With a shorter log it does not campaign (`Raft.leaderEnded`). */
+  /**
+   * An index that another node knows to be committed, as reported to `Raft.leaderEnded`. This node
+   * does not campaign while its log is shorter.
+   */
   committedElsewhere: number;
-  /** Follower: last index that the leader of this term has shown to equal its own log. */
+  /** Follower: the last index known to match the log of the current term's leader. */
   verifiedIndex: number;
-  /** Every member has stored the log up to here. */
+  /** The index up to which all members have stored the log. */
   replicatedByAll: number;
-  /** The newest snapshot that the caller has; 0 and 0 if none. */
+  /** The newest snapshot that the caller has. Its index and term are 0 if there is none. */
   snapshot: SavedSnapshot;
   /** Follower: the snapshot that is being received. */
   incoming: IncomingSnapshot | undefined;
 
   readonly timers: Timers;
-  /** Candidate: the answers of this campaign; the first answer of a node stands. */
+  /** Candidate or pre-candidate: the votes of this campaign. A node's first response is final. */
   readonly votes: Map<NodeId, boolean>;
-  /** They decide nothing. */
+  /** The most recent vote requests that this node rejected. They are kept for diagnostics only. */
   refusals: readonly VoteRefusal[];
-  /** Set exactly while `role` is leader. */
+  /** The leader's state. Set exactly while `role` is `leader`. */
   leadership: LeaderState | undefined;
   readonly reads: ReadQueue;
   /**
-   * Reads and questions draw their numbers from here (`reads/read-index.ts`); none is used twice.
+   * The next id for a read or a ReadIndex request, which share one sequence
+   * (`reads/read-index.ts`). No id is used twice.
    */
   nextReadId: number;
 
@@ -58,97 +69,122 @@ export interface RaftState {
   readonly handed: Handed;
 }
 
-/** What a snapshot stands for: all entries up to this one. */
+/** The last log entry that a snapshot covers. */
 export interface SnapshotPosition {
-  /** The index of the last entry that it contains. */
+  /** The index of the last entry that the snapshot covers. */
   readonly index: number;
-  /** The term of that entry. */
+  /** The term of the entry at `index`. */
   readonly term: number;
 }
 
-/** A snapshot, and the members at its index. */
+/** A snapshot's position, and the membership in effect there. */
 export interface SavedSnapshot extends SnapshotPosition {
   readonly membership: RaftMembership;
 }
 
-/** Reads that wait: at a leader for its quorum, elsewhere for the leader. */
+/**
+ * The linearizable reads that await confirmation: from a quorum if this node is the leader, and
+ * from the leader otherwise. One ReadIndex request at a time covers all reads queued before it.
+ */
 interface ReadQueue {
-  /** Oldest first. */
+  /** The unconfirmed reads, oldest first. */
   readonly waiting: WaitingRead[];
-  /** Number of the question under way; 0 if there is none. */
+  /** The id of the ReadIndex request in flight, or 0 if there is none. */
   pendingReadId: number;
-  /** Tick in which it was asked, and the commit index of that moment. */
+  /** The tick at which the pending request was sent. */
   askedAt: number;
+  /**
+   * The commit index when the pending request was sent. A leader confirms the reads at this index.
+   */
   index: number;
 }
 
 interface WaitingRead {
   readonly readId: number;
-  /** The follower that asked; absent for this node's own clients. */
+  /** The follower that requested the read, or undefined for a read by a local client. */
   readonly from: NodeId | undefined;
-  /** A question asks for this read if its number is not below this one. */
+  /** The read is covered by any ReadIndex request whose id is at least this value. */
   readonly since: number;
 }
 
 interface IncomingSnapshot extends SnapshotPosition {
   readonly from: NodeId;
-  /** Bytes that are here. */
+  /** The number of bytes received so far, which is the offset of the next part. */
   readonly nextOffset: number;
   readonly membership: RaftMembership | undefined;
 }
 
-/** All in ticks since the node was created. */
+/**
+ * The node's two clocks and its timers. All values are in ticks, and times count from the node's
+ * creation.
+ */
 interface Timers {
-  /** Ticks in which this node could act: stalls and quiescence (`quiescence.ts`) are left out. */
+  /**
+   * The clock for election and heartbeat timers. It excludes the time in which the node was stalled
+   * or quiescent, that is, idle with its timers paused (`quiescence.ts`).
+   */
   now: number;
-  /** All ticks that have passed; leases are measured in these. */
+  /** The lease clock, which counts every tick that has passed. Read leases are measured on it. */
   leaseNow: number;
   /** The value of `now` at the last `tick`. */
   tickedAt: number;
-  /** When the election timer was last reset, and when it fires after that. */
+  /** When the election timer was last reset. */
   electionResetAt: number;
+  /** The current randomized election timeout, counted from `electionResetAt`. */
   electionTicks: number;
-  /** It does not fire before this (`startTicks`). */
+  /** The election timer does not fire before this time, which the `startTicks` option sets. */
   electionNotBefore: number;
   heartbeatSentAt: number;
   /**
-   * When a leader was last heard; absent: never. A voter's promise to that leader runs from here.
+   * When this node last heard from a leader, or undefined if it need not protect one. For
+   * `electionTicksMin` from then, `hasRecentLeaderContact` is true.
    */
   leaderContactAt: number | undefined;
-  /** Follower: whether the leader's newest heartbeat said that it is quiescent. */
+  /** Follower: whether the leader's latest heartbeat announced quiescence. */
   isLeaderQuiescent: boolean;
 }
 
-/** Volatile state of a leader; begins afresh with each term. */
+/** The volatile state of a leader, which is reinitialized after each election. */
 export interface LeaderState {
-  /** All members but the leader itself, and those whose removal it has yet to commit. */
+  /**
+   * The replication state of every other member, and of nodes whose removal is not committed yet.
+   */
   readonly progress: Map<NodeId, Progress>;
   /**
-   * Index of the noop that opened the term. Until it is committed the commit index may be stale.
+   * The index of the no-op that started the term. Until that entry is committed, the leader's
+   * commit index may be stale.
    */
   readonly termStartIndex: number;
-  /** Who shall take over; proposals are refused meanwhile. */
+  /** The target of the leadership transfer in progress. Proposals are rejected while it is set. */
   transferee: NodeId | undefined;
   transferStartedAt: number;
-  /** When somebody last waited or campaigned, on the lease clock. */
+  /** When a client last waited for the cluster or a node campaigned, on the lease clock. */
   busyAt: number;
-  /** Since when its heartbeats say that it is quiescent, on the same clock. An append ends that. */
+  /**
+   * When the leader's heartbeats began to announce quiescence, on the lease clock. Sending an
+   * AppendEntries resets this to undefined.
+   */
   announcedAt: number | undefined;
   /**
-   * TimeoutNow went out in this term. It may arrive at any later time and lets its receiver win an
-   * election at once, so no lease holds for the rest of the term.
+   * Whether TimeoutNow was sent in this term. That message may arrive at any later time and lets
+   * its recipient win an election immediately, so the leader cannot hold a read lease for the rest
+   * of the term.
    */
   isLeaseForfeited: boolean;
-  /** A change of members has steps left (`membership/reconfiguration.ts`). */
+  /** Whether a membership change is in progress (`membership/reconfiguration.ts`). */
   isChanging: boolean;
-  /** It is committed that this leader is no voter. It steps down soon. */
+  /**
+   * Whether a configuration in which this leader is not a voter is committed. If so, the leader is
+   * about to step down.
+   */
   isLeaving: boolean;
-  /** The commit index at the last heartbeat, and at the one before it. */
+  /** The commit index at the last heartbeat. */
   heartbeatCommitIndex: number;
+  /** The commit index one heartbeat earlier. A peer that has reached it counts as caught up. */
   catchUpIndex: number;
 }
 
-/** What the next `ready()` will hand out besides entries and hard state. */
+/** The output collected for the next `Ready`, other than entries and hard state. */
 export interface Outbox {
   messages: OutboundMessage[];
   messagesAfterDurable: OutboundMessage[];
@@ -157,29 +193,35 @@ export interface Outbox {
   readsAborted: number[];
 }
 
-/** What was handed out so far, and what of it is still on its way to stable storage. */
+/**
+ * What earlier `Ready` batches handed to the caller, so that the next one reports only changes.
+ * Also tracks which of those batches are not yet durable.
+ */
 interface Handed {
   batch: number;
   hardState: HardState;
   commitIndex: number;
   leadership: Leadership;
   membership: RaftMembership;
-  /** Oldest first; bounded by the batches that the caller has under way. */
+  /**
+   * The writes not yet reported as durable, oldest first. There is at most one for each batch that
+   * the caller has in progress.
+   */
   readonly writes: PendingWrite[];
   durableHardState: HardState;
 }
 
 interface PendingWrite {
   readonly batch: number;
-  /** First index that the batch writes; absent when it has no entries. */
+  /** The first index that the batch writes, or undefined if it has no entries. */
   readonly firstIndex: number | undefined;
   readonly hardState: HardState | undefined;
 }
 
-/** How many read ids one incarnation has. */
+/** The size of the range of read ids that is reserved for each start (incarnation) of a node. */
 const readIdsPerIncarnation = 2 ** 32;
 
-/** A node that has just started: a follower, whatever it was before (§5.2). */
+/** Creates the state of a starting node. It is always a follower, whatever it was before (§5.2). */
 export function createState(options: ResolvedRaftOptions): RaftState {
   const { id, hardState, applied, electionTicksMin, electionTicksMax } = options;
   const log = createLog(options.log, options.membership);
@@ -213,7 +255,8 @@ export function createState(options: ResolvedRaftOptions): RaftState {
       electionTicks: options.drawElectionTicks(electionTicksMin, electionTicksMax),
       electionNotBefore: options.startTicks,
       heartbeatSentAt: 0,
-      // A node that ran before may have promised a leader just before it crashed to depose nobody.
+      // A restarted node may have acknowledged a heartbeat just before it crashed. The leader's
+      // lease relies on that, so the node behaves as if it had just heard from a leader.
       leaderContactAt: options.mayHavePromised ? 0 : undefined,
       isLeaderQuiescent: false,
     },
@@ -235,7 +278,7 @@ export function createState(options: ResolvedRaftOptions): RaftState {
   };
 }
 
-/** The snapshot at a position that the log holds or begins at. */
+/** Adds the membership to a snapshot position, which must be within the log or at its base. */
 export function savedSnapshot(log: Log, { index, term }: SnapshotPosition): SavedSnapshot {
   const membership = membershipAt(log, index);
   assert(membership !== undefined, 'the members at a snapshot are known');
@@ -246,7 +289,10 @@ export function createOutbox(): Outbox {
   return { messages: [], messagesAfterDurable: [], snapshotParts: [], reads: [], readsAborted: [] };
 }
 
-/** A peer has answered: it lives. Undefined when this node does not lead it any longer. */
+/**
+ * Records that a peer responded, and returns its replication state. Returns undefined if this node
+ * is not the leader, or no longer replicates to that peer.
+ */
 export function recordPeerContact(
   { leadership, timers }: RaftState,
   from: NodeId,
@@ -256,15 +302,15 @@ export function recordPeerContact(
   return peer;
 }
 
-/** Term and vote as they must be stored. */
+/** Returns the term and vote in the form in which they are persisted. */
 export function hardStateOf({ currentTerm, votedFor }: RaftState): HardState {
   return votedFor === undefined ? { currentTerm } : { currentTerm, votedFor };
 }
 
 /**
- * True while this node hears a leader: it leads itself, or a leader spoke within the shortest
- * election timeout. A voter deposes no leader that it hears; leases depend on this promise
- * (dissertation 6.4.1).
+ * Whether this node is the leader, or has heard from one within the minimum election timeout. With
+ * CheckQuorum, a node does not help to elect another leader during that time. Read leases depend on
+ * this promise (dissertation 6.4.1).
  */
 export function hasRecentLeaderContact({ role, timers, options }: RaftState): boolean {
   if (role === 'leader') return true;
@@ -273,9 +319,11 @@ export function hasRecentLeaderContact({ role, timers, options }: RaftState): bo
 }
 
 /**
- * The last index up to which the leader of this term has shown its log to equal ours. An entry of
- * the current term can only have come from that leader, and Log Matching vouches for all before it:
- * by this a node that restarts in the middle of a term knows what is verified.
+ * Returns the last index known to match the log of the current term's leader.
+ *
+ * An entry of the current term can only have come from that leader, and by Log Matching all entries
+ * before it match too. This is how a node that restarts in the middle of a term knows how much of
+ * its log is verified.
  */
 export function verifiedThrough({
   log,
@@ -287,7 +335,7 @@ export function verifiedThrough({
   return Math.max(verifiedIndex, commitIndex);
 }
 
-/** Follows the leader's commit index, but never into a tail that this leader has not verified. */
+/** Follower: adopts the leader's commit index, but only as far as the logs are known to match. */
 export function advanceCommitTo(state: RaftState, leaderCommit: number): void {
   const index = Math.min(leaderCommit, verifiedThrough(state));
   state.commitIndex = Math.max(state.commitIndex, index);

@@ -1,5 +1,7 @@
 /**
- * Status: the state of a node copied out as plain data.
+ * Builds the Raft core's monitoring reports: `Raft.status()`, `Raft.election` and
+ * `Raft.heardPeers`. These functions copy parts of a node's internal state into plain data, and
+ * never modify it.
  */
 
 import { lastIndex, lastTerm } from './log.js';
@@ -33,6 +35,7 @@ export function statusOf(state: RaftState): RaftStatus {
   };
 }
 
+/** Reports the recent vote rejections, and the election timer if it can start a campaign. */
 export function electionOf(state: RaftState): ElectionStatus {
   const { leadership, refusals, timers } = state;
   if (leadership || !mayCampaign(state) || !Number.isFinite(dueTicks(state))) return { refusals };
@@ -42,7 +45,10 @@ export function electionOf(state: RaftState): ElectionStatus {
 }
 
 /**
- * It counts from the last message of any peer, because nobody speaks while a cluster is quiescent.
+ * Lists the peers that a leader has heard from recently, or none if this node is not the leader.
+ *
+ * "Recently" means within `electionTicksMax` of the latest response from any peer. It is not
+ * measured from the current time, because an idle (quiescent) cluster exchanges no messages.
  */
 export function heardPeers({ leadership, options }: RaftState): NodeId[] {
   const peers = [...(leadership?.progress.values() ?? [])];

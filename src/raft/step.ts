@@ -1,6 +1,12 @@
 /**
- * Step: what every node does with a message whatever its role (Figure 2, "Rules for Servers"), and
- * the way from there to the handler of its kind.
+ * The Raft core's entry point for incoming messages. `step` applies the rules that hold in every
+ * role (Figure 2, "Rules for Servers"), and then dispatches to the handler for the message's kind:
+ *
+ * 1. Filter out messages that must not affect this node's term: those from non-members, PreVotes,
+ *    and vote requests that would disrupt a healthy leader.
+ * 2. If the message has a higher term, adopt it and become a follower.
+ * 3. If it has a lower term, reject it if it is a request, and ignore it otherwise.
+ * 4. Call the handler, which can rely on the message not being from an earlier term.
  */
 
 import { isMember } from './configuration.js';
@@ -27,17 +33,19 @@ import { becomeFollower, followLeader } from './roles/transition.js';
 import { askForPart, handleInstallSnapshot, handleSnapshotResponse } from './snapshot.js';
 import type { RaftState } from './state.js';
 
+/** Handles one message from a peer. Any response is queued in `state.outbox`. */
 export function step(state: RaftState, message: Message): void {
   if (message.to !== state.id || message.from === state.id) return;
-  // Who does not belong to the cluster counts for nothing and moves no term. Unknown leaders and
-  // candidates are answered all the same: they may belong to a configuration that this node has yet
-  // to learn (§6).
+  // Responses and reads from non-members have no effect, even on the term. Messages from unknown
+  // leaders and candidates are still handled, because they may belong to a configuration that this
+  // node has not received yet (§6).
   if (isResponse(message) && !isAnswerExpected(state, message)) return;
   if (message.kind === 'read-index' && !isMember(state.configuration, message.from)) {
     refuseRead(state, message);
     return;
   }
-  // The sender hears no leader. If this node leads, it must send heartbeats again.
+  // A member that campaigns has lost contact with the leader. If this node is the leader and has
+  // stopped its heartbeats because the cluster was idle, it must resume them.
   const isCampaign = message.kind === 'pre-vote' || message.kind === 'request-vote';
   if (isCampaign && isMember(state.configuration, message.from)) endQuiescence(state);
   if (message.kind === 'pre-vote') {
@@ -52,7 +60,7 @@ export function step(state: RaftState, message: Message): void {
     return;
   }
   if (message.term > state.currentTerm && !isConsentToPreVote(message)) {
-    // §5.1: whoever sees a higher term adopts it and follows.
+    // §5.1: a node that sees a higher term adopts it and becomes a follower.
     becomeFollower(state, message.term);
   }
   if (message.term < state.currentTerm) {
@@ -64,8 +72,9 @@ export function step(state: RaftState, message: Message): void {
 }
 
 /**
- * Members answer. Within the term, so do two nodes that need not be members: the leader, and a peer
- * whose removal is not committed yet.
+ * Whether a response should be processed. Responses from members always are. In the current term,
+ * so are those from two kinds of nodes that may not be members: the leader, and a peer whose
+ * removal is not committed yet.
  */
 function isAnswerExpected(state: RaftState, { from, term }: Message): boolean {
   if (isMember(state.configuration, from)) return true;
@@ -76,8 +85,8 @@ function isAnswerExpected(state: RaftState, { from, term }: Message): boolean {
 type Handler<K extends MessageKind> = (state: RaftState, message: MessageOf<K>) => void;
 
 /**
- * What is done with a message of the current term. The answer to something that is over finds
- * another role, and does nothing.
+ * The handler for each kind of message. A late response, such as a vote that arrives after the
+ * election is decided, finds the node in a different role, and its handler ignores it.
  */
 const handlers: { readonly [K in MessageKind]: Handler<K> } = {
   'append-entries': fromLeader(handleAppendEntries),
@@ -95,7 +104,11 @@ const handlers: { readonly [K in MessageKind]: Handler<K> } = {
   'install-snapshot-response': handleSnapshotResponse,
 };
 
-/** Only the leader of the term sends this: candidates give way, their vote stays spent (§5.2). */
+/**
+ * Wraps the handler of a message that only the term's leader sends, so that the node first
+ * recognizes the sender as its leader. A candidate steps down, but cannot vote again in this term
+ * (§5.2).
+ */
 function fromLeader<K extends MessageKind>(handle: Handler<K>): Handler<K> {
   return (state, message) => {
     followLeader(state, message.from);
@@ -103,12 +116,15 @@ function fromLeader<K extends MessageKind>(handle: Handler<K>): Handler<K> {
   };
 }
 
-/** Granted pre-votes name the term of a campaign to come; nobody has entered that term. */
+/**
+ * Whether the message grants a PreVote. Such a response carries the term of a future election,
+ * which no node has entered yet, so its term must not be adopted.
+ */
 function isConsentToPreVote(message: Message): boolean {
   return message.kind === 'pre-vote-response' && message.granted;
 }
 
-/** §5.1: requests of an older term are refused; the answer brings the sender up to date. */
+/** §5.1: rejects a request from an earlier term. The response tells the sender the current term. */
 function answerStale(state: RaftState, message: Message): void {
   switch (message.kind) {
     case 'append-entries':
@@ -118,8 +134,9 @@ function answerStale(state: RaftState, message: Message): void {
       askForPart(state, message, 0);
       return;
     case 'heartbeat':
-      // The sender may have restarted and lead this term. An echo of its earlier run's numbers
-      // would then confirm its reads and extend its lease.
+      // Do not echo the heartbeat's values. The sender may since have restarted and become the
+      // leader of this term, and values from its earlier run would wrongly confirm its reads and
+      // extend its lease.
       answerHeartbeat(state, { ...message, readId: 0, sentAt: 0 });
       return;
     case 'request-vote':
@@ -129,7 +146,7 @@ function answerStale(state: RaftState, message: Message): void {
       refuseRead(state, message);
       return;
     default:
-      // Answers to something that is over.
+      // Stale responses and a stale TimeoutNow need no reply.
       return;
   }
 }

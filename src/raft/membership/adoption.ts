@@ -1,25 +1,32 @@
 /**
- * Adoption: a node counts with the newest configuration in its log, committed or not
- * (dissertation 4.1).
+ * The Raft membership rules that apply on every node, whatever its role. A node always uses the
+ * newest configuration in its log, whether or not it is committed (dissertation 4.1).
+ *
+ * `adoptConfiguration` puts that rule into effect whenever the log changes. The other two functions
+ * handle its consequences: which nodes may campaign, and how far to trust `replicatedByAll`, the
+ * index up to which all members have stored the log.
  */
 import { isMember, isVoter, membersOf } from '../configuration.js';
 import { lastIndex, membershipAt, newestMembership } from '../log.js';
 import type { RaftState } from '../state.js';
 
-/** Call it when the log has gained or lost a configuration: by append, truncation or snapshot. */
+/**
+ * Switches to the newest configuration in the log. Call this whenever an append, a truncation or a
+ * snapshot may have added or removed a configuration.
+ */
 export function adoptConfiguration(state: RaftState): void {
   const membership = newestMembership(state.log);
   if (membership === state.membership) return;
   const before = state.configuration;
   state.membership = membership;
   state.configuration = membership.configuration;
-  // Nothing is known of the log of a new member.
+  // Nothing is known about a new member's log yet.
   if (membersOf(state.configuration).some((id) => !isMember(before, id))) state.replicatedByAll = 0;
 }
 
 /**
- * Takes the leader's word for what every member has stored. A number from before the newest
- * configuration may have been counted without some of its members.
+ * Follower: adopts the leader's `replicatedByAll`. A value below the index of the newest
+ * configuration is ignored, because it may have been computed without some of the current members.
  */
 export function learnReplicatedByAll(state: RaftState, index: number): void {
   if (index > state.replicatedByAll && index >= state.membership.index) {
@@ -28,9 +35,12 @@ export function learnReplicatedByAll(state: RaftState, index: number): void {
 }
 
 /**
- * A voter may campaign. A former voter may too, until it knows that it has lost its vote for good.
- * Perhaps no other node has the entry that took its vote. Then no other node can win
- * (dissertation 4.2.2). Its own vote does not count.
+ * Whether this node may start an election.
+ *
+ * A voter may, unless its log is known to lack committed entries. A former voter may too, until it
+ * knows that the entry that removed its vote is committed. It could be the only node with that
+ * entry, in which case no other node can win (dissertation 4.2.2). Its vote for itself does not
+ * count.
  */
 export function mayCampaign(state: RaftState): boolean {
   const { id, log, membership, commitIndex } = state;

@@ -1,33 +1,40 @@
 /**
- * A change of members as a pure function from one configuration to the next (dissertation 4.3).
+ * Computes the configurations of a Raft membership change, using joint consensus (dissertation
+ * 4.3). These are pure functions from one configuration to the next. `reconfiguration.ts` calls
+ * them on the leader and appends the results to the log.
  *
  *     C_old ── changeConfiguration ──> C_old,new ── leaveJoint ──> C_new
  *
- * A change that leaves the voters as they are needs no joint configuration.
+ * A change that affects only learners needs no joint configuration, and yields C_new directly.
  */
 import { type Configuration, createConfiguration } from '../configuration.js';
 import type { NodeId } from '../message.js';
 
-/** One step of a change. A new voter takes two: `add-learner`, and `promote`. */
+/**
+ * One step of a membership change. Adding a voter takes two steps: `add-learner`, then `promote`.
+ */
 export interface MemberChange {
-  /** `promote` makes a learner a voter, and `demote` a voter a learner. `remove` takes either. */
+  /**
+   * The operation to perform. `promote` turns a learner into a voter, and `demote` turns a voter
+   * into a learner. `remove` accepts either.
+   */
   readonly kind: 'add-learner' | 'promote' | 'demote' | 'remove';
-  /** The node that the step is about. */
+  /** The node that the step applies to. */
   readonly id: NodeId;
 }
 
-/** Why a list of steps cannot be applied to a configuration. */
+/** A rejected membership change, with the reason. */
 export interface ChangeRefusal {
-  /** Nothing has changed. */
+  /** Always false. The configuration is unchanged. */
   readonly accepted: false;
   /**
-   * Why it was refused.
-   * - `invalid-change`: it is not a list, or a step has no known kind or no id.
-   * - `change-in-progress`: the last change is not complete.
-   * - `already-member`, `unknown-node`, `already-voter`, `already-learner`: a step does not fit
-   *   what its node is after the steps before it.
-   * - `no-voters`: no voter would be left.
-   * - `no-change`: every node would be what it is now.
+   * Why the change was rejected.
+   * - `invalid-change`: the change is not an array, or a step has an unknown kind or no id.
+   * - `change-in-progress`: the previous change is not complete.
+   * - `already-member`, `unknown-node`, `already-voter`, `already-learner`: a step is not valid for
+   *   its node, given the steps before it.
+   * - `no-voters`: the change would leave no voters.
+   * - `no-change`: the resulting configuration would be the same as the current one.
    */
   readonly reason:
     | 'invalid-change'
@@ -38,11 +45,11 @@ export interface ChangeRefusal {
     | 'already-learner'
     | 'no-voters'
     | 'no-change';
-  /** The node of the step that does not fit. */
+  /** The node of the invalid step, if a particular step caused the rejection. */
   readonly id?: NodeId;
 }
 
-/** The answer of `changeConfiguration`. */
+/** The result of `changeConfiguration`: the next configuration, or a rejection. */
 export type ChangeResult =
   | { readonly accepted: true; readonly configuration: Configuration }
   | ChangeRefusal;
@@ -52,8 +59,9 @@ type Members = Map<NodeId, 'voter' | 'learner'>;
 const kinds: readonly unknown[] = ['add-learner', 'promote', 'demote', 'remove'];
 
 /**
- * Applies the steps in order, as one change. The result is joint if the voters differ, and
- * `leaveJoint` tells what it ends in. Only that end must have a voter.
+ * Applies the steps in order, as one change, and returns the next configuration. If the voters
+ * change, the result is a joint configuration, and `leaveJoint` returns the final one. The final
+ * configuration must have a voter, but the intermediate steps need not.
  */
 export function changeConfiguration(
   configuration: Configuration,
@@ -88,12 +96,15 @@ export function changeConfiguration(
   return { accepted: true, configuration: joint };
 }
 
-/** The configuration that a joint one ends in. Any other stays as it is. */
+/**
+ * Returns the final configuration that follows a joint one. For a configuration that is not joint,
+ * it returns an equal one.
+ */
 export function leaveJoint({ voters, learners, demoted = [] }: Configuration): Configuration {
   return { voters, learners: [...learners, ...demoted] };
 }
 
-/** Does one step, or says why it does not fit. */
+/** Applies one step to `members`. Returns the reason if the step is invalid. */
 function applyStep(
   members: Members,
   { kind, id }: MemberChange,

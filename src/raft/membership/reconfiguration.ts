@@ -1,11 +1,15 @@
 /**
- * Reconfiguration, the leader's half: begins a change of members, and takes it to its end.
+ * The leader's side of a Raft membership change: starts the change and drives it to completion,
+ * using joint consensus (dissertation 4.3).
  *
- *     proposeChange ─> C_old,new ─ committed ─> C_new ─ committed ─> drops the removed peers,
- *                                                                    hands over if it is no voter
+ * 1. `proposeChange` appends C_old,new. If only learners change, it appends C_new directly.
+ * 2. Once C_old,new is committed, the leader appends C_new.
+ * 3. Once C_new is committed, the leader stops replicating to the removed peers.
+ * 4. If the leader is not a voter in C_new, it transfers leadership and steps down.
  *
- * The steps after the first are made while a `Ready` is gathered. So the leader counts nothing with
- * C_new alone before the caller is told of it.
+ * `advanceChange` performs steps 2 to 4 while a `Ready` (the batch of work that the core returns to
+ * its caller) is being built. The leader therefore never counts a quorum with C_new alone before
+ * the caller has been notified of C_new.
  */
 import { type Configuration, isMember, isVoter, membersOf } from '../configuration.js';
 import { append, lastIndex } from '../log.js';
@@ -21,13 +25,16 @@ import type { LeaderState, RaftState } from '../state.js';
 import { adoptConfiguration } from './adoption.js';
 import { changeConfiguration, leaveJoint, type MemberChange } from './change.js';
 
-/** The condition of a change. */
+/** The precondition of a membership change. */
 export interface ChangeOptions {
-  /** The change is made only if `membership.index` still has this value. Default: any. */
+  /** Makes the change only if `membership.index` still has this value. Default: any. */
   readonly expectedIndex?: number;
 }
 
-/** Appends the configuration that the steps lead to. It is in force at once. */
+/**
+ * Starts a membership change by appending the next configuration, which takes effect on the leader
+ * immediately. Returns a rejection if the change is invalid or cannot start now.
+ */
 export function proposeChange(
   state: RaftState,
   changes: readonly MemberChange[],
@@ -41,7 +48,8 @@ export function proposeChange(
   if (leadership.transferee !== undefined) {
     return { accepted: false, reason: 'transferring', leaderId: leadership.transferee };
   }
-  // Until then, a change of an earlier leader that is not in this log may still win.
+  // Until this leader commits an entry of its own term, an earlier leader's change that is missing
+  // from this log could still prevail.
   if (state.commitIndex < leadership.termStartIndex) {
     return { accepted: false, reason: 'no-commit-in-term' };
   }
@@ -55,23 +63,24 @@ export function proposeChange(
   return { accepted: true, index: state.membership.index, term: state.currentTerm };
 }
 
-/** True when the change under way can make its next step. */
+/** Whether the membership change in progress is ready for its next step, `advanceChange`. */
 export function isChangeDue(state: RaftState, leadership: LeaderState): boolean {
   if (!leadership.isChanging) return false;
   const { commitIndex, membership, configuration, log } = state;
   if (commitIndex < Math.max(membership.index, leadership.termStartIndex)) return false;
   const isTransferring = leadership.transferee !== undefined;
   if (leadership.isLeaving) return commitIndex === lastIndex(log) || !isTransferring;
-  // One more entry would leave the successor behind, and might take its vote away.
+  // Do not append C_new during a leadership transfer. The extra entry would put the target behind
+  // again, and might remove it from the voters.
   return configuration.outgoing === undefined || !isTransferring;
 }
 
-/** Makes the step that is due. */
+/** Performs the next step of the membership change. Call this only if `isChangeDue` is true. */
 export function advanceChange(state: RaftState, leadership: LeaderState): void {
   const { configuration, id } = state;
   if (configuration.outgoing !== undefined) {
     appendConfiguration(state, leadership, leaveJoint(configuration));
-    // A question may have waited for outgoing voters only.
+    // The pending ReadIndex request may have been waiting only for outgoing voters.
     confirmReads(state);
   } else if (leadership.isLeaving) {
     handOver(state, leadership);
@@ -83,9 +92,9 @@ export function advanceChange(state: RaftState, leadership: LeaderState): void {
 }
 
 /**
- * True when the peer answers, and has what was committed up to two heartbeats ago. As a voter it
- * would then hold no commit up for long (dissertation 4.2.1). To demand the newest commit would
- * keep every learner out under steady load.
+ * Whether the peer is responsive and has the entries that were committed as of two heartbeats ago.
+ * As a voter, such a peer would not delay commits for long (dissertation 4.2.1). Requiring the
+ * latest commit index instead would keep every learner from qualifying under steady load.
  */
 export function isCaughtUp({ leadership, timers, options }: RaftState, id: NodeId): boolean {
   const peer = leadership?.progress.get(id);
@@ -96,6 +105,7 @@ export function isCaughtUp({ leadership, timers, options }: RaftState, id: NodeI
   );
 }
 
+/** Appends a configuration entry, switches to it, and starts replicating to any new members. */
 function appendConfiguration(
   state: RaftState,
   leadership: LeaderState,
@@ -115,20 +125,24 @@ function appendConfiguration(
   endQuiescence(state);
 }
 
-/** Removed peers have got the log until now. A last append tells them of the commit. */
+/**
+ * Stops replicating to the peers whose removal is now committed. A final AppendEntries lets them
+ * know about that commit.
+ */
 function dropRemovedPeers(state: RaftState, { progress }: LeaderState): void {
   for (const peer of progress.values()) {
     if (isMember(state.configuration, peer.id)) continue;
     if (peer.state === 'replicate' && peer.nextIndex > state.log.baseIndex) sendAppend(state, peer);
     progress.delete(peer.id);
   }
-  // They no longer hold `replicatedByAll` back.
+  // The removed peers no longer hold back `replicatedByAll`.
   advanceCommit(state);
 }
 
 /**
- * Refuses proposals as in a transfer, and first commits those that it has accepted: a removed node
- * would never learn what became of them. That takes electionTicksMin at most.
+ * Starts the departure of a leader that is no longer a voter. As in a leadership transfer, it
+ * rejects new proposals. It first commits the ones that it has accepted, because a removed node
+ * would never learn their outcome. It waits at most `electionTicksMin` for that.
  */
 function beginLeaving(state: RaftState, leadership: LeaderState): void {
   leadership.isLeaving = true;
@@ -137,6 +151,7 @@ function beginLeaving(state: RaftState, leadership: LeaderState): void {
   if (isChangeDue(state, leadership)) handOver(state, leadership);
 }
 
+/** Sends all peers the final commit index, tells a successor to campaign, and steps down. */
 function handOver(state: RaftState, leadership: LeaderState): void {
   for (const peer of leadership.progress.values()) sendHeartbeat(state, peer);
   const successor = successorOf(state, leadership);
@@ -144,7 +159,7 @@ function handOver(state: RaftState, leadership: LeaderState): void {
   becomeFollower(state, state.currentTerm);
 }
 
-/** The voter with the longest log. Among equals, the one that was chosen before stays. */
+/** Chooses the voter with the highest `matchIndex`. In a tie, the current transfer target wins. */
 function successorOf({ configuration }: RaftState, leadership: LeaderState): Progress | undefined {
   let best: Progress | undefined;
   for (const peer of leadership.progress.values()) {

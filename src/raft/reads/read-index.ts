@@ -1,16 +1,24 @@
 /**
- * ReadIndex (dissertation 6.4): linearizable reads without a log entry.
+ * The Raft core's ReadIndex protocol (dissertation 6.4), which provides linearizable reads without
+ * writing to the log. For each read, it finds an index that the node must apply before serving the
+ * read.
  *
- * Reads wait in a queue, and one question at a time asks for all that wait. A leader asks the other
- * voters whether they still follow it: its heartbeats carry the number of the question, and answers
- * echo it. Any other node asks the leader, which puts the question into its own queue.
+ * Reads wait in a queue and are confirmed in batches, with one request in flight at a time:
  *
- *     numbers     1     2     3          4     5     6
- *                 read  read  question   read  read  question
+ * - A leader records its commit index, then checks that it is still the leader. Its heartbeats
+ *   carry the request's id, and the reads are confirmed once a quorum has echoed that id.
+ * - Any other node sends the request to the leader, which queues it like a read of its own.
  *
- * Both draw their numbers from one sequence, so the answer to question 3 ends reads 1 and 2. A read
- * that comes while a question is under way waits for the next: a heartbeat that left before the
- * read proves nothing about it.
+ * Reads and requests take their ids from the same sequence, so a request covers exactly the reads
+ * with lower ids:
+ *
+ *     id      1     2     3         4     5     6
+ *             read  read  request   read  read  request
+ *
+ * Here, the response to request 3 completes reads 1 and 2. Reads 4 and 5 arrived while it was in
+ * flight, and must wait for request 6: a heartbeat sent before a read began does not prove that the
+ * leader was still current at the time of that read. The outcomes reach the caller in `Ready.reads`
+ * and `Ready.readsAborted`.
  */
 import { votersOf } from '../configuration.js';
 import type { MessageOf, NodeId } from '../message.js';
@@ -20,7 +28,7 @@ import type { ReadIndexResult } from '../ready.js';
 import { sendHeartbeat } from '../replication.js';
 import { advanceCommitTo, type RaftState } from '../state.js';
 
-/** Registers a read of this node's own client. */
+/** Queues a read for a local client and returns its id. `askForReads` sends the request later. */
 export function askReadIndex(state: RaftState): ReadIndexResult {
   const { reads, options, leaderId } = state;
   if (leaderId === undefined) return { accepted: false, reason: 'no-leader' };
@@ -30,10 +38,13 @@ export function askReadIndex(state: RaftState): ReadIndexResult {
   return { accepted: true, readId };
 }
 
-/** A follower asks for its reads. */
+/**
+ * Handles a follower's ReadIndex request: queues it on a leader with capacity, or else rejects it.
+ */
 export function handleReadIndex(state: RaftState, { from, readId }: MessageOf<'read-index'>): void {
   const { reads, options, leadership } = state;
-  // What a follower still wants of an older request, its newer one asks for as well.
+  // A follower's new request also covers the reads of its earlier one. Drop the earlier request,
+  // unless the leader's pending request is already confirming it.
   const older = reads.waiting.findIndex(
     (read) => read.from === from && read.since > reads.pendingReadId,
   );
@@ -45,20 +56,23 @@ export function handleReadIndex(state: RaftState, { from, readId }: MessageOf<'r
   }
 }
 
-/** Tells an asker that nothing will come of its request here. */
+/** Rejects another node's ReadIndex request. */
 export function refuseRead(state: RaftState, read: Asked): void {
   answer(state, read, undefined);
 }
 
-/** True when a question should be asked now. */
+/** Whether reads are waiting and a new ReadIndex request can be sent for them now. */
 export function isReadRequestDue({ reads, leadership, leaderId, commitIndex }: RaftState): boolean {
   if (reads.pendingReadId > 0 || reads.waiting.length === 0) return false;
-  // §8: before an entry of its own term is committed a leader does not know what is committed.
+  // §8: a leader's commit index may be stale until it has committed an entry of its own term.
   if (leadership !== undefined) return commitIndex >= leadership.termStartIndex;
   return leaderId !== undefined;
 }
 
-/** Asks for all reads that wait, if a question is due. */
+/**
+ * Sends one request on behalf of all waiting reads, if one is due. A leader sends heartbeats to the
+ * voters, and any other node sends a `read-index` message to the leader.
+ */
 export function askForReads(state: RaftState): void {
   if (!isReadRequestDue(state)) return;
   const { reads, leadership, leaderId, timers, configuration } = state;
@@ -76,7 +90,7 @@ export function askForReads(state: RaftState): void {
   }
 }
 
-/** Leader: ends the reads whose question a quorum has answered. */
+/** Leader: completes the reads covered by the newest request that a quorum has acknowledged. */
 export function confirmReads(state: RaftState): void {
   const { reads, leadership, configuration, id } = state;
   if (leadership === undefined || reads.pendingReadId === 0) return;
@@ -86,30 +100,38 @@ export function confirmReads(state: RaftState): void {
   endReads(state, answered, reads.index);
 }
 
-/** The leader answered. An answer to an older copy of the question counts for what it asked. */
+/**
+ * Follower: handles the leader's response. A response to an earlier attempt is still valid for the
+ * reads that were queued before that attempt.
+ */
 export function handleReadIndexResponse(
   state: RaftState,
   { readId, readIndex, leaderCommit, refused }: MessageOf<'read-index-response'>,
 ): void {
   if (state.leadership !== undefined) return;
-  // An earlier run may have had a higher incarnation. Its answer would end every read of this one.
+  // Ignore an id that this run has not issued. An earlier run of this node may have had a higher
+  // `incarnation`, and thus higher ids, so a response to it would complete every waiting read.
   if (readId >= state.nextReadId) return;
   endReads(state, readId, refused ? undefined : readIndex);
-  // The index of a read is committed, too. The leader may not know yet that this node has it.
+  // The read index is committed too. It can exceed `leaderCommit`, because the leader may not know
+  // yet that this node has the entry.
   advanceCommitTo(state, Math.max(leaderCommit, readIndex));
 }
 
-/** Not a leader: asks again when the answer is overdue. */
+/** Follower: gives up on a request after one heartbeat interval, so that a new one is sent. */
 export function repeatOverdue({ reads, timers, options }: RaftState): void {
   if (timers.now - reads.askedAt >= options.heartbeatTicks) reads.pendingReadId = 0;
 }
 
-/** Nobody will answer: ends everything that waits here. */
+/** Aborts all waiting reads, because this node has stepped down or lost its leader. */
 export function abortReads(state: RaftState): void {
   endReads(state, Number.POSITIVE_INFINITY, undefined);
 }
 
-/** Ends the reads that a question has asked for, with the index to read at or without any. */
+/**
+ * Completes the reads that the request `pendingReadId` covers. They are confirmed at `index`, or
+ * aborted if it is undefined.
+ */
 function endReads(state: RaftState, pendingReadId: number, index: number | undefined): void {
   const { reads, outbox } = state;
   const left = reads.waiting.findIndex(({ since }) => since > pendingReadId);
@@ -127,7 +149,7 @@ interface Asked {
   readonly from: NodeId;
 }
 
-/** Answers a follower; without an index its request is refused. */
+/** Responds to a follower's ReadIndex request. An undefined `index` rejects it. */
 function answer(state: RaftState, { readId, from }: Asked, index: number | undefined): void {
   const refused = index === undefined;
   const matchIndex = state.leadership?.progress.get(from)?.matchIndex ?? 0;

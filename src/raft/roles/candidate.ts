@@ -1,5 +1,11 @@
 /**
- * Pre-candidate and candidate: asks for votes and counts them.
+ * The candidate's side of a Raft election (§5.2): requests votes, counts them, and makes the node
+ * the leader if it wins. The voter's side is in `../election.ts`.
+ *
+ * With PreVote (dissertation 9.6), the node first becomes a pre-candidate and asks whether it would
+ * win, without incrementing its term. It starts the real election only if a quorum agrees. In the
+ * real election, the requests are sent and the node's own vote is counted only after its new term
+ * and vote are on stable storage.
  */
 import { isVoter, votersOf } from '../configuration.js';
 import { lastIndex, lastTerm } from '../log.js';
@@ -10,7 +16,10 @@ import { voteResult } from '../quorum.js';
 import type { RaftState } from '../state.js';
 import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } from './transition.js';
 
-/** Campaigns as the election timer does; a learner cannot. */
+/**
+ * Starts an election, beginning with a PreVote round if that is enabled. Does nothing on a node
+ * that may not campaign, such as a learner.
+ */
 export function campaign(state: RaftState): void {
   if (!mayCampaign(state)) return;
   if (state.options.preVote) startPreVote(state);
@@ -18,14 +27,14 @@ export function campaign(state: RaftState): void {
 }
 
 /**
- * Campaigns because the leader of this term asked for it, or has ended. There is no pre-vote, and
- * voters need not protect that leader.
+ * Starts an election to succeed a leader that has sent TimeoutNow or is known to have stopped. It
+ * skips PreVote, and voters may grant their vote even if they recently heard from that leader.
  */
 export function succeed(state: RaftState): void {
   if (isVoter(state.configuration, state.id)) startVote(state, { isTransfer: true });
 }
 
-/** Counts the own vote; called once term and vote are on stable storage. */
+/** Counts the candidate's vote for itself. Called once its term and vote are on stable storage. */
 export function recordOwnVote(state: RaftState): void {
   handleVote(state, { from: state.id, granted: true });
 }
@@ -34,7 +43,7 @@ function startPreVote(state: RaftState): void {
   becomePreCandidate(state);
   const term = state.currentTerm + 1;
   for (const to of othersOf(state)) send(state, to, { kind: 'pre-vote', ...endOf(state) }, term);
-  // The own consent to a pre-vote binds nobody, so it needs no disk.
+  // A pre-vote is not binding, so the node's own counts immediately, without a disk write.
   handlePreVote(state, { from: state.id, granted: true, term });
 }
 
@@ -49,7 +58,7 @@ function othersOf({ configuration, id }: RaftState): NodeId[] {
   return votersOf(configuration).filter((voter) => voter !== id);
 }
 
-/** The end of the log, by which voters judge (§5.4.1). */
+/** Returns the position of the last entry, which voters compare with their own logs (§5.4.1). */
 function endOf({ log }: RaftState): { lastLogIndex: number; lastLogTerm: number } {
   return { lastLogIndex: lastIndex(log), lastLogTerm: lastTerm(log) };
 }
@@ -59,7 +68,10 @@ interface Answer {
   readonly granted: boolean;
 }
 
-/** Counts the answer to a pre-vote. Only consent to the campaign that is being prepared counts. */
+/**
+ * Counts a PreVote response, and starts the real election once a quorum has granted it. A grant
+ * counts only if it is for the term that this node is about to campaign in.
+ */
 export function handlePreVote(state: RaftState, answer: Answer & { readonly term: number }): void {
   if (state.role !== 'pre-candidate') return;
   if (answer.granted && answer.term !== state.currentTerm + 1) return;
@@ -68,7 +80,9 @@ export function handlePreVote(state: RaftState, answer: Answer & { readonly term
   else if (result === 'lost') becomeFollower(state, state.currentTerm);
 }
 
-/** Counts a vote. */
+/**
+ * Counts a vote. The node becomes the leader if it has won, or a follower if it can no longer win.
+ */
 export function handleVote(state: RaftState, answer: Answer): void {
   if (state.role !== 'candidate') return;
   const result = tally(state, answer);
@@ -76,7 +90,7 @@ export function handleVote(state: RaftState, answer: Answer): void {
   else if (result === 'lost') becomeFollower(state, state.currentTerm);
 }
 
-/** Adds an answer; the first of each node stands, so a doubled one counts once. */
+/** Records a response and returns the outcome so far. Only each node's first response counts. */
 function tally(state: RaftState, { from, granted }: Answer): ReturnType<typeof voteResult> {
   if (!state.votes.has(from)) state.votes.set(from, granted);
   return voteResult(state.configuration, state.votes);

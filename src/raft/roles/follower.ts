@@ -1,5 +1,11 @@
 /**
- * Follower: obeys the leader of the term, and campaigns when none is heard.
+ * The follower role of the Raft core: accepts entries and heartbeats from the leader (§5.3), and
+ * starts an election when the election timer expires. Learners run the same code, but do not
+ * campaign.
+ *
+ * `../step.ts` has already checked the term and recognized the sender as the leader before it calls
+ * a `handle…` function here. Responses to AppendEntries are held back until the entries are
+ * durable, whereas responses to heartbeats are sent immediately.
  */
 import { assert } from '../assert.js';
 import { append, headerOf, lastIndex, lastNotAbove, termAt, truncateFrom } from '../log.js';
@@ -11,7 +17,10 @@ import { advanceCommitTo, type RaftState, verifiedThrough } from '../state.js';
 import { campaign } from './candidate.js';
 import { loseLeader, resetElectionTimer } from './transition.js';
 
-/** Time passes for a follower, a pre-candidate or a candidate. */
+/**
+ * Handles a tick on any node but the leader: campaigns if the election timeout has expired, and
+ * otherwise retries an overdue ReadIndex request.
+ */
 export function tickElection(state: RaftState): void {
   const { now, electionResetAt, electionTicks, electionNotBefore } = state.timers;
   if (now - electionResetAt < electionTicks || now < electionNotBefore) {
@@ -19,17 +28,20 @@ export function tickElection(state: RaftState): void {
   } else if (mayCampaign(state)) {
     campaign(state);
   } else {
-    // A learner does not campaign, but it knows that nobody leads it.
+    // A node that may not campaign, such as a learner, still records that it has lost its leader.
     resetElectionTimer(state);
     loseLeader(state);
   }
 }
 
-/** Stores the entries of the leader behind the index where the logs are equal (§5.3). */
+/**
+ * Handles an AppendEntries from the current leader (§5.3). If the logs match at `prevLogIndex`,
+ * appends the entries, advances the commit index and acknowledges. Otherwise rejects the message.
+ */
 export function handleAppendEntries(state: RaftState, message: MessageOf<'append-entries'>): void {
   const { log } = state;
   const { prevLogIndex, entries } = message;
-  // Before the base everything is committed and so the same everywhere (Leader Completeness).
+  // Compacted entries are committed, so they are known to match the leader's (Leader Completeness).
   const isVerified =
     prevLogIndex < log.baseIndex || termAt(log, prevLogIndex) === message.prevLogTerm;
   if (!isVerified) {
@@ -42,12 +54,15 @@ export function handleAppendEntries(state: RaftState, message: MessageOf<'append
   state.verifiedIndex = Math.max(verifiedThrough(state), last);
   learnReplicatedByAll(state, message.replicatedByAll);
   advanceCommitTo(state, message.leaderCommit);
-  // Never the length of the log: a tail that this message does not cover may be wrong.
+  // Do not acknowledge the whole log: entries beyond this message may differ from the leader's.
   const matchIndex = Math.max(last, state.commitIndex);
   acknowledge(state, message.from, { matchIndex, prevLogIndex });
 }
 
-/** Appends what is new. Own entries go only from the first real conflict on (§5.3). */
+/**
+ * Appends the entries that the log lacks. Existing entries are removed only from the first actual
+ * conflict on (§5.3), so a delayed or duplicated message never shortens the log.
+ */
 function appendMissing(
   state: RaftState,
   { prevLogIndex, entries }: MessageOf<'append-entries'>,
@@ -68,14 +83,14 @@ function appendMissing(
   }
 }
 
-/** Refuses an append, and names the index where the logs may be equal. */
+/** Rejects an AppendEntries, with a hint at the last index where the logs may match. */
 export function refuseAppend(
   state: RaftState,
   { from, prevLogIndex, prevLogTerm }: MessageOf<'append-entries'>,
 ): void {
   const { log, commitIndex } = state;
   const hint = lastNotAbove(log, { index: prevLogIndex, term: prevLogTerm });
-  // What is committed is the same at the leader: no need to look further back.
+  // Committed entries match the leader's, so the leader need not search below the commit index.
   const conflictIndex = Math.max(hint.index, commitIndex);
   sendAfterDurable(state, from, {
     kind: 'append-entries-response',
@@ -88,7 +103,10 @@ export function refuseAppend(
   });
 }
 
-/** Learns from the leader what is committed, and answers that this node is alive. */
+/**
+ * Handles a heartbeat from the current leader: advances the commit index, records whether the
+ * leader is going idle (`../quiescence.ts`), and responds.
+ */
 export function handleHeartbeat(state: RaftState, message: MessageOf<'heartbeat'>): void {
   learnReplicatedByAll(state, message.replicatedByAll);
   state.timers.isLeaderQuiescent = message.isResting === true;
@@ -96,6 +114,7 @@ export function handleHeartbeat(state: RaftState, message: MessageOf<'heartbeat'
   answerHeartbeat(state, message);
 }
 
+/** Echoes a heartbeat's `readId` and `sentAt`, which confirm the leader's reads and lease. */
 export function answerHeartbeat(
   state: RaftState,
   { from, readId, sentAt }: MessageOf<'heartbeat'>,

@@ -1,6 +1,10 @@
 /**
- * Leader: takes proposals, replicates, confirms reads, hands over, and resigns when its quorum is
- * gone.
+ * The leader role of the Raft core: accepts proposals, sends periodic heartbeats and handles their
+ * responses, starts leadership transfers (dissertation 3.10), and steps down when it loses contact
+ * with a quorum (CheckQuorum).
+ *
+ * A proposal is only appended to the leader's log here. `../replication.ts` sends the entries and
+ * advances the commit index.
  */
 import { isMember, isVoter } from '../configuration.js';
 import { append, bytesBetween, lastIndex } from '../log.js';
@@ -14,11 +18,16 @@ import { scheduleRetry } from '../retransmission.js';
 import { type LeaderState, type RaftState, recordPeerContact } from '../state.js';
 import { becomeFollower } from './transition.js';
 
-/** Time passes for a leader. */
+/**
+ * Handles a tick on the leader. Steps down if it has lost its quorum, abandons a leadership
+ * transfer that has timed out, and sends heartbeats when they are due. A follower also gets a
+ * heartbeat early if it has not been sent the latest commit index, or to announce that the idle
+ * leader is going quiescent (`../quiescence.ts`).
+ */
 export function tickLeader(state: RaftState, leadership: LeaderState): void {
   const { timers, options } = state;
   if (options.checkQuorum && !hasRecentQuorumContact(state, leadership)) {
-    // Dissertation 6.2: clients of a leader without quorum would wait for nothing.
+    // Dissertation 6.2: a leader without a quorum steps down, so that clients do not wait in vain.
     becomeFollower(state, state.currentTerm);
     return;
   }
@@ -40,7 +49,10 @@ export function tickLeader(state: RaftState, leadership: LeaderState): void {
   }
 }
 
-/** Appends a command to the log of this leader. */
+/**
+ * Appends a command to the leader's log. Returns a rejection if this node is not the leader, is
+ * transferring leadership, or has too many uncommitted bytes.
+ */
 export function propose(state: RaftState, payload: Uint8Array): ProposeResult {
   const { leadership, leaderId, log, options, currentTerm } = state;
   if (leadership === undefined) {
@@ -52,7 +64,8 @@ export function propose(state: RaftState, payload: Uint8Array): ProposeResult {
     return { accepted: false, reason: 'transferring', leaderId: transferee };
   }
   const byteLength = payload.length;
-  // With nothing uncommitted any size is accepted: what is above the limit would never fit.
+  // If nothing is uncommitted, accept a proposal of any size. Otherwise one that is larger than the
+  // limit could never succeed.
   const held = uncommittedBytes(state, leadership);
   if (held > 0 && byteLength > 0 && held + byteLength > options.uncommittedBytesMax) {
     return { accepted: false, reason: 'uncommitted-limit', leaderId: state.id };
@@ -62,7 +75,10 @@ export function propose(state: RaftState, payload: Uint8Array): ProposeResult {
   return { accepted: true, index, term: currentTerm };
 }
 
-/** Hands the leadership over once the target has everything; gives up after electionTicksMin. */
+/**
+ * Starts a leadership transfer. The target is sent TimeoutNow once it has the leader's whole log.
+ * `tickLeader` abandons the transfer after `electionTicksMin`.
+ */
 export function transferLeadership(state: RaftState, to: NodeId): TransferResult {
   const { leadership, leaderId, configuration, timers } = state;
   if (leadership === undefined) {
@@ -72,7 +88,8 @@ export function transferLeadership(state: RaftState, to: NodeId): TransferResult
   if (to === state.id) return { accepted: false, reason: 'already-leader', leaderId: state.id };
   if (!isMember(configuration, to)) return { accepted: false, reason: 'unknown-node' };
   if (!isVoter(configuration, to)) return { accepted: false, reason: 'learner' };
-  // Asking again for the same target must not extend the time in which proposals are refused.
+  // Repeating the request for the same target must not extend the time in which proposals are
+  // rejected.
   if (leadership.transferee === to) return { accepted: true };
   leadership.transferee = to;
   endQuiescence(state);
@@ -86,7 +103,7 @@ export function transferLeadership(state: RaftState, to: NodeId): TransferResult
   return { accepted: true };
 }
 
-/** Payload bytes of the entries that this leader appended and could not commit yet. */
+/** Sums the payload bytes of the uncommitted entries that this leader appended in its term. */
 function uncommittedBytes(
   { log, commitIndex }: RaftState,
   { termStartIndex }: LeaderState,
@@ -94,7 +111,10 @@ function uncommittedBytes(
   return bytesBetween(log, Math.max(commitIndex, termStartIndex), lastIndex(log));
 }
 
-/** A peer has answered a heartbeat: it lives, and confirms what the heartbeat asked. */
+/**
+ * Handles a heartbeat response, which shows that the peer is reachable and still follows this
+ * leader. It counts toward the read lease and toward the pending ReadIndex request.
+ */
 export function handleHeartbeatResponse(
   state: RaftState,
   message: MessageOf<'heartbeat-response'>,
@@ -107,7 +127,7 @@ export function handleHeartbeatResponse(
   confirmReads(state);
 }
 
-/** True when a quorum was heard within the shortest election timeout (CheckQuorum). */
+/** Whether a quorum has responded within the minimum election timeout (CheckQuorum). */
 export function hasRecentQuorumContact(
   { id, configuration, timers, options }: RaftState,
   leadership: LeaderState,

@@ -1,11 +1,15 @@
 /**
- * Transitions between the roles, and the only place where term, role and leader change.
+ * The transitions between a Raft node's roles. This is the only file that changes the node's term,
+ * role or known leader. Each function also resets the state that belongs to the old role or term.
+ * The handlers in the other files decide when a transition happens.
  *
- *                 timeout                majority would           majority votes
- *     follower ────────────> pre-candidate ────────────> candidate ────────────> leader
- *        ^                        │                          │                     │
- *        └────────────────────────┴──────────────────────────┴─────────────────────┘
- *            a leader is heard, a higher term is seen, a majority refuses, the quorum is lost
+ *               election timeout          quorum of pre-votes       quorum of votes
+ *     follower ─────────────────> pre-candidate ─────────> candidate ─────────────> leader
+ *        ^                              │                      │                      │
+ *        └──────────────────────────────┴──────────────────────┴──────────────────────┘
+ *         hears from a leader, sees a higher term, loses the election, or loses its quorum
+ *
+ * A node skips the pre-candidate role if PreVote is disabled, and in a leadership transfer.
  */
 import { assert } from '../assert.js';
 import { isVoter, membersOf } from '../configuration.js';
@@ -18,7 +22,8 @@ import type { RaftState } from '../state.js';
 const noPayload = new Uint8Array(0);
 
 /**
- * Follows in the given term, under the given leader if one is known. The vote stays within a term.
+ * Makes the node a follower in `term`, with `leaderId` as its leader if one is known. The node's
+ * vote is cleared only if the term increases.
  */
 export function becomeFollower(state: RaftState, term: number, leaderId?: NodeId): void {
   assert(term >= state.currentTerm, 'the current term never decreases');
@@ -28,13 +33,14 @@ export function becomeFollower(state: RaftState, term: number, leaderId?: NodeId
   if (state.role !== 'follower') resetElectionTimer(state);
   state.role = 'follower';
   state.votes.clear();
-  // The next leader, once it is known, is asked for the reads that wait.
+  // Forget the ReadIndex request in flight, so that the waiting reads are sent to the next leader.
   if (state.leaderId !== leaderId) state.reads.pendingReadId = 0;
   state.leaderId = leaderId;
 }
 
 /**
- * Notes a sign of life of the leader of the current term; any other role gives way to it (§5.2).
+ * Records a message from the current term's leader, and resets the election timer. A candidate or
+ * pre-candidate becomes a follower (§5.2).
  */
 export function followLeader(state: RaftState, leaderId: NodeId): void {
   assert(
@@ -50,7 +56,7 @@ export function followLeader(state: RaftState, leaderId: NodeId): void {
   state.timers.isLeaderQuiescent = false;
 }
 
-/** Asks whether a campaign could be won. Neither term nor vote change (dissertation 9.6). */
+/** Enters the PreVote phase, which leaves the term and vote unchanged (dissertation 9.6). */
 export function becomePreCandidate(state: RaftState): void {
   assert(state.role !== 'leader', 'a leader does not campaign');
   loseLeader(state);
@@ -59,7 +65,7 @@ export function becomePreCandidate(state: RaftState): void {
   resetElectionTimer(state);
 }
 
-/** Starts a campaign: a new term, the own vote. The vote counts once it is durable. */
+/** Increments the term and votes for this node. The vote is counted only once it is durable. */
 export function becomeCandidate(state: RaftState): void {
   assert(state.role !== 'leader', 'a leader does not campaign');
   loseLeader(state);
@@ -71,7 +77,8 @@ export function becomeCandidate(state: RaftState): void {
 }
 
 /**
- * Leads, and opens the term with an entry of its own, which commits what earlier terms left (§8).
+ * Makes the node the leader, and appends a no-op entry. Committing the no-op also commits the
+ * entries left over from earlier terms (§8).
  */
 export function becomeLeader(state: RaftState): void {
   assert(state.role === 'candidate', 'only a candidate becomes leader');
@@ -93,7 +100,8 @@ export function becomeLeader(state: RaftState): void {
     busyAt: timers.leaseNow,
     announcedAt: undefined,
     isLeaseForfeited: false,
-    // A joint configuration that is in no entry was given by the caller, who also ends it.
+    // Continue a membership change that an earlier leader left unfinished. A joint configuration at
+    // index 0 is not in any entry: the caller supplied it, and is also responsible for ending it.
     isChanging:
       state.membership.index > 0 &&
       (configuration.outgoing !== undefined || !isVoter(configuration, id)),
@@ -105,13 +113,13 @@ export function becomeLeader(state: RaftState): void {
   append(log, { index: termStartIndex, term: currentTerm, kind: 'noop', byteLength: 0 }, noPayload);
 }
 
-/** No leader is in sight; reads that wait for one end. */
+/** Forgets the current leader, and aborts the reads that were waiting for it. */
 export function loseLeader(state: RaftState): void {
   state.leaderId = undefined;
   abortReads(state);
 }
 
-/** Starts the election timer afresh with a new random timeout (§5.2). */
+/** Restarts the election timer with a new random timeout (§5.2). */
 export function resetElectionTimer({ timers, options }: RaftState): void {
   timers.electionResetAt = timers.now;
   timers.electionNotBefore = 0;
@@ -123,7 +131,7 @@ export function resetElectionTimer({ timers, options }: RaftState): void {
 
 function raiseTerm(state: RaftState, term: number): void {
   state.currentTerm = term;
-  // A vote belongs to its term: only a new term clears it.
+  // A vote is valid for one term, and only a new term clears it.
   state.votedFor = undefined;
   state.verifiedIndex = state.commitIndex;
 }
