@@ -1,4 +1,7 @@
-/** Tells the address of a server from the path of a directory. */
+/**
+ * Decides whether a string that names a store is a server address (such as etcd's) or the path of a
+ * data directory. `openStore` and the CLI accept both in the same argument.
+ */
 import { existsSync } from 'node:fs';
 
 const forms = [
@@ -6,13 +9,17 @@ const forms = [
   /^\s*\d+(?:\.\d+){3}\b/,
   /^\s*(?:(?:localhost|undefined|null)\s*)?$/i,
 ];
-/** Such as `::1` or `h:2379`. Release 0.3.0 made directories of these, which must still open. */
+/**
+ * Matches short addresses such as `::1` or `h:2379`. Release 0.3.0 treated these as directory
+ * names, so such a string is still a path if it exists on disk.
+ */
 const shortHost = /^\s*[\w.,@:-]*:\d+\s*$/;
 
 /**
- * True for a URL, a host with a port, an IP address, and the text of an empty variable. A malformed
- * address counts too, so that it is refused and does not become a directory. A Windows drive has
- * only one letter, so it is a path.
+ * Returns true for a URL, a host with a port, an IP address, `localhost`, and the text that an
+ * unset variable produces (empty, `undefined` or `null`). A malformed address also counts, so that
+ * it is rejected instead of being created as a directory. A Windows drive has only one letter
+ * before its colon, so it counts as a path.
  */
 export function isAddress(target: string): boolean {
   return forms.some((form) => form.test(target)) || (shortHost.test(target) && !existsSync(target));

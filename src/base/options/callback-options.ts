@@ -1,4 +1,8 @@
-/** Options of a function that programs also pass as a callback, where it receives other values. */
+/**
+ * Option validation for API functions that applications also pass directly as callbacks, for
+ * example to `map`, `then` or an event emitter. Such a function receives unrelated values in place
+ * of its options. It must ignore those, but still report misspelt options.
+ */
 import { isRecord } from './fields.js';
 import { checkOption, group, type OptionTable } from './options.js';
 

@@ -1,25 +1,30 @@
 /**
- * Tells an object with named fields from one that only seems to have none.
+ * Decides whether a value can be read as a record of named fields, such as an options object or a
+ * key range.
  *
- * An id, a `URL`, a `Map` and a promise have no enumerable properties. Read as `{}`, they would
- * stand for all defaults, or for all keys. Nothing here uses `instanceof`, which fails for objects
- * of another realm, such as Jest's.
+ * An id object, a `URL`, a `Map` or a promise has no enumerable properties. If one is passed by
+ * mistake and read as `{}`, it would silently mean "all defaults" or "all keys", so validation must
+ * recognize it. Nothing here uses `instanceof`, which fails for objects from another realm, such as
+ * Jest's.
  */
 import { isNativeError } from 'node:util/types';
 
-/** A literal, or an object without a prototype. It inherits no fields. */
+/** Whether `given` is an object literal or has no prototype, and so inherits no fields. */
 export function isPlain(given: object): boolean {
   const prototype = Object.getPrototypeOf(given);
   if (isRoot(prototype)) return true;
-  // Parsers of query strings put an empty object in between.
+  // Query string parsers insert an empty object into the prototype chain.
   return Reflect.ownKeys(prototype).length === 0 && isPlain(prototype);
 }
 
-/** Whether it can be read as an object with some of these fields, or with none. */
+/**
+ * Whether `given` can be read as a record, possibly an empty one. `names` lists the expected
+ * fields, which may be inherited. Iterables, promises and errors are not records.
+ */
 export function isRecord(given: unknown, names: readonly string[] = []): given is object {
   if (typeof given !== 'object' || given === null) return false;
   if (isPlain(given)) return true;
-  // The `size` of a set and the `name` of an error are no options.
+  // The `size` of a set or the `name` of an error must not be mistaken for an option.
   if (Symbol.iterator in given || 'then' in given || isNativeError(given)) return false;
   if (Object.keys(given).length > 0 || names.some((name) => name in given)) return true;
   return !isValueObject(given) && fieldNames(given).length === 0;
@@ -27,12 +32,18 @@ export function isRecord(given: unknown, names: readonly string[] = []): given i
 
 const conversions = ['toString', 'valueOf', 'toJSON', Symbol.toPrimitive, Symbol.toStringTag];
 
-/** Whether it stands for one thing, as an id or a date does. */
+/**
+ * Whether an object represents a single value, like an id or a date. Such objects define a
+ * conversion such as `toString` or `toJSON`.
+ */
 export function isValueObject(given: object): boolean {
   return chainOf(given).some((level) => conversions.some((name) => Object.hasOwn(level, name)));
 }
 
-/** Its properties and getters, also inherited ones, but no methods. */
+/**
+ * Returns the names of an object's properties and getters, including inherited ones but not
+ * methods.
+ */
 export function fieldNames(given: object): string[] {
   return chainOf(given).flatMap((level) => {
     const properties = Object.entries(Object.getOwnPropertyDescriptors(level));
@@ -40,7 +51,7 @@ export function fieldNames(given: object): string[] {
   });
 }
 
-/** As `{ ...given }`, but these fields are kept even if they are inherited. */
+/** Like `{ ...given }`, but also copies the fields in `names` if they are inherited. */
 export function copyFields(given: object, names: readonly string[]): Record<string, unknown> {
   const copy: Record<string, unknown> = { ...given };
   for (const name of names) {
@@ -49,7 +60,7 @@ export function copyFields(given: object, names: readonly string[]): Record<stri
   return copy;
 }
 
-/** The object and its prototypes, without `Object.prototype`. */
+/** Returns the object and its prototype chain, excluding `Object.prototype`. */
 function chainOf(given: object): object[] {
   const prototype = Object.getPrototypeOf(given);
   return isRoot(prototype) ? [given] : [given, ...chainOf(prototype)];

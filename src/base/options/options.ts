@@ -1,12 +1,16 @@
 /**
- * What an option is: its range, its default, and what a refusal says, in one value.
+ * balsa's validation library for API options, function arguments and command-line arguments.
+ *
+ * An `Option` is a small schema: it holds the check for a value, its default, and a description for
+ * error messages. This file provides constructors for common types, combinators (`group`, `listOf`,
+ * `optional`), and `checkOption` and `checkOptions`, which apply them.
  *
  *     const size = whole({ min: 1, max: 9, default: 3 });
  *     checkOption(size, 'size', undefined); // 3
  *     checkOption(size, 'size', 10); // throws: size is 10; expected a whole number from 1 to 9
  *
- * Options of programs, arguments of functions and words of the command line are all checked this
- * way. Whatever a caller hands in, the error is a `RaftError`: no value can break the check.
+ * A failed check always throws a `RaftError`, whatever the caller passes. Even a getter or proxy
+ * that throws cannot break the check.
  */
 import { isStringObject } from 'node:util/types';
 import { RaftError } from '../errors.js';
@@ -14,41 +18,57 @@ import { inspectText } from '../print/inspect-text.js';
 import { copyFields, isRecord } from './fields.js';
 
 export interface Option<T> {
-  /** What a refusal says after 'expected'. */
+  /** Describes the valid values. It follows the word 'expected' in error messages. */
   readonly expected: string;
-  /** Holds when nothing is given. An option without a default has to be given. */
+  /** The value to use when none is given. An option without a default is required. */
   readonly default?: T;
-  /** What the reference says in place of a default that differs between machines or runs. */
+  /**
+   * Describes the default in the reference docs when its value differs between machines or runs.
+   */
   readonly defaultInWords?: string;
-  /** `null` does not stand for the default, because its author may mean something else. */
+  /**
+   * If true, `null` does not select the default, because the caller may mean something else by it.
+   */
   readonly refusesNull?: boolean;
-  /** The options that it consists of, if it is a `group`. The reference lists them. */
+  /** The nested options, if this is a `group`. The reference docs list them. */
   readonly table?: object | undefined;
-  /** The same for each kind, if it has `variants`. */
+  /** The nested options for each kind, if this option was created by `variants`. */
   readonly tables?: Readonly<Record<string, object>>;
-  /** The value to go on with, or `undefined` to refuse it; `name` is for the names of its parts. */
+  /**
+   * Returns the validated value, or `undefined` to reject it. `name` is the prefix for the names of
+   * nested options in error messages.
+   */
   readonly accept: (value: unknown, name: string) => T | undefined;
 }
 
-/** The options of one thing by name. One that depends on others is a function of those above it. */
+/**
+ * The schema of an options object, by option name. An option that depends on others is a function
+ * of the already validated options listed before it.
+ */
 export type OptionTable<T> = {
   readonly [Name in keyof T]-?: OptionEntry<T, T[Name]>;
 };
 
 type OptionEntry<T, Value> = Option<Value> | ((above: T) => Option<Value>);
 
-/** Both ends are included. */
+/** The inclusive range and the default of a numeric option. */
 export interface Range {
   readonly min: number;
-  /** Default: no end. */
+  /** Default: no upper limit. */
   readonly max?: number;
   readonly default?: number;
   readonly defaultInWords?: string;
-  /** What the range is for, where that is not plain: 'fewer do not survive their leader'. */
+  /**
+   * The reason for the range if it is not obvious, appended to the error message: 'fewer do not
+   * survive their leader'.
+   */
   readonly why?: string;
 }
 
-/** Gives the option's value, or its default. Throws `RAFT_INVALID_OPTION`. */
+/**
+ * Validates one value and returns it, or returns the default if it is `undefined`. Throws
+ * `RAFT_INVALID_OPTION`.
+ */
 export function checkOption<T>(option: Option<T>, name: string, value: unknown): T {
   if (value === undefined && 'default' in option) return option.default as T;
   let accepted: T | undefined;
@@ -56,7 +76,7 @@ export function checkOption<T>(option: Option<T>, name: string, value: unknown):
     accepted = option.accept(value, name);
   } catch (error) {
     if (error instanceof RaftError) throw error;
-    // A getter or a proxy of the caller threw.
+    // One of the caller's getters or proxies threw.
     throw invalidOption(name, `cannot be read (${describe(error)})`, option.expected, error);
   }
   if (accepted === undefined) throw invalidValue(name, value, option.expected);
@@ -64,16 +84,17 @@ export function checkOption<T>(option: Option<T>, name: string, value: unknown):
 }
 
 /**
- * Checks all options of a thing, and fills in the defaults. A misspelt one is refused: its default
- * would hold instead. Throws `RAFT_INVALID_OPTION`.
+ * Validates an options object and fills in the defaults. Unknown keys are rejected, because a
+ * misspelt option would otherwise silently get its default. Throws `RAFT_INVALID_OPTION`.
  */
 export function checkOptions<T>(table: OptionTable<T>, given: unknown, name = ''): T {
   return checkOption(group(table), name, given);
 }
 
 /**
- * A plain copy of options, which can be spread and taken apart. The original would lose its
- * inherited fields that way. Throws `RAFT_INVALID_OPTION` if it is no object with options.
+ * Copies options into a plain object that is safe to spread and destructure. Spreading the original
+ * would lose its inherited fields. Throws `RAFT_INVALID_OPTION` if `given` is not an options
+ * object.
  */
 export function copyOptions<T extends object>(given: T, names: readonly string[]): T {
   const accept = (): T | undefined =>
@@ -81,14 +102,19 @@ export function copyOptions<T extends object>(given: T, names: readonly string[]
   return checkOption({ expected: 'an object with options', accept }, '', given);
 }
 
-/** Refuses options after the last argument. An index or a key, as `forEach` adds it, is none. */
+/**
+ * Throws if an options object is passed to a function that takes none. An extra index or key, as
+ * `forEach` passes to its callback, is ignored.
+ */
 export function refuseExtra(extra: unknown, expected: string): void {
   if (typeof extra !== 'object' || extra === null || ArrayBuffer.isView(extra)) return;
   if (isRecord(extra) && Object.keys(extra).length === 0) return;
   throw invalidValue('the second argument', extra, expected);
 }
 
-/** Options that belong together, under one name. `standard` is taken when nothing is given. */
+/**
+ * Creates an option that is an object of nested options. `standard` is used if no object is given.
+ */
 export function group<T>(table: OptionTable<T>, standard?: object): Option<T> {
   const names = Object.keys(table);
   return {
@@ -115,15 +141,19 @@ export function group<T>(table: OptionTable<T>, standard?: object): Option<T> {
 }
 
 /**
- * JSON has no `undefined`, so a configuration says `null` for a default. But `null` never switches
- * off an option that may be absent, such as a condition.
+ * Whether `null` selects an option's default. JSON has no `undefined`, so configuration files use
+ * `null` for that. However, `null` never turns off an option that may be absent, such as a write
+ * condition.
  */
 function nullIsDefault(option: Option<unknown>): boolean {
   if (option.refusesNull) return false;
   return !('default' in option) || option.default !== undefined;
 }
 
-/** An object whose `kind` says which options it has. */
+/**
+ * Creates an option for a tagged union: an object whose `kind` determines which other options it
+ * has.
+ */
 export function variants<T extends { readonly kind: string }>(
   tables: {
     readonly [Kind in T['kind']]: OptionTable<Omit<Extract<T, { readonly kind: Kind }>, 'kind'>>;
@@ -141,7 +171,10 @@ export function variants<T extends { readonly kind: string }>(
   };
 }
 
-/** Any number of values, each of which is accepted; `expected` says of what. */
+/**
+ * Creates an option for an array whose elements must each satisfy `option`. `expected` describes
+ * the elements.
+ */
 export function listOf<T>(option: Option<T>, expected: string): Option<readonly T[]> {
   return {
     expected: `a list of ${expected}`,
@@ -152,7 +185,10 @@ export function listOf<T>(option: Option<T>, expected: string): Option<readonly 
   };
 }
 
-/** A list whose parts are looked at where they are used; `expected` says of what. */
+/**
+ * Creates an option for any iterable. The elements are not validated here, but by the code that
+ * uses them. `expected` describes the elements.
+ */
 export function anyList<T>(expected: string): Option<readonly T[]> {
   return {
     expected: `a list of ${expected}`,
@@ -162,21 +198,24 @@ export function anyList<T>(expected: string): Option<readonly T[]> {
 
 export function isList(list: unknown): list is Iterable<unknown> {
   if (typeof list !== 'object' || list === null || !(Symbol.iterator in list)) return false;
-  // A text and bytes are iterable, but each is one thing.
+  // Strings and byte arrays are iterable, but each counts as a single value.
   return !isStringObject(list) && !ArrayBuffer.isView(list);
 }
 
-/** A whole number. */
+/** Creates an option for an integer within a range. */
 export function whole(range: Range): Option<number> {
   return numeric(range, 'a whole number', Number.isSafeInteger);
 }
 
-/** Any number; a `min` of `Number.MIN_VALUE` stands for more than 0. */
+/**
+ * Creates an option for any number within a range. A `min` of `Number.MIN_VALUE` means "greater
+ * than 0".
+ */
 export function decimal(range: Range): Option<number> {
   return numeric(range, 'a number', (value) => typeof value === 'number');
 }
 
-/** True or false. */
+/** Creates a boolean option with the given default. */
 export function flag(standard: boolean): Option<boolean> {
   return {
     expected: 'true or false',
@@ -185,7 +224,7 @@ export function flag(standard: boolean): Option<boolean> {
   };
 }
 
-/** One of some words. */
+/** Creates an option for one of a fixed set of strings. */
 export function oneOf<T extends string>(words: readonly T[]): Option<T> {
   return {
     expected: `one of ${words.join(', ')}`,
@@ -193,7 +232,7 @@ export function oneOf<T extends string>(words: readonly T[]): Option<T> {
   };
 }
 
-/** A text that is not empty; `expected` says what it stands for. */
+/** Creates an option for a non-empty string. `expected` describes what the string represents. */
 export function text(expected: string): Option<string> {
   return {
     expected,
@@ -201,29 +240,32 @@ export function text(expected: string): Option<string> {
   };
 }
 
-/** Something to call. */
+/** An option that accepts any function. */
 export const callback: Option<(...args: never[]) => unknown> = {
   expected: 'a function',
   accept: (value) => (typeof value === 'function' ? (value as () => unknown) : undefined),
 };
 
-/** What ends a wait early. */
+/** An option that accepts an `AbortSignal`. */
 export const abortSignal: Option<AbortSignal> = {
   expected: 'an AbortSignal',
   accept: (value) => (value instanceof AbortSignal ? value : undefined),
 };
 
-/** The same option, which need not be given. */
+/** Makes an option optional, with `undefined` as its default. */
 export function optional<T>({ expected, accept, table }: Option<T>): Option<T | undefined> {
   return { expected, accept, table, default: undefined };
 }
 
-/** The error for a value that cannot be used. */
+/** Creates a `RAFT_INVALID_OPTION` error that quotes the invalid value. */
 export function invalidValue(name: string, value: unknown, expected: string): RaftError {
   return invalidOption(name, `is ${describe(value)}`, expected);
 }
 
-/** The error for an option that cannot be used; `found` follows its name. */
+/**
+ * Creates a `RAFT_INVALID_OPTION` error. `found` describes the problem and follows the option's
+ * name in the message.
+ */
 export function invalidOption(
   name: string,
   found: string,
@@ -237,7 +279,7 @@ export function invalidOption(
   });
 }
 
-/** The error for the name of a node that is not there. */
+/** Creates the error for a node id that does not exist. */
 export function unknownNode(id: string, known: Iterable<string>): RaftError {
   const list = [...known].join(', ') || 'none';
   return new RaftError('RAFT_UNKNOWN_NODE', `there is no ${describe(id)}; there are: ${list}`, {
@@ -247,7 +289,10 @@ export function unknownNode(id: string, known: Iterable<string>): RaftError {
 
 const textLengthMax = 100;
 
-/** Any value in a few words, for a message. Never throws, whatever the value does when read. */
+/**
+ * Returns a short, one-line description of any value for an error message. Never throws, even if
+ * reading the value does.
+ */
 export function describe(value: unknown): string {
   let found: string;
   try {
@@ -284,7 +329,7 @@ function numeric(
   };
 }
 
-/** 20000 as 20,000. Not `toLocaleString`: its first call costs a process 70 ms. */
+/** Formats 20000 as 20,000. Avoids `toLocaleString`, whose first call in a process takes 70 ms. */
 function inDigits(value: number): string {
   return Number.isInteger(value) ? `${value}`.replace(/\B(?=(\d{3})+$)/g, ',') : `${value}`;
 }

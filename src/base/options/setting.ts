@@ -1,24 +1,27 @@
-/** The options of commands and of benchmarks: an `Option` with its text for `--help`. */
+/**
+ * Defines the command-line flags of CLI commands and benchmarks. A `Setting` is an `Option` (a
+ * validator with a default) plus its `--help` text.
+ */
 import type { Option } from './options.js';
 
-/** An option of a command; `valueBytes` is `--value-bytes`. */
+/** A command-line flag. The setting named `valueBytes` becomes `--value-bytes`. */
 export interface Setting<Value> extends Option<Value> {
   readonly help: string;
-  /** Whether the option can stand alone, without a value. Default: false. */
+  /** Whether the flag may be given without a value. Default: false. */
   readonly isBare?: boolean;
 }
 
-/** An option of a command, with what `--help` says of it. */
+/** Creates a command-line flag from an option and its `--help` text. */
 export function setting<Value>(help: string, option: Option<Value>): Setting<Value> {
   return { help, ...option };
 }
 
-/** The values of some settings, once they are parsed. */
+/** The type of the parsed values for a table of settings. */
 export type ValuesOf<Settings> = {
   readonly [Name in keyof Settings]: Settings[Name] extends Setting<infer Value> ? Value : never;
 };
 
-/** Whether a dot may stand between thousands, as in `600.000`. */
+/** Whether the dot in a number could be meant as a thousands separator, as in `600.000`. */
 export function hasThousandsDot(word: string): boolean {
   return /^\s*[1-9]\d*\.\d{3}\s*$/.test(word);
 }

@@ -1,9 +1,12 @@
 /**
- * The beginning of what `util.inspect` makes of a value.
+ * A length-limited `util.inspect`, for showing arbitrary user values in error messages and reports
+ * at a bounded cost.
  *
- * `inspect` cannot be stopped, and follows every path through shared parts. So a walk comes first,
- * in the same order, and counts the characters that each part takes at least. If they are too many,
- * `inspect` gets a copy that ends there. Any other value is printed itself.
+ * `inspect` cannot be interrupted, and it prints a shared object once for every path that leads to
+ * it, so a small value can produce enormous output. `inspectText` therefore first walks the value
+ * in the same order as `inspect`, adding up a lower bound for the length of each part. If the total
+ * exceeds the limit, `inspect` receives a copy that is cut off at that point. Otherwise it receives
+ * the original value.
  */
 import { type InspectOptions, inspect } from 'node:util';
 import * as types from 'node:util/types';
@@ -18,7 +21,10 @@ export interface InspectLimits
   readonly maxStringLength: number;
 }
 
-/** It calls no getter. A proxy and an object with a custom `inspect` are left to `inspect`. */
+/**
+ * Returns the first `lengthMax` characters of `util.inspect(value)`. Does not invoke getters.
+ * Proxies and objects with a custom `inspect` function are passed to `inspect` unchanged.
+ */
 export function inspectText(value: unknown, limits: InspectLimits): string {
   const { lengthMax, ...options } = limits;
   const walk = new Walk(limits);
@@ -29,28 +35,41 @@ export function inspectText(value: unknown, limits: InspectLimits): string {
 type Key = string | symbol;
 
 interface Keys {
-  /** Of the elements of an array. */
+  /** The indexes of an array's elements. */
   readonly indexes: readonly string[];
-  /** Those that `inspect` prints after the elements or entries. */
+  /** The keys that `inspect` prints after the elements or entries. */
   readonly names: readonly Key[];
 }
 
-/** `inspect` lists the keys of an object even if it only prints `[Object]`. */
+/**
+ * An object beyond the depth limit is replaced if it has more keys than this, because `inspect`
+ * enumerates the keys even when it prints only `[Object]`.
+ */
 const hiddenKeysMax = 100;
-/** Listing the keys of an array makes a string of each index. */
+/** The keys of longer arrays are not enumerated, because that creates a string for every index. */
 const listedLengthMax = 2 ** 16;
-/** `inspect` compares each line of a stack with each line of that of its cause. */
+/**
+ * The maximum number of stack lines kept for an error with a cause. `inspect` compares every line
+ * of the error's stack with every line of the cause's stack.
+ */
 const stackLinesMax = 1_000;
 
+/**
+ * Traverses a value in the order that `inspect` would, and builds a copy that ends where the length
+ * limit is reached.
+ */
 class Walk {
-  /** Whether the copy lacks something. */
+  /** Whether anything has been left out of the copy. */
   hasCut = false;
   readonly #limits: InspectLimits;
   #lengthLeft: number;
-  /** The objects around the present part, each with its copy. */
+  /** Maps each ancestor of the current value to its copy. Used to handle cycles. */
   readonly #around = new Map<object, object>();
   readonly #keys = new Map<object, Keys>();
-  /** Counts the parts that differ from their originals. */
+  /**
+   * The number of substitutions so far. If it is unchanged after visiting an object, the original
+   * can be used.
+   */
   #changes = 0;
 
   constructor(limits: InspectLimits) {
@@ -58,7 +77,9 @@ class Walk {
     this.#lengthLeft = limits.lengthMax;
   }
 
-  /** The part itself, or a copy if something within it has to go. */
+  /**
+   * Visits a value. Returns the value itself, or a copy if something inside it had to be left out.
+   */
   part(value: unknown, level: number): unknown {
     this.#lengthLeft -= 1;
     if (typeof value !== 'object' || value === null) return this.#primitive(value);
@@ -87,7 +108,7 @@ class Walk {
     return digitsMin ? this.#cut(summary('BigInt', { digitsMin })) : value;
   }
 
-  /** An object that holds no other values. */
+  /** Visits an object that contains no other values, such as a date or a typed array. */
   #leaf(value: object, level: number): unknown {
     const { depth, maxArrayLength, maxStringLength } = this.#limits;
     if (types.isRegExp(value)) this.#lengthLeft -= value.source.length;
@@ -100,7 +121,7 @@ class Walk {
     const primitive = value.valueOf();
     const shown = this.#primitive(primitive);
     if (typeof shown === 'object') return shown;
-    // `inspect` makes a key of each character.
+    // `inspect` creates a key for every character of a boxed string.
     const isLong = typeof primitive === 'string' && primitive.length > maxStringLength;
     return isLong ? this.#cut(Object(`${primitive.slice(0, maxStringLength - 1)}…`)) : value;
   }
@@ -141,7 +162,8 @@ class Walk {
       }
     }
     if (indexes === undefined || indexes.length <= count) return;
-    // `inspect` would list them again at each place that has this array. The next one ends a run.
+    // Use the copy, or `inspect` would enumerate the indexes again wherever this array occurs. The
+    // next element is set in order to end a run of holes.
     Reflect.set(this.#cut(copy), indexes[count] as string, undefined);
   }
 
@@ -174,7 +196,8 @@ class Walk {
     if (lines.length > stackLinesMax && 'cause' in error) {
       Object.defineProperty(this.#cut(copy), 'stack', { value: `${lines.join('\n')}…` });
     }
-    // The frames that it shares with its cause are left out.
+    // `inspect` omits the stack frames that an error shares with its cause, so count only the first
+    // line.
     this.#lengthLeft -= 'cause' in error ? (lines[0]?.length ?? 0) : (stack ?? message).length;
   }
 
@@ -183,7 +206,9 @@ class Walk {
     return text.length > lengthMax ? this.#cut(text.slice(0, lengthMax + 1)) : text;
   }
 
-  /** Listed once, however often the object is reached. */
+  /**
+   * Returns an object's keys. They are cached, because the same object may be reached many times.
+   */
   #keysOf(value: object): Keys {
     const keys = this.#keys.get(value) ?? keysOf(value);
     this.#keys.set(value, keys);
@@ -204,7 +229,7 @@ class Walk {
 function keysOf(value: object): Keys {
   const isShown = (key: Key): boolean => Object.prototype.propertyIsEnumerable.call(value, key);
   const own = Object.keys(value);
-  // Indexes come first.
+  // `Object.keys` returns array indexes first.
   const isIndex = (key: string): boolean => key === `${Number(key) >>> 0}` && key !== '4294967295';
   const indexes = own.splice(0, Array.isArray(value) ? own.findLastIndex(isIndex) + 1 : 0);
   const ofError = isError(value) ? ['cause', 'errors'] : [];

@@ -1,14 +1,20 @@
-/** The beginning of what `JSON.stringify` makes of a value. */
+/**
+ * A length-limited `JSON.stringify`, for showing arbitrary user values in recordings and reports.
+ * Serialization stops as soon as the limit is reached, so a huge value costs little.
+ */
 import { isBoxedPrimitive, isTypedArray } from 'node:util/types';
 import { boundedText, digitsOf, type Write } from './text-buffer.js';
 
 export interface JsonLimits {
   readonly lengthMax: number;
-  /** Prints a BigInt as a number. Default: it throws, as `JSON.stringify` does. */
+  /** Whether to print a BigInt as a number. Default: throw, as `JSON.stringify` does. */
   readonly hasBigInts?: boolean;
 }
 
-/** `undefined` for a value that JSON leaves out. Throws if the part that it prints has a cycle. */
+/**
+ * Returns the first `lengthMax` characters of a value's JSON, with an ellipsis if it is longer.
+ * Returns `undefined` for a value that JSON omits. Throws if the printed part contains a cycle.
+ */
 export function jsonText(value: unknown, limits: JsonLimits): string | undefined {
   const json = jsonOf(value, '');
   if (isLeftOut(json)) return undefined;
@@ -19,7 +25,10 @@ class JsonPrinter {
   readonly #write: Write;
   readonly #limits: JsonLimits;
   readonly #around = new Set<object>();
-  /** Of each object, once: many of its properties may print nothing. */
+  /**
+   * Caches the printable keys of each object. An object may be reached repeatedly, and many of its
+   * properties may produce no output.
+   */
   readonly #names = new Map<object, string[]>();
 
   constructor(write: Write, limits: JsonLimits) {

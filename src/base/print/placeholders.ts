@@ -1,26 +1,43 @@
-/** Objects that `util.inspect` prints in the place of others. */
+/**
+ * Builds the substitute objects that the length-limited `util.inspect` (`inspect-text.ts`) prints
+ * in place of values that are too large. A substitute looks like the original when printed, but has
+ * fewer contents.
+ */
 import * as types from 'node:util/types';
 
-/** The copy of a Map or a Set needs as many entries as the original, to show its size. */
+/**
+ * The largest Map or Set that is copied. To display the right size, a copy needs as many entries as
+ * the original, so larger ones are summarized instead.
+ */
 const copiedSizeMax = 2 ** 17;
 
-/** Their text does not come from their properties. */
+/**
+ * Tests for the kinds of objects whose printed form comes from internal state rather than
+ * properties.
+ */
 const leafKinds: readonly ((value: object) => boolean)[] = [
   ...[ArrayBuffer.isView, types.isAnyArrayBuffer, types.isBoxedPrimitive, types.isDate],
   ...[types.isRegExp, types.isPromise, types.isWeakMap, types.isWeakSet, types.isMapIterator],
   ...[types.isSetIterator, types.isModuleNamespaceObject, types.isArgumentsObject],
 ];
 
-/** A `DOMException` of Node.js 20 is no native error. */
+/**
+ * Whether a value is an error. `instanceof` is needed because in Node.js 20 a `DOMException` is not
+ * a native error.
+ */
 export function isError(value: object): value is Error {
   return types.isNativeError(value) || value instanceof Error;
 }
 
-/** An object of the same class without its parts. `undefined` for a kind that cannot be copied. */
+/**
+ * Returns an empty object of the same class, or `undefined` if this kind of object cannot be
+ * copied.
+ */
 export function emptyLike(value: object): object | undefined {
   if (leafKinds.some((isKind) => isKind(value))) return undefined;
   const copy = Object.setPrototypeOf(emptyOfKind(value), Object.getPrototypeOf(value));
-  // A getter of the class may need private fields.
+  // Copy the tag's value, because the class's getter may rely on private fields that the copy
+  // lacks.
   const tag = { value: Reflect.get(value, Symbol.toStringTag), configurable: true };
   return tag.value === undefined ? copy : Object.defineProperty(copy, Symbol.toStringTag, tag);
 }
@@ -30,13 +47,16 @@ function emptyOfKind(value: object): object {
   if (types.isSet(value)) return new Set();
   if (!Array.isArray(value)) return isError(value) ? new Error('a copy') : {};
   const array: unknown[] = [];
-  // With this length V8 changes to a hash table, where holes take no memory.
+  // This length makes V8 switch the array to a hash table, in which holes use no memory.
   array.length = 2 ** 32 - 1;
   array.length = value.length;
   return array;
 }
 
-/** Adds entries to a copy until it has the size. They come after all that is shown. */
+/**
+ * Pads a truncated Map or Set with dummy entries until it has the original `size`. The dummies come
+ * after all displayed entries.
+ */
 export function sized(copy: Map<unknown, unknown> | Set<unknown>, size: number): object {
   const isMap = types.isMap(copy);
   if (size > copiedSizeMax) return summary(isMap ? 'Map' : 'Set', { size });
@@ -47,7 +67,10 @@ export function sized(copy: Map<unknown, unknown> | Set<unknown>, size: number):
   return copy;
 }
 
-/** It is printed as `Map { size: 1000000 }`. */
+/**
+ * Creates an object that `inspect` prints with the given class name and fields, such as
+ * `Map { size: 1000000 }`.
+ */
 export function summary(name: string, fields: object): object {
   const Named = Object.defineProperty(class {}, 'name', { value: name });
   return Object.assign(new Named(), fields);

@@ -1,11 +1,20 @@
-/** The beginning of what `String` makes of a value. */
+/**
+ * A length-limited `String(value)`, for showing arbitrary user values in error messages and
+ * reports.
+ *
+ * `String` joins all elements of nested arrays, which can produce enormous output. This version
+ * does the joining itself and stops at the limit.
+ */
 import { boundedText, digitsOf } from './text-buffer.js';
 
-/** Arrays within arrays may print nothing at all, so their number has limits of its own. */
+/** Nested arrays may produce no output at all, so their number and depth need separate limits. */
 const arraysPerCharacter = 4;
 const levelsMax = 1_000;
 
-/** `String` joins all elements of nested arrays. Any other object decides its own text. */
+/**
+ * Returns the first `lengthMax` characters of `String(value)`, with an ellipsis if it is longer.
+ * Objects other than arrays are converted by their own `toString`.
+ */
 export function stringText(value: unknown, lengthMax: number): string {
   const around = new Set<unknown>();
   let arraysLeft = arraysPerCharacter * lengthMax;

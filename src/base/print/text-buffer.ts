@@ -1,12 +1,22 @@
-/** Collects a text from small pieces, and stops the code that writes it when it is long enough. */
+/**
+ * Builds a string from small pieces, and aborts the code that produces them once a length limit is
+ * exceeded. The length-limited value printers in this directory use it, along with its guard
+ * against converting huge BigInts.
+ */
 
-/** Thrown through the writer. */
+/** A sentinel that is thrown to unwind the producer when the limit is exceeded. */
 const full = Symbol('the text is long enough');
 
-/** A chain of short strings takes ten times the memory of its text, so they are joined. */
+/**
+ * Pieces are joined in groups of this size, because a rope of short strings uses ten times the
+ * memory of its text.
+ */
 const piecesMax = 4_096;
 
-/** A part that a value holds twice is printed twice, so a short value may have an endless text. */
+/**
+ * Runs `print` and returns what it wrote, truncated to `lengthMax`. `print` is aborted at the
+ * limit, because a small value with shared references can have a practically endless text.
+ */
 export function boundedText(lengthMax: number, print: (write: Write) => void): string {
   let pieces: string[] = [];
   let text = '';
@@ -25,25 +35,25 @@ export function boundedText(lengthMax: number, print: (write: Write) => void): s
 
 export type Write = (piece: string) => void;
 
-/** The first `lengthMax` characters, and an ellipsis if there are more. */
+/** Returns the first `lengthMax` characters, followed by an ellipsis if the text is longer. */
 export function shortened(text: string, lengthMax: number): string {
   return text.length <= lengthMax ? text : `${text.slice(0, lengthMax)}…`;
 }
 
-/** Up to so many digits, a BigInt takes less than a ms to convert. */
+/** A BigInt with up to this many digits converts to a string in under a millisecond. */
 const cheapDigitsMax = 10_000;
 
 /**
- * For a BigInt with more digits than can be shown, a number of digits that it exceeds. Even its
- * first digit would take a conversion of the whole, which may last for seconds.
+ * If a BigInt has too many digits to display, returns a lower bound for their number, and otherwise
+ * `undefined`. Even its first digit would require a full conversion, which can take seconds.
  */
 export function digitsExceededBy(value: bigint, lengthMax: number): number | undefined {
   const digits = Math.max(cheapDigitsMax, lengthMax);
-  // A digit has less than four bits.
+  // A decimal digit holds less than four bits.
   return digits === Infinity || BigInt.asIntN(4 * digits, value) === value ? undefined : digits;
 }
 
-/** The digits of a BigInt, or the size of a huge one. */
+/** Returns the digits of a BigInt, or a summary of its size if it is huge. */
 export function digitsOf(value: bigint, lengthMax: number): string {
   const digits = digitsExceededBy(value, lengthMax);
   return digits === undefined ? `${value}` : `BigInt { digitsMin: ${digits} }`;

@@ -1,6 +1,7 @@
 /**
- * Modules of Node.js that are loaded on first use. A static import would load them in every thread
- * at startup, and importing `node:crypto` from an ES module also initializes Web Crypto.
+ * Lazy accessors for built-in Node.js modules, which are loaded on first use. A static import would
+ * load them in every thread at startup, and importing `node:crypto` from an ES module also
+ * initializes Web Crypto.
  */
 
 let crypto: typeof import('node:crypto') | undefined;
@@ -19,7 +20,10 @@ export function nodePerfHooks(): typeof import('node:perf_hooks') {
   return process.getBuiltinModule('node:perf_hooks');
 }
 
-/** Calls `zlib.crc32`. An in-memory cluster starts without it, so `node:zlib` is loaded here. */
+/**
+ * Calls `zlib.crc32`. `node:zlib` is loaded on first use, because an in-memory cluster starts
+ * without it.
+ */
 export function crc32(data: string | Uint8Array, previous = 0): number {
   zlib ??= process.getBuiltinModule('node:zlib');
   return zlib.crc32(data, previous);

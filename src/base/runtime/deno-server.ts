@@ -1,9 +1,11 @@
 /**
- * A server for a Unix socket in Deno, with as much of `net.Server` as balsa uses.
+ * A Unix socket server for Deno, which implements the subset of `net.Server` that balsa uses.
  *
- * Deno's `node:net` passes a listening socket on to every child process. The socket then accepts
- * connections after its process has ended, so a directory would stay locked, and nobody would take
- * over a shared store. A socket of `Deno.listen` stays with its process.
+ * balsa treats a socket that accepts connections as proof that the process behind it is alive.
+ * Deno's `node:net` leaks listening sockets to every child process, so such a socket keeps
+ * accepting connections after its process has exited. A data directory would then stay locked, and
+ * no other process would take over a shared store. Sockets from `Deno.listen` are not inherited, so
+ * this server uses that API instead.
  */
 import { EventEmitter } from 'node:events';
 import { Duplex } from 'node:stream';
@@ -11,9 +13,9 @@ import { sleep, systemClock } from '../time/clock.js';
 import type { Refable } from './keep-alive.js';
 
 interface DenoConnection extends Refable {
-  /** Resolves to `null` at the end. */
+  /** Resolves to the number of bytes read, or `null` at the end of the stream. */
   read(into: Uint8Array): Promise<number | null>;
-  /** Resolves to the number of bytes that were taken. */
+  /** Resolves to the number of bytes written, which may be fewer than given. */
   write(bytes: Uint8Array): Promise<number>;
   close(): void;
 }
@@ -26,7 +28,7 @@ interface DenoListener extends Refable {
 declare const Deno: { listen(options: { transport: 'unix'; path: string }): DenoListener };
 
 const chunkBytes = 2 ** 16;
-/** After a connection could not be accepted, perhaps for too many open files. */
+/** The delay before retrying a failed `accept`, which may be caused by too many open files. */
 const againMs = 100;
 
 export class DenoServer extends EventEmitter implements Refable {
@@ -43,7 +45,7 @@ export class DenoServer extends EventEmitter implements Refable {
     return this.#listener !== undefined;
   }
 
-  /** Listens at once, or emits `error`. */
+  /** Starts listening synchronously, or emits `error`. */
   listen<Options extends { readonly path: string }>({ path }: Options): void {
     try {
       this.#listener = Deno.listen({ transport: 'unix', path });
@@ -87,7 +89,7 @@ class Socket extends Duplex {
   constructor(connection: DenoConnection) {
     super();
     this.#connection = connection;
-    // Not only the reading side ends: bytes for a peer that has gone would wait for ever.
+    // Close the writing side as well, or writes to a departed peer would wait forever.
     this.once('end', () => this.destroy());
   }
 

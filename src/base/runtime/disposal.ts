@@ -1,9 +1,9 @@
 /**
- * `Symbol.dispose` and `Symbol.asyncDispose` where Node.js 20 has none: it defines them in its main
- * context only, and Jest runs each test file in a context of its own. The symbols of the main
- * context are taken over, so that `using` works with objects of both.
+ * Polyfills `Symbol.dispose` and `Symbol.asyncDispose` in VM contexts that lack them. Node.js 20
+ * defines them only in its main context, and Jest runs each test file in a separate context. The
+ * polyfill reuses the main context's symbols, so that `using` works with objects from both.
  *
- * Imported for this effect, before any class is defined, by each public entry.
+ * Every public entry point imports this file for its side effect, before any class is defined.
  */
 import { runInThisContext } from 'node:vm';
 

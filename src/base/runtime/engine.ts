@@ -1,6 +1,7 @@
 /**
- * What differs between Node.js, Bun and Deno and cannot be found out by trying. No other file asks
- * which of them runs. `test/platforms/` tries the package on all three.
+ * Describes the differences between Node.js, Bun and Deno that feature detection cannot reveal.
+ * This is the only file that checks which runtime is in use. `test/platforms/` tests the package on
+ * all three.
  */
 import { BroadcastChannel } from 'node:worker_threads';
 import { RaftError } from '../errors.js';
@@ -10,22 +11,31 @@ const other = bun ? `Bun ${bun}` : deno && `Deno ${deno}`;
 
 export const isNodeJs: boolean = other === undefined;
 
-/** Whether `hrtime` is one clock for the machine. In Bun and Deno it begins anew in each thread. */
+/**
+ * Whether `hrtime` is a single clock for the whole machine. In Bun and Deno, it starts from zero in
+ * each thread.
+ */
 export const hasMachineClock: boolean = other === undefined;
 
 /**
- * Whether a thread has stopped when its `exit` event comes. Deno sends the event at `terminate`,
- * but lets the thread run until it returns to its event loop.
+ * Whether a worker thread has really stopped when its `exit` event fires. Deno emits the event on
+ * `terminate`, but lets the thread run until it returns to its event loop.
  */
 export const isExitFinal: boolean = deno === undefined;
 
 /** Whether child processes inherit the Unix sockets on which `node:net` listens. */
 export const leaksListeners: boolean = deno !== undefined;
 
-/** Whether a stack trace has the name of `{ [name]() {} }`. Bun shows only names in the source. */
+/**
+ * Whether stack traces show computed function names, as in `{ [name]() {} }`. Bun shows only names
+ * that appear in the source.
+ */
 export const tracesComputedNames: boolean = bun === undefined;
 
-/** Throws `RAFT_UNSUPPORTED_RUNTIME` in Bun and Deno. `need` is what only Node.js has. */
+/**
+ * Throws `RAFT_UNSUPPORTED_RUNTIME` in Bun and Deno. `need` names the Node.js capability that
+ * `feature` requires.
+ */
 export function assertNodeJs(feature: string, need: string): void {
   if (isNodeJs) return;
   const message = `${feature} does not work in ${other}, because it needs ${need}; run it with Node.js`;
@@ -35,8 +45,9 @@ export function assertNodeJs(feature: string, need: string): void {
 let spareChannel: BroadcastChannel | undefined;
 
 /**
- * Opens a channel that keeps no thread alive. In Deno, a channel is broken if it opens right after
- * the last one of its thread was closed. So a spare one stays open there.
+ * Opens a `BroadcastChannel` that does not keep the thread alive. In Deno, a channel does not work
+ * if it is opened right after the thread's last channel was closed, so a spare channel is kept open
+ * there.
  */
 export function openBroadcastChannel(name: string): BroadcastChannel {
   if (deno !== undefined && spareChannel === undefined) {

@@ -1,8 +1,10 @@
 /**
- * Typed events: a union tagged by `kind`, listeners that are `Disposable`, waits with a signal.
+ * A typed event emitter, used for the events of clusters and supervisors. Events are a union tagged
+ * by `kind`, subscriptions are `Disposable`, and `once` waits for an event with an optional filter
+ * and abort signal. Subscribers see only `EventSource`, while the owner emits through `EventHub`.
  *
- * Not `node:events`, for three reasons: there a listener that throws keeps the ones after it from
- * hearing, `error` is a kind with a meaning of its own, and a wait has no filter.
+ * `node:events` is unsuitable for three reasons: a listener that throws prevents later listeners
+ * from running, the `error` event has special behaviour, and its `once` has no filter.
  */
 
 import {
@@ -18,49 +20,55 @@ import {
 import { throwLater } from '../time/clock.js';
 import { onAbort } from '../time/on-abort.js';
 
-/** What every event has. The rest of it is readonly plain data that survives a structured clone. */
+/**
+ * The base type of all events. Other fields must be readonly plain data that survives a structured
+ * clone.
+ */
 export interface TaggedEvent {
-  /** Kebab case and past tense: `leader-elected`. */
+  /** The event name, in kebab case and past tense: `leader-elected`. */
   readonly kind: string;
 }
 
 /** The members of the union `E` whose kind is `K`. */
 export type EventOf<E extends TaggedEvent, K extends E['kind']> = Extract<E, { readonly kind: K }>;
 
-/** Hears an event. It runs inside `emit`, so it delays the emitter. */
+/** An event handler. It runs synchronously inside `emit`, so it delays the emitter. */
 export type Listener<E> = (event: E) => void;
 
-/** How to wait for an event. */
+/** Options for waiting for an event. */
 export interface OnceOptions<E> {
-  /** Ends the wait: the promise rejects with the signal's reason. */
+  /** Cancels the wait: the promise rejects with the signal's reason. */
   readonly signal?: AbortSignal;
-  /** Ignores events for which it returns false. Default: the first event of the kind counts. */
+  /**
+   * A filter: events for which it returns false are ignored. Default: the first event of the kind
+   * counts.
+   */
   readonly when?: (event: E) => boolean;
 }
 
-/** The half that users see: they listen, only the owner emits. */
+/** The subscriber's side of an event emitter. Only the owner can emit events. */
 export interface EventSource<E extends TaggedEvent> {
   /**
-   * Calls `listener` at every event of `kind` until the result is disposed. Listeners are called in
-   * the order in which they were added. Throws `RAFT_INVALID_OPTION` for a kind that does not
-   * exist.
+   * Calls `listener` for every event of `kind`, until the returned object is disposed. Listeners
+   * are called in the order in which they were added. Throws `RAFT_INVALID_OPTION` for an unknown
+   * kind.
    */
   on<K extends E['kind']>(kind: K, listener: Listener<EventOf<E, K>>): Disposable;
 
-  /** Calls `listener` at every event, after those that asked for its kind. */
+  /** Calls `listener` for every event, after the listeners for that specific kind. */
   onAny(listener: Listener<E>): Disposable;
 
   /**
    * Resolves to the next event of `kind`.
    *
-   * Rejects with the reason of `signal` when aborted, with `RAFT_STOPPED` when a cluster closes
-   * first, with what `when` throws, and with `RAFT_INVALID_OPTION`. Leaves no listener behind,
-   * however it ends.
+   * Rejects with the signal's reason if `signal` is aborted, with `RAFT_STOPPED` if the cluster
+   * closes first, with any error that `when` throws, and with `RAFT_INVALID_OPTION` for invalid
+   * arguments. The listener is removed in every case.
    */
   once<K extends E['kind']>(kind: K, options?: OnceOptions<EventOf<E, K>>): Promise<EventOf<E, K>>;
 }
 
-/** The key of the listeners that hear every kind; no event can have it. */
+/** The map key for `onAny` listeners. As a symbol, it cannot collide with an event kind. */
 const anyKind = Symbol('any kind');
 
 export const onceOptions: OptionTable<{
@@ -68,30 +76,30 @@ export const onceOptions: OptionTable<{
   readonly when: ((...args: never[]) => unknown) | undefined;
 }> = { signal: optional(abortSignal), when: optional(callback) };
 
-/** One registration. */
+/** A registered listener or a pending `once` call. */
 interface Subscriber<E> {
   handleEvent(event: E): void;
-  /** Called when the source ends. Only a wait needs it. */
+  /** Called when the hub closes. Only `once` needs this, to reject its promise. */
   end?(reason: unknown): void;
 }
 
 /**
- * The owner's half.
+ * The event emitter, as seen by its owner.
  *
- * A listener that throws stops neither the others nor the emitter: its error is thrown again in the
- * next tick, where it is an uncaught exception, as for an `EventTarget` of Node.js.
+ * A listener that throws affects neither the other listeners nor the emitter. Its error is rethrown
+ * on the next tick as an uncaught exception, as with `EventTarget` in Node.js.
  */
 export class EventHub<E extends TaggedEvent> implements EventSource<E> {
   readonly #subscribers: Map<string | symbol, Set<Subscriber<E>>> = new Map();
   readonly #kind: Option<string>;
   #closed: { readonly reason: unknown } | undefined;
 
-  /** `kinds` lists every kind, so that a misspelt one is refused. */
+  /** `kinds` lists all event kinds, so that subscribing to a misspelt one throws. */
   constructor(kinds: readonly E['kind'][]) {
     this.#kind = oneOf(kinds);
   }
 
-  /** The number of listeners and waits. */
+  /** The number of listeners, including pending `once` calls. */
   get listenerCount(): number {
     let count = 0;
     for (const subscribers of this.#subscribers.values()) count += subscribers.size;
@@ -143,13 +151,16 @@ export class EventHub<E extends TaggedEvent> implements EventSource<E> {
     });
   }
 
-  /** Tells the listeners of `event.kind`, then those of every kind. After `close`: nobody. */
+  /**
+   * Calls the listeners for `event.kind`, and then the `onAny` listeners. Does nothing after
+   * `close`.
+   */
   emit(event: E): void {
     this.#tell(this.#subscribers.get(event.kind), event);
     this.#tell(this.#subscribers.get(anyKind), event);
   }
 
-  /** Ends the source: forgets the listeners, rejects the waits with `reason`. May be repeated. */
+  /** Removes all listeners and rejects pending `once` calls with `reason`. Idempotent. */
   close(reason: unknown): void {
     if (this.#closed) return;
     this.#closed = { reason };
@@ -172,7 +183,8 @@ export class EventHub<E extends TaggedEvent> implements EventSource<E> {
 
   #tell(subscribers: ReadonlySet<Subscriber<E>> | undefined, event: E): void {
     if (subscribers === undefined || subscribers.size === 0) return;
-    // A copy: a listener may add or dispose of others, and they start or stop with the next event.
+    // Iterate over a copy, because a listener may add or remove others. Added listeners start with
+    // the next event, and removed ones are skipped immediately.
     for (const subscriber of [...subscribers]) {
       try {
         if (subscribers.has(subscriber)) subscriber.handleEvent(event);

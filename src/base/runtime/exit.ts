@@ -1,7 +1,10 @@
-/** What has to be done when a thread exits without a `close`, also after an uncaught error. */
+/**
+ * Exit hooks, which clean up when a thread exits without closing its store, including after an
+ * uncaught exception. Hooks run in three phases: `stop`, `unlock` and `last`.
+ */
 import { mainProcess } from '../time/clock.js';
 
-/** All that writes is stopped before anything is unlocked. */
+/** The hooks by phase. Everything that writes is stopped before any lock is released. */
 const steps: Record<'stop' | 'unlock' | 'last', Set<(code: number) => void>> = {
   stop: new Set(),
   unlock: new Set(),
@@ -10,9 +13,12 @@ const steps: Record<'stop' | 'unlock' | 'last', Set<(code: number) => void>> = {
 
 const isEmpty = (): boolean => steps.stop.size + steps.unlock.size + steps.last.size === 0;
 
-/** Calls `action` at the exit, unless disposed before. It cannot wait for a promise. */
+/**
+ * Registers `action` to run in the given phase at exit, unless the result is disposed first. The
+ * action must be synchronous.
+ */
 export function atExit(step: keyof typeof steps, action: (code: number) => void): Disposable {
-  // One listener for all: Node.js takes more than ten for a leak.
+  // All hooks share one listener, because Node.js warns of a leak when there are more than ten.
   if (isEmpty()) mainProcess.on('exit', exit);
   steps[step].add(action);
   return {
@@ -27,7 +33,8 @@ function exit(code: number): void {
     try {
       action(Number(code));
     } catch {
-      // Nobody can mend it now, and it must not change the exit code of the program.
+      // Ignore the error: nothing can be done about it now, and it must not change the
+      // application's exit code.
     }
   }
 }

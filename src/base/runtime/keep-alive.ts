@@ -1,16 +1,19 @@
-/** Threads, ports and sockets that keep a process alive, unless they are told not to. */
+/**
+ * Calls `ref` and `unref` on a group of handles (threads, message ports and sockets), so that one
+ * call controls whether all of them keep the process alive.
+ */
 
 export interface Refable {
   ref(): unknown;
   unref(): unknown;
 }
 
-/** Passes `ref` and `unref` on to handles that come and go. */
+/** A changing set of handles that are referenced and unreferenced together. */
 export class KeepAlive implements Refable {
   readonly #handles = new Set<Refable>();
   #isRef = true;
 
-  /** The handle follows this group until the result is disposed. */
+  /** Adds a handle, which follows the group's state until the result is disposed. */
   add(handle: Refable): Disposable {
     this.#handles.add(handle);
     if (!this.#isRef) handle.unref();

@@ -2,8 +2,9 @@
 import { Worker, type WorkerOptions } from 'node:worker_threads';
 
 /**
- * Turbopack looks for the file behind each `new Worker`. If it cannot find that file, it
- * compiles every file of the folder, and fails at the type declarations.
+ * Equivalent to `new Worker(entry, options)`, but hidden from bundlers. Turbopack tries to resolve
+ * the file behind each `new Worker`. If it cannot, it compiles every file in the directory and
+ * fails on the type declarations.
  */
 export function newThread(entry: URL, options: WorkerOptions): Worker {
   return Reflect.construct(Worker, [entry, options]);

@@ -1,4 +1,7 @@
-/** The permission model of Node.js. Its errors do not always say how to allow what it refuses. */
+/**
+ * Improves the error messages of the Node.js permission model (`--permission`), which do not always
+ * say which flag would allow the denied operation.
+ */
 
 const flags: Readonly<Record<string, string>> = {
   FileSystemRead: '--allow-fs-read',
@@ -6,7 +9,10 @@ const flags: Readonly<Record<string, string>> = {
   WorkerThreads: '--allow-worker',
 };
 
-/** The message of an error. If the permission model has refused something, it names the flag. */
+/**
+ * Returns an error's message. If the permission model denied the operation, the message names the
+ * flag that allows it.
+ */
 export function messageWithFlag(error: unknown): string {
   const { code, message = String(error), permission, resource } = Object(error);
   if (code !== 'ERR_ACCESS_DENIED') return message;

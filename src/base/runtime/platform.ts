@@ -1,54 +1,69 @@
 /**
- * What differs between operating systems. Code asks for a fact, and never for the name of a system.
- * It reads the fact when it needs it, so a test can put those of another system in their place.
+ * Describes the differences between operating systems as a table of capabilities.
+ *
+ * Other code checks a capability in `platform` and never the name of the operating system. It also
+ * reads the capability at the point of use, so that tests can substitute the values of another
+ * system.
  */
 
 export interface Platform {
-  /** For files and records that are valid on one system only. */
+  /** The name of the operating system, for files and records that are valid on only one system. */
   readonly name: NodeJS.Platform;
 
   /**
-   * Whether an open file blocks its name. On Windows, any program that has a file open can make its
-   * renaming or removal fail, and a removed file may keep its name until it is closed.
+   * Whether an open file blocks changes to its name. On Windows, any program that has a file open
+   * can make renaming or deleting it fail, and a deleted file may keep its name until it is closed.
    */
   readonly openFilesHoldNames: boolean;
-  /** How a folder is opened for a sync. Windows flushes only what is open for writing. */
+  /**
+   * The mode in which a directory is opened for fsync. Windows flushes only handles that are open
+   * for writing.
+   */
   readonly folderSyncMode: 'r' | 'r+';
-  /** Whether `stat` and `fstat` give one device. With libuv 1.49 and 1.50, Windows 11 does not. */
+  /**
+   * Whether `stat` and `fstat` report the same device for a file. On Windows 11 with libuv 1.49 and
+   * 1.50, they do not.
+   */
   readonly statTellsDevice: boolean;
-  /** Whether its usual file systems take `a` and `A` for one name. */
+  /** Whether the usual file systems are case-insensitive. */
   readonly ignoresCase: boolean;
   /**
-   * What shows that a disk is local. The types of `statfs` are fixed numbers on Linux, and
-   * elsewhere only compare with that of `/`. Windows has none, but a network path looks different.
+   * How to detect that a disk is local. On Linux, `statfs` types are fixed numbers. On other Unix
+   * systems, a type can only be compared with that of `/`. Windows has no types, but network paths
+   * are recognizable.
    */
   readonly tellsDisksBy: 'fixed-type' | 'type-of-root' | 'path';
-  /** Whether `open` can take a lock, as on macOS and the BSDs. */
+  /** Whether `open` can acquire a file lock, as on macOS and the BSDs. */
   readonly locksAtOpen: boolean;
-  /** Whether the cleaner of temporary files, systemd-tmpfiles, spares those with the sticky bit. */
+  /** Whether the temporary file cleaner (systemd-tmpfiles) skips files that have the sticky bit. */
   readonly sparesStickyFiles: boolean;
   /**
-   * What to watch for the removal of a file. Only Linux can watch a socket. Windows watches only
-   * folders, reports each write to a log there, and forbids their renaming meanwhile.
+   * What to watch in order to detect that a file was deleted. Only Linux can watch a socket file
+   * itself. Windows can watch only directories, but it then reports every write to a log in them
+   * and prevents them from being renamed.
    */
   readonly watches: 'file' | 'folder' | 'nothing';
 
   /**
-   * Whether a socket is a file in a folder. Windows has named pipes instead. Every user can list
-   * them and connect to them, and they go with their process.
+   * Whether local sockets are files in a directory. Windows uses named pipes instead, which any
+   * user can list and connect to, and which disappear when their process exits.
    */
   readonly hasSocketFiles: boolean;
-  /** Whether `/proc/self/fd` gives an open folder a short path, where /proc is mounted. */
+  /**
+   * Whether `/proc/self/fd` provides a short path to an open directory, provided that /proc is
+   * mounted.
+   */
   readonly hasDescriptorPaths: boolean;
 
   /**
-   * Whether it has signals and process groups. On Windows, `kill` ends one process without calling
-   * a handler, and the console itself gives Ctrl-C to all its processes.
+   * Whether the system has signals and process groups. On Windows, `kill` terminates a single
+   * process without running a handler, and the console itself delivers Ctrl-C to all of its
+   * processes.
    */
   readonly hasSignals: boolean;
-  /** The shell for which a command in a message is quoted. */
+  /** The shell whose quoting rules apply to commands shown in messages. */
   readonly shell: 'sh' | 'cmd';
-  /** The command that opens an address in a browser. */
+  /** The command that opens a URL in a browser. */
   readonly opener: readonly [string, ...string[]];
 }
 

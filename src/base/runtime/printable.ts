@@ -1,11 +1,17 @@
-/** Keeps text that others have written from acting on a terminal. */
+/**
+ * Escapes control characters in untrusted text, such as keys and values, so that printing it cannot
+ * manipulate the terminal.
+ */
 
-/** C0, DEL and C1, what turns the direction of writing or ends a line, and halves of characters. */
+/**
+ * Matches control characters (C0, DEL and C1), bidirectional controls, line and paragraph
+ * separators, and lone surrogates.
+ */
 const unprintable = /[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}\p{Cs}]/gu;
 
 /**
- * The text on one line, with `\u001b` for an escape, and so on. JSON without white space stays
- * JSON, and means the same.
+ * Returns the text as a single line, with unprintable characters written as escapes such as
+ * `\u001b`. JSON without whitespace remains valid JSON with the same meaning.
  */
 export function printable(text: string): string {
   return text.replace(unprintable, (character) => {
@@ -13,7 +19,7 @@ export function printable(text: string): string {
   });
 }
 
-/** The same for a text that may have several lines. */
+/** Like `printable`, but preserves newlines. */
 export function printableLines(text: string): string {
   return text.split('\n').map(printable).join('\n');
 }

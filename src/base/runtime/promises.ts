@@ -1,9 +1,9 @@
 /**
- * Promises in a host that has several kinds of them.
+ * Promise functions that work even if the application has more than one promise implementation.
  *
- * zone.js and bluebird replace the global `Promise`, while async functions still return the native
- * one. Under Jest, the promises of Node.js are of another realm. So the class of a promise says
- * nothing, and the global one may have other static methods and other timing.
+ * zone.js and bluebird replace the global `Promise`, while async functions still return native
+ * promises. Under Jest, promises from Node.js belong to another realm. `instanceof Promise` is
+ * therefore unreliable, and the global `Promise` may have different static methods and timing.
  */
 
 /** Whether `await` would wait for the value. */
@@ -13,7 +13,10 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
 
 type Settled<Given> = { -readonly [At in keyof Given]: PromiseSettledResult<Awaited<Given[At]>> };
 
-/** As the native `Promise.allSettled`. The results of bluebird's have no `status`. */
+/**
+ * Behaves like the native `Promise.allSettled`. bluebird's version returns results without a
+ * `status` field.
+ */
 export function allSettled<const Given extends readonly unknown[]>(
   promises: Given,
 ): Promise<Settled<Given>> {
@@ -29,8 +32,8 @@ async function settled(promise: unknown): Promise<PromiseSettledResult<unknown>>
 }
 
 /**
- * Calls back in a real microtask. Fake timers may replace `queueMicrotask`, and bluebird's `then`
- * waits for the event loop.
+ * Runs `callback` in a real microtask. Fake timers may replace `queueMicrotask`, and bluebird's
+ * `then` waits for the event loop.
  */
 export async function inMicrotask<T>(callback: () => T | Promise<T>): Promise<T> {
   await undefined;
