@@ -1,35 +1,49 @@
 /**
- * The internal bounds of a state machine. No option changes them, and the simulator makes them tiny.
+ * The internal limits of the store's state machine. No option changes them. They are collected in
+ * one object so that the simulator can make them tiny and reach the edge cases.
  *
- * Those of `AnswerLimits` decide results, and `rowAnswersMax` the digest. They are constants of the
- * rules (`settings.ts`), so all nodes of a cluster, and each replay of its log, must get the same.
+ * The limits inherited from `AnswerLimits` affect the results of commands, and `rowAnswersMax`
+ * affects the state digest. They are therefore part of the versioned rules for applying the log
+ * (`settings.ts`): all nodes of a cluster, and every replay of its log, must use the same values.
  */
 import { type AnswerLimits, answerLimits } from './sessions/answer-limits.js';
 
 export interface StoreBounds extends AnswerLimits {
-  /** Answers in one row of a snapshot. */
+  /** The maximum number of cached responses in one session row of a snapshot. */
   readonly rowAnswersMax: number;
-  /** Sessions that a lower limit evicts between two looks at the budget. */
+  /** How many sessions a lowered limit evicts between two checks of the work budget. */
   readonly evictedAtOnce: number;
-  /** Keys that one batch of reads looks at. Its pages share them. */
+  /** The maximum number of keys that one batch of reads scans, shared among its range reads. */
   readonly pageLooksMax: number;
-  /** Of the entries of a page, and a value more. All pages of a batch have four times as much. */
+  /**
+   * The maximum bytes of entries in one page of a range read, which the last value may exceed. All
+   * pages of a batch together get four times as much.
+   */
   readonly pageBytesMax: number;
-  /** If more keys are due at once, a range waits without looking at the others. */
+  /**
+   * If more keys than this have expired but are not deleted yet, a range read waits without
+   * checking whether the remaining ones are in its range.
+   */
   readonly dueKeysMax: number;
-  /** Locks in one page of their list, and leases in one piece of theirs. */
+  /** The target number of locks per page, and of leases per chunk, when they are listed. */
   readonly leaseRowsWanted: number;
-  /** Changes that are published in the time of one step of work. */
+  /** How many changes are published to reader threads per step of the work budget. */
   readonly publishedPerStep: number;
-  /** Changes that each batch may forget besides as many as it has made. */
+  /**
+   * How many old changes each batch may discard from the history, in addition to as many as it
+   * made.
+   */
   readonly forgottenMin: number;
-  /** Changes whose forgetting may wait for the end of the turn. */
+  /** How many discards from the history may be postponed until the end of the loop iteration. */
   readonly unforgottenMax: number;
-  /** Of one block in the order of the keys. An even number. */
+  /** The maximum number of keys in one block of the sorted key index. Must be even. */
   readonly blockKeysMax: number;
-  /** Keys that are looked for ahead. So many fit into a second-level cache, with their log entry. */
+  /**
+   * The maximum number of keys to prefetch for a log entry. This many fit into an L2 cache together
+   * with the entry.
+   */
   readonly prefetchedMax: number;
-  /** Ends of leases that may be out of date, besides two for each lease. */
+  /** How many stale items the lease expiry heap may hold, in addition to two per lease. */
   readonly staleEndsMax: number;
 }
 

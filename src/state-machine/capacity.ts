@@ -1,43 +1,53 @@
 /**
- * How the sizes of a node follow from the limit of its store.
+ * Derives the sizes that a node must provide for from the store's size limit (`storeBytesMax`).
  *
- *     limit      keys with their values, leases, locks, custom machines, an import under way
- *     reserve    what calls with `reserveBytes` add to a full store
- *     snapshot   both with padding, and what has limits of its own: sessions, recent changes
- *     memory     the same in slots, the table of the keys, the history, and a reserve for deletes
+ *     limit      keys and values, leases, locks, custom state machines, an import in progress
+ *     reserve    headroom above the limit, which only calls with `reserveBytes` may use
+ *     snapshot   both with padding, plus data with separate limits: sessions, recent changes
+ *     memory     the same in allocator slots, the hash table, the history, and space for deletes
+ *
+ * The file also defines `Quota`, the form in which the leader writes the limit to the log.
  */
 import { memoryBytesMax } from './memory/memory.js';
 
 const mebi = 2 ** 20;
 
-/** The default limit, and the most that keys and values ever have: 1.75 GiB. */
+/** The default size limit, and the hard maximum for keys and values: 1.75 GiB. */
 export const storeBytesDefault: number = 7 * 2 ** 28;
-/** Two groups of kept answers, and the evicted names of sessions, at their largest. */
+/**
+ * The most that client sessions can take: the cached responses of named and of anonymous sessions,
+ * and the names of evicted sessions.
+ */
 const sessionBytesMax = 384 * mebi;
 const keysMax = 2 ** 23;
-/** What a key may take in a snapshot beyond what it counts: its padding. */
+/** The most padding that a key takes in a snapshot, beyond the bytes counted against the limit. */
 export const keyPaddingBytes = 14;
 
 /**
- * What a key takes in memory beyond what it counts: its head, its slot in the table, its place in
- * the order, and a reserve for the change that deletes it.
+ * The memory overhead of a key, beyond the bytes counted against the limit: its header, its hash
+ * table slot, its place in the sorted index, and space for the change that deletes it.
  */
 export const keyMemoryBytes = 84;
 
 /** The limit on the bytes of keys and values. */
 export interface Quota {
   readonly bytesMax: number;
-  /** Each key lowers the limit by so much, and half as much again if it has a lease or a TTL. */
+  /**
+   * Each key lowers the limit by this many bytes, or 1.5 times as many if it has a lease or TTL.
+   */
   readonly keyBytes: number;
-  /** The keys do not lower it below this. */
+  /** The per-key overhead never lowers the limit below this value. */
   readonly bytesMin: number;
-  /** The records of commands have used up their own room, and that of the store. */
+  /**
+   * True if the idempotency records of custom state machine commands have used up both their
+   * separate allowance (`commandCapacityOf`) and the store's own space.
+   */
   readonly isOverdrawn?: boolean;
 }
 
 export const noQuota: Quota = { bytesMax: Number.POSITIVE_INFINITY, keyBytes: 0, bytesMin: 0 };
 
-/** By how much these keys lower a limit. */
+/** Returns the number of bytes by which these keys lower a limit. See `Quota.keyBytes`. */
 export function costOfKeys(
   keyBytes: number,
   keys: { readonly size: number; readonly leased: { readonly size: number } },
@@ -45,12 +55,15 @@ export function costOfKeys(
   return keyBytes * (keys.size + keys.leased.size / 2);
 }
 
-/** Where each part of the reserve ends, in a store that is full at this size (`commands/reserve.ts`). */
+/**
+ * Returns where each of the three parts of the reserved space ends, counted from its start, for a
+ * store that is full at `fullBytes`. `commands/reserve.ts` explains the parts.
+ */
 export function reserveOf(
   fullBytes: number,
 ): Record<'commonBytes' | 'smallBytes' | 'totalBytes', number> {
   const partBytes = Math.floor(fullBytes / 64);
-  // The largest `reserveBytes` fits into the reserve of any store.
+  // The 1 MiB minimum ensures that the largest allowed `reserveBytes` fits in any store.
   const commonBytes = Math.max(mebi, partBytes);
   const restBytes = Math.max(mebi / 8, partBytes);
   return {
@@ -60,14 +73,15 @@ export function reserveOf(
   };
 }
 
-/** The bytes of a full store whose reserve is used up. */
+/** Returns the size of a full store that has also used up its reserved space. */
 export function withReserve(storeBytesMax: number): number {
   return storeBytesMax + reserveOf(storeBytesMax).totalBytes;
 }
 
 /**
- * The room that the records of commands have beside a store. It `isTight` under a limit on memory
- * or address space.
+ * Returns the separate allowance, on top of the store's limit, for the idempotency records of
+ * custom state machine commands. `isTight` means that the process has a limit on memory or address
+ * space.
  */
 export function commandCapacityOf(
   storeBytesMax: number,
@@ -76,18 +90,22 @@ export function commandCapacityOf(
   return Math.min(64 * mebi, isTight ? Math.floor(storeBytesMax / 8) : Infinity);
 }
 
-/** The room for a snapshot of a full store whose sessions take at most `sessionBytes`. */
+/**
+ * Returns the space needed for a snapshot of a full store whose sessions take at most
+ * `sessionBytes`.
+ */
 export function snapshotBytesFor(
   storeBytesMax: number,
   { sessionBytes = sessionBytesMax }: { readonly sessionBytes?: number } = {},
 ): number {
   const paddingBytes = Math.min(storeBytesMax, keyPaddingBytes * keysMax);
-  // The snapshot of a full store has 1 MiB of changes at most (`snapshot/contents-snapshot.ts`).
+  // The snapshot of a full store includes at most 1 MiB of history
+  // (`snapshot/contents-snapshot.ts`).
   const changesBytes = Math.min(2 * mebi, storeBytesMax);
   return storeBytesMax + paddingBytes + sessionBytes + changesBytes;
 }
 
-/** The memory of a full store. */
+/** Returns the amount of memory to reserve so that the store can fill up to its limit. */
 export function memoryBytesFor(limits: {
   readonly storeBytesMax: number;
   readonly historyBytesMax: number;

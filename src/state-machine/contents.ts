@@ -1,6 +1,9 @@
 /**
- * The keys and leases of a store. `commands/` and `expiry.ts` change them, and `queries/` reads
- * them.
+ * The key-value part of the replicated state: the keys, the leases and locks, the size limit, and
+ * any import in progress. Client sessions and the store's clock are kept separately (`state.ts`).
+ *
+ * The code in `commands/` and `expiry.ts` modifies the contents, and the code in `queries/` reads
+ * them. Restoring a snapshot replaces the whole `Contents` object.
  */
 import { type ByteRange, copyBytes } from '../protocol/bytes.js';
 import type { BatchReader } from '../protocol/command.js';
@@ -11,17 +14,17 @@ import { LeaseTable } from './leases/lease-table.js';
 import type { Address, Pages } from './memory/memory.js';
 
 /**
- * Bytes of all keys and values: 1.75 GiB. A record takes up to twice its length (`slab.ts`), and
- * the history needs memory, too. All that must fit into 4 GiB.
+ * The hard limit on the bytes of all keys and values: 1.75 GiB. An allocation takes up to twice its
+ * length (`slab.ts`), the history needs memory too, and everything must fit into 4 GiB.
  */
 export const stateBytesMax: number = 7 * 2 ** 28;
 
-/** An import that is under way. Snapshots have it, too. */
+/** An import whose parts are still arriving through the log. Snapshots include it. */
 export interface StagedImport {
   readonly id: string;
-  /** Its client has given up by then, or is gone. */
+  /** The store time at which the import expires. By then its client has given up or exited. */
   readonly endsAtMs: number;
-  /** They never change. */
+  /** The parts received so far. A part is never modified. */
   readonly parts: Uint8Array[];
   byteLength: number;
 }
@@ -29,20 +32,29 @@ export interface StagedImport {
 export class Contents {
   readonly records: Records;
   readonly leases: LeaseTable;
-  /** The state after an older revision may not be read. */
+  /** The compaction point. Revisions older than this can no longer be read. */
   compacted = 0;
-  /** The limit that the leader has logged; see `commands/quota.ts`. */
+  /** The size limit that the leader wrote to the log. See `commands/quota.ts`. */
   quota: Quota = noQuota;
-  /** See `commands/reserve.ts`. Absent while the store has room. */
+  /**
+   * The store size at which the reserved space begins, or `undefined` while the store is not full.
+   * See `commands/reserve.ts`.
+   */
   reserveStart: number | undefined;
   staged: StagedImport | undefined;
-  /** What the last command has to say besides its outcome. */
+  /** The value that the last command returns along with its outcome code, if any. */
   result: Buffer | undefined;
-  /** Of the values that commands have copied, until the node takes note. It is not replicated. */
+  /**
+   * The bytes of values that commands have copied into new versions since the node last called
+   * `StateMachine.takeCopiedBytes`. Not replicated.
+   */
   copiedBytes = 0;
-  /** That of the settings. */
+  /** The maximum number of keys, copied from the replicated settings. */
   keysMax: number;
-  /** By length. A new buffer for each total would cost more than the rest of an increment. */
+  /**
+   * Reusable buffers for the results of increments, indexed by length. Allocating a buffer for each
+   * result would cost more than the rest of the increment.
+   */
   readonly #totals: Buffer[] = [];
 
   constructor(
@@ -53,26 +65,30 @@ export class Contents {
     this.keysMax = keysMax;
     this.leases = new LeaseTable(bounds.staleEndsMax);
     this.records = new Records(memory, bounds, (leaseId) => {
+      // Data format 2 opens a lease for each write with a TTL. Such a lease ends with its last key.
       const isOfWrite = leaseId < firstDeadlineId && this.leases.get(leaseId)?.isOfWrite;
       if (isOfWrite && this.records.leased.firstOf(leaseId) === 0) this.leases.end(leaseId);
     });
   }
 
-  /** What the quota allows, with the keys that there are. */
+  /** The effective size limit: the quota, less the overhead of the keys that currently exist. */
   get bytesMax(): number {
     const { quota } = this;
     if (quota.keyBytes === 0) return quota.bytesMax;
     return Math.max(quota.bytesMin, quota.bytesMax - costOfKeys(quota.keyBytes, this.records));
   }
 
-  /** About how many bytes of the records of commands are no cause of a full store. */
+  /**
+   * The approximate bytes of idempotency records of custom state machine commands that fit into
+   * their separate allowance, and therefore do not help to fill the store.
+   */
   get exemptBytes(): number {
     const { bytesMax, keyBytes, isOverdrawn } = this.quota;
     const availableBytes = isOverdrawn ? 0 : commandCapacityOf(bytesMax, { isTight: keyBytes > 0 });
     return Math.min(this.records.once.commandBytes, availableBytes);
   }
 
-  /** Makes a number the `result`. Its bytes stay until the next one. */
+  /** Sets `result` to a copy of an encoded number. The bytes are valid until the next call. */
   setTotal(number: ByteRange): void {
     const length = number.end - number.start;
     this.#totals[length] ??= Buffer.alloc(length);
@@ -80,7 +96,7 @@ export class Contents {
     copyBytes(number, this.result, 0);
   }
 
-  /** The key of a command, or 0. It may have no value. */
+  /** Returns the address of the key that a command names, or 0. The key may be a deleted one. */
   keyOf(command: BatchReader): Address {
     return this.records.keyOf(command);
   }

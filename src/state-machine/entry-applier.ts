@@ -1,11 +1,18 @@
 /**
- * Applies the batches of a log entry. A batch is done once, however often it comes, and each repeat
- * gets the first answer (dissertation §6.3).
+ * Applies committed log entries to the store's state machine.
  *
- *     batch ──> expiry ──> session: seen before? ──no──> commands ──> answer, kept for repeats
- *                                      └──yes──> the first answer, or that it is forgotten
+ * An entry holds one or more batches, and a batch holds the commands that one client sent together.
+ * A batch is applied exactly once, however often it appears in the log: the client's session caches
+ * the response, and a retry gets that response again (dissertation §6.3).
  *
- * An entry that changes many keys is applied over several turns (`work.ts`).
+ *     batch ──> expiry ──> session: seen before? ──no──> commands ──> response, cached for retries
+ *                                      └──yes──> the cached response, or "no longer cached"
+ *
+ * An entry that changes many keys pauses when the work budget runs out, and resumes in a later
+ * iteration of the node's loop (`work.ts`).
+ *
+ * If a session caches too many response bytes, all or part of its next batch is _deferred_: it is
+ * not applied, and the client sends it again later (`sessions/answer-limits.ts`).
  */
 import { RaftError } from '../base/errors.js';
 import { AnswerWriter } from '../protocol/answer.js';
@@ -28,36 +35,40 @@ import { presentRules } from './settings.js';
 import type { State } from './state.js';
 import type { Work } from './work.js';
 
-/** No client sends these. */
+/** Operations that the cluster logs for its own use. They do not count as client commands. */
 const ownOps: readonly number[] = [op.clock, op.limit, op.skip, op.deferral];
 
-/** Where an entry stands in the log. */
+/** The position of an entry in the Raft log. */
 export interface EntryPosition {
   readonly index: number;
   readonly term: number;
 }
 
-/** The entry that is being applied, and how far its present batch has come. */
+/** The entry that is being applied, and the progress of its current batch. */
 interface OpenEntry extends EntryPosition {
   readonly answered: ((answer: Uint8Array) => void) | undefined;
   commands: number;
   stage: 'next' | 'open' | 'commands' | 'answer';
   session: Session | undefined;
-  /** Only while the answer has little room, or may have long results. */
+  /**
+   * Measures the response, to stop the batch early. Set only if there is little space for the
+   * response, or if it may contain long results.
+   */
   meter: AnswerMeter | undefined;
-  /** When the batch gets one of the `DeferralNotes`. */
+  /** Under which condition to add a deferral marker for the batch. See `DeferralNotes`. */
   note: 'never' | 'if-deferred' | 'always';
-  /** The revision before the batch. */
+  /** The store's revision before the batch. */
   revision: number;
   answer: Uint8Array | undefined;
-  /** What has to end before the stage goes on. */
+  /** Paused work that must finish before `stage` continues. */
   work: Work | undefined;
 }
 
+/** Applies one entry at a time, taking each of its batches through the stages of `OpenEntry`. */
 export class EntryApplier {
-  /** Of the last entry: the commands that were only a part of a commit. */
+  /** The number of commands in the last entry that were parts of a commit (an atomic group). */
   parts = 0;
-  /** What custom machines have thrown in the batch that is being answered. */
+  /** The encoded errors that custom state machines threw in the batch being responded to. */
   causes: readonly Buffer[] | undefined;
   readonly #recentCauses = new RecentCauses();
   readonly #state: State;
@@ -65,12 +76,12 @@ export class EntryApplier {
   readonly #replayFormat: number | undefined;
   readonly #reader = new BatchReader();
   readonly #answer = new AnswerWriter();
-  /** The newest entry that was applied since the start or the last `reset`. */
+  /** The index of the newest entry applied since startup or the last `reset`. */
   #lastApplied = 0;
-  /** An entry that has paused. */
+  /** The partly applied entry, if one has paused. */
   #paused: OpenEntry | undefined;
 
-  /** See `StoreParts.replayFormat`. */
+  /** For `replayFormat`, see `StoreParts.replayFormat`. */
   constructor(state: State, publisher: Publisher, replayFormat: number | undefined) {
     this.#state = state;
     this.#publisher = publisher;
@@ -81,7 +92,7 @@ export class EntryApplier {
     return this.#paused !== undefined;
   }
 
-  /** A snapshot has replaced the state. */
+  /** Discards any paused entry. Called when a snapshot has replaced the state. */
   reset(): void {
     this.#paused = undefined;
     this.#lastApplied = 0;
@@ -98,7 +109,7 @@ export class EntryApplier {
       throw new RaftError('RAFT_BROKEN_INVARIANT', `apply expects ${expected}, not ${index}`);
     }
     this.#reader.reset(payload);
-    // This reads every command, and so a malformed payload throws before it has an effect.
+    // Prefetching parses every command, so a malformed payload throws before it has any effect.
     this.#state.contents.records.prefetch(this.#reader);
     this.#lastApplied = index;
     this.parts = 0;
@@ -130,7 +141,10 @@ export class EntryApplier {
     return entry.commands;
   }
 
-  /** False if the entry has to pause. This is no generator, which would slow down single writes. */
+  /**
+   * Continues to apply the entry. Returns true when it is done, and false if it has to pause. This
+   * is a hand-written loop because a generator would slow down single writes.
+   */
   #proceed(entry: OpenEntry): boolean {
     for (;;) {
       if (entry.work !== undefined && !entry.work.next().done) return false;
@@ -151,7 +165,7 @@ export class EntryApplier {
     return true;
   }
 
-  /** The time of the batch comes first, and ends what is due. */
+  /** Advances the store's clock to the batch's timestamp, and expires whatever is due by then. */
   #beginBatch(entry: OpenEntry): Work | undefined {
     const batch = this.#reader;
     const state = this.#state;
@@ -168,7 +182,10 @@ export class EntryApplier {
     return nextEndMs(state.contents) <= time.nowMs ? expire(state) : undefined;
   }
 
-  /** A batch that its session knows gets its earlier answer, and skips its commands. */
+  /**
+   * Looks the batch up in its session. A retry gets the cached response and skips its commands. For
+   * a new batch, this prepares the response and decides how large it may become.
+   */
   #openBatch(entry: OpenEntry): Work | undefined {
     const batch = this.#reader;
     const { clientId } = batch;
@@ -183,7 +200,7 @@ export class EntryApplier {
     const capacity = entry.session ? capacityFor(entry.session, batch, this.#state) : Infinity;
     entry.meter =
       capacity < Infinity ? new AnswerMeter(this.#state, this.#answer, capacity) : undefined;
-    // All nodes know by themselves that a batch waits behind a deferred one.
+    // A batch that waits behind a deferred one needs no marker: every node can work that out.
     if (machines.size === 0 || entry.session?.isDeferred !== false) entry.note = 'never';
     else {
       entry.note = wasDeferred && batch.format >= submitRules ? 'always' : 'if-deferred';
@@ -193,7 +210,10 @@ export class EntryApplier {
     return undefined;
   }
 
-  /** A stand-in stops where the real machine has stopped. */
+  /**
+   * Makes a node with a placeholder state machine, which produces no results, stop the batch where
+   * the real state machine stopped it, according to the deferral marker in the log.
+   */
   #followNote(entry: OpenEntry): void {
     const { deferrals, machines } = this.#state;
     const applied = deferrals.appliedOf(entry.index, this.#reader);
@@ -208,6 +228,7 @@ export class EntryApplier {
     }
   }
 
+  /** Finishes the response, caches it in the session, and publishes the changes to readers. */
   #endBatch(entry: OpenEntry): Work | undefined {
     const batch = this.#reader;
     const { firstSerial, count } = batch;
@@ -218,7 +239,7 @@ export class EntryApplier {
     const answer = copyOf(this.#answer.finish(entry.index, entry.revision));
     this.causes = this.#answer.causes;
     if (session && this.causes) this.#recentCauses.keep(batch, this.causes);
-    // A batch without commands has no serial number.
+    // An empty batch has no serial number under which to cache its response.
     if (session && count > 0) this.#state.sessions.keep(session, firstSerial, answer);
     if (session && applied > 0 && applied < count) this.#deferRest(session, applied, entry.index);
     if (entry.note === 'always' || (entry.note === 'if-deferred' && applied < count)) {
@@ -230,7 +251,10 @@ export class EntryApplier {
     return this.#publisher.publish();
   }
 
-  /** The answer to a batch that must not be applied; `undefined` for a new one. */
+  /**
+   * Returns the response to a batch that must not be applied, because it is a retry or its session
+   * has expired. Returns `undefined` for a new batch.
+   */
   #earlierAnswer(session: Session | undefined, index: number): Uint8Array | undefined {
     const batch = this.#reader;
     if (session === undefined) return this.#refuse(batch, index, outcome.sessionExpired);
@@ -238,13 +262,19 @@ export class EntryApplier {
     return this.#refuse(batch, index, outcome.answeredLongAgo);
   }
 
-  /** No later batch may overtake the rest of this one, so the session keeps a deferral for it. */
+  /**
+   * Records the unapplied rest of the batch as deferred in its session, so that no later batch can
+   * overtake it.
+   */
   #deferRest(session: Session, applied: number, index: number): void {
     const deferral = this.#refuse({ count: 1 }, index, outcome.deferred);
     this.#state.sessions.keep(session, this.#reader.firstSerial + applied, deferral);
   }
 
-  /** Does commands up to the end of the batch, or up to work that may pause. Returns that work. */
+  /**
+   * Executes commands until the batch ends or stops early, and then returns `undefined`. If it
+   * reaches work that may pause, or runs out of budget, it returns the work to finish first.
+   */
   #doNext(entry: OpenEntry): Work | undefined {
     const { index, session } = entry;
     const batch = this.#reader;
@@ -271,7 +301,7 @@ export class EntryApplier {
     return undefined;
   }
 
-  /** The answer to a batch of which nothing is applied. */
+  /** Builds the response to a batch that is not applied: the outcome `code` for each command. */
   #refuse({ count }: Pick<BatchReader, 'count'>, index: number, code: Outcome): Uint8Array {
     this.#answer.begin();
     for (let left = count; left > 0; left -= 1) this.#answer.push(code);

@@ -1,20 +1,26 @@
 /**
- * Where keys, leases and imports expire. Each batch has the time of its leader, and what is due by
- * then ends before the first command of the batch. So all replicas end it at the same entry. If
- * nobody writes, the leader proposes an empty batch (`replica/leases/lease-expiry.ts`).
+ * Expires the store's leases, keys with a TTL, and abandoned imports.
+ *
+ * Each batch in the log carries the leader's timestamp, and whatever is due by that time expires
+ * before the batch's first command runs. All replicas therefore expire it at the same log entry,
+ * whatever their own clocks say. If no client writes, the leader proposes an empty batch to advance
+ * the time (`replica/leases/lease-expiry.ts`).
  */
 import { firstDeadlineId } from '../protocol/entry.js';
 import type { Contents } from './contents.js';
 import type { State } from './state.js';
 import type { Budget, Work } from './work.js';
 
-/** When the next lease, key or import ends; Infinity if none does. */
+/**
+ * Returns the store time at which the next lease, key or import expires, or Infinity if none will.
+ */
 export function nextEndMs({ leases, records, staged }: Contents): number {
   return Math.min(leases.nextEndMs, records.leased.nextDeadlineMs, staged?.endsAtMs ?? Infinity);
 }
 
 /**
- * Ends what is due. Each lease with keys takes a revision, and so does each key with a deadline.
+ * Expires everything that is due at the current store time. Each lease that has keys takes one
+ * revision, and so does each key with a TTL.
  */
 export function* expire({ contents, time, budget }: State): Work {
   const { records, leases, staged } = contents;
@@ -31,7 +37,7 @@ export function* expire({ contents, time, budget }: State): Work {
   }
 }
 
-/** Ends a lease, and deletes its keys in their order. True if it had any. */
+/** Removes a lease and deletes its keys in key order. Returns true if it had any keys. */
 export function* endLease(
   { records, leases }: Contents,
   leaseId: number,

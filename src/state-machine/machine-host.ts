@@ -1,6 +1,13 @@
 /**
- * Runs a custom machine beside the store: it decodes commands and questions, and encodes results.
- * The sessions make every command exactly-once (`state-machine.ts`).
+ * Runs a custom (user-supplied) state machine inside the store's state machine.
+ *
+ * `MachineHost` is the boundary to the user's code. It decodes commands and queries, calls the
+ * state machine, encodes the results, and saves and restores its state for snapshots. An error
+ * thrown by `apply` or `query` becomes an outcome for the client, and a failure of `snapshot` or
+ * `restore` throws `RAFT_MACHINE_FAILED`.
+ *
+ * Retries need no handling here, because client sessions ensure that every command is applied
+ * exactly once (`state-machine.ts`).
  */
 
 import { isRaftError, orNothing, RaftError } from '../base/errors.js';
@@ -28,41 +35,47 @@ import { type Digest, digestBytes } from './digest/digest.js';
 import { piecesOf } from './machine-snapshot.js';
 import type { Work } from './work.js';
 
-/** The custom machines of a store, by name. */
+/** The custom state machines of a store, by name. */
 export type Machines = ReadonlyMap<string, MachineHost>;
 
-/** Encoded bytes of the longest answer to a question. */
+/** The maximum encoded size of a query result, in bytes. */
 const answerBytesMax = 2 ** 24;
-/** Characters of an error of the machine that its caller is told. They fit into a result. */
+/**
+ * The maximum length of an error message sent to the caller, in characters. A message of this
+ * length fits into a result.
+ */
 const messageMax = 1000;
 const shortResult = Buffer.allocUnsafeSlow(resultBytesMax);
 
-/** Reads the state of a machine, which keeps its own until `finish`. */
+/**
+ * Reads a custom state machine's state from a snapshot. The state machine keeps its current state
+ * until `finish` is called.
+ */
 export interface MachineReader {
-  /** Reads what has arrived. Returns true when the state is complete. */
+  /** Reads the bytes that have arrived so far. Returns true when the state is complete. */
   read(cursor: PieceCursor): boolean;
   finish(): void;
 }
 
-/** What the log says about a command. `nowMs` is the time of the leader. */
+/** The context that the log provides for a command. `nowMs` is the leader's wall-clock time. */
 interface LoggedCommand {
   readonly index: number;
   readonly nowMs: number;
   readonly version: string;
-  /** Its place in its batch. */
+  /** The command's position in its batch. */
   readonly position: number;
-  /** That of its client, or 0. */
+  /** The client's limit on the size of a value, which applies to the result, or 0. */
   readonly valueBytesMax: number;
 }
 
-/** How a command has ended. */
+/** The outcome and result of a custom state machine's command. */
 export interface CommandResult {
   readonly code: Outcome;
   /** Begins with the encoded result or error message. Valid until the next command. */
   readonly bytes: Buffer | undefined;
-  /** The length of that result or message. */
+  /** The length of the result or message in `bytes`. */
   readonly byteLength: number;
-  /** What `apply` has thrown. */
+  /** The value that `apply` threw, if any. */
   readonly thrown: unknown;
 }
 
@@ -72,23 +85,28 @@ export function commandResult(code: Outcome, bytes?: Buffer, thrown?: unknown): 
 }
 
 export class MachineHost {
-  /** The length of the state when it was last saved or restored, and of the commands since. */
+  /** The size of the state when it was last saved or restored. */
   measuredBytes = 0;
+  /** The bytes of the commands applied since the last snapshot began. */
   unmeasuredBytes = 0;
-  /** Empty if the machine states none. */
+  /** The name that the state machine declares, or an empty string. The same goes for `version`. */
   readonly name: string;
   readonly version: string;
   readonly isPlaceholder: boolean;
-  /** The version that wrote the snapshot which it has restored last. */
+  /** The version of the state machine that wrote the most recently restored snapshot. */
   restoredVersion = '';
-  /** `undefined`: all versions. */
+  /** The versions whose commands this code may apply. `undefined` means all versions. */
   readonly #replays: readonly string[] | undefined;
-  /** Snapshots that are being read for a checkpoint or an export, and one for a checksum. */
+  /** The number of snapshots that are being read for a checkpoint or an export. */
   #openSnapshots = 0;
+  /** The snapshot that `checksum` is reading, if any. */
   #checked: Iterator<Uint8Array> | undefined;
   readonly #machine: Machine;
 
-  /** A stand-in skips the commands of a machine whose code is not at hand. */
+  /**
+   * `isPlaceholder` marks a substitute that skips the commands of a state machine whose code is not
+   * available, for example in the CLI.
+   */
   constructor(
     machine: Machine,
     { isPlaceholder = false }: { readonly isPlaceholder?: boolean } = {},
@@ -97,18 +115,21 @@ export class MachineHost {
     this.#machine = machine;
     this.name = name;
     this.isPlaceholder = isPlaceholder;
-    // A machine of an earlier release may use these members for something else.
+    // A state machine written for an earlier release may use these properties for something else.
     this.version = ['string', 'number'].includes(typeof version) ? String(version) : '';
     const others = Array.isArray(replays) ? replays.map(String) : [];
     this.#replays = isPlaceholder ? undefined : [this.version, '', ...others];
   }
 
-  /** Whether it may apply the commands of this version. A first version takes over from none. */
+  /**
+   * Returns whether this code may apply commands that were logged under `version`. Commands logged
+   * without a version are always accepted, so that a state machine can adopt its first version.
+   */
   canReplay(version: string): boolean {
     return this.#replays?.includes(version) ?? true;
   }
 
-  /** Does the command at the reader. */
+  /** Applies the command at the reader's position. Throws only if the command cannot be decoded. */
   do(command: BatchReader, logged: LoggedCommand): CommandResult {
     const { index, valueBytesMax } = logged;
     const value = commandAt(command, index);
@@ -131,7 +152,7 @@ export class MachineHost {
     }
   }
 
-  /** Answers the question at the reader. */
+  /** Runs the query at the reader's position, and appends its result or error to the response. */
   read(question: BatchReader, answer: AnswerWriter): void {
     try {
       const result = this.#machine.query(valueAt(question));
@@ -143,10 +164,13 @@ export class MachineHost {
     }
   }
 
-  /** The state of this moment. Its pieces are values, and `null` follows the last one. */
+  /**
+   * Returns a snapshot of the current state. Each piece is encoded as a value, and `null` follows
+   * the last one.
+   */
   contents(): StateSnapshot {
     const pieces = this.#pieces();
-    // A generator does nothing until its first piece is read, so that happens at once.
+    // A generator does not run until it is read, so read the first piece now to capture the state.
     const first = pieces.next();
     const values = valuePieces(
       (function* () {
@@ -164,7 +188,9 @@ export class MachineHost {
     };
   }
 
-  /** Reads what `contents` of this version wrote. */
+  /**
+   * Returns a reader for a snapshot that `contents` wrote under the given state machine version.
+   */
   snapshotReader(version: string): MachineReader {
     const pieces: Uint8Array[] = [];
     return {
@@ -184,8 +210,9 @@ export class MachineHost {
   }
 
   /**
-   * The checksum of the state at the first step, a piece in each step. A machine need not be able
-   * to make two snapshots at once, so this gives way to any other, and returns `undefined`.
+   * Computes a checksum of the state as of the first step, reading one piece per step. A state
+   * machine need not support two snapshots at the same time, so any other snapshot takes priority,
+   * and the result is then `undefined`.
    */
   *checksum(): Work<number | undefined> {
     if (this.#openSnapshots > 0) return undefined;
@@ -198,7 +225,7 @@ export class MachineHost {
         yield;
       }
     } catch {
-      // A checkpoint reports this. Until then the keys are still compared.
+      // The next checkpoint will report this error. Until then, replicas still compare their keys.
       return 0;
     }
     return this.#checked === pieces ? sum : undefined;
@@ -209,12 +236,15 @@ export class MachineHost {
     this.#checked = undefined;
   }
 
-  /** The whole state of this moment, as `restore` accepts it. */
+  /** Returns the whole current state, in the form that `restore` accepts. */
   state(): Uint8Array {
     return Buffer.concat([...this.#pieces()]);
   }
 
-  /** The state machine may keep and modify `snapshot`. Throws `RAFT_MACHINE_FAILED`. */
+  /**
+   * Replaces the state. The state machine may keep and modify `snapshot`. Throws
+   * `RAFT_MACHINE_FAILED`.
+   */
   restore(snapshot: Uint8Array, version: string): void {
     this.#endChecksum();
     try {
@@ -242,7 +272,9 @@ export class MachineHost {
     }
   }
 
-  /** The pieces of the machine's snapshot. Any failure becomes `RAFT_MACHINE_FAILED`. */
+  /**
+   * Yields the pieces of the snapshot without copying. Any failure becomes `RAFT_MACHINE_FAILED`.
+   */
   *#ownPieces(): Generator<Uint8Array, undefined> {
     let byteLength = 0;
     try {
@@ -273,7 +305,10 @@ function contextOf(
   };
 }
 
-/** Decodes a command or query. Pooled bytes are copied, because the pool differs between nodes. */
+/**
+ * Decodes a command or query. Bytes that lie in Node's buffer pool are copied out of it, because
+ * the pool's contents differ between nodes.
+ */
 export function decodeArgument(bytes: Buffer, start: number, end: number): Value {
   const value = decodeValue(bytes, start, end);
   return value instanceof Uint8Array ? unpooled(value) : value;
@@ -283,7 +318,10 @@ function valueAt(reader: BatchReader): Value {
   return decodeArgument(reader.bytes, reader.keyEnd, reader.valueEnd);
 }
 
-/** An older Node.js may be unable to decode a command. The node must stop then, and not skip it. */
+/**
+ * Decodes a logged command. An older Node.js version may be unable to, and the node must then stop
+ * rather than skip the command.
+ */
 function commandAt(reader: BatchReader, index: number): Value {
   try {
     return valueAt(reader);
@@ -292,7 +330,10 @@ function commandAt(reader: BatchReader, index: number): Value {
   }
 }
 
-/** Never throws. That would stop every node at the same entry, at every start. */
+/**
+ * Returns the message of any thrown value. This must never throw, because that would stop every
+ * node at the same log entry, on every restart.
+ */
 function messageOf(error: unknown): string {
   const text = orNothing(() => {
     if (!(error instanceof Error)) return stringText(error, 10_000);
@@ -301,7 +342,7 @@ function messageOf(error: unknown): string {
   return text ?? 'a value that has no text';
 }
 
-/** The message of an error, as the value of an outcome. */
+/** Encodes an error's message as the value that accompanies an outcome. */
 export function messageToBytes(error: unknown): Buffer {
   return valueToBytes(messageOf(error).slice(0, messageMax));
 }

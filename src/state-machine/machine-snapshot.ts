@@ -1,4 +1,7 @@
-/** Reads the snapshot of a custom state machine and validates it. */
+/**
+ * Normalizes and validates what the `snapshot()` method of a custom (user-supplied) state machine
+ * returns: either one `Uint8Array`, or a synchronous iterable of them.
+ */
 import type { Machine } from '../protocol/custom-machine.js';
 import { mustBeSynchronous, requireSynchronous } from '../protocol/synchronous.js';
 

@@ -1,4 +1,8 @@
-/** Sizing advice for idempotency records, shared by the process warning and the full-store error. */
+/**
+ * Sizing advice for idempotency records, shared by the process warning and the full-store error. An
+ * idempotency record is a key in which the store keeps the result of a write that used the `once`
+ * option, so that a retry is not applied again.
+ */
 import { costOfKeys, keyMemoryBytes } from './capacity.js';
 import type { OnceUsage } from './keys/once-usage.js';
 

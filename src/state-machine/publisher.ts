@@ -1,6 +1,10 @@
 /**
- * Lets readers in other threads see each batch once it is whole, and frees the history that nobody
- * needs any more.
+ * Makes the state machine's changes visible to other threads, and frees old versions of keys.
+ *
+ * Clients read keys directly from a node's shared memory (`reader.ts`), and see only the revision
+ * that the node has published there. `Publisher` publishes after each complete batch of commands,
+ * so a reader never sees part of one. It also discards the changes in the history (the list of
+ * recent changes) that nobody needs any more, at a rate that keeps pace with the writes.
  */
 import { publishCompacted, publishDeadline } from './memory/published.js';
 import type { State } from './state.js';
@@ -8,14 +12,17 @@ import type { Work } from './work.js';
 
 export class Publisher {
   readonly #state: State;
-  /** Changes that the next `tidy` may forget, to keep pace with the writes. */
+  /** How many changes the next `tidy` may discard in order to keep pace with the writes. */
   #unforgotten = 0;
 
   constructor(state: State) {
     this.#state = state;
   }
 
-  /** A batch is done, and is about to be answered. Lets readers see it, or returns that work. */
+  /**
+   * Publishes a finished batch, before its response is sent. If there are too many changes for the
+   * remaining work budget, this returns pausable work that publishes them instead.
+   */
   publish(): Work | undefined {
     const { records, compacted } = this.#state.contents;
     const { unpublished } = records;
@@ -24,7 +31,8 @@ export class Publisher {
     if (unpublished > publishedPerStep * Math.max(left, forgottenMin)) return this.#publishSlowly();
     this.#show();
     this.#unforgotten += Math.min(unpublished, Math.max(left, 0)) + forgottenMin;
-    // Mostly the answers leave first, and `tidy` follows. A long entry cannot wait for that.
+    // Normally the responses are sent first, and `tidy` discards afterwards. A long entry cannot
+    // wait for that.
     const hasBudget = left < Number.POSITIVE_INFINITY;
     if (hasBudget && this.#unforgotten <= unforgottenMax) return undefined;
     records.forget(compacted, hasBudget ? this.#unforgotten : left);
@@ -52,7 +60,10 @@ export class Publisher {
     records.forget(compacted, forgottenMin);
   }
 
-  /** The deadline comes last: a reader that finds no key due must see the revision without it. */
+  /**
+   * Publishes the compaction point, the revision and the next expiry time. The expiry time comes
+   * last: a reader that sees no expired key must also see the revision that deleted it.
+   */
   #show(): void {
     const { records, compacted } = this.#state.contents;
     publishCompacted(records.memory, compacted);

@@ -1,27 +1,32 @@
 /**
- * Reads keys in the memory of the leader, from any thread and without a message.
+ * Linearizable reads of keys directly from the leader's shared memory. A client can use this from
+ * any thread, without sending a message or taking a lock.
  *
- * `begin` notes the revision that the leader has published, and proves that it is the present:
+ * Each node publishes its term and revision in a header in its memory (`memory/published.ts`).
+ * `begin` records the revision that the leader has published, and proves that it is current with
+ * two checks:
  *
- * - Has no other node applied more than the leader? A follower can be quicker, and another client
- *   may have read its newer state.
- * - Does the leader still speak for the cluster? Each node publishes its term before it votes. If a
- *   majority still has the leader's term, no other leader can have been elected until now.
- *   This is a majority of the configuration that the leader publishes beside its term. The nodes
- *   that a reader began with may be a minority of it.
+ * - No other node has applied more than the leader. A follower can be faster, and another client
+ *   may already have read its newer state.
+ * - The leader has not been deposed. Each node publishes its term before it votes, so if a majority
+ *   still has the leader's term, no other leader can have been elected yet. The majority is counted
+ *   in the configuration that the leader publishes alongside its term, because the nodes that the
+ *   reader started with may be a minority of that configuration.
  *
- * Both checks need the memory of every node that existed when the read began. So `begin` first asks
- * its source whether nodes have come or gone. A node that comes later did nothing before the read.
+ * Both checks need the memory of every node that existed when the read began, so `begin` first
+ * checks its `MemorySource` for added or removed nodes. A node that is added later cannot have done
+ * anything before the read.
  *
- * A version never changes. So `copy` takes the one that a key had at that revision, whatever has
- * been written since. Then it checks that the memory was not used again: the history still reaches
- * back to the revision, no key was moved in this part of the table, and the node has not replaced
- * its state. Until then nothing that was read counts, not even a length.
+ * A write adds a new, immutable version of its key. `copy` can therefore copy the version that a
+ * key had at the chosen revision, whatever has been written since. Afterwards it verifies that the
+ * memory was not reused meanwhile: the history still reaches back to the revision, no key moved in
+ * this part of the hash table, and the node has not replaced its state. Until then nothing that was
+ * read can be trusted, not even a length.
  *
  * test/state-machine/get-model has a model of these steps, in this order.
  *
- * Only a majority can delete a key at its deadline. From then until the delete, the reader gives no
- * answer for that key (`queries/expired-keys.ts` says why).
+ * An expired key is deleted through the log, which takes a majority. Between its expiry time and
+ * that delete, the reader reports the key as unreadable (`queries/expired-keys.ts` explains why).
  */
 import { isSequenceKept } from '../base/memory/fences.js';
 import { deadlineOf, firstDeadlineId } from '../protocol/entry.js';
@@ -53,53 +58,70 @@ import {
   termWordOf,
 } from './memory/published.js';
 
-/** A node may be publishing a batch, or moving keys in its table. That takes a few µs. */
+/**
+ * The limit on attempts while a node publishes a batch or moves keys in its hash table, which takes
+ * a few µs.
+ */
 const triesMax = 200;
 const valueBytesMax = 2 ** 24;
-/** `versionsMax`: versions of one key that a reader passes on its way into the past. */
+/** `versionsMax` is the maximum number of versions of one key that a read walks back through. */
 export const readerBounds: { readonly versionsMax: number } = { versionsMax: 2 ** 14 };
 
-/** What `read` and `copy` return instead of a length. */
+/** Returned by `read` and `copy` instead of a length: the key does not exist. */
 export const isAbsent = -1;
+/** Returned by `read` and `copy` instead of a length: the key cannot be read from memory now. */
 export const isUnreadable = -2;
-/** Only from `copy`: the revision is no longer in this memory. Another `begin` may help. */
+/**
+ * Returned only by `copy`: the revision is no longer in this memory. Calling `begin` again may
+ * help.
+ */
 export const isOutdated = -3;
 
-/** The memories of nodes that come and go. It serves one reader. */
+/** Provides the shared memories of a changing set of nodes. Each source serves one reader. */
 export interface MemorySource {
-  /** It changes with `memories`, before a new node starts. Every read looks at it. */
+  /** Changes whenever `memories` does, before a new node starts. Every read checks it. */
   readonly version: number;
-  /** One for each slot that was ever used. At least as new as a `version` that was read before. */
+  /**
+   * One memory for each member slot that was ever used. The list is at least as new as any
+   * `version` read before it.
+   */
   readonly memories: readonly SharedArrayBuffer[];
-  /** The reader sets this. A source may call it after a change, so that old memory is let go. */
+  /** Set by the reader. The source may call it after a change, so that old memory is released. */
   onChange?: (() => void) | undefined;
 }
 
-/** A list stands for nodes that never change. */
+/** The nodes' memories. A plain array represents a set of nodes that never changes. */
 export type Memories = MemorySource | readonly SharedArrayBuffer[];
 
+/**
+ * Reads keys from the leader's memory. Call `read` for one key, or `begin` and then `copy` for
+ * several keys at one revision. Each result is left in `bytes` and `head`.
+ */
 export class StoreReader {
-  /** The last value that was read, from the beginning. */
+  /** Holds the last value that was read, starting at offset 0. */
   bytes: Buffer = Buffer.allocUnsafeSlow(2 ** 10);
-  /** What belongs to it. */
+  /** The metadata of the last value that was read. */
   readonly head: { revision: number; createRevision: number; version: number; leaseId: number } = {
     revision: 0,
     createRevision: 0,
     version: 0,
     leaseId: 0,
   };
-  /** The revision of the store that is read. */
+  /** The revision at which `copy` reads. */
   revision = 0;
-  /** The revision that `begin` has proven to be the present. */
+  /** The revision that `begin` proved to be current. */
   present = 0;
-  /** How long after its deadline a key is still read. */
+  /** How long after its expiry time a key can still be read. */
   graceMs = 0;
-  /** Whether an earlier revision stands for the present, so that deadlines count in it too. */
+  /**
+   * Whether a past revision serves as the current state, as in a transaction. If so, expired keys
+   * are unreadable at that revision too.
+   */
   isForPresent = false;
-  /** Whether the last `begin` has named a revision. */
+  /** Whether the last `begin` specified a past revision. */
   #isPast = false;
   #source: MemorySource | undefined;
-  /** The version of the source that `#nodes` has. */
+  /** The source's version when `#nodes` was taken from it. */
   #version = 0;
   #nodes: readonly MemoryView[] = [];
   #leader: MemoryView | undefined;
@@ -109,8 +131,9 @@ export class StoreReader {
   readonly #client: { readonly isSilent: boolean } | undefined;
 
   /**
-   * `memories` has the memory of each member, by slot. The members share `clock`. Nothing
-   * can be read while `client` is silent.
+   * `memories` holds the memory of each member, indexed by member slot. `clock` is the monotonic
+   * clock that the members share. Nothing can be read while `client` is silent, that is, cut off
+   * from the nodes by an injected fault.
    */
   constructor(
     memories: Memories,
@@ -125,8 +148,8 @@ export class StoreReader {
   }
 
   /**
-   * A revision that every change of the future exceeds, and no change that was acknowledged.
-   * Nodes that are behind say less, so the highest one counts.
+   * A revision that is at least that of every acknowledged change, and lower than that of every
+   * future change. Lagging nodes report less, so this is the maximum over all nodes.
    */
   get newestRevision(): number {
     this.#follow();
@@ -135,17 +158,17 @@ export class StoreReader {
     return newest;
   }
 
-  /** Whether it has the memory of any node. */
+  /** Whether the reader has the memory of at least one node. */
   get isOpen(): boolean {
     return this.#nodes.length > 0;
   }
 
-  /** Whether a fault keeps its client from the nodes. */
+  /** Whether an injected fault has cut the reader's client off from the nodes. */
   get isCutOff(): boolean {
     return this.#client?.isSilent === true;
   }
 
-  /** Reads these memories from now on: the cluster has come into this process. */
+  /** Reads from these memories from now on. Used when the cluster has moved into this process. */
   open(memories: Memories): void {
     if (this.#source !== undefined) this.#source.onChange = undefined;
     this.#source = 'version' in memories ? memories : undefined;
@@ -155,19 +178,25 @@ export class StoreReader {
     } else this.#view(memories);
   }
 
-  /** Lets go of the memory of the nodes. Nothing can be read afterwards. */
+  /** Releases the nodes' memory. Nothing can be read afterwards. */
   close(): void {
     this.open([]);
     this.bytes = Buffer.alloc(0);
   }
 
-  /** Whether any key is due. Ask after `begin`. If none is, the next `begin` sees them deleted. */
+  /**
+   * Whether any key has expired but is not deleted yet. Check this after `begin`. If it is false,
+   * the next `begin` chooses a revision in which all expired keys are deleted.
+   */
   get hasDueKey(): boolean {
     const leader = this.#leader;
     return leader === undefined || this.#isDue(leader, firstDeadlineOf(leader));
   }
 
-  /** `begin` and `copy` for one key. Returns its length, `isAbsent` or `isUnreadable`. */
+  /**
+   * Runs `begin` and `copy` for one key, with retries. Returns the length of the value, `isAbsent`
+   * or `isUnreadable`.
+   */
   read(source: ByteSource, start: number, end: number, past = 0): number {
     for (let tries = 0; tries < triesMax && this.begin(past); tries += 1) {
       const length = this.copy(source, start, end);
@@ -177,8 +206,8 @@ export class StoreReader {
   }
 
   /**
-   * Chooses the revision that `copy` reads: `past`, or the present if that is 0. False if no leader
-   * can be read, or if it does not have that revision.
+   * Chooses the revision that `copy` reads: `past`, or the current revision if `past` is 0. Returns
+   * false if no leader is readable, or if the leader does not have that revision.
    */
   begin(past = 0): boolean {
     if (this.isCutOff) return false;
@@ -201,7 +230,10 @@ export class StoreReader {
     return false;
   }
 
-  /** Copies the value that a key has at `revision` to `bytes`, and returns its length. */
+  /**
+   * Copies the value that a key had at `revision` into `bytes`. Returns its length, `isAbsent`,
+   * `isUnreadable` or `isOutdated`.
+   */
   copy(source: ByteSource, start: number, end: number): number {
     const { revision } = this;
     const leader = this.#leader;
@@ -211,7 +243,8 @@ export class StoreReader {
       const part = partOf(tableOf(leader), hash);
       if (part >= leader.words.length) leader.refresh();
       const sequence = Atomics.load(leader.words, part);
-      // The revision, and the slots that belong to this sequence, are in memory that is usable now.
+      // The memory may have grown. After this refresh, the view covers the revision and the hash
+      // table slots that belong to this sequence number.
       if (leader.shared.byteLength > leader.bytes.length) leader.refresh();
       const key = findKey(leader, part, hash, source, start, end);
       const version =
@@ -219,10 +252,10 @@ export class StoreReader {
           ? 0
           : versionAt(leader, publishedVersion(leader, key), revision, this.#versionsMax);
       const length = version > 0 ? this.#take(leader, version) : isAbsent;
-      // Its fence also puts the next two checks after the copy.
+      // The fence in this call also orders the next two checks after the copy.
       const isWhole = isSequenceKept(leader.words, part, sequence) && (sequence & 1) === 0;
       if (oldestRevision(leader, this.present) > revision) return isOutdated;
-      // The term comes last: a node that replaces its state sets the other words back.
+      // Check the term last, because a node that replaces its state resets the other two words.
       if (termWordOf(leader) !== this.#term) return isOutdated;
       if (!isWhole || version === isBeyondView) continue;
       return version === isTooDeep || this.#hasEnded(leader, length) ? isUnreadable : length;
@@ -236,7 +269,7 @@ export class StoreReader {
   }
 
   #takeFrom(source: MemorySource): void {
-    // In this order: a change in between only makes the next read look again.
+    // Read the version first, so that a change in between only makes the next read refresh again.
     this.#version = source.version;
     this.#view(source.memories);
   }
@@ -253,7 +286,7 @@ export class StoreReader {
     head.createRevision = createRevisionOf(leader, version);
     head.version = versionOf(leader, version);
     head.leaseId = leaseOf(leader, version);
-    // Memory that is used again may hold any number.
+    // Reused memory may hold any number, so the length must be validated.
     if (length <= 0) return length === 0 ? 0 : isAbsent;
     if (length > valueBytesMax) return isUnreadable;
     if (length > this.bytes.length) this.bytes = Buffer.allocUnsafeSlow(2 * length);
@@ -263,7 +296,7 @@ export class StoreReader {
     return length;
   }
 
-  /** Whether the value that was copied is past its deadline. What was so in the past never is. */
+  /** Returns whether the copied value has expired. An explicit read of the past ignores expiry. */
   #hasEnded(leader: MemoryView, length: number): boolean {
     const { leaseId } = this.head;
     if (length < 0 || leaseId < firstDeadlineId) return false;
@@ -276,7 +309,7 @@ export class StoreReader {
     return this.#clock.nowMs() + shiftOf(leader) >= deadlineMs;
   }
 
-  /** Whether any node has a newer state. */
+  /** Returns whether any node has published a newer revision than this one. */
   #isPassed(revision: number): boolean {
     for (const node of this.#nodes) if (newestRevision(node) > revision) return true;
     return false;
@@ -291,10 +324,10 @@ export class StoreReader {
     if (term === 0 || termWordOf(node) !== term) return false;
     const nodes = this.#nodes;
     const known = Math.min(nodes.length, slotsMax);
-    // A member whose memory this reader lacks may be ahead of the leader.
+    // A member whose memory this reader does not have may be ahead of the leader.
     if (memberBitsOf(node) >>> known !== 0) return false;
     let promised = 0;
-    // This stops at the first quorum, because an atomic read costs more than the count.
+    // Stop at the first quorum, because another atomic read costs more than counting the votes.
     for (let slot = 0; slot < known; slot += 1) {
       if (promiseWordOf(nodes[slot] as MemoryView) !== term) continue;
       promised |= 1 << slot;
@@ -304,16 +337,20 @@ export class StoreReader {
   }
 }
 
-/** Whether a node would answer a read of this revision. */
+/** Returns whether the node would serve a read at the revision `past`. */
 function hasPast(leader: MemoryView, past: number, present: number): boolean {
   return past <= present && past >= Math.max(compactedOf(leader), oldestRevision(leader, present));
 }
 
-/** What `versionAt` returns instead of an address. The memory may have grown for a new version. */
+/** Returned by `versionAt` if a version lies outside the view. The memory may have grown for it. */
 const isBeyondView = -1;
+/** Returned by `versionAt` if it gave up after `versionsMax` versions. */
 const isTooDeep = -2;
 
-/** Goes back from a version to the one that was the newest at a revision; 0 if there was none. */
+/**
+ * Walks back from a key's newest version to the one that was current at `revision`. Returns 0 if
+ * there was none.
+ */
 function versionAt(
   leader: MemoryView,
   newest: Address,

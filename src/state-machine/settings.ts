@@ -1,10 +1,14 @@
 /**
- * The replicated settings: every input of `apply` that is neither a command nor a constant.
+ * The replicated settings of the store's state machine: every input of `apply` that is neither a
+ * command nor a constant.
  *
- *     options of a node ──> its first batch as a leader ──> log ──> state of all nodes ──> snapshot
+ *     a node's options ──> its first batch as leader ──> log ──> state of all nodes ──> snapshot
  *
- * So a changed option takes effect at one index, and a replay uses the settings of its time. The
- * constants and the code of `store/` belong to `rules`.
+ * Because settings travel through the log, a changed option takes effect at the same index on every
+ * node, and a replay uses the settings that were in force at the time.
+ *
+ * The constants and the code in `state-machine/` affect results too. They are versioned by the
+ * setting `rules`, the number of the data format whose behavior applies to the following entries.
  */
 import { RaftError } from '../base/errors.js';
 import { checkOption, whole } from '../base/options/options.js';
@@ -12,34 +16,40 @@ import type { BatchReader } from '../protocol/command.js';
 import { decodeValue } from '../protocol/value.js';
 
 export interface StoreLimits {
-  /** Clients that are remembered. */
+  /** The maximum number of client sessions. */
   readonly sessionsMax: number;
   /**
-   * Serial numbers that a client may have under way. A number this far below the newest counts as
-   * answered long ago, even if the client still waits for it.
+   * How many serial numbers a client may have in flight. A number this far below the newest is
+   * treated as answered long ago, even if the client is still waiting for its response.
    */
   readonly serialWindowMax: number;
-  /** A session ends after this time without a batch. */
+  /** A session expires after this long without a batch. */
   readonly sessionTtlMs: number;
-  /** Evicted names that are remembered. No new name is accepted then. */
+  /**
+   * The maximum number of evicted session names to remember. At this limit, new names are rejected.
+   */
   readonly evictedNamesMax: number;
-  /** The most keys. A `set` of one more ends as `full`. */
+  /** The maximum number of keys. A `set` that would add another one has the outcome `full`. */
   readonly keysMax: number;
 }
 
-/** The code of a custom machine. A name or version that it does not state is empty. */
+/**
+ * Identifies the code of a custom state machine. `slot` is the name under which it is configured.
+ * `name` and `version` are what it declares, or empty strings.
+ */
 export type MachineStamp = readonly [slot: string, name: string, version: string];
 
 export interface StoreSettings extends StoreLimits {
-  /** The data format by whose rules entries are applied. Absent: one before 4. */
+  /** The data format whose rules govern how entries are applied. Absent before data format 4. */
   readonly rules?: number;
-  /** The machines that the leader had. Absent before data format 4. */
+  /** The custom state machines that the leader had. Absent before data format 4. */
   readonly machines?: readonly MachineStamp[];
 }
 
 /**
- * Raise it, with the data format, when a command is added or gets another result. Entries of earlier
- * rules must keep theirs, even a refusal, as `test/state-machine/rules.test.ts` checks.
+ * The rules version of this release. Increase it, along with the data format, when a command is
+ * added or its result changes. Entries logged under earlier rules must keep their results, even
+ * rejections, which `test/state-machine/rules.test.ts` checks.
  */
 export const presentRules = 7;
 
@@ -52,14 +62,20 @@ const limits = {
   keysMax: whole({ min: 1, max: 2 ** 23, default: 2 ** 23 }),
 } as const;
 
-/** Fills in the defaults, and leaves all other members out. Throws `RAFT_INVALID_OPTION`. */
+/**
+ * Validates the limits, fills in the defaults, and drops all other properties. Throws
+ * `RAFT_INVALID_OPTION`.
+ */
 export function storeLimitsOf(given: Partial<StoreLimits> = {}): StoreLimits {
   const names = Object.keys(limits) as (keyof StoreLimits)[];
   const entries = names.map((name) => [name, checkOption(limits[name], name, given[name])]);
   return Object.fromEntries(entries) as StoreLimits;
 }
 
-/** The settings in an `op.clock`; `undefined` if it has none. Throws `RAFT_STORAGE_NEWER`. */
+/**
+ * Returns the settings in an `op.clock` command, or `undefined` if it has none. Throws
+ * `RAFT_STORAGE_NEWER` if they require newer rules than this release knows.
+ */
 export function settingsIn(command: BatchReader): StoreSettings | undefined {
   const settings = command.valueEnd > command.keyEnd ? decode(command) : undefined;
   if (settings === undefined || settings.rules <= presentRules) return settings;
@@ -78,7 +94,7 @@ function decode({ bytes, keyEnd, valueEnd }: BatchReader): Required<StoreSetting
     const isSound = Number.isInteger(rules) && machines.every(Array.isArray);
     return isSound ? { ...storeLimitsOf(found), rules, machines } : undefined;
   } catch {
-    // No leader wrote these bytes. An error would stop every node at this entry, for ever.
+    // No leader wrote these bytes. Throwing would stop every node at this entry permanently.
     return undefined;
   }
 }

@@ -1,14 +1,26 @@
 /**
- * The state machine that a replica applies its log to: keys with their history, leases, sessions
- * and custom machines. This file only joins the parts. A write goes through them in one direction:
+ * The replicated state machine of the key-value store. Each Raft node applies its committed log
+ * entries to one `StateMachine`, which holds the keys with their recent history, leases and locks,
+ * client sessions, and any custom (user-supplied) state machines.
+ *
+ * This file only connects the parts, which all work on one `State` (`state.ts`). A log entry holds
+ * batches of client commands, and each batch flows through the parts in one direction:
  *
  *     entry-applier.ts ──────────────> commands/ ──> contents.ts ──> publisher.ts
  *     expiry.ts, then sessions/        one by one    keys/, leases/  readers see the batch
  *
- * A state machine is deterministic. What it does depends only on the entries and their positions in
- * the log, never on a clock, on chance, on who waits, or on reads in between. Its time is what the
- * leaders have written into the batches. It keeps no reference to the memory that it is given,
- * because that is shared and used again. Readers see each batch whole or not at all.
+ * The keys are multi-versioned: each change belongs to a numbered revision and adds a version of
+ * its key. They live in shared memory (`memory/`), where other threads read them directly
+ * (`reader.ts`). Readers see each batch entirely or not at all. `queries/` serves the reads that
+ * arrive as messages, `snapshot/` saves and restores the state, `digest/` hashes it so that
+ * replicas can be compared, and `usage/` explains what fills a full store. Long operations pause
+ * between iterations of the node's loop (`work.ts`).
+ *
+ * The state machine is deterministic. Its behavior depends only on the entries and their positions
+ * in the log, never on a clock, on randomness, on which clients are waiting, or on reads in
+ * between. Its time comes from the timestamps that leaders write into the batches
+ * (`store-time.ts`). It keeps no reference to the payloads passed to it, because their memory is
+ * shared and reused.
  */
 import type { SlotConfiguration } from '../base/memory/member-table.js';
 import type { ByteRange } from '../protocol/bytes.js';
@@ -50,24 +62,24 @@ import { StoreTime } from './store-time.js';
 import { FullStoreHint } from './usage/full-store-hint.js';
 import { Budget, finish, type Work } from './work.js';
 
-/** What belongs to one incarnation of a node. */
+/** The resources and options that one incarnation (one start) of a node gives its state machine. */
 export interface StoreParts {
-  /** Shared with readers in other threads. Default: new memory. */
+  /** The memory for the keys, shared with readers in other threads. Default: new memory. */
   readonly memory?: SharedArrayBuffer | undefined;
-  /** By name. Default: none. */
+  /** The custom state machines, by name. Default: none. */
   readonly machines?: Machines;
-  /** How far back this node can be read. No command depends on it. */
+  /** Limits how far back this node can serve reads. No command's result depends on it. */
   readonly history?: Partial<HistoryLimits>;
   /** See `Identity.replayFormat`. Default: no earlier release has applied this log. */
   readonly replayFormat?: number | undefined;
-  /** The same for all that apply this log. Default: `storeBounds`. */
+  /** The internal limits. Must be the same wherever this log is applied. Default: `storeBounds`. */
   readonly bounds?: StoreBounds;
 }
 
 export class StateMachine {
-  /** Hears when a ticket gets its lock after a wait, or loses it by force. */
+  /** Called when a waiter acquires its lock, or when a holder's lock is forcibly released. */
   onLockUpdate: LeaseTable['onUpdate'];
-  /** Work pauses when this is used up. Without a limit, `apply` does all of it at once. */
+  /** The work budget. Work pauses when it is used up. If it is unlimited, `apply` never pauses. */
   readonly budget: Budget = new Budget();
   readonly deferrals: DeferralNotes = new DeferralNotes();
   readonly bounds: StoreBounds;
@@ -79,12 +91,14 @@ export class StateMachine {
   readonly #applier: EntryApplier;
   readonly #queries: Queries;
   readonly #fullStoreHint = new FullStoreHint();
-  /** What is being restored, in the same memory. */
+  /**
+   * The contents that a restore in progress is building, in the same memory as the current ones.
+   */
   #coming: Contents | undefined;
 
   /**
-   * `initial` is a part of the log, and no option: the limits of entries and snapshots that were
-   * written before settings were logged (`settings.ts`).
+   * `initial` holds the limits for entries and snapshots that were written before settings were
+   * logged (`settings.ts`). It is a property of the log, not an option that may be changed.
    */
   constructor(initial?: Partial<StoreLimits>, parts: StoreParts = {}) {
     const {
@@ -122,19 +136,23 @@ export class StateMachine {
   }
 
   /**
-   * Applies an entry. Called once for each entry with commands, in the log's order. `answered` gets
-   * the answer to each batch, valid during the call. Returns how many commands of clients there
-   * were, or 0 if the entry has paused.
+   * Applies a log entry. Call this once for each entry that has commands, in log order. `answered`
+   * receives the response to each batch, which is valid only during that call. Returns the number
+   * of client commands in the entry, or 0 if the entry has paused (see `resume`).
    *
-   * A command that cannot be done has an outcome too, the same on every replica, and the rest of
-   * the batch goes on. A payload that no client can have written throws before any of it has an
-   * effect.
+   * A command that cannot be executed also has an outcome, the same on every replica, and the rest
+   * of the batch continues. A malformed payload, which no client can have written, throws before
+   * any of it takes effect.
    */
   apply(payload: ByteRange, at: EntryPosition, answered?: (answer: Uint8Array) => void): number {
     return this.#applier.apply(payload, at, answered);
   }
 
-  /** Within `answered`: the answer as its client gets it. A full store adds what fills it, and a machine its errors. */
+  /**
+   * Returns the response as its client receives it, with diagnostics that are not replicated: what
+   * fills the store if it is full, and the errors that custom state machines threw. Call this only
+   * from the `answered` callback.
+   */
   withNote(answer: Uint8Array): Uint8Array {
     const { causes } = this.#applier;
     const { hasRefused } = this.#state;
@@ -143,69 +161,74 @@ export class StateMachine {
     return Buffer.concat([answer, ...note, ...(causes ?? [])]);
   }
 
-  /** Goes on with the entry that has paused. Returns what `apply` does. */
+  /** Continues the paused entry. The return value is the same as for `apply`. */
   resume(): number {
     return this.#applier.resume();
   }
 
-  /** How many commands of the last entry were only a part of a commit. */
+  /** The number of commands in the last entry that were parts of a commit (an atomic group). */
   get lastParts(): number {
     return this.#applier.parts;
   }
 
   /**
-   * Whether an entry is half applied, or the keys were dropped. Until `resume` has ended the entry,
-   * or `restore` has brought another state, nothing may be read or saved.
+   * Whether an entry is partly applied, or the keys were dropped. Nothing may be read or saved
+   * until `resume` has finished the entry or `restore` has installed another state.
    */
   get isBusy(): boolean {
     return this.#applier.isBusy || this.#state.contents.records.isCleared;
   }
 
   /**
-   * Frees history that nobody needs: as much as ordinary writes have added, and what the budget
-   * allows. Closes gaps in the memory, too. True if there is more.
+   * Performs background maintenance. Frees history that nobody needs (as much as ordinary writes
+   * have added, plus what the budget allows) and defragments the memory. Returns true if work
+   * remains.
    */
   tidy(): boolean {
     return !this.isBusy && this.#publisher.tidy();
   }
 
   /**
-   * Answers one batch of reads from the state at `index`. The answer is valid until the next call.
-   * Unless the batch is atomic, it leaves out the reads that come after `bytesWanted` bytes. Throws
-   * `RAFT_VALUE_TOO_LARGE` if the answer is too long. Without `clock`, it is the time of the last
-   * entry.
+   * Serves one batch of reads from the current state, whose log index is `index`. The response is
+   * valid until the next call. Unless the batch is atomic, the reads that follow the first
+   * `bytesWanted` bytes of the response are left out. Without `clock`, the time of the last entry
+   * is used. Throws `RAFT_VALUE_TOO_LARGE` if the response is too long.
    */
   query(request: ByteRange, index: number, bytesWanted?: number, clock?: ReadTime): ByteRange {
     return this.#queries.answer(request, index, bytesWanted, clock);
   }
 
-  /** Whether a batch of reads touches a key that was due at `clockMs`, and is not deleted yet. */
+  /**
+   * Returns whether a batch of reads must wait, because it touches a key that had expired by
+   * `clockMs` but is not deleted yet.
+   */
   mustWait(request: ByteRange, clockMs: number): boolean {
     return this.#queries.mustWait(request, clockMs);
   }
 
   /**
-   * The whole state of this moment, with everything that decides how the next entry is applied. The
-   * machine may apply entries while the pieces are taken. The next call ends a snapshot that was
-   * not read to its end.
+   * Returns a snapshot of the current state, with everything that determines how the next entry is
+   * applied. Entries may be applied while its pieces are being read. The next call cancels a
+   * snapshot that was not read to the end.
    *
-   * `bytesMax` is the room for the snapshot. Where there is little, it has fewer old changes.
+   * `bytesMax` is the space available for the snapshot. If it is tight, the snapshot includes less
+   * history.
    */
   snapshot(bytesMax: number = Number.POSITIVE_INFINITY, pieces?: PieceBounds): StateSnapshot {
     return snapshotOf(this.#state, bytesMax, pieces && entriesInPiecesOf(pieces));
   }
 
-  /** As `snapshot`, but the keys stay in the memory of the store. */
+  /** Like `snapshot`, but leaves the keys in the store's memory instead of copying them. */
   partialSnapshot(bytesMax: number = Number.POSITIVE_INFINITY): PartialSnapshot {
     return partialSnapshotOf(this.#state, bytesMax);
   }
 
-  /** Frees the memory of the keys, so that the next `restore` can use it. */
+  /** Frees the memory of the keys, so that the next `restore` can reuse it. */
   dropKeys(): void {
     this.records.clear();
   }
 
-  /** Begins to read another state. */
+  /** Starts restoring a snapshot. The state is replaced when the returned reader finishes. */
   restore(): SnapshotReader {
     const state = this.#state;
     state.lastRun = undefined;
@@ -230,20 +253,23 @@ export class StateMachine {
     this.#coming = undefined;
   }
 
-  /** A short text. Equal states have equal digests; others have different ones, almost surely. */
+  /**
+   * Returns a short hash of the state. Equal states have equal digests, and different states almost
+   * certainly have different ones.
+   */
   digest(): string {
     return finish(this.digesting()) as string;
   }
 
   /**
-   * The digest of this moment, while the machine goes on. `undefined` if `restore` has replaced the
-   * state meanwhile.
+   * Computes the digest of the current state as pausable work, while entries continue to be
+   * applied. The result is `undefined` if `restore` replaced the state in the meantime.
    */
   digesting(): Work<string | undefined> {
     return digestState(this.#state);
   }
 
-  /** As `digesting`, for a check that nobody has asked for. See `backgroundDigest`. */
+  /** Like `digesting`, but for the automatic consistency check. See `backgroundDigest`. */
   digestingInBackground(pieceBytes: number = 2 ** 18): Work<string | undefined> {
     return backgroundDigest(this.#state, pieceBytes);
   }
@@ -260,7 +286,7 @@ export class StateMachine {
     return this.#state.time;
   }
 
-  /** See `State.membership`. Snapshots have it, but the digest does not. */
+  /** See `State.membership`. Snapshots include it, but the digest does not. */
   get membership(): RaftMembership | undefined {
     return this.#state.membership;
   }
@@ -274,14 +300,17 @@ export class StateMachine {
     return this.#state.lastRun;
   }
 
-  /** The threads whose end frees something: leases, or long answers. Each comes once. */
+  /**
+   * Yields, once each, the client threads whose exit would free something: leases, or large cached
+   * responses.
+   */
   *owners(): Generator<string> {
     const { watched } = this.#state.sessions.owners;
     for (const owner of this.leases.owners) if (!watched.has(owner)) yield owner;
     yield* watched;
   }
 
-  /** Rises whenever a thread may have joined them. */
+  /** A counter that increases whenever a thread may have been added to `owners`. */
   get ownersAdded(): number {
     return this.leases.ownersAdded + this.#state.sessions.owners.added;
   }
@@ -290,7 +319,7 @@ export class StateMachine {
     return this.#state.sessions.size;
   }
 
-  /** The time by which leases and deadlines end, in ms. It never goes back. */
+  /** The store time in milliseconds, by which leases and keys expire. It never decreases. */
   get nowMs(): number {
     return this.time.nowMs;
   }
@@ -300,7 +329,9 @@ export class StateMachine {
     return this.records.size;
   }
 
-  /** Bytes of the store (`replica/store-limit.ts`). Only those of the keys are exact. */
+  /**
+   * The size of the store in bytes (see `replica/store-limit.ts`). Only the keys' share is exact.
+   */
   get byteLength(): number {
     const { records, leases, staged } = this.#state.contents;
     let byteLength = records.byteLength + leaseBytes * leases.size + (staged?.byteLength ?? 0);
@@ -308,14 +339,20 @@ export class StateMachine {
     return byteLength;
   }
 
-  /** Bytes of the commands of custom machines since their states were measured. */
+  /**
+   * The bytes of the commands that custom state machines have applied since their states were last
+   * measured.
+   */
   get unmeasuredBytes(): number {
     let byteLength = 0;
     for (const { unmeasuredBytes } of this.#state.machines.values()) byteLength += unmeasuredBytes;
     return byteLength;
   }
 
-  /** The bytes of values that entries have stored without having them, since the last call. */
+  /**
+   * Returns the bytes of values stored since the last call that the entries themselves did not
+   * contain, such as the copies that a move makes.
+   */
   takeCopiedBytes(): number {
     const { contents } = this.#state;
     const { copiedBytes } = contents;
@@ -323,7 +360,7 @@ export class StateMachine {
     return copiedBytes;
   }
 
-  /** How many changes the contents have had. */
+  /** The current revision, which increases with each change to the contents. */
   get revision(): number {
     return this.#state.contents.records.revision;
   }
@@ -336,14 +373,14 @@ export class StateMachine {
     return this.#state.contents.leases;
   }
 
-  /** When the next lease, key or import ends; Infinity if none does. */
+  /** The store time at which the next lease, key or import expires, or Infinity if none will. */
   get nextEndMs(): number {
     return nextEndMs(this.#state.contents);
   }
 
   /**
-   * The term in which other threads may read this memory: the node leads and has applied an entry
-   * of that term. `undefined`: they may not.
+   * The term in which other threads may read this node's memory, because the node is the leader and
+   * has applied an entry of that term. `undefined` if they may not read it.
    */
   get readableTerm(): number | undefined {
     return this.#readableTerm;
@@ -360,17 +397,22 @@ export class StateMachine {
     publishTerm(this.#memory, term);
   }
 
-  /** Whose majority readers count while this node leads. Set it before `readableTerm`. */
+  /**
+   * Publishes the configuration in which readers count a majority while this node is the leader.
+   * Set it before `readableTerm`.
+   */
   set configuration(configuration: SlotConfiguration) {
     publishConfiguration(this.#memory, configuration);
   }
 
-  /** The newest term in which this node votes. Set it before anybody can hear of the vote. */
+  /**
+   * Publishes the newest term in which this node votes. Set it before anyone can learn of the vote.
+   */
   set promisedTerm(term: number) {
     publishPromise(this.#memory, term);
   }
 
-  /** All keys with their values. */
+  /** Returns all keys with their decoded values. */
   entries(): Map<string, Value> {
     const { records } = this.#state.contents;
     const { all, memory } = records;
@@ -386,7 +428,10 @@ export class StateMachine {
     return entries;
   }
 
-  /** The pieces of `timesLeft`. They begin anew if a snapshot replaces the state meanwhile. */
+  /**
+   * Collects the remaining time of every lease and TTL, in the chunks that `timesLeft` yields.
+   * Starts over if a snapshot replaces the state in the meantime.
+   */
   *timesLeft(): Work<Float64Array[]> {
     while (this.records.isCleared) yield;
     const contents = this.#state.contents;
@@ -400,7 +445,8 @@ export class StateMachine {
   }
 
   #newContents(): Contents {
-    // Readers may still look at the state before it: of an earlier incarnation, or a deposed leader.
+    // Withdraw the term first. Readers may still be reading the previous state in this memory: that
+    // of an earlier incarnation, or of a deposed leader.
     publishTerm(this.#memory, undefined);
     const contents = new Contents(this.#memory, this.#initial.keysMax, this.bounds);
     contents.leases.onUpdate = (localLeaseId, state) => this.onLockUpdate?.(localLeaseId, state);

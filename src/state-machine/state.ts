@@ -1,4 +1,7 @@
-/** What the parts of the state machine work on. A snapshot replaces all that is not readonly. */
+/**
+ * The state that all parts of the store's state machine operate on (see `state-machine.ts`).
+ * Restoring a snapshot replaces the fields of `State` that are not `readonly`.
+ */
 
 import type { RaftMembership } from '../raft/index.js';
 import type { StoreBounds } from './bounds.js';
@@ -10,9 +13,12 @@ import type { StoreSettings } from './settings.js';
 import type { StoreTime } from './store-time.js';
 import type { Budget } from './work.js';
 
-/** How an earlier run of the cluster has left the store. */
+/**
+ * Where an earlier run of the cluster left the store. A run lasts from a cluster's start to its
+ * stop.
+ */
 export interface EndedRun {
-  /** All changes up to `revision` had begun by then, on the monotonic clock of the machine. */
+  /** A time on the computer's monotonic clock by which all changes up to `revision` had begun. */
   readonly endMs: number;
   readonly revision: number;
 }
@@ -24,15 +30,15 @@ export interface State {
   /** The term of the newest batch that was applied. */
   term: number;
   contents: Contents;
-  /** The newest configuration that was applied. Undefined: the members have never changed. */
+  /** The newest membership that was applied, or `undefined` if the members have never changed. */
   membership?: RaftMembership | undefined;
   readonly machines: Machines;
   readonly deferrals: DeferralNotes;
   readonly bounds: StoreBounds;
-  /** What is left of this turn. It is not replicated. */
+  /** The work budget that remains in this iteration of the node's loop. Not replicated. */
   readonly budget: Budget;
-  /** Whether the present batch has got `outcome.full`. It is not replicated. */
+  /** Whether a command of the current batch was rejected with `outcome.full`. Not replicated. */
   hasRefused?: boolean;
-  /** The run before that of `time`, if this node has applied its end. It is not replicated. */
+  /** The run before the current one, if this node has applied its end. Not replicated. */
   lastRun?: EndedRun | undefined;
 }

@@ -1,46 +1,51 @@
 /**
- * The time of a store. It follows from the log alone, so it is the same on all replicas.
+ * The store's replicated clock. It is derived from the log alone, so it is the same on all
+ * replicas.
  *
- * Leaders write the monotonic clock of their machine into each batch. All nodes of one run of a
- * cluster share that clock. Three times follow from it:
+ * The leader writes the computer's monotonic clock into each batch. All nodes share that clock
+ * during one _run_ of the cluster, which lasts from the cluster's start to its stop. `StoreTime`
+ * derives three times from it:
  *
- *     nowMs       for deadlines         ignores the calendar, except for the time between two runs
- *     sessionMs   for repeated writes   counts only the time that has surely passed
- *     calendarMs  for custom machines   follows the calendar
+ *     nowMs       for TTLs and leases        ignores the wall clock, except between two runs
+ *     sessionMs   for session expiry         counts only time that has certainly passed
+ *     calendarMs  for custom state machines  follows the wall clock
  *
- * None of them ever goes back. Logs of data format 2 have no runs: their batches have the calendar,
- * and all three times are the same.
+ * None of the three ever decreases. `nowMs` is called the _store time_. Logs of data format 2 have
+ * no runs: their batches carry the wall-clock time, and all three times are equal.
  */
 
-/** A calendar that was set back by more than this is not waited for. */
+/**
+ * `calendarMs` slows down to let a wall clock that was set back catch up, unless it is ahead by
+ * more than this.
+ */
 const aheadMsMax = 60_000;
 
-/** The time in a snapshot. Data format 2 has only `nowMs`. */
+/** The clock's state as a snapshot stores it. Data format 2 has only `nowMs`. */
 export interface TimeRow {
   readonly nowMs: number;
-  /** Names the run of the cluster. */
+  /** The id of the cluster's run. */
   readonly run?: string | undefined;
-  /** `nowMs` minus the clock of the leaders. */
+  /** `nowMs` minus the leaders' monotonic clock. */
   readonly shiftMs?: number;
-  /** The calendar minus `nowMs`. */
+  /** The wall clock minus `nowMs`. */
   readonly calendarShiftMs?: number;
-  /** The part of `nowMs` that has passed only according to the calendar. */
+  /** The part of `nowMs` that has passed only according to the wall clock. */
   readonly unprovenMs?: number;
   readonly calendarMs?: number;
 }
 
-/** What a leader knows of the time. */
+/** A leader's reading of its clocks. */
 export interface ClockReading {
   readonly run: string;
-  /** Its monotonic clock. That begins when the machine is switched on. */
+  /** The monotonic clock, which counts from when the computer was started. */
   readonly clockMs: number;
-  /** The calendar minus that clock. */
+  /** The wall clock minus the monotonic clock. */
   readonly offsetMs: number;
 }
 
 export class StoreTime {
   nowMs: number;
-  /** `undefined` as long as the log is one of data format 2. */
+  /** The id of the current run, or `undefined` as long as the log has data format 2. */
   run: string | undefined;
   #shiftMs: number;
   #wallClockShiftMs: number;
@@ -63,7 +68,7 @@ export class StoreTime {
     return { nowMs, run, ...shifts, unprovenMs: this.#unprovenMs, calendarMs: this.#wallClockMs };
   }
 
-  /** `nowMs` minus the clock of the leaders. */
+  /** `nowMs` minus the leaders' monotonic clock. */
   get shiftMs(): number {
     return this.#shiftMs;
   }
@@ -72,37 +77,42 @@ export class StoreTime {
     return this.nowMs - this.#unprovenMs;
   }
 
-  /** Whole ms since 1970. */
+  /** The wall-clock time for custom state machines, in integer milliseconds since 1970. */
   get calendarMs(): number {
     return this.run === undefined ? this.nowMs : Math.floor(this.#wallClockMs);
   }
 
-  /** The time of the store when the leaders of this run read `clockMs`. */
+  /** Converts a reading of this run's monotonic clock to store time. Never less than `nowMs`. */
   at(clockMs: number): number {
     return Math.max(this.nowMs, clockMs + this.#shiftMs);
   }
 
-  /** The time that a new run would begin with if the calendar showed `wallClockMs`. */
+  /**
+   * Returns the store time at which a new run would begin if the wall clock showed `wallClockMs`.
+   */
   atWallClock(wallClockMs: number): number {
     return Math.max(this.nowMs, wallClockMs - this.#wallClockShiftMs);
   }
 
-  /** A batch has this time. The batch before it may have come from a clock that was ahead. */
+  /**
+   * Advances the time to a batch's timestamp. An earlier timestamp is ignored, since the previous
+   * batch may have come from a clock that was ahead.
+   */
   advance(clockMs: number): void {
     const nowMs = clockMs + this.#shiftMs;
     if (!(nowMs > this.nowMs)) return;
-    // After the calendar was set back a little, half speed lets it catch up.
+    // If the wall clock was set back a little, advance at half speed so that it can catch up.
     const aheadMs = this.#wallClockMs - (this.nowMs + this.#wallClockShiftMs);
     const passedMs = (nowMs - this.nowMs) * (aheadMs > aheadMsMax ? 1 : 0.5);
     this.nowMs = nowMs;
     this.#wallClockMs = Math.max(this.#wallClockMs + passedMs, nowMs + this.#wallClockShiftMs);
   }
 
-  /** Another run begins. Only the calendar can tell how long the store was closed. */
+  /** Begins a new run. Only the wall clock can tell how long the store was closed. */
   beginRun({ run, clockMs, offsetMs }: ClockReading): void {
     const nowMs = this.atWallClock(clockMs + offsetMs);
     const closedMs = nowMs - this.nowMs;
-    // A clock that shows less than before has been switched on since.
+    // If the monotonic clock shows less than before, the computer has restarted since.
     const lastClockMs = this.nowMs - this.#shiftMs;
     const upMs = clockMs >= lastClockMs ? clockMs - lastClockMs : clockMs;
     this.#unprovenMs += this.run === undefined ? closedMs : Math.max(0, closedMs - upMs);
@@ -112,7 +122,7 @@ export class StoreTime {
     this.correctWallClock(offsetMs);
   }
 
-  /** The calendar minus the clock of the leaders is `offsetMs` from now on. */
+  /** Records that the wall clock minus the leaders' monotonic clock is `offsetMs` from now on. */
   correctWallClock(offsetMs: number): void {
     this.#wallClockShiftMs = offsetMs - this.#shiftMs;
     this.#wallClockMs = Math.max(this.#wallClockMs, this.nowMs + this.#wallClockShiftMs);
