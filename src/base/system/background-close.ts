@@ -1,8 +1,8 @@
 /**
- * Closes file descriptors in libuv's thread pool. Closing a removed file frees its blocks, which
- * takes tens of milliseconds for a large file.
+ * Closes file descriptors in libuv's thread pool, so that a node's thread does not block. Closing a
+ * deleted file frees its blocks, which takes tens of milliseconds for a large file.
  *
- * When a worker thread ends, Node.js cancels its queued requests, and a cancelled `fs.close` leaks
+ * When a worker thread exits, Node.js cancels its queued requests, and a cancelled `fs.close` leaks
  * the descriptor. To keep that from happening in a busy pool, an `fstat` request goes first, and
  * `fs.close` is called only when it has returned. Until then, the descriptor can still be closed
  * synchronously with `closeWaitingDescriptors`.

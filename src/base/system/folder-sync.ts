@@ -1,4 +1,7 @@
-/** Makes the names in a folder of this machine durable. */
+/**
+ * Calls fsync on a directory, which makes the creation, renaming and deletion of its files durable.
+ * On Windows, errors that mean the directory cannot be synced are ignored.
+ */
 import { closeSync, fsync, fsyncSync, openSync } from 'node:fs';
 import { platform } from '../runtime/platform.js';
 import { codeOf } from './system.js';
@@ -16,7 +19,10 @@ export function syncFolder(path: string): void {
   }
 }
 
-/** The same in a thread of libuv's pool. It throws if the folder cannot be opened. */
+/**
+ * Like `syncFolder`, but runs the fsync in libuv's thread pool and then calls `done`. Throws
+ * synchronously if the directory cannot be opened.
+ */
 export function syncFolderLater(path: string, done: (error?: unknown) => void): void {
   let folder: number;
   try {
@@ -32,7 +38,10 @@ export function syncFolderLater(path: string, done: (error?: unknown) => void): 
   });
 }
 
-/** On Windows, a user may lack the right to write to a parent, and network drives cannot do it. */
+/**
+ * Whether an error means that Windows cannot sync this directory: the user may lack write access to
+ * a parent directory, and network drives do not support it.
+ */
 function isNotOffered(error: unknown): boolean {
   const refusals = ['EPERM', 'EACCES', 'EBUSY', 'EISDIR', 'EINVAL', 'ENOTSUP'];
   return platform.folderSyncMode === 'r+' && refusals.includes(codeOf(error) ?? '');

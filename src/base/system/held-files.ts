@@ -1,6 +1,9 @@
 /**
- * Waits for a file that another program holds. On Windows, virus scanners, indexers, backups and
- * plain readers do that, mostly for a moment. Nothing reports the end, so a call is repeated.
+ * Retries file operations that fail on Windows because another program holds the file open.
+ *
+ * Virus scanners, indexers, backup tools and ordinary readers do this, usually only briefly. There
+ * is no notification when the file is released, so the operation is retried with backoff. On other
+ * systems, errors are thrown immediately.
  */
 
 import { readdirSync } from 'node:fs';
@@ -9,21 +12,30 @@ import { platform } from '../runtime/platform.js';
 import { sleep, systemClock } from '../time/clock.js';
 import { codeOf } from './system.js';
 
-/** After pauses of this sum, the error stands. A missing right looks like a held file. */
+/**
+ * The total time to keep retrying. A limit is needed because a permission error is
+ * indistinguishable from a held file.
+ */
 const heldMsMax = 30_000;
 const pauseMsMax = 100;
 
-/** Whether a renaming or a removal may have failed because somebody has the file open. */
+/** Whether a rename or delete may have failed because another program has the file open. */
 export function isHeld(error: unknown): boolean {
   return platform.openFilesHoldNames && ['EBUSY', 'EPERM', 'EACCES'].includes(codeOf(error) ?? '');
 }
 
-/** The same for a call that opens a file. There the other codes mean a missing right. */
+/**
+ * Like `isHeld`, but for a call that opens a file. For such a call, the other error codes mean that
+ * permission is denied.
+ */
 export function isHeldExclusively(error: unknown): boolean {
   return platform.openFilesHoldNames && codeOf(error) === 'EBUSY';
 }
 
-/** Repeats a call while its file is held, and blocks the thread meanwhile. */
+/**
+ * Retries `call` while its file is held, blocking the thread between attempts. `passes` decides
+ * which errors are transient.
+ */
 export function whenFreeSync<T>(call: () => T, passes: (error: unknown) => boolean = isHeld): T {
   for (let waitedMs = 0; ; waitedMs += pauseAfter(waitedMs)) {
     try {
@@ -35,7 +47,7 @@ export function whenFreeSync<T>(call: () => T, passes: (error: unknown) => boole
   }
 }
 
-/** The same for a thread that has other work. */
+/** Like `whenFreeSync`, but waits without blocking the thread. */
 export async function whenFree<T>(
   call: () => T | Promise<T>,
   passes: (error: unknown) => boolean = isHeld,
@@ -50,14 +62,20 @@ export async function whenFree<T>(
   }
 }
 
-/** As `whenFreeSync`, for a call that makes a file. A removed one may still have the name. */
+/**
+ * Like `whenFreeSync`, for a call that creates a file. A deleted file may still occupy the name.
+ */
 export function createWhenFree<T>(path: string, create: () => T): T {
   let refusals = 0;
-  // The name may have gone between the first refusal and the look.
+  // Always retry once, because the name may have been freed between the first failure and the
+  // check.
   return whenFreeSync(create, (error) => isHeld(error) && (isListed(path) || ++refusals === 1));
 }
 
-/** Unlike `existsSync`, it also finds the name that a removed file keeps while it is open. */
+/**
+ * Whether the path appears in its directory's listing. Unlike `existsSync`, this also finds a
+ * deleted file that keeps its name while it is open.
+ */
 export function isListed(path: string): boolean {
   return readdirSync(dirname(path)).includes(basename(path));
 }

@@ -1,20 +1,32 @@
-/** A socket that comes back when a cleaner has removed its file. */
+/**
+ * Keeps a Unix socket reachable by recreating it if its file is deleted, for example by a temporary
+ * file cleaner. Data directory locks and shared stores depend on such sockets, because other
+ * processes connect to them by path.
+ */
 import type { System } from './system.js';
 
 export interface Lasting {
-  /** Where the last `listen` has made it. */
+  /** Returns the path of the socket that the latest `listen` call created. */
   readonly path: () => string;
-  /** Makes the socket. The first rejection is passed on. After a later one, it tries again. */
+  /**
+   * Creates the socket. If the first call rejects, so does `listenLastingly`. Later failures are
+   * retried.
+   */
   readonly listen: () => Promise<Disposable>;
-  /** Whether the socket still belongs there. If not, it stays away for good. */
+  /**
+   * Whether a deleted socket should be recreated. Once this returns false, it is never recreated.
+   */
   readonly isWanted: () => boolean;
   readonly onReturn?: () => void;
 }
 
-/** After an attempt has failed, perhaps for too many open files. */
+/** The delay before retrying a failed `listen`, which may be caused by too many open files. */
 const againMs = 1_000;
 
-/** Listens until disposed. The socket file stays then. */
+/**
+ * Listens until the result is disposed, recreating the socket whenever its file disappears.
+ * Disposal leaves the socket file in place.
+ */
 export async function listenLastingly(system: System, lasting: Lasting): Promise<Disposable> {
   const { path, listen, isWanted, onReturn } = lasting;
   let listener = await listen();

@@ -1,4 +1,10 @@
-/** Names in the folders of this machine. */
+/**
+ * Implements the `Files` interface (`system.ts`) on the real file system: the small file and
+ * directory operations that balsa uses to lock and share a data directory.
+ *
+ * New files and directories are accessible only to their owner. On Windows, operations are retried
+ * while another program holds the file open.
+ */
 import * as fs from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { orNothing } from '../errors.js';
@@ -7,7 +13,10 @@ import { syncFolder } from './folder-sync.js';
 import { createWhenFree, isHeldExclusively, whenFreeSync } from './held-files.js';
 import { codeOf, type Files } from './system.js';
 
-/** systemd-tmpfiles leaves a file with this bit alone, however old it is. */
+/**
+ * The sticky bit on Linux, and 0 elsewhere. systemd-tmpfiles never deletes a file with this bit,
+ * however old it is.
+ */
 export const stickyBit: number = platform.sparesStickyFiles ? 0o1000 : 0;
 
 export const nodeFiles: Files = {
@@ -19,7 +28,8 @@ export const nodeFiles: Files = {
   exists: (path) => fs.existsSync(path),
   idOf: (path) => {
     const { dev, ino } = fs.statSync(path, { bigint: true });
-    // Without a device, two disks may have the same number.
+    // Inode numbers are unique only per disk, so use the real path where the device number is
+    // unreliable.
     return `${platform.statTellsDevice ? dev : fs.realpathSync.native(path)}:${ino}`;
   },
   isOfOtherUser,
@@ -41,7 +51,10 @@ function isOfOtherUser(folder: string): boolean {
   return own !== 0 && orNothing(check) === true;
 }
 
-/** Root may come to anybody's folder. */
+/**
+ * Whether the directory contains a file that belongs to another user. Root's files do not count,
+ * because root may use anyone's directory.
+ */
 function hasFileOfOther(folder: string, user: number): boolean {
   return fs.readdirSync(folder).some((name) => {
     const { uid = user } = fs.lstatSync(join(folder, name), { throwIfNoEntry: false }) ?? {};
@@ -50,9 +63,9 @@ function hasFileOfOther(folder: string, user: number): boolean {
 }
 
 /**
- * Not with `rmSync`, which looks at the file first. If the last file that Node.js has looked at is
- * a socket, it does not follow links in the path of the next module that it loads. A package that
- * pnpm has linked then misses its own packages.
+ * Deletes a file if it exists. This avoids `rmSync`, which stats the file first. If the last file
+ * that Node.js has stat'ed is a socket, it does not resolve symlinks in the path of the next module
+ * it loads, and a package linked by pnpm then cannot find its dependencies.
  */
 function remove(path: string): void {
   try {
@@ -62,7 +75,10 @@ function remove(path: string): void {
   }
 }
 
-/** The option `recursive` of Node.js tries for ever in /proc, or under an automounter. */
+/**
+ * Durably creates a directory and its missing parents. This avoids the `recursive` option of
+ * `mkdir`, which loops forever in /proc or under an automounter.
+ */
 function makeFolders(path: string): void {
   const parent = dirname(path);
   if (fs.existsSync(`${path}/.`)) return;
@@ -88,9 +104,12 @@ function makePrivateFolder(path: string): void {
 }
 
 /**
- * A copy of the directory may have lost the mode, or a group may have been given access. In a
- * sticky directory, the next user of that group can neither replace the folder nor change its mode.
- * Then it is that of the one user who has files in it.
+ * Restricts an existing directory to its owner. Copying the data directory may have lost the mode,
+ * or a group may have been granted access.
+ *
+ * If the parent is sticky, another user in that group can neither replace this directory nor change
+ * its mode. A group-accessible directory is therefore treated as belonging to the one user who has
+ * files in it, and this throws `EPERM` if that is someone else.
  */
 function closeToOthers(folder: string): void {
   const { mode, uid } = fs.statSync(folder);
@@ -105,7 +124,10 @@ function closeToOthers(folder: string): void {
   if (user === uid || !isOfGroup) fs.chmodSync(folder, 0o700);
 }
 
-/** What a command of the administrator makes must not lock the owner of the data out. */
+/**
+ * When running as root, gives a new file to the owner of its parent directory, so that an
+ * administrator's command does not lock the owner out of the data.
+ */
 export function giveToOwnerOfFolder(path: string): void {
   if (process.getuid?.() !== 0) return;
   const { uid, gid } = fs.statSync(dirname(path));

@@ -1,4 +1,11 @@
-/** What this machine tells of its processes and disks. */
+/**
+ * Implements the process, disk and file lock functions of the `System` interface (`system.ts`) on
+ * the real operating system.
+ *
+ * The data directory lock uses them to identify the process that owns a directory, to check whether
+ * it is still running, and to decide whether a refused socket connection on this file system proves
+ * that the owner has exited.
+ */
 import * as fs from 'node:fs';
 // Nitro 3 fails to trace a file that has both `fs.constants` and an imported `constants`.
 import { constants } from 'node:fs';
@@ -7,6 +14,10 @@ import { orNothing } from '../errors.js';
 import { platform } from '../runtime/platform.js';
 import { codeOf, type Disk, type ProcessMark } from './system.js';
 
+/**
+ * Returns the identity of a process: its pid, plus the details that distinguish it from others with
+ * the same pid.
+ */
 export function markOf(pid: number = process.pid): ProcessMark {
   const host = hostname();
   const pidSpace = orNothing(() => fs.readlinkSync('/proc/self/ns/pid').replace(/\D/g, ''));
@@ -26,45 +37,60 @@ function bootId(): string | undefined {
   return orNothing(() => fs.readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').slice(0, 8));
 }
 
-/** The start time in ticks: field 22 of `/proc/PID/stat`. The second field may contain anything. */
+/**
+ * Returns a process's start time in clock ticks, which is field 22 of `/proc/PID/stat`. Fields are
+ * counted from the last parenthesis, because the second field (the command name) may contain
+ * anything.
+ */
 function startOf(pid: number): string | undefined {
   const line = orNothing(() => fs.readFileSync(`/proc/${pid}/stat`, 'utf8'));
   return line?.slice(line.lastIndexOf(')') + 2).split(' ')[19];
 }
 
-/** ext, XFS, Btrfs, tmpfs, overlayfs, F2FS, ZFS and ramfs. Earlier releases have the same list. */
+/**
+ * The `statfs` types of the common local Linux file systems: ext, XFS, Btrfs, tmpfs, overlayfs,
+ * F2FS, ZFS and ramfs. Earlier releases of balsa use the same list.
+ */
 const usualTypes: readonly number[] = [
   0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x794c7630, 0xf2f52010, 0x2fc12fc1, 0x858458f6,
 ];
 
-/** Others that one kernel mounts: bcachefs, JFS, UBIFS, JFFS2, NILFS, FAT, exFAT and NTFS. */
+/**
+ * Other file systems that only one kernel mounts at a time: bcachefs, JFS, UBIFS, JFFS2, NILFS,
+ * FAT, exFAT and NTFS.
+ */
 const otherLocalTypes: readonly number[] = [
   0xca451a4e, 0x3153464a, 0x24051905, 0x72b6, 0x3434, 0x4d44, 0x2011bab0, 0x7366746e,
 ];
 
+/**
+ * Classifies the file system that contains a directory. See `Disk` for the meaning of the result.
+ */
 export function diskOf(directory: string): Disk {
   const { name, tellsDisksBy } = platform;
   const path = fs.realpathSync.native(directory);
   if (tellsDisksBy === 'path') {
-    // The real path of a network drive is `\\server\share`. A container has pipes of its own.
+    // The real path of a network drive is `\\server\share`. The scope includes the host name
+    // because a container has its own named pipes.
     const isLocal = !path.startsWith('\\\\');
     return { path, isLocal, isUsual: false, scope: isLocal ? `${name} ${hostname()}` : undefined };
   }
   const { type } = fs.statfsSync(path);
   if (tellsDisksBy === 'type-of-root') {
-    // The numbers of the types are not fixed there.
+    // Type numbers are not fixed on these systems, so compare with the root file system.
     const isLocal = type === fs.statfsSync('/').type;
     return { path, isLocal, isUsual: false, scope: isLocal ? name : undefined };
   }
   const isUsual = usualTypes.includes(type);
   if (isUsual || otherLocalTypes.includes(type))
     return { path, isLocal: true, isUsual, scope: name };
-  // Through a second mount of a network file system, a live socket refuses connections.
+  // A live socket refuses connections made through a second mount of a network file system, so the
+  // scope is limited to this boot and this mount.
   const boot = bootId();
   return { path, isLocal: false, isUsual, scope: boot && `${boot} ${fs.statSync(path).dev}` };
 }
 
-/** Flags of `open` on macOS and the BSDs, for which Node.js has no names. */
+/** The `open` flags for locking on macOS and the BSDs, for which Node.js has no constants. */
 const lockFlags = { shared: 0x10, exclusive: 0x20 } as const;
 
 export function lockFile(path: string, mode: 'shared' | 'exclusive'): Disposable | undefined {

@@ -1,4 +1,11 @@
-/** The sockets of this machine, at paths of any length. On Windows they are named pipes. */
+/**
+ * Implements the socket functions of the `System` interface (`system.ts`) with Unix domain sockets,
+ * or named pipes on Windows.
+ *
+ * balsa uses these sockets to connect the processes that share a store, and to test whether the
+ * owner of a data directory is alive. Paths may have any length: a path that exceeds the limit for
+ * socket addresses is reached through a temporary short alias of its directory.
+ */
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
@@ -18,18 +25,24 @@ import {
   systemError,
 } from './system.js';
 
-/** The shortest limit for the address of a socket is that of macOS and the BSDs. */
+/** The maximum length of a socket address on macOS and the BSDs, which have the lowest limit. */
 const addressBytesMax = 103;
-/** Connections that may wait for a thread that is busy. */
+/** The number of connections that can queue up while the listening thread is busy. */
 const backlog = 1_024;
 const lookAgainMs = 20;
-/** A pipe has room for four connections. A further one would wait 30 s for a frozen process. */
+/**
+ * How long to wait for a connection to a named pipe. A pipe queues four connections, and a fifth
+ * would wait 30 s if the listening process is frozen.
+ */
 const pipeWaitMsMax = 1_000;
 
 /**
- * The socket is bound to a draft name, and gets its own only when it listens. So a refused
- * connection proves that it has ended. And Node.js, which removes the first name of a socket at its
- * end, never hits that of a successor.
+ * Listens on `path` until the result is disposed.
+ *
+ * The socket is bound to a temporary name and renamed to `path` only once it is listening. This has
+ * two benefits. A refused connection proves that the listener has gone, rather than that it has not
+ * started yet. And when Node.js unlinks the socket's original name on close, it cannot delete a
+ * successor's socket.
  */
 export async function listen(
   path: string,
@@ -64,8 +77,13 @@ export async function listen(
 }
 
 /**
- * No JavaScript runs in a worker that is terminated, or whose process exits. But Node.js closes its
- * sockets, and removes whatever file has their name by then.
+ * Arranges for the file at `path` to be deleted when this worker thread exits or the result is
+ * disposed. Call this before creating the file.
+ *
+ * No JavaScript runs in a worker that is terminated or whose process exits. However, Node.js still
+ * closes the worker's sockets, and unlinks whatever file has their name at that time. This function
+ * therefore binds a socket to the path and immediately unlinks it, which frees the name for the
+ * real file.
  */
 export function removeWithThread(path: string): Disposable | undefined {
   if (isMainThread || !platform.hasDescriptorPaths) return undefined;
@@ -85,7 +103,7 @@ export function removeWithThread(path: string): Disposable | undefined {
   return { [Symbol.dispose]: unbind };
 }
 
-/** `NAME.RANDOM`. */
+/** Returns a temporary name for a socket, of the form `NAME.RANDOM`. */
 function draftOf(path: string): string {
   return `${path}.${randomHex(3)}`;
 }
@@ -96,7 +114,8 @@ export async function connect(path: string, onread?: Reading): Promise<Connectio
     nodeNet().connect({ path: address, ...(onread && { onread }) }),
   );
   socket.on('error', () => {});
-  // The event of an error needs `nextTick`, which may be a fake.
+  // Poll the socket's state instead of waiting for the `error` event, which depends on `nextTick`
+  // and so may never fire under fake timers.
   let isConnected = false;
   await new Promise<void>((resolve) => {
     let looksLeft = hasPipes ? pipeWaitMsMax / lookAgainMs : Number.POSITIVE_INFINITY;
@@ -117,12 +136,15 @@ export async function connect(path: string, onread?: Reading): Promise<Connectio
   const code = codeOf(socket.errored);
   socket.destroy();
   if (code === undefined) throw systemError('EAGAIN', path);
-  // No cleaner can remove a pipe: it goes with its listener.
+  // A file cleaner cannot delete a named pipe, so a missing pipe means that its listener has gone.
   const hasEnded = code === 'ENOTSOCK' || (hasPipes && code === 'ENOENT');
   throw hasEnded ? systemError('ECONNREFUSED', path) : socket.errored;
 }
 
-/** Calls `use` with an address for a path. The address is valid only during the call. */
+/**
+ * Calls `use` with a socket address for `path`: the path itself, a short alias, or a pipe name. The
+ * address is valid only during the call.
+ */
 function at<T>(path: string, use: (address: string) => T): T {
   const [folder, name] = [dirname(path), basename(path)];
   if (!platform.hasSocketFiles) {
@@ -136,7 +158,10 @@ function at<T>(path: string, use: (address: string) => T): T {
   return use(`${shortcut.path}/${name}`);
 }
 
-/** Another path of a folder, with at most so many bytes: a link, or on Linux an open file. */
+/**
+ * Creates a temporary alias of at most `bytesMax` bytes for a directory: a `/proc/self/fd` path on
+ * Linux, and otherwise a symlink.
+ */
 function shortcutTo(folder: string, bytesMax: number): Disposable & { readonly path: string } {
   if (platform.hasDescriptorPaths && fs.existsSync('/proc/self/fd')) {
     const file = fs.openSync(folder, 'r');

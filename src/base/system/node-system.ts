@@ -1,4 +1,8 @@
-/** The operating system of this process. */
+/**
+ * Assembles `nodeSystem`, the real implementation of the `System` interface. That interface covers
+ * the files, sockets and process information that balsa needs to lock a data directory and to share
+ * a store between processes. Tests substitute a simulated implementation.
+ */
 import { randomHex } from '../runtime/builtins.js';
 import { atExit } from '../runtime/exit.js';
 import { platform } from '../runtime/platform.js';
@@ -12,7 +16,8 @@ import type { System } from './system.js';
 export const nodeSystem: System = {
   clock: limitClock,
   files: nodeFiles,
-  // A getter has no side effect, so the bundle of a node can leave this object out.
+  // Unlike a property read, defining a getter has no side effects, so the bundler can drop this
+  // object from a node's bundle.
   get hasSocketFiles(): boolean {
     return platform.hasSocketFiles;
   },

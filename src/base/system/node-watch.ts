@@ -1,4 +1,10 @@
-/** Notices that a file of this machine has lost its path. */
+/**
+ * Implements `System.watch`, which detects that a file (such as a socket) has been deleted or
+ * moved.
+ *
+ * It combines `fs.watch`, where available, with slow polling. The callback also fires on every
+ * poll, so the caller must check for itself whether the file still exists.
+ */
 import * as fs from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { orNothing } from '../errors.js';
@@ -6,11 +12,15 @@ import { platform } from '../runtime/platform.js';
 import { systemClock, type Timer } from '../time/clock.js';
 
 /**
- * A watch begins, and a notice is passed on, after this time. A short process then never takes one
- * of its user's few inotify instances, and `rm -r` of the whole directory can finish.
+ * The delay before a watch starts and before a change is reported. As a result, a short-lived
+ * process never uses one of the user's limited inotify instances, and an `rm -r` of the whole
+ * directory has time to finish.
  */
 const settleMs = 200;
-/** No watch reports that a folder above was moved or mounted over, and the system may refuse one. */
+/**
+ * The polling interval. Polling is needed because a watch does not report that an ancestor
+ * directory was moved or mounted over, and because creating the watch may fail.
+ */
 const lookEveryMs = 5_000;
 
 export function watch(path: string, onChange: () => void): Disposable {

@@ -1,24 +1,31 @@
 /**
- * What processes that share a directory need of the operating system.
+ * Defines `System`, the operating system interface for processes that share a data directory. It
+ * covers what balsa needs to lock the directory and to connect those processes: files, local
+ * sockets, process identity and disk type.
  *
- * `nodeSystem` is the real one, and `test/lab/sim/system/` has one for seeds. A call that fails throws,
- * or rejects with, the error of the system: an `Error` with a `code` such as `ENOENT`.
+ * `nodeSystem` is the real implementation, and `test/lab/sim/system/` has a simulated one for
+ * deterministic tests. A failing call throws or rejects with a system error: an `Error` with a
+ * `code` such as `ENOENT`.
  */
 import { constants } from 'node:os';
 import type { KeepAlive } from '../runtime/keep-alive.js';
 import type { Clock } from '../time/clock.js';
 
-/** One process's view of its machine. */
+/** The operating system as seen by one process. */
 export interface System {
-  /** The clock for time limits. */
+  /** The clock for timeouts. */
   readonly clock: Clock;
   readonly files: Files;
-  /** False on Windows. There the path of a socket names a pipe, and no folder shows it. */
+  /**
+   * Whether sockets are files. False on Windows, where a socket path maps to a named pipe that
+   * appears in no directory.
+   */
   readonly hasSocketFiles: boolean;
 
   /**
-   * Listens until disposed, in place of whoever had the path. The path appears only when it
-   * listens, and stays when it has ended. It never takes connections of node:cluster.
+   * Listens on a local socket until the result is disposed, replacing any existing socket at
+   * `path`. The path appears only once the socket is listening, and remains after it is closed. The
+   * socket is exclusive, so node:cluster never shares its connections with other workers.
    */
   listen(
     path: string,
@@ -27,102 +34,126 @@ export interface System {
   ): Promise<Disposable>;
 
   /**
-   * Resolves when the kernel has made the connection, which it also does for a process that is
-   * frozen. Rejects with `ECONNREFUSED` if the listener has ended, with `ENOENT` if the path is
-   * gone, and with `EAGAIN` if too many connections wait for the listener.
+   * Connects to a local socket. Resolves once the kernel has established the connection, which it
+   * does even if the listening process is frozen. Rejects with `ECONNREFUSED` if the listener has
+   * gone, with `ENOENT` if the path does not exist, and with `EAGAIN` if the listener's backlog is
+   * full.
    */
   connect(path: string, reading?: Reading): Promise<Connection>;
 
   /**
-   * Calls back some time after a file has lost this path, and maybe without a reason. It does not
-   * keep the process alive.
+   * Calls `onChange` some time after the file at `path` is deleted or moved. Spurious calls are
+   * possible. The watch does not keep the process alive.
    */
   watch(path: string, onChange: () => void): Disposable;
 
-  /** As `atExit` of `base/runtime/exit.ts`. A process that is killed calls nothing. */
+  /**
+   * Registers an exit hook, like `atExit` in `base/runtime/exit.ts`. Hooks do not run if the
+   * process is killed.
+   */
   atExit(step: 'stop' | 'unlock' | 'last', action: () => void): Disposable;
 
   /**
-   * Call it before a file of this path is made. That is removed when this is disposed, or when the
-   * worker thread ends without `atExit`. `undefined` or absent where it cannot be, or need not be.
+   * Arranges for the file at `path` to be deleted when the result is disposed, or when the worker
+   * thread exits without running its `atExit` hooks. Call this before creating the file. Where this
+   * is impossible or unnecessary, the method is absent or returns `undefined`.
    */
   removeWithThread?(path: string): Disposable | undefined;
 
-  /** Twice so many hexadecimal digits, which nobody can guess. */
+  /** Returns `byteCount` unpredictable random bytes as hexadecimal digits. */
   randomHex(byteCount: number): string;
 
-  /** The process that has this number here and now. Default: this one. */
+  /**
+   * Returns the identity of the local process that currently has this pid. Default: this process.
+   */
   markOf(pid?: number): ProcessMark;
   isRunning(pid: number): boolean;
   diskOf(directory: string): Disk;
 
   /**
-   * Locks a file until disposed, or until the process ends. `undefined`: another one has locked it.
-   * Where Node.js cannot lock files, as on Linux and Windows, it does nothing.
+   * Locks a file until the result is disposed or the process exits. Returns `undefined` if the file
+   * is already locked. Where Node.js cannot lock files, as on Linux and Windows, the call succeeds
+   * without locking.
    */
   lockFile(path: string, mode: 'shared' | 'exclusive'): Disposable | undefined;
 }
 
-/** Which process. Only Linux tells all of it. */
+/** Identifies a process, even if its pid is reused. Only Linux provides all of the fields. */
 export interface ProcessMark {
   readonly pid: number;
   readonly started: string | undefined;
-  /** The namespace in which its number counts. */
+  /** The PID namespace in which `pid` is valid. */
   readonly pidSpace: string | undefined;
-  /** Which start of which kernel. */
+  /** Identifies the current boot of the kernel. */
   readonly boot: string | undefined;
   readonly host: string;
 }
 
-/** Where a directory lies. */
+/** Describes the file system that contains a directory. */
 export interface Disk {
-  /** The absolute path of the directory, without links. */
+  /** The absolute path of the directory, with symlinks resolved. */
   readonly path: string;
-  /** Whether it is a disk of this machine, and not one that it reaches through another. */
+  /** Whether the file system is local, as opposed to a network file system. */
   readonly isLocal: boolean;
-  /** Whether it is one of the usual local file systems of Linux. */
+  /** Whether it is one of the common local Linux file systems, such as ext or XFS. */
   readonly isUsual: boolean;
   /**
-   * Processes that see the same scope reach each other's sockets there, so a refused connection
-   * proves an end. Absent: nothing tells which processes these are.
+   * Identifies the processes that can reach each other's sockets in this directory. Between
+   * processes with the same scope, a refused connection proves that the listener has gone.
+   * `undefined` if the scope cannot be determined.
    */
   readonly scope: string | undefined;
 }
 
 export type FileKind = 'socket' | 'folder' | 'file';
 
-/** Names in folders. Nothing here is made durable. */
+/** Basic file and directory operations. Changes are not synced to disk, except by `makeFolders`. */
 export interface Files {
   list(folder: string): { readonly name: string; readonly kind: FileKind }[];
   exists(path: string): boolean;
-  /** A text that is the same for all its paths, such as its device and inode. */
+  /**
+   * Returns an identifier that is the same for all paths to a file, such as its device and inode.
+   */
   idOf(path: string): string;
-  /** Whether another user owns a folder, or a file in it. Absent: there is only one user. */
+  /**
+   * Whether another user owns a directory or a file in it. Absent if the system has only one user.
+   */
   isOfOtherUser?(folder: string): boolean;
   read(path: string): string;
-  /** Makes a file that only its owner can read. Throws `EEXIST` if the path is taken. */
+  /** Creates a file that only its owner can read. Throws `EEXIST` if the path already exists. */
   create(path: string, text?: string): void;
   rename(from: string, to: string): void;
-  /** Removes a file or a socket, if it is there. */
+  /** Deletes a file or socket, if it exists. */
   remove(path: string): void;
-  /** Makes a folder and its missing parents, durably. Other processes may be making them too. */
+  /**
+   * Durably creates a directory and its missing parents. Other processes may be creating them
+   * concurrently.
+   */
   makeFolders(path: string): void;
-  /** Makes sure of a folder that only the owner of its parent can enter. The parent must exist. */
+  /**
+   * Ensures that a directory exists and that only the owner of its parent can access it. The parent
+   * must exist.
+   */
   makePrivateFolder(path: string): void;
-  /** Removes an empty folder. */
+  /** Deletes an empty directory. */
   removeFolder(path: string): void;
 }
 
 export interface ListenOptions {
-  /** Whether every user who reaches the path may connect. Default: only the owner of the folder. */
+  /**
+   * Whether any user who can reach the path may connect. Default: only the owner of the directory.
+   */
   readonly isPublic?: boolean;
-  /** Whether the process stays alive for it. Default: true. */
+  /** Whether the listener keeps the process alive. Default: true. */
   readonly keepsAlive?: boolean;
-  /** It keeps the process alive only while this group does. */
+  /** If set, the listener keeps the process alive only while this group does. */
   readonly group?: KeepAlive | undefined;
 }
 
-/** Reads into one buffer, in place of `data` events. */
+/**
+ * Makes a connection read into one reusable buffer instead of emitting `data` events, like the
+ * `onread` option of `net.connect`.
+ */
 export interface Reading {
   readonly buffer: Uint8Array;
   callback(byteLength: number): boolean;
@@ -131,14 +162,20 @@ export interface Reading {
 /** One end of a connection: the part of `net.Socket` that balsa uses. */
 export interface Connection {
   readonly destroyed: boolean;
-  /** Bytes that the kernel has not taken yet. */
+  /** The number of written bytes that the kernel has not accepted yet. */
   readonly writableLength: number;
   write(bytes: Uint8Array, onWritten?: () => void): boolean;
   pause(): this;
-  /** Without it, or a listener for `data`, the end of the other side is not noticed. */
+  /**
+   * Starts reading. Without this call or a `data` listener, the connection does not notice that the
+   * peer has closed it.
+   */
   resume(): this;
   destroy(): this;
-  /** Whether it keeps the process alive. Absent where nothing does. */
+  /**
+   * `ref` and `unref` control whether the connection keeps the process alive. They are absent in
+   * implementations where it never does.
+   */
   ref?(): this;
   unref?(): this;
   on(event: 'data', listener: (chunk: Buffer) => void): this;
@@ -147,19 +184,19 @@ export interface Connection {
   once(event: 'close', listener: () => void): this;
 }
 
-/** The `code` of an error of the system. */
+/** Returns the `code` of a system error. */
 export function codeOf(error: unknown): string | undefined {
   const { code, errno } = (error ?? {}) as NodeJS.ErrnoException;
-  // libuv has no name for this number.
+  // libuv has no name for this errno.
   return errno === -constants.errno.EDQUOT ? 'EDQUOT' : code;
 }
 
-/** Whether the system has refused for lack of room, on the disk or in the quota of the user. */
+/** Whether an error means that the disk is full or the user's quota is exhausted. */
 export function isOutOfSpace(error: unknown): boolean {
   return codeOf(error) === 'ENOSPC' || codeOf(error) === 'EDQUOT';
 }
 
-/** An error as the system makes them. */
+/** Creates an error that looks like a Node.js system error. */
 export function systemError(code: string, path: string): NodeJS.ErrnoException {
   return Object.assign(new Error(`${code}: '${path}'`), { code, path });
 }

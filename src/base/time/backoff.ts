@@ -1,12 +1,15 @@
-/** Exponential backoff: the pauses between the attempts at something that keeps failing. */
+/**
+ * Exponential backoff: computes the delays between retries of an operation that keeps failing. The
+ * caller does the waiting.
+ */
 
-/** The first pause and the longest one, in ms. */
+/** The initial and the maximum delay, in milliseconds. */
 export interface PauseRange {
   readonly min: number;
   readonly max: number;
 }
 
-/** Each pause is twice the one before, up to the longest. */
+/** A sequence of delays that starts at `min` and doubles each time, up to `max`. */
 export class ExponentialBackoff {
   readonly #range: PauseRange;
   #pauseMs: number;
@@ -16,12 +19,12 @@ export class ExponentialBackoff {
     this.#pauseMs = range.min;
   }
 
-  /** The pause that is due now. */
+  /** The current delay in milliseconds. */
   get pauseMs(): number {
     return this.#pauseMs;
   }
 
-  /** Returns the pause that is due now, and doubles the next one. */
+  /** Returns the current delay, and doubles it for the next call. */
   next(): number {
     const pauseMs = this.#pauseMs;
     this.#pauseMs = Math.min(this.#range.max, 2 * pauseMs);

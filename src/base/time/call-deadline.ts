@@ -1,4 +1,10 @@
-/** The first of several reasons to stop: a signal, or the end of a time. */
+/**
+ * Combines a timeout and any number of abort signals into a single deadline for an API call.
+ * Whichever fires first supplies the reason for stopping the call.
+ *
+ * A caller can race a promise against the deadline (`race`), poll it (`throwIfReached`), or pass it
+ * on as an `AbortSignal` (`signal`).
+ */
 import type { Clock, Timer } from './clock.js';
 import { Interruption } from './interruption.js';
 import { onAbort } from './on-abort.js';
@@ -6,20 +12,27 @@ import { onAbort } from './on-abort.js';
 export interface CallDeadlineOptions {
   readonly clock: Pick<Clock, 'setTimer'>;
   readonly signals: readonly (AbortSignal | undefined)[];
-  /** `undefined` or `Infinity`: no limit. */
+  /** The timeout in milliseconds. `undefined` or `Infinity` means no timeout. */
   readonly timeoutMs: number | undefined;
-  /** The reason when the time is over. */
+  /** Creates the reason, usually an error, when the timeout expires. */
   readonly late: () => unknown;
-  /** Hears the first reason. With a signal that is aborted already, the constructor calls it. */
+  /**
+   * Called once, with the first reason. If a signal is already aborted, the constructor calls it.
+   */
   readonly onReach?: (reason: unknown) => void;
 }
 
-/** Disposing it removes its timer and its listeners. */
+/**
+ * A deadline that is reached on timeout or abort. Disposing it removes its timer and its abort
+ * listeners.
+ */
 export class CallDeadline extends Interruption implements Disposable {
   readonly #listeners: Disposable[] = [];
   readonly #timer: Timer | undefined;
   readonly #onReach: CallDeadlineOptions['onReach'];
-  /** Made when somebody asks for it: it costs more than all the rest. */
+  /**
+   * Created on first use of `signal`, because it costs more than the rest of the deadline together.
+   */
   #controller: AbortController | undefined;
 
   constructor({ clock, signals, timeoutMs, late, onReach }: CallDeadlineOptions) {
@@ -50,7 +63,10 @@ export class CallDeadline extends Interruption implements Disposable {
   }
 }
 
-/** Settles as the work does, or rejects with the reason of the signal. The work goes on. */
+/**
+ * Settles like `work`, or rejects with the signal's reason if the signal is aborted first. The work
+ * itself is not cancelled.
+ */
 export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
     const listener = onAbort(signal, () => reject(signal.reason));

@@ -1,24 +1,33 @@
-/** How long a caller waits for a step that cleans up after its call, such as a release. */
+/**
+ * Limits how long an API call waits for its cleanup step, such as releasing a lock. The step always
+ * gets a short grace period, even if the call has been aborted or has timed out. After that, the
+ * call's own timeout and signal apply.
+ */
 import { CallDeadline } from './call-deadline.js';
 import type { Clock, Timer } from './clock.js';
 
 /**
- * A store that works needs less. So its callers find things tidy, and may exit, even after an
- * abort or an error.
+ * The minimum time for which a cleanup step is awaited. A healthy store needs less, so even after
+ * an abort or an error, the cleanup is normally complete when the call returns and the application
+ * can exit.
  */
 export const cleanUpGraceMs = 250;
 
-/** What is left of the limits of a call. */
+/** The call's abort signal and remaining timeout. */
 export interface CleanUpLimit {
   readonly clock: Pick<Clock, 'setTimer'>;
   readonly signal?: AbortSignal | undefined;
-  /** 0 if the caller has an error to hear of. Default: no limit. */
+  /**
+   * The remaining timeout in milliseconds, or 0 if the call has an error to report. Default: no
+   * limit.
+   */
   readonly timeoutMs?: number | undefined;
 }
 
 /**
- * Settles as the step does. If the step outlasts both its grace and the limit, this resolves to
- * `undefined`. The step then goes on in the background, and nobody hears of its failure.
+ * Waits for a cleanup step and settles like it. If the grace period is over and the call has also
+ * timed out or been aborted, this resolves to `undefined` instead. The step then continues in the
+ * background, and any error from it is ignored.
  */
 export async function cleanUp<T>(
   step: Promise<T>,

@@ -1,8 +1,14 @@
 /**
- * Time, as something that is handed in.
+ * Defines `Clock`, the injectable source of time and timers, and its real implementations.
  *
- * Whoever waits or measures takes a `Clock`. On threads that is `systemClock`; under virtual time
- * it is one that moves only when told to, which is what makes a run repeatable.
+ * All code that waits or measures time takes a `Clock`. The simulator passes a virtual clock that
+ * advances only on command, which makes runs reproducible. There are two real clocks:
+ *
+ * - `systemClock` reads the machine's monotonic time.
+ * - `limitClock` is for timeouts. It excludes periods in which the process was frozen (by SIGSTOP,
+ *   a debugger or a suspended machine), so that a freeze does not make calls time out.
+ *
+ * Both ignore the fake timers of test frameworks.
  */
 import { Freezes } from './freezes.js';
 import { onAbort } from './on-abort.js';
@@ -14,54 +20,59 @@ export { afterInput, type Cancel, mainProcess, nextTick, throwLater } from './re
 /** A source of time and timers. */
 export interface Clock {
   /**
-   * Monotonic time in ms, with a fraction. Its zero means nothing, but all threads of one process
-   * share it, so times of different threads compare. It never follows a change of the wall clock.
+   * Returns the monotonic time in milliseconds, with a fractional part. The origin is arbitrary but
+   * shared by all threads of a process, so times from different threads are comparable. Changes to
+   * the wall clock do not affect it.
    */
   nowMs(): number;
 
   /**
    * Calls `callback` once, after at least `delayMs` (ms >= 0, fractions allowed, no upper limit).
    *
-   * A pending timer keeps the process alive unless `keepsAlive` is false. Disposing it, also after
-   * it fired, means that `callback` is not called any more. Throws a `RangeError` for a delay that
-   * is negative or not a number.
+   * A pending timer keeps the process alive unless `keepsAlive` is false. Disposing the timer
+   * cancels the callback, and is also allowed after it has fired. Throws a `RangeError` if the
+   * delay is negative or not a number.
    */
   setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer;
 
-  /** A variant of a timeout clock that also runs while the process is frozen. */
+  /** For a timeout clock, a variant that keeps running while the process is frozen. */
   readonly steady?: Clock;
 }
 
-/** How a timer behaves. */
+/** Options for `setTimer`. */
 export interface TimerOptions {
   /**
-   * Whether the process stays alive to let the timer fire. Default: true. Somebody waits for such a
-   * timer, so it does not count the time in which the process is frozen.
+   * Whether the timer keeps the process alive until it fires. Default: true. A caller is assumed to
+   * be waiting for such a timer, so time in which the process is frozen does not count towards its
+   * delay.
    */
   readonly keepsAlive?: boolean;
   /**
-   * Whether it only polls for news that a fault may have lost. A simulation then fires it less
-   * often. Default false.
+   * Whether the timer only polls for updates that a fault may have dropped. A simulation fires such
+   * timers less often. Default false.
    */
   readonly isPoll?: boolean;
 }
 
-/** A timer that was set. Disposing it twice is allowed. */
+/** A handle that cancels a timer when disposed. Disposing it twice is allowed. */
 export type Timer = Disposable;
 
-/** The time of the calendar, in ms since 1970. It may jump. */
+/** Returns the wall clock time in milliseconds since 1970. It can jump forwards or backwards. */
 export function wallClockMs(): number {
   return Date.now();
 }
 
-/** What ends a sleep early. */
+/** The conditions that end a `sleep` early. */
 export interface Alarms {
   readonly signal?: AbortSignal;
-  /** It must not reject. */
+  /** Ends the sleep when it resolves. This promise must not reject. */
   readonly until?: Promise<unknown> | undefined;
 }
 
-/** Lets time pass. Never rejects. Resolves to true if `until` came before the end. */
+/**
+ * Waits for `delayMs`, or until `signal` is aborted or `until` resolves. Resolves to true only if
+ * `until` ended the wait. Never rejects.
+ */
 export function sleep(
   clock: Clock,
   delayMs: number,
@@ -81,10 +92,13 @@ export function sleep(
   });
 }
 
-/** The longest delay that `setTimeout` honours; above it, it fires at once (24.8 days). */
+/**
+ * The longest delay that `setTimeout` supports (24.8 days). With a longer delay, it fires
+ * immediately.
+ */
 const timeoutMsMax = 2 ** 31 - 1;
 
-/** The clock of the machine. Fake timers do not change it. */
+/** The real monotonic clock. Fake timers do not affect it. */
 export const systemClock: Clock = {
   nowMs: monotonicMs,
 
@@ -94,12 +108,12 @@ export const systemClock: Clock = {
   },
 };
 
-/** The freezes of this thread, in the time of `systemClock`. */
+/** Tracks how long this thread has been frozen, as measured by `systemClock`. */
 export const freezes: Freezes = new Freezes(systemClock.nowMs);
 
 /**
- * The clock for time limits: it stands still while the process is frozen. Its times do not compare
- * with those of other threads.
+ * The clock for timeouts, which stops while the process is frozen. Its readings are not comparable
+ * across threads.
  */
 export const limitClock: Clock = {
   nowMs(): number {
@@ -110,7 +124,7 @@ export const limitClock: Clock = {
   steady: systemClock,
 };
 
-/** Resolves after the event loop has looked for input. */
+/** Resolves after the event loop has polled for I/O, like `setImmediate`. */
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => void afterInput(resolve));
 }
@@ -120,7 +134,7 @@ class SystemTimer implements Disposable {
   readonly #keepsAlive: boolean;
   readonly #clock: Clock;
   readonly #dueMs: number;
-  /** Absent once the timer has ended. */
+  /** Cancels the underlying timeout. `undefined` once the timer has fired or been disposed. */
   #cancel: Cancel | undefined;
 
   constructor(delayMs: number, callback: () => void, keepsAlive: boolean) {
@@ -143,13 +157,13 @@ class SystemTimer implements Disposable {
   }
 
   #arm(delayMs: number): void {
-    // setTimeout drops the fraction of a delay.
+    // Round up, because setTimeout truncates fractional delays.
     const timeoutMs = Math.min(Math.ceil(delayMs), timeoutMsMax);
     this.#cancel = afterDelay(timeoutMs, () => this.#fire(), { ref: this.#keepsAlive });
   }
 
   #fire(): void {
-    // setTimeout counts in whole ms from the last whole ms, so it may be early by almost one.
+    // setTimeout counts from the last whole millisecond, so it can fire almost 1 ms early.
     const leftMs = this.#dueMs - this.#clock.nowMs();
     if (leftMs > 0) {
       this.#arm(leftMs);

@@ -1,16 +1,17 @@
 /**
- * A binary heap of elements that have a time. The earliest element comes first. If two have the
- * same time, the older one comes first.
+ * A priority queue (binary min-heap) of elements ordered by due time, used for lease expiry,
+ * delayed network messages and simulated timers. Elements with the same due time come out in the
+ * order of their sequence numbers, oldest first.
  */
 
-/** What the heap sorts by. */
+/** The sort key of a heap element. */
 export interface Due {
   readonly dueMs: number;
-  /** Breaks ties. No two elements have the same. */
+  /** A tiebreaker, which must be unique within the heap. */
   readonly sequence: number;
 }
 
-/** The heap. Whoever changes `dueMs` of an element calls `restore`. */
+/** A min-heap ordered by `dueMs`. After changing an element's `dueMs`, call `restore`. */
 export class DueHeap<T extends Due> {
   #elements: T[] = [];
 
@@ -40,7 +41,7 @@ export class DueHeap<T extends Due> {
     elements[place] = element;
   }
 
-  /** Takes out the first element. */
+  /** Removes and returns the earliest element. */
   pop(): T | undefined {
     const first = this.#elements[0];
     const last = this.#elements.pop();
@@ -48,7 +49,7 @@ export class DueHeap<T extends Due> {
     return first;
   }
 
-  /** Keeps the elements that `isKept` accepts, and returns the others. */
+  /** Keeps the elements for which `isKept` returns true, and removes and returns the others. */
   split(isKept: (element: T) => boolean): T[] {
     const kept: T[] = [];
     const taken: T[] = [];
@@ -60,12 +61,12 @@ export class DueHeap<T extends Due> {
     return taken;
   }
 
-  /** Repairs the order after times have changed. */
+  /** Restores the heap order after due times have changed. */
   restore(): void {
     this.#elements.sort(byDue);
   }
 
-  /** Puts `element` in the place of the missing top, and restores the order. */
+  /** Places `element` at the vacated root and sifts it down. */
   #sink(element: T): void {
     const elements = this.#elements;
     let place = 0;

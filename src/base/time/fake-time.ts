@@ -1,19 +1,24 @@
 /**
- * The time that a test skips, with fake timers that otherwise advance by themselves. Vitest and
- * Sinon call them `shouldAdvanceTime`, Jest `advanceTimers`. Other fake timers are left alone.
+ * Measures how much time a test skips with fake timers, so that balsa, whose own clock is real, can
+ * follow those jumps.
+ *
+ * This applies only to fake timers that also advance automatically with real time
+ * (`shouldAdvanceTime` in Vitest and Sinon, `advanceTimers` in Jest). Other fake timers are
+ * ignored. Skipped time is the amount by which the fake clock has advanced further than the real
+ * one.
  */
 import type { Cancel } from './real-timers.js';
 
-/** What all three keep in their fake `setTimeout`. */
+/** The clock object that Vitest, Sinon and Jest all attach to their fake `setTimeout`. */
 interface FakeClock {
-  /** The real timer that advances it. */
+  /** The real interval timer that advances the fake clock automatically. */
   readonly attachedInterval?: unknown;
   hrtime(): [number, number];
   setTimeout(callback: () => void, delayMs: number): unknown;
   clearTimeout(timeout: unknown): void;
 }
 
-/** By default, such a clock catches up with the real one in steps of this length. */
+/** By default, an auto-advancing fake clock catches up with real time in steps of this length. */
 const stepMs = 20;
 
 function advancingClock(): FakeClock | undefined {
@@ -24,7 +29,7 @@ function advancingClock(): FakeClock | undefined {
 /** Whether a test has replaced a global timer that other packages may need. */
 export function areTimersFake(): boolean {
   const timers = [globalThis.setTimeout, globalThis.setImmediate, process.nextTick];
-  // The marks of Sinon, of Jest's legacy timers, and of node:test.
+  // These are the markers of Sinon, Jest's legacy timers and node:test, respectively.
   const isFake = (timer: { readonly name: string }): boolean =>
     'clock' in timer || '_isMockFunction' in timer || timer.name.startsWith('bound #');
   return timers.some((timer) => timer !== undefined && isFake(timer));
@@ -34,15 +39,20 @@ export class FakeTime {
   #clock: FakeClock | undefined;
   #fakeMs = 0;
   #realMs = 0;
-  /** Real time that the fake clock has yet to catch up with. That is no skip. */
+  /**
+   * The real time that the fake clock has not caught up with yet. Catching up does not count as
+   * skipping.
+   */
   #behindMs = 0;
 
-  /** Whether such a clock is installed now. */
+  /** Whether an auto-advancing fake clock is currently installed. */
   get isActive(): boolean {
     return advancingClock() !== undefined;
   }
 
-  /** How much time was skipped since the last call. `realMs` is the real time. */
+  /**
+   * Returns the milliseconds skipped since the previous call. `realMs` is the current real time.
+   */
   takeSkippedMs(realMs: number): number {
     const clock = advancingClock();
     const isKnown = clock === this.#clock;
@@ -57,7 +67,10 @@ export class FakeTime {
     return isKnown ? Math.max(0, aheadMs) : 0;
   }
 
-  /** Calls back when the fake clock has advanced so far, if there is one. */
+  /**
+   * Sets a timer on the fake clock. Returns `undefined` if no auto-advancing fake clock is
+   * installed.
+   */
   afterDelay(delayMs: number, callback: () => void): Cancel | undefined {
     const clock = advancingClock();
     const timeout = clock?.setTimeout(callback, Math.min(Math.ceil(delayMs), 2 ** 31 - 1));

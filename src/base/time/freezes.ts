@@ -1,27 +1,33 @@
 /**
- * Notices that this thread was frozen: by SIGSTOP, by a debugger, or with its whole machine.
+ * Detects and measures periods in which this thread was frozen: by SIGSTOP, by a debugger, or
+ * because the whole machine was suspended. `limitClock` subtracts them, so that a freeze does not
+ * cause timeouts.
  *
- * While somebody waits, a timer looks at the clock now and then. If a look comes far too late, and
- * the process has not computed meanwhile, it stood still. While nobody waits, there is no timer.
+ * While any caller is waiting for a timer, a background timer checks the clock periodically. If a
+ * check runs much too late, the elapsed time that the process did not spend on the CPU counts as
+ * frozen. The background timer stops when nobody is waiting.
  */
 import { afterDelay, type Cancel, mainProcess } from './real-timers.js';
 
 const lookEveryMs = 100;
-/** A look that is later than this is taken for the end of a freeze. */
+/** A check that is late by more than this is treated as the end of a freeze. */
 const lateMsMax = 50;
-/** Reading the CPU time needs a system call, so a reading is used for this long. */
+/** How long a CPU time reading is reused, because each reading needs a system call. */
 const cpuReadingMs = 20;
 
 const { cpuUsage } = mainProcess;
 
 export class Freezes {
-  /** Timers that somebody waits for. While there is one, the looks go on. */
+  /**
+   * The number of pending timers that callers are waiting for. Checks continue while it is
+   * positive.
+   */
   waits = 0;
   readonly #nowMs: () => number;
   #frozenMs = 0;
   #seenMs = 0;
   #cpu = { usedMs: 0, atMs: Number.NEGATIVE_INFINITY };
-  /** When the next look is due. Infinity: there is none. */
+  /** When the next check is due, or Infinity if none is scheduled. */
   #dueMs = Number.POSITIVE_INFINITY;
   #cancel: Cancel | undefined;
 
@@ -30,8 +36,8 @@ export class Freezes {
   }
 
   /**
-   * How long all noticed freezes before `nowMs` have lasted. The caller may be about to wait, so a
-   * freeze that begins soon afterwards is noticed, too.
+   * Returns the total duration of all freezes detected up to `nowMs`. Also schedules a check,
+   * because the caller may be about to wait and a freeze could begin soon afterwards.
    */
   frozenMs(nowMs: number): number {
     this.#note(nowMs);

@@ -1,14 +1,21 @@
-/** The first reason to stop a call. It ends the wait of the caller, and the work goes on. */
+/**
+ * A lightweight cancellation token for an API call. `reach` records the first reason to stop (such
+ * as a timeout or an abort), and `race` lets the caller stop waiting for a promise when that
+ * happens. The underlying work is not cancelled.
+ */
 export class Interruption {
   #end: { readonly reason: unknown } | undefined;
   #reject: ((reason: unknown) => void) | undefined;
 
-  /** `undefined` until there is a reason. */
+  /** Holds the reason for the interruption, or is `undefined` if there has been none. */
   get end(): { readonly reason: unknown } | undefined {
     return this.#end;
   }
 
-  /** Settles as the promise does, or rejects with the reason. One such wait at a time. */
+  /**
+   * Settles like `promise`, or rejects with the reason if interrupted first. Only one race can be
+   * active at a time.
+   */
   race<T>(promise: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#reject = reject;
@@ -21,7 +28,10 @@ export class Interruption {
     if (this.#end) throw this.#end.reason;
   }
 
-  /** Runs no code of the caller. False if there was an earlier reason, which stays. */
+  /**
+   * Interrupts the call, without running any of the caller's code synchronously. Returns false, and
+   * keeps the earlier reason, if the call was already interrupted.
+   */
   reach(reason: unknown): boolean {
     if (this.#end) return false;
     this.#end = { reason };

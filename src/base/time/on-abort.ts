@@ -1,6 +1,9 @@
-/** Any number of waits for one signal, with one listener. */
+/**
+ * Lets any number of callbacks subscribe to an `AbortSignal` through a single event listener,
+ * because Node.js warns of a leak when a signal has more than ten listeners.
+ */
 
-/** Who waits for a signal. */
+/** The callbacks that are registered for each signal. */
 const waiting = new WeakMap<EventTarget, Set<() => void>>();
 
 function callAll({ target }: Event): void {
@@ -8,9 +11,8 @@ function callAll({ target }: Event): void {
 }
 
 /**
- * Calls back when the signal is aborted, or at once if it already is.
- *
- * The signal has one listener, however many wait for it: Node.js takes more than ten for a leak.
+ * Calls `callback` when the signal is aborted, or immediately if it already is. Disposing the
+ * result unsubscribes.
  */
 export function onAbort(signal: AbortSignal, callback: () => void): Disposable {
   if (signal.aborted) callback();
@@ -23,7 +25,10 @@ export function onAbort(signal: AbortSignal, callback: () => void): Disposable {
   return new AbortListener(signal, callbacks, callback);
 }
 
-/** A class, because an object literal with a symbol for a key is slow to make. */
+/**
+ * The subscription handle. It is a class because object literals with a symbol key are slow to
+ * create.
+ */
 class AbortListener implements Disposable {
   readonly #signal: AbortSignal;
   readonly #callbacks: Set<() => void>;

@@ -1,33 +1,46 @@
 /**
- * The timers of Node.js, also while a test has replaced them by fake ones.
+ * Provides the real Node.js timers even when a test framework has installed fake ones, so that the
+ * store keeps working in an application's tests.
  *
- * They are looked up once, so fakes that come later do not matter. Of those that came before:
+ * The timers are captured once at load time, so fakes installed later have no effect. Fakes
+ * installed earlier are bypassed as follows:
  *
- * - Jest fakes only the context of a test file. The main context has the real ones.
- * - Vitest and Sinon keep each real function in the clock of its fake.
- * - node:test hides them, but leaves the class of `scheduler` alone, which can do the same.
+ * - Jest fakes timers only in the test file's context. The main context has the real ones.
+ * - Vitest and Sinon keep each original function on the `clock` property of its fake.
+ * - node:test hides the originals, but does not patch the prototype of `scheduler`, which offers
+ *   equivalent functions.
  *
- * `balsa/test` takes over the timers that simulated code makes, so these are made outside of it.
+ * balsa's own simulator (`balsa/test`) virtualizes timers that are created by simulated code, so
+ * the functions here leave the simulation before they create a timer.
  */
 import timers from 'node:timers';
 import { scheduler } from 'node:timers/promises';
 import { runInThisContext } from 'node:vm';
 
-/** Jest gives its test files a copy of `process`, which hears no other thread and no exit. */
+/**
+ * The real `process` object. Jest gives test files a copy, which receives neither events from other
+ * threads nor the `exit` event.
+ */
 export const mainProcess: NodeJS.Process = runInThisContext('process');
 
-/** A global under this key, while a simulation of any copy of balsa runs. */
+/** The key of a global that is set while a simulation is running, by any loaded copy of balsa. */
 export const simulationsKey: unique symbol = Symbol.for('balsa.simulations');
 
-/** Under this key, a function that a simulation has put somewhere has the one that it covers. */
+/** When a simulation replaces a function, the replacement holds the original under this key. */
 export const coveredKey: unique symbol = Symbol.for('balsa.covered');
 
 export interface Simulations {
-  /** Runs code as if no simulated code had called it. */
+  /** Runs `run` outside the simulation, even if the caller is simulated code. */
   leave<T>(run: () => T): T;
-  /** The store that simulated code gets for these options. `undefined` for any other code. */
+  /**
+   * Returns the simulated store for these options, or `undefined` if the caller is not simulated
+   * code.
+   */
   open?(options: unknown, target: unknown): unknown;
-  /** To whom simulated code tells what this feature does. `undefined` for any other code. */
+  /**
+   * Returns the observer to which a feature reports its activity, or `undefined` if the caller is
+   * not simulated code.
+   */
   observe?(feature: unknown): unknown;
 }
 
@@ -35,13 +48,16 @@ export function simulations(): Simulations | undefined {
   return (globalThis as { [simulationsKey]?: Simulations })[simulationsKey];
 }
 
-/** Runs code with real timers and clocks, even if simulated code has called it. */
+/** Runs `run` with real timers and clocks, even if the caller is simulated code. */
 export function unsimulated<T>(run: () => T): T {
   const running = simulations();
   return running === undefined ? run() : running.leave(run);
 }
 
-/** The function that Vitest, Sinon or a simulation has replaced, or else the function itself. */
+/**
+ * Returns the original of `owner[name]` if Vitest, Sinon or a simulation has replaced it, and
+ * otherwise the function itself.
+ */
 export function unfaked<Owner, Name extends keyof Owner & string>(
   owner: Owner,
   name: Name,
@@ -55,12 +71,15 @@ export const hrtime: () => [number, number] = unfaked(mainProcess, 'hrtime');
 
 const realNextTick = unfaked(mainProcess, 'nextTick');
 
-/** Calls back when the running code and its promises are done, as `process.nextTick` does. */
+/** Schedules a callback with the real `process.nextTick`. */
 export function nextTick(callback: () => void): void {
   unsimulated(() => realNextTick(callback));
 }
 
-/** Makes it an uncaught exception: of the process, or of the simulation whose code is running. */
+/**
+ * Throws `error` on the next tick, as an uncaught exception of the process or, if called from
+ * simulated code, of the simulation.
+ */
 export function throwLater(error: unknown): void {
   realNextTick(() => {
     throw error;
@@ -73,10 +92,10 @@ const setImmediate = unfaked(timers, 'setImmediate');
 const clearImmediate = unfaked(timers, 'clearImmediate');
 const areReal = setTimeout.name === 'setTimeout' && setImmediate.name === 'setImmediate';
 
-/** Takes back a call that was ordered for later. It may be called twice, and too late. */
+/** Cancels a scheduled callback. Safe to call twice, or after the callback has run. */
 export type Cancel = () => void;
 
-/** As `setTimeout`. `ref`: whether the process stays alive for it. */
+/** The real `setTimeout`. `ref` says whether the timer keeps the process alive. */
 export function afterDelay(
   delayMs: number,
   callback: () => void,
@@ -88,7 +107,7 @@ export function afterDelay(
   return () => clearTimeout(timeout);
 }
 
-/** Calls back after the event loop has looked for input, as `setImmediate` does. */
+/** The real `setImmediate`: runs `callback` after the event loop has polled for I/O. */
 export function afterInput(callback: () => void): Cancel {
   if (!areReal) return bySchedule(callback, (real) => real.yield());
   const immediate = unsimulated(() => setImmediate(callback));
@@ -100,7 +119,7 @@ export interface Scheduler {
   yield(): Promise<void>;
 }
 
-// In Bun, `scheduler` has no class.
+// In Bun, `scheduler` is not a class instance, so fall back to its own methods.
 const schedulerClass = Object.getPrototypeOf(scheduler) as Partial<Scheduler>;
 const { wait = scheduler.wait, yield: pass = scheduler.yield } = schedulerClass;
 export const realScheduler: Scheduler = { wait: wait.bind(scheduler), yield: pass.bind(scheduler) };
@@ -112,7 +131,8 @@ function bySchedule(
   const controller = new AbortController();
   const { signal } = controller;
   const call = (): unknown => signal.aborted || callback();
-  // In a tick of its own, so that what it throws is no rejection of a promise.
+  // Run the callback in its own tick, so that an error it throws is an uncaught exception rather
+  // than a promise rejection.
   void unsimulated(() =>
     begin(realScheduler, signal).then(
       () => nextTick(call),

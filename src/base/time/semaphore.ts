@@ -1,4 +1,7 @@
-/** Limits how many tasks run at once. A burst of requests would make all of them time out. */
+/**
+ * A FIFO semaphore that limits how many asynchronous tasks run concurrently. Callers use it to
+ * throttle bursts of requests, which could otherwise all time out.
+ */
 import { onAbort } from './on-abort.js';
 
 export class Semaphore {
@@ -9,12 +12,15 @@ export class Semaphore {
     this.#free = runningMax;
   }
 
-  /** How many tasks have not begun. */
+  /** The number of tasks that are waiting to start. */
   get waiting(): number {
     return this.#waiting.size;
   }
 
-  /** Tasks begin in the order of the calls. Rejects if the signal comes before that. */
+  /**
+   * Runs `task` once a slot is free. Tasks start in call order. Rejects if `signal` is aborted
+   * before the task starts.
+   */
   async run<T>(task: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     signal?.throwIfAborted();
     if (this.#free > 0) this.#free -= 1;

@@ -1,16 +1,19 @@
 /**
- * One monotonic time for all threads of a process, and a way to name a moment to another process.
+ * Provides a monotonic clock that all threads of a process share (`monotonicMs`), and a timestamp
+ * format for passing its readings to other processes (`Moment`).
  *
- * In Node.js, `hrtime` is the clock of the machine, and that is all. In Bun and Deno, each thread
- * counts from its own start. There a thread adds the wall clock at that start. Threads then agree,
- * unless the wall clock was set or the machine slept between their starts. So a thread that joins
- * a supervisor compares its distance from the wall clock with the supervisor's, and corrects it.
+ * In Node.js, `hrtime` is already a machine-wide clock and is used as is. In Bun and Deno, `hrtime`
+ * counts from the start of each thread, so every thread adds the wall clock time at which it
+ * started. Threads then agree unless the wall clock was adjusted or the machine slept between their
+ * starts. To correct for that, a thread that joins a supervisor (the component that starts balsa's
+ * threads) compares its offset from the wall clock with the supervisor's, and adjusts its clock to
+ * match (`adoptTime`).
  */
 import { File } from 'node:buffer';
 import { hasMachineClock } from '../runtime/engine.js';
 import { hrtime } from './real-timers.js';
 
-/** Two readings of the same distance from the wall clock differ by less than this. */
+/** Two measurements of the same wall clock offset differ by less than this. */
 const noiseMs = 1;
 
 function hrtimeMs(): number {
@@ -20,58 +23,73 @@ function hrtimeMs(): number {
 
 let originMs: number | undefined;
 
-/** The wall clock at the zero of `hrtime`, unless it was set since this thread began. */
+/**
+ * Returns the wall clock time at which `hrtime` was zero, assuming that the wall clock has not been
+ * adjusted since this thread started.
+ */
 function firstOriginMs(): number {
   if (originMs === undefined) {
     const { performance } = process.getBuiltinModule('node:perf_hooks');
-    // This order errs to the early side, if the thread is interrupted. The best try counts.
+    // If the thread is preempted between the two readings, the result is too early, so take the
+    // latest of three.
     const read = (): number => performance.timeOrigin + performance.now() - hrtimeMs();
     originMs = Math.max(read(), read(), read());
   }
   return originMs;
 }
 
-/** The wall clock at the zero of `hrtime`, as it stands now. */
+/**
+ * Returns the wall clock time at which `hrtime` was zero, according to the wall clock's current
+ * setting.
+ */
 function presentOriginMs(): number {
   const firstMs = firstOriginMs();
   const beforeMs = hrtimeMs();
-  // Unlike `Date.now()`, this is never a fake. It has whole ms, so it only gives bounds.
+  // Unlike `Date.now()`, this timestamp is never faked. It is truncated to milliseconds, so it
+  // gives only a lower and an upper bound.
   const wallMs = new File([], '').lastModified;
   return Math.min(Math.max(firstMs, wallMs - hrtimeMs()), wallMs + 1 - beforeMs);
 }
 
 let zeroMs = hasMachineClock ? 0 : presentOriginMs();
 
-/** See `Clock.nowMs`. */
+/** Returns the process-wide monotonic time in milliseconds. See `Clock.nowMs`. */
 export const monotonicMs: () => number = hasMachineClock ? hrtimeMs : () => zeroMs + hrtimeMs();
 
-/** The wall clock minus `monotonicMs()`. */
+/** Returns the wall clock time minus `monotonicMs()`. */
 export function wallOffsetMs(): number {
   return presentOriginMs() - zeroMs;
 }
 
-/** What another thread gives to `adoptTime`, soon. `undefined` if it needs nothing. */
+/**
+ * Returns the value that another thread should promptly pass to `adoptTime`, or `undefined` if the
+ * runtime needs no adjustment.
+ */
 export function timeToAdopt(): number | undefined {
   return hasMachineClock ? undefined : wallOffsetMs();
 }
 
-/** Lets `monotonicMs` show what it shows in the thread that has called `timeToAdopt`. */
+/** Aligns this thread's `monotonicMs` with that of the thread that called `timeToAdopt`. */
 export function adoptTime(offsetMs: number | undefined): void {
   if (offsetMs === undefined) return;
   const behindMs = wallOffsetMs() - offsetMs;
   if (Math.abs(behindMs) > noiseMs) zeroMs += behindMs;
 }
 
-/** A moment for any process of this machine. Earlier releases send and read only `atMs`. */
+/**
+ * A timestamp that any process on this machine can interpret. Earlier releases send and read only
+ * `atMs`.
+ */
 export type Moment = [atMs: number, wallMs?: number, isOfMachineClock?: boolean];
 
-/** `atMs` is a recent reading of `monotonicMs`. */
+/** Converts a recent reading of `monotonicMs` to a timestamp for another process. */
 export function momentOf(atMs: number): Moment {
-  // For an earlier release, 0 is too early. Too late would lose changes.
+  // Without a machine-wide clock, give earlier releases 0. The timestamp selects where a watch
+  // starts, so too early is safe, while too late would lose changes.
   return [hasMachineClock ? atMs : 0, atMs + wallOffsetMs(), hasMachineClock];
 }
 
-/** What `monotonicMs` has shown here at a moment of another process. */
+/** Converts a `Moment` from another process to this process's `monotonicMs` time. */
 export function timeOf([atMs, wallMs, isOfMachineClock]: readonly unknown[]): number {
   const isSameClock = wallMs === undefined || (isOfMachineClock === true && hasMachineClock);
   return isSameClock ? Number(atMs) : Number(wallMs) - wallOffsetMs();

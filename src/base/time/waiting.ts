@@ -1,19 +1,22 @@
-/** Waits for a condition, with a limit and a signal. */
+/**
+ * Polls until a condition holds, with a timeout and an abort signal. API methods that wait for a
+ * cluster state, such as having a leader, are built on `waitUntil` and accept `WaitOptions`.
+ */
 
 import { RaftError } from '../errors.js';
 import { abortSignal, decimal, type OptionTable, optional } from '../options/options.js';
 import { CallDeadline } from './call-deadline.js';
 import { type Clock, sleep } from './clock.js';
 
-/** How long to wait. */
+/** The timeout and abort signal for a call that waits. */
 export interface WaitOptions {
-  /** Rejects with `RAFT_TIMEOUT` after this long. Ms > 0, default 10,000. */
+  /** The time after which the call rejects with `RAFT_TIMEOUT`. Ms > 0, default 10,000. */
   readonly timeoutMs?: number;
-  /** Rejects with the signal's reason. */
+  /** Cancels the wait. The call rejects with the signal's reason. */
   readonly signal?: AbortSignal;
 }
 
-/** The options of a wait, checked. */
+/** `WaitOptions` after validation, with defaults filled in. */
 export interface WaitLimit {
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
@@ -26,20 +29,30 @@ export const waitOptions: OptionTable<WaitLimit> = {
 
 interface Wait<T> extends WaitLimit {
   readonly clock: Clock;
-  /** The name of the condition, for the error: 'a leader'. */
+  /** Describes the condition in the timeout error, such as 'a leader'. */
   readonly what: string;
-  /** Called now and every few ms, because the gauges of a node change without an event. */
+  /**
+   * Checks the condition, and returns `undefined` if it does not hold yet. Called immediately and
+   * then every few milliseconds, because a node's status gauges change without an event.
+   */
   readonly look: () => T | undefined;
-  /** Calls back once, at the next change. Then `look` is rarely called without a change. */
+  /**
+   * Registers a one-time callback for the next change. If this is provided, `look` is polled much
+   * less often.
+   */
   readonly onChange?: (callback: () => void) => void;
-  /** Rejects all waits when the cluster closes. Default: nothing does. */
+  /** A signal that rejects the wait when the cluster closes. Default: none. */
   readonly closing?: AbortSignal;
 }
 
 const lookEveryMs = 2;
-/** The same with `onChange`. */
+/** The polling interval when `onChange` is provided. */
 const lookSeldomMs = 50;
 
+/**
+ * Resolves to the first result of `look` that is not `undefined`. Rejects with `RAFT_TIMEOUT` or an
+ * abort reason.
+ */
 export async function waitUntil<T>(wait: Wait<T>): Promise<T> {
   const { clock, what, look, onChange, timeoutMs, signal, closing } = wait;
   const late = (): RaftError => timedOut(what, timeoutMs);
@@ -53,7 +66,7 @@ export async function waitUntil<T>(wait: Wait<T>): Promise<T> {
   }
 }
 
-/** The condition was not met in time. */
+/** Creates the `RAFT_TIMEOUT` error for a condition that was not met in time. */
 export function timedOut(what: string, timeoutMs: number): RaftError {
   const message = `gave up waiting for ${what} after ${Math.round(timeoutMs)} ms`;
   return new RaftError('RAFT_TIMEOUT', message, { details: { timeoutMs } });
