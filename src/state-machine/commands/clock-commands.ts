@@ -1,4 +1,11 @@
-/** What happens when a leader, a run of the cluster or another calendar begins. */
+/**
+ * The state machine's handlers for the clock commands that a leader writes to the log.
+ *
+ * `op.clock` is every leader's first command. It carries the leader's settings and the id of the
+ * current _run_, the period from the cluster's start to its stop. A new run id means that the
+ * cluster has restarted, so the store's clock is rebased and the leases and sessions of the old
+ * run's threads are cleaned up. `op.calendar` reports that the wall clock has jumped.
+ */
 
 import type { AnswerWriter } from '../../protocol/answer.js';
 import { type BatchReader, op } from '../../protocol/command.js';
@@ -11,7 +18,7 @@ import { settingsIn } from '../settings.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
 
-/** Does `op.clock` or `op.calendar`. */
+/** Applies an `op.clock` or `op.calendar` command. */
 export function* setClock(state: State, command: BatchReader, answer: AnswerWriter): Work {
   const { contents, time, budget } = state;
   answer.push(outcome.done);
@@ -19,7 +26,7 @@ export function* setClock(state: State, command: BatchReader, answer: AnswerWrit
     time.correctWallClock(command.argument(0));
     return;
   }
-  // The limit was that of the last leader (`quota.ts`).
+  // The size limit belonged to the previous leader. The new one logs its own (`quota.ts`).
   contents.quota = noQuota;
   if (command.key() !== time.run) yield* beginRun(state, command);
   const settings = settingsIn(command);
@@ -34,21 +41,25 @@ function* beginRun(state: State, command: BatchReader): Work {
   const run = command.key();
   const { run: lastRun, nowMs: lastMs } = time;
   const { revision } = contents.records;
-  // After a run without a change the earlier time holds too, and it serves more watches.
+  // If the last run changed nothing, the end time of the run before it is still valid, and that
+  // earlier time serves more watches.
   const earlierMs = state.lastRun?.revision === revision ? state.lastRun.endMs : Infinity;
   state.lastRun = { endMs: Math.min(earlierMs, lastMs - time.shiftMs), revision };
   time.beginRun({ run, clockMs: command.argument(0), offsetMs: command.argument(1) });
-  // Data format 2 has promised each lease and key its whole time after a start.
+  // Data format 2 guaranteed each lease and key its full TTL after a restart.
   if (lastRun === undefined) yield* contents.leases.renewAll(time.nowMs, budget);
   publishShift(contents.records.memory, time.shiftMs);
   contents.staged = undefined;
-  // The threads of the last run were alive until its last batch.
+  // The previous run's threads were alive until its last batch, so their TTLs count from then.
   yield* contents.leases.orphanAll(lastRun === undefined ? time.nowMs : lastMs, budget);
   yield* state.sessions.endAll((owner) => owner !== '' && !isPeerOwner(owner), budget);
   yield* expire(state);
 }
 
-/** A log of data format 2 has no `op.clock`. There each term gives all leases their whole time. */
+/**
+ * Begins a term in a log of data format 2, which has no `op.clock`. In that format, each new term
+ * restarts the full TTL of all leases.
+ */
 export function* beginFormat2Term(state: State): Work {
   const { contents, time, budget } = state;
   yield* contents.leases.renewAll(time.nowMs, budget);

@@ -1,10 +1,18 @@
 /**
- * A commit: all of its commands are judged first, and then all are done, or none.
+ * Applies a _commit_ in the store's state machine: a group of guards (conditions) and write
+ * operations that take effect atomically, in one revision. Transactions and conditional writes
+ * reach the log in this form, which is unrelated to committing a Raft entry.
  *
- *     op.atomic | locks | other guards | operations | op.once or op.move
+ *     op.atomic | lock guards | other guards | operations | op.once or op.move
  *
- * Each loop returns false if it has to pause, or has come to a span or a move, and goes on at the
- * reader when it is called again. Only then a generator takes over, which is slower.
+ * A first pass (`evaluate`) checks all commands without changing anything. A second pass then
+ * either applies all of them (`change`) or rejects all of them (`refuse`). The response has one
+ * outcome for the whole commit, followed by one for each command. `op.once` makes the commit
+ * idempotent (`once-command.ts`), and `op.move` renames keys (`move-command.ts`).
+ *
+ * Each pass is a plain loop. It returns false if it has to pause or has reached a key range or a
+ * move, and continues at the reader's position when it is called again. Only then does a generator
+ * take over, because generators are slower.
  */
 import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
@@ -22,44 +30,45 @@ import { isUsed, keepRecord, notes, recordOfFailure, recordOfSuccess } from './o
 import { answerFull, exceeds, leaseBytes } from './quota.js';
 import { addGrowth, admitCommit } from './reserve.js';
 
-/** What is known of the commands so far. */
+/** The state of one commit, carried across passes and pauses. */
 interface Progress {
-  /** Where the reader goes back to, before the first command. */
+  /** The reader's position before the first command, to which it returns for each pass. */
   readonly place: number;
   readonly commandsLeft: number;
-  /** The commands of the batch that come after the commit. */
+  /** The number of commands in the batch that follow the commit. */
   readonly othersLeft: number;
-  /** No limit of the store is within the reach of this batch. */
+  /** True if this batch cannot reach any limit of the store. */
   readonly hasCapacity: boolean;
   readonly reserveBytes: number | undefined;
-  /** There is no room, unless the reserve has some. */
+  /** True if the store is full, so that the commit can succeed only by using reserved space. */
   needsReserve: boolean;
-  /** What the move takes. */
+  /** The keys selected by the commit's `op.move`, if it has one. */
   head: Head | undefined;
-  /** New keys. They are counted only if the room may not be enough. */
+  /** The number of new keys so far. Counted only if the store may run out of space. */
   added: number;
+  /** The outcome with which the commit is rejected, or `undefined` if nothing has failed so far. */
   problem: Outcome | undefined;
   isLockLost: boolean;
-  /** The key of the first check that has failed. */
+  /** The key of the first guard that failed. */
   failedKey: Address;
-  /** The record of that failure. */
+  /** The idempotency record that describes that failure. */
   record: Uint8Array | undefined;
-  /** Where the answer has the outcome of the whole commit. */
+  /** The position in the response that is reserved for the outcome of the whole commit. */
   whole: number;
   isChanged: boolean;
   deleted: number;
-  /** What the last increment has come to. */
+  /** The encoded result of the last increment. */
   total: Buffer | undefined;
 }
 
 /**
- * The reader stands at `op.atomic`, and ends at the last command of the commit. If the commit has to
- * pause, this returns the rest of its work.
+ * Applies or rejects a commit. The reader starts at `op.atomic`, and ends at the commit's last
+ * command. If the commit has to pause, this returns the remaining work.
  */
 export function doCommit(state: State, batch: BatchReader, answer: AnswerWriter): Work | undefined {
   const { partCount } = batch;
   const progress = progressOf(batch, state.contents);
-  // Only a lack of room can stop a `set` without arguments.
+  // Fast path for a commit of plain `set` commands, which only a lack of space could stop.
   if (progress.hasCapacity && partCount > 0 && batch.isFollowedBy(op.set, partCount)) {
     state.contents.records.revision += 1;
     answer.push(outcome.ok);
@@ -96,7 +105,7 @@ function* evaluateRest(
   if (rest) yield* rest;
 }
 
-/** Does a commit that is judged, or refuses it. */
+/** Applies or rejects a commit that has been evaluated. */
 function carryOut(
   state: State,
   batch: BatchReader,
@@ -176,17 +185,22 @@ function nextPart(batch: BatchReader, { othersLeft }: Progress): boolean {
   return batch.commandsLeft > othersLeft && batch.nextCommand();
 }
 
-/** In any other place than the last one, `op.once` does nothing. */
+/**
+ * Returns whether the reader is at the commit's `op.once`, which does nothing unless it is last.
+ */
 function isOnceOf(batch: BatchReader, { othersLeft }: Progress): boolean {
   return batch.op === op.once && batch.commandsLeft === othersLeft;
 }
 
-/** In any other place than the last one, `op.move` is refused. */
+/** Returns whether the reader is at the commit's `op.move`, which is rejected unless it is last. */
 function isMoveOf(batch: BatchReader, { othersLeft }: Progress): boolean {
   return batch.op === op.move && batch.commandsLeft === othersLeft;
 }
 
-/** Whether the store has room even if each command adds a key, and all bytes are data. */
+/**
+ * Returns whether the store has space even in the worst case, in which each command of the batch
+ * adds a key and all of the batch's bytes are stored.
+ */
 function hasCapacityFor(batch: BatchReader, { records, keysMax, bytesMax }: Contents): boolean {
   const wanted = records.countedBytes + (batch.batchEnd - batch.batchStart) + leaseBytes;
   return records.size + batch.count <= keysMax && wanted <= Math.min(bytesMax, stateBytesMax);
@@ -202,11 +216,12 @@ function setAll({ contents, budget }: State, batch: BatchReader, progress: Progr
   return true;
 }
 
+/** The first pass: checks the commands, and sets `progress.problem` if the commit must fail. */
 function evaluate({ contents, budget }: State, batch: BatchReader, progress: Progress): boolean {
   while (nextPart(batch, progress)) {
     if (batch.op === op.checkSpan || isMoveOf(batch, progress)) return false;
     if (isOnceOf(batch, progress)) evaluateOnce(contents, batch, progress);
-    // It may stand for `op.once`, so a failed guard is no result either.
+    // The leader may have replaced `op.once` with `op.full`, so this overrides a failed guard too.
     else if (batch.op === op.full) progress.problem = outcome.full;
     else if (progress.problem === undefined) evaluatePart(contents, batch, progress);
     if (budget.spend()) return false;
@@ -238,7 +253,10 @@ function evaluateMove(
   }
 }
 
-/** With a reserve, the verdict waits for the end: a later command may free the room. */
+/**
+ * Records that the store lacks space for a command. With `reserveBytes`, the decision is postponed
+ * until the end, because a later command may free enough space.
+ */
 function markStoreFull(progress: Progress): void {
   progress.needsReserve = progress.reserveBytes !== undefined;
   progress.problem = progress.needsReserve ? undefined : outcome.full;
@@ -254,7 +272,10 @@ function evaluateReserve(state: State, batch: BatchReader, progress: Progress): 
   if (!admitCommit(state, growth, progress.reserveBytes ?? 0)) progress.problem = outcome.full;
 }
 
-/** A repeat gets the first result, whatever has become of the keys since. */
+/**
+ * Evaluates `op.once`. A retry gets the original result, whatever has happened to the keys since.
+ * Only a lost lock takes precedence.
+ */
 function evaluateOnce(contents: Contents, once: BatchReader, progress: Progress): void {
   const { problem } = progress;
   if (progress.isLockLost) return;
@@ -286,7 +307,10 @@ function isCheck(part: BatchReader): boolean {
   return part.op === op.check || part.op === op.checkValue;
 }
 
-/** Whoever has failed wants to know what is there now. */
+/**
+ * The second pass of a failed commit: appends an outcome for each command. A guard's outcome
+ * includes the key's current entry, which the client will want to know.
+ */
 function refuse(
   { contents, time, budget }: State,
   batch: BatchReader,
@@ -309,6 +333,7 @@ function refuse(
   return true;
 }
 
+/** The second pass of a successful commit: applies the commands and appends their outcomes. */
 function change(
   state: State,
   batch: BatchReader,
@@ -333,14 +358,20 @@ function change(
   return true;
 }
 
-/** `undefined` if the record that the client has sent says all. */
+/**
+ * Returns the idempotency record, completed with the number of deleted keys or the result of the
+ * increment. Returns `undefined` if the record that the client sent is already complete.
+ */
 function completed(once: BatchReader, { deleted, total }: Progress): Uint8Array | undefined {
   if (notes(once, onceNotes.deleted)) return recordOfSuccess(once, deleted);
   if (total === undefined || !notes(once, onceNotes.total)) return undefined;
   return recordOfSuccess(once, numberAt(total, 0, total.length) ?? 0);
 }
 
-/** Together the commands take one revision, and only the first outcome says so. */
+/**
+ * Returns the outcome to report for one command of a commit. `ok` means that a revision was taken,
+ * and all commands share one, so only the commit's own outcome is `ok` and theirs is `done`.
+ */
 function asPart(code: Outcome, progress: Progress): Outcome {
   if (code !== outcome.ok) return code;
   progress.isChanged = true;

@@ -1,8 +1,10 @@
 /**
- * Gives each command to the code that does it.
+ * Dispatches each write command in a log entry to its handler in the store's state machine, by
+ * operation code.
  *
- * Every command that changes keys takes one revision, however many keys it changes. A commit
- * counts as one command.
+ * Every command that changes keys takes exactly one revision, however many keys it changes. A
+ * commit (an atomic group of commands) counts as one command. Handlers increment the revision
+ * first, and take that back if nothing changed.
  */
 
 import type { AnswerWriter } from '../../protocol/answer.js';
@@ -22,8 +24,9 @@ import { register } from './register-command.js';
 import { skipRevisions } from './revision-skip.js';
 
 /**
- * Does the command at the reader, and adds its outcome to the answer. A command that may have to
- * pause returns its work instead. `index` is that of its entry.
+ * Executes the command at the reader's position, and appends its outcome to the response. For a
+ * command that may have to pause, this returns pausable work that the caller must run instead.
+ * `index` is the log index of the command's entry.
  */
 export function doCommand(
   state: State,

@@ -1,12 +1,14 @@
 /**
- * The nodes' side of `importSnapshot`. The new state comes through the log in parts, and waits
- * beside the old one. The last command replaces the old state, in one revision.
+ * The state machine's side of `importSnapshot`, which replaces the data of a running store.
+ *
+ * The new state arrives through the log in parts (`op.stage`), which are buffered alongside the old
+ * state. A final `op.adopt` then replaces the old state, in one revision.
  *
  *     stage 0 ── stage 1 ── … ── adopt
  *
- * Together the parts are a payload (`command.ts`): a `command` with the state of each custom
- * machine, and a `set` for each key. Sessions stay as they are, and so do keys that belong to a
- * living thread, and locks.
+ * Concatenated, the parts have the format of a log entry's payload (`command.ts`): an `op.command`
+ * with the state of each custom state machine, and an `op.set` for each key. An import preserves
+ * client sessions, locks, and keys whose lease belongs to a live thread.
  */
 
 import { isRaftError } from '../../base/errors.js';
@@ -23,11 +25,13 @@ import { loggedMachine } from './logged-machine.js';
 
 interface MachineState {
   readonly bytes: Buffer;
-  /** Of the machine that wrote it. */
+  /** The version of the state machine that wrote `bytes`. */
   readonly version: string;
 }
 
-/** Does `op.stage`. The first part of an import ends any other import. */
+/**
+ * Applies `op.stage`, which buffers one part. The first part of an import cancels any other import.
+ */
 export function stagePart(contents: Contents, command: BatchReader, nowMs: number): Outcome {
   const id = command.key();
   const offset = command.argument(0);
@@ -43,7 +47,7 @@ export function stagePart(contents: Contents, command: BatchReader, nowMs: numbe
   return outcome.done;
 }
 
-/** Does `op.adopt`: replaces all of the state, or nothing. */
+/** Applies `op.adopt`, which replaces either all of the state or none of it. */
 export function* adoptImport(
   state: State,
   command: BatchReader,
@@ -65,7 +69,10 @@ export function* adoptImport(
   }
 }
 
-/** Joins only as many parts at a time as a batch needs. Throws if they are no payload. */
+/**
+ * Iterates over the commands in the parts, concatenating only as many parts at a time as a batch
+ * needs. Throws if they are not a valid payload.
+ */
 function* commandsIn(parts: readonly Uint8Array[]): Generator<BatchReader> {
   const reader = new BatchReader();
   let bytes = Buffer.alloc(0);
@@ -86,7 +93,10 @@ function* commandsIn(parts: readonly Uint8Array[]): Generator<BatchReader> {
   }
 }
 
-/** `undefined` if a state is for another machine, or if the bytes are no payload. */
+/**
+ * Collects the imported state of each custom state machine. Returns `undefined` if a state is for a
+ * different state machine, or if the parts are not a valid payload.
+ */
 function* machineStatesIn(
   parts: readonly Uint8Array[],
   state: State,
@@ -105,18 +115,24 @@ function* machineStatesIn(
     }
   } catch (error) {
     if (isRaftError(error, 'RAFT_WRONG_MACHINE')) throw error;
-    // Any other error would stop every node at this entry, for ever.
+    // Throwing any other error would stop every node at this entry permanently.
     return undefined;
   }
   return states;
 }
 
-/** Copying a KiB takes about as long as the rest of a command. */
+/**
+ * Returns a command's cost in budget steps. Copying a KiB takes about as long as the rest of a
+ * command.
+ */
 function stepsOf({ keyEnd, valueEnd }: BatchReader): number {
   return 1 + ((valueEnd - keyEnd) >>> 10);
 }
 
-/** If one machine fails, all get their old state back, and the answer says why. */
+/**
+ * Restores each custom state machine from its imported state. If one fails, all are rolled back,
+ * the error is appended to the response, and the result is false.
+ */
 function replaceMachines(
   states: ReadonlyMap<MachineHost, MachineState>,
   answer: AnswerWriter,
@@ -135,6 +151,7 @@ function replaceMachines(
   return true;
 }
 
+/** Sets the imported keys, and then deletes all others, except those leased by a live thread. */
 function* replaceKeys(parts: readonly Uint8Array[], { contents, time, budget }: State): Work {
   const { records, leases } = contents;
   records.revision += 1;

@@ -1,8 +1,14 @@
 /**
- * What each command does to the keys.
+ * Implements the state machine's commands on keys: set, compare-and-swap, increment, expire,
+ * delete, compact, and the guards (conditions) that an atomic commit can have.
  *
- * A command is first judged and then done. So commands that belong together are judged as a whole
- * before any of them has an effect.
+ * Each command runs in two phases. `problemWith` checks it without changing anything, and
+ * `changeKey` applies it. The split lets `commit.ts` check a whole group of commands before any of
+ * them takes effect. Commands on a _span_, which is a range of keys, may have to pause, so they
+ * have their own functions.
+ *
+ * Keys and versions are addresses in the store's memory, and 0 means none. A key's TTL is stored as
+ * a special lease id that encodes the expiry time (`protocol/entry.ts`).
  */
 import { numbersAsBytes } from '../../protocol/answer.js';
 import { bytesIn, copyBytes, viewOf } from '../../protocol/bytes.js';
@@ -28,22 +34,27 @@ const keyOps: ReadonlySet<number> = new Set([
   op.compact,
 ]);
 
-/** Where `increment` puts a key and its new number together. The longest of both fit. */
+/**
+ * A scratch buffer in which `increment` joins a key and its new number. The longest of each fits.
+ */
 const pairBytes = Buffer.allocUnsafeSlow(2 ** 16 + 32);
 const pair = { bytes: pairBytes, view: viewOf(pairBytes) };
 
-/** Whether `changeKey` does this command. */
+/** Returns whether `changeKey` handles this command. */
 export function isForKeys(command: BatchReader): boolean {
   return keyOps.has(command.op);
 }
 
-/** Whether a command of a commit makes a new key. */
+/** Returns whether a command of a commit would create a key. */
 export function isNew(contents: Contents, command: BatchReader): boolean {
   const isWrite = command.op === op.set || command.op === op.update || command.op === op.increment;
   return isWrite && contents.records.newest(contents.keyOf(command)) === 0;
 }
 
-/** Why a command cannot be done, after `added` new keys; `undefined` if it can. */
+/**
+ * Returns the outcome with which a command would fail, or `undefined` if it can be applied. `added`
+ * is the number of keys that earlier commands of the same commit will create.
+ */
 export function problemWith(
   contents: Contents,
   command: BatchReader,
@@ -90,7 +101,10 @@ export function problemWith(
   }
 }
 
-/** Does a command without a problem, as a part of the newest revision. Not `op.deleteSpan`. */
+/**
+ * Applies a command that has passed `problemWith`, as part of the current revision. Any result is
+ * left in `contents.result`. Does not handle `op.deleteSpan`.
+ */
 export function changeKey(contents: Contents, command: BatchReader, time: StoreTime): Outcome {
   contents.result = undefined;
   switch (command.op) {
@@ -107,7 +121,7 @@ export function changeKey(contents: Contents, command: BatchReader, time: StoreT
       return expire(contents, command, time);
     case op.cas:
       if (!command.has(commandFlag.deletes)) return set(contents, command, 0);
-      // It expected no key, and there is none.
+      // If the key was expected to be absent and is, the command succeeds without a change.
       return deleteKey(contents, command) === outcome.ok ? outcome.ok : outcome.done;
     case op.increment:
       return increment(contents, command, time);
@@ -121,7 +135,10 @@ export function changeKey(contents: Contents, command: BatchReader, time: StoreT
   }
 }
 
-/** As `changeKey`, for `op.deleteSpan`. */
+/**
+ * Applies `op.deleteSpan` as part of the current revision. The number of deleted keys is left in
+ * `contents.result`.
+ */
 export function* deleteSpan(
   contents: Contents,
   command: BatchReader,
@@ -134,7 +151,7 @@ export function* deleteSpan(
   }
   const { records } = contents;
   let count = 0;
-  // A deleted key stays in the order until its history is forgotten.
+  // Skip keys that are already deleted. They stay in the index until their history is discarded.
   for (const range of records.rangesOf(command)) {
     for (let key = records.next(range); key !== 0; key = records.next(range)) {
       if (records.newest(key) !== 0) {
@@ -149,8 +166,9 @@ export function* deleteSpan(
 }
 
 /**
- * Judges `op.checkSpan`. If no key is newer than the revision, each of them was there then. If
- * they are also as many, none has gone. This needs no history, which differs between replicas.
+ * Evaluates `op.checkSpan`, the guard that a key range has not changed since a revision. If no key
+ * in the range is newer than that revision, each of them existed then. If their number is also the
+ * same, none has been deleted. The check needs no history, whose length differs between replicas.
  */
 export function* isSpanUnchanged(
   { records }: Contents,
@@ -172,7 +190,10 @@ export function* isSpanUnchanged(
   return missing === 0;
 }
 
-/** Whether a span ends at the next possible key. Then the hash table is quicker than the order. */
+/**
+ * Returns whether a range can contain only its first key, because it ends at the next possible key.
+ * A hash table lookup is then faster than a search in the sorted index.
+ */
 export function isOfOneKey(span: BatchReader): boolean {
   const { bytes, keyStart, keyEnd, valueEnd } = span;
   const length = keyEnd - keyStart;
@@ -186,13 +207,18 @@ function isHeld({ leases }: Contents, command: BatchReader): boolean {
   return holder !== undefined && isLocalLeaseId(holder) && holder.token === command.argument(0);
 }
 
-/** A deadline counts as long as a key has it. */
+/**
+ * Returns whether a lease id is valid. An id that encodes an expiry time is valid while a key has
+ * it.
+ */
 function hasLease(contents: Contents, leaseId: number): boolean {
   if (leaseId >= firstDeadlineId) return contents.records.leased.firstOf(leaseId) !== 0;
   return leaseId === 0 || contents.leases.get(leaseId) !== undefined;
 }
 
-/** Whether a key has the revision that the command requires; 0 for a key without a value. */
+/**
+ * Returns whether a key has the revision that the command requires. An absent key has revision 0.
+ */
 function hasRevision(contents: Contents, command: BatchReader): boolean {
   const wanted = command.has(commandFlag.hasArguments) ? command.argument(0) : anyRevision;
   if (wanted === anyRevision) return true;
@@ -220,8 +246,9 @@ function hasExpectedValue(contents: Contents, command: BatchReader): boolean {
 }
 
 /**
- * A store with all its keys still accepts any value for them. One with all its bytes accepts
- * those that are not longer.
+ * Returns `outcome.full` if a write would exceed the hard limit on keys or bytes. A store at its
+ * key limit still accepts any value for an existing key. A store at its byte limit accepts a value
+ * that is no longer than the one it replaces.
  */
 function capacityProblem(
   contents: Contents,
@@ -249,18 +276,23 @@ function presentLease({ records }: Contents, command: BatchReader): number {
   return version === 0 ? 0 : records.leaseOf(version);
 }
 
-/** Only a key that exists can get a TTL, and only one with a TTL or a lease can lose it. */
+/**
+ * Returns whether `op.expire` applies. Only an existing key can be given a TTL, and only a key with
+ * a TTL or a lease can have it removed.
+ */
 function mayExpire(contents: Contents, command: BatchReader): boolean {
   if (command.argument(0) === 0) return presentLease(contents, command) !== 0;
   return contents.records.newest(contents.keyOf(command)) !== 0;
 }
 
-/** A version never changes, so the key gets a new one with a copy of its value. */
+/**
+ * Changes a key's TTL. Versions are immutable, so the key gets a new one with a copy of its value.
+ */
 function expire(contents: Contents, command: BatchReader, time: StoreTime): Outcome {
   const { records } = contents;
   const key = contents.keyOf(command);
   const version = records.newest(key);
-  // An earlier command of its commit has deleted the key.
+  // An earlier command of the same commit deleted the key.
   if (version === 0) return outcome.absent;
   const start = valueStartOf(version);
   const byteLength = valueBytesOf(records.memory, version);
@@ -270,7 +302,10 @@ function expire(contents: Contents, command: BatchReader, time: StoreTime): Outc
   return outcome.ok;
 }
 
-/** 0 for no time limit. A log of data format 2 is replayed with the leases that it opened. */
+/**
+ * Returns the lease id that represents a TTL starting now, or 0 for no TTL. When a log of data
+ * format 2 is replayed, this opens a real lease, as that format did.
+ */
 export function leaseFor(contents: Contents, ttlMs: number, { run, nowMs }: StoreTime): number {
   if (ttlMs === 0) return 0;
   if (run !== undefined) return leaseOfDeadline(nowMs + ttlMs);
@@ -284,7 +319,7 @@ function deleteKey(contents: Contents, command: BatchReader): Outcome {
   return outcome.ok;
 }
 
-/** The number after an increment; `undefined` if it would not be a finite number. */
+/** Returns the result of an increment, or `undefined` if it would not be a finite number. */
 function sum(contents: Contents, command: BatchReader): number | undefined {
   const { records } = contents;
   const by = numberAt(command.bytes, command.keyEnd, command.valueEnd);
@@ -296,7 +331,7 @@ function sum(contents: Contents, command: BatchReader): number | undefined {
   return number !== undefined && Number.isFinite(number + by) ? number + by : undefined;
 }
 
-/** The length of the value after an increment. */
+/** Returns the encoded length of the value after an increment. */
 export function incrementedBytes(contents: Contents, command: BatchReader): number {
   return writeSum(contents, command, 0);
 }

@@ -1,8 +1,13 @@
 /**
- * What the commands for leases and locks do.
+ * The state machine's handlers for the commands that open, renew and release leases and locks.
  *
- * A thread names each of its leases and places in a line by a ticket. So it can end one whose
- * answer it never got, and a repeated command opens no second one.
+ * A lease is the lifetime of a set of keys. A place in a lock's wait queue is a lease too, and the
+ * first one in the queue holds the lock. A lease can have an _owner_, a client thread, and then
+ * lasts as long as that thread lives.
+ *
+ * The owner gives each of its leases a _local lease id_ of its own choosing. With that id it can
+ * release a lease even if it never received the response, and a duplicate command does not open a
+ * second lease.
  */
 import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import { type BatchReader, op } from '../../protocol/command.js';
@@ -17,7 +22,7 @@ import type { Work } from '../work.js';
 import { answerFull } from './quota.js';
 import { admitLease } from './reserve.js';
 
-/** A lease or a ticket costs about as much as so many keys. */
+/** The cost of handling one lease in budget steps, where a step is the cost of one key. */
 const leaseSteps = 8;
 
 const leaseOps: ReadonlySet<number> = new Set([
@@ -34,7 +39,9 @@ export function isForLeases(command: BatchReader): boolean {
   return leaseOps.has(command.op);
 }
 
-/** Does the command and answers it, or returns that work. */
+/**
+ * Applies a lease or lock command and appends its outcome, or returns pausable work that does so.
+ */
 export function doForLeases(
   state: State,
   command: BatchReader,
@@ -63,6 +70,10 @@ export function doForLeases(
   return undefined;
 }
 
+/**
+ * Applies `op.leave`. If the owner is known to have exited, this removes its sessions and leases.
+ * If nobody saw it exit, its leases are orphaned instead, and expire after their TTL.
+ */
 function* leave(state: State, command: BatchReader, answer: AnswerWriter): Work {
   const { leases } = state.contents;
   const rows = leases.of(command.key());
@@ -70,7 +81,8 @@ function* leave(state: State, command: BatchReader, answer: AnswerWriter): Work 
     state.sessions.endOwner(command.key());
     return yield* end(state, rows, answer);
   }
-  // It may come back, so it keeps its answers. Its next batch has it watched again.
+  // The owner may come back, so its sessions keep their cached responses. The leader starts to
+  // monitor it again with its next batch.
   state.sessions.owners.watched.delete(command.key());
   for (const lease of rows) {
     leases.orphan(state.time.nowMs, lease);
@@ -79,7 +91,7 @@ function* leave(state: State, command: BatchReader, answer: AnswerWriter): Work 
   answer.push(outcome.done);
 }
 
-/** A lease without keys, as a lock is, ends at once. */
+/** Releases one lease. A lease without keys, such as a lock, needs no pausable work. */
 function endOne(state: State, lease: LeaseRow, answer: AnswerWriter): Work | undefined {
   const { records, leases } = state.contents;
   if (records.leased.firstOf(lease.leaseId) !== 0) return end(state, [lease], answer);
@@ -106,7 +118,8 @@ function openLease(
 }
 
 /**
- * A place in a line takes a revision as its token. So tokens rise above those of earlier releases.
+ * Applies `op.lock`: adds the caller to the lock's wait queue. Joining takes a revision, which
+ * becomes the fencing token. This keeps tokens higher than those that earlier releases issued.
  */
 function joinLine({ contents, time }: State, command: BatchReader, answer: AnswerWriter): void {
   const { leases, records } = contents;
@@ -135,12 +148,12 @@ function* breakLock(state: State, command: BatchReader, answer: AnswerWriter): W
     answer.push(outcome.absent);
     return;
   }
-  // The holder hears of it before the next one.
+  // Notify the holder of its loss before the next waiter is notified that it has the lock.
   leases.onUpdate?.(holder, localLeaseState.ended);
   yield* end(state, [holder], answer);
 }
 
-/** Ends leases in one revision. */
+/** Removes leases and deletes their keys, all in one revision. */
 function* end({ contents, budget }: State, rows: Iterable<LeaseRow>, answer: AnswerWriter): Work {
   contents.records.revision += 1;
   let hasKeys = false;

@@ -1,10 +1,14 @@
-/** Finds the custom machine for an entry. The log says which machines there are, not the node. */
+/**
+ * Finds the custom (user-supplied) state machine that must apply a log entry. The settings in the
+ * log, not this node's options, determine which state machines and versions were in force at that
+ * entry, so that every replay gives the same results. A node whose code does not match throws.
+ */
 import { RaftError } from '../../base/errors.js';
 import { describe } from '../../base/options/options.js';
 import type { MachineHost } from '../machine-host.js';
 import type { State } from '../state.js';
 
-/** The code of this node, with the name and version under which an entry was written. */
+/** This node's state machine, with the name and version under which an entry was logged. */
 export interface LoggedMachine {
   readonly host: MachineHost;
   readonly name: string;
@@ -12,8 +16,9 @@ export interface LoggedMachine {
 }
 
 /**
- * `undefined` if the cluster had no machine in this slot at that index. Throws `RAFT_WRONG_MACHINE`
- * if the code of this node might give the entry another result.
+ * Returns the state machine configured under the name `slot`, or `undefined` if the cluster had
+ * none at that index. Throws `RAFT_WRONG_MACHINE` if this node's code might give the entry a
+ * different result.
  */
 export function loggedMachine(
   { settings, machines }: Pick<State, 'settings' | 'machines'>,

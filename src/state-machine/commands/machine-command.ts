@@ -1,16 +1,19 @@
 /**
- * The command of a custom machine. With an idempotency key it is a commit, with these outcomes:
+ * Applies commands for custom (user-supplied) state machines.
+ *
+ * A command without an idempotency key is a single `op.command`. With a key (a _keyed_ command), it
+ * is a group of three operations, and its result is stored in an idempotency record so that a retry
+ * gets the same result. The three have these outcomes:
  *
  *                 op.atomic              op.command       op.once
  *     applied     ok                     its result       done
  *     it threw    recorded               failed           done
- *     a repeat    repeated, revision     refused          done, the record
+ *     a retry     repeated, revision     refused          done, the record
  *     otherwise   the reason             refused          refused
  *
- * An error is recorded, too. The command line replays a log without the code of its machines, and
- * must arrive at the same revisions.
- *
- * For the same reason, only the leader counts the bytes of these records (`replica/store-limit.ts`).
+ * A thrown error is recorded too. The CLI replays a log without the code of its state machines, so
+ * it cannot know which commands threw, and yet it must arrive at the same revisions. For the same
+ * reason, only the leader counts the bytes of these records (`replica/store-limit.ts`).
  */
 import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import { bufferOf } from '../../protocol/bytes.js';
@@ -25,21 +28,31 @@ import { keepRecord, recordOfSuccess, storedIn } from './once-command.js';
 import { firstUseInRecord, firstUseInSession } from './once-sessions.js';
 import { answerFull, exceeds } from './quota.js';
 
-/** Formatting a stack is slow, and a burst of errors must not hold the heartbeats up. */
+/**
+ * The cost of a thrown error in budget steps. Formatting a stack trace is slow, and a burst of
+ * errors must not delay heartbeats.
+ */
 const causeSteps = 64;
 const dayMs = 86_400_000;
 
+/**
+ * Returns whether the reader is at the `op.atomic` that begins a command with an idempotency key.
+ */
 export function isKeyedCommand(call: BatchReader): boolean {
   if (call.op !== op.atomic || call.nextOp !== op.command) return false;
   return call.format >= submitRules && call.partCount === 2;
 }
 
-/** The client of such a call also understands causes, and a batch that is deferred in part. */
+/**
+ * Returns whether this call to a custom state machine may have a result as long as a value. The
+ * client of such a call also understands error details (causes) and partly deferred batches.
+ */
 export function hasLongResult(call: BatchReader): boolean {
   if (call.op !== op.command) return isKeyedCommand(call);
   return call.format >= submitRules && call.has(commandFlag.hasArguments);
 }
 
+/** Applies a single `op.command`, and appends its outcome and result to the response. */
 export function doForMachine(
   state: State,
   command: BatchReader,
@@ -53,7 +66,10 @@ export function doForMachine(
   );
 }
 
-/** The reader stands at `op.atomic`, and ends at `op.once`. */
+/**
+ * Applies a command with an idempotency key. The reader starts at `op.atomic`, and ends at
+ * `op.once`.
+ */
 export function doKeyedCommand(
   state: State,
   batch: BatchReader,
@@ -69,7 +85,10 @@ export function doKeyedCommand(
   answer.repeat(outcome.refused, end - answer.count);
 }
 
-/** If not, the answer says why. The leader may have put `op.full` in the place of `op.once`. */
+/**
+ * Returns whether a keyed command may be applied. If not, this appends the reason to the response.
+ * The leader may have replaced `op.once` with `op.full`.
+ */
 function mayApply(state: State, batch: BatchReader, answer: AnswerWriter): boolean {
   const { contents } = state;
   const { records } = contents;
@@ -85,7 +104,10 @@ function mayApply(state: State, batch: BatchReader, answer: AnswerWriter): boole
   return false;
 }
 
-/** False if the key is unused. */
+/**
+ * Appends the response to a retry if the idempotency key is already used. Returns false if it is
+ * not.
+ */
 function answerRepeat(state: State, once: BatchReader, answer: AnswerWriter): boolean {
   const { records } = state.contents;
   const version = records.newest(records.keyOf(once));
@@ -119,7 +141,8 @@ function applyAndRecord(
   }
   contents.records.revision += 1;
   contents.copiedBytes += bytes.length;
-  // Programs of earlier releases raise `sessionTtlMs` to keep the keys of their commands for longer.
+  // Applications written for earlier releases raise `sessionTtlMs` to keep the idempotency keys of
+  // their commands for longer.
   const ttlMs = batch.argument(0) || Math.max(dayMs, state.settings.sessionTtlMs);
   keepRecord(contents, batch, time, recordOfSuccess(batch, [index, code, bytes]), ttlMs);
   answer.push(code === outcome.failed ? outcome.recorded : outcome.ok);
@@ -153,6 +176,6 @@ function pushResult(
 ): void {
   if (thrown !== undefined) answer.addCause(thrown);
   answer.push(code, bytes, 0, byteLength);
-  // Copying a KiB takes about as long as a step.
+  // Copying a KiB costs about one budget step.
   budget.spend(thrown === undefined ? byteLength >>> 10 : causeSteps);
 }

@@ -1,7 +1,10 @@
 /**
- * `op.move`, the last command of a commit: it gives the first keys under a prefix another prefix.
+ * The state machine's handler for `op.move`, which renames the first keys under one prefix by
+ * giving them another prefix. Values, leases and TTLs are preserved.
  *
- * Its answer is a number, which is 1 if keys are left, and then the moved entries.
+ * A move is the last command of an atomic commit (`commit.ts`), and runs in two phases: `headOf`
+ * selects the keys while the commit is evaluated, and `moveKeys` moves them. The result is a
+ * number, which is 1 if more keys remain under the prefix, followed by the moved entries.
  */
 import { bufferOf, viewOf } from '../../protocol/bytes.js';
 import type { BatchReader } from '../../protocol/command.js';
@@ -22,25 +25,31 @@ import type { Address } from '../memory/memory.js';
 import { addEntry } from '../queries/range-read.js';
 import type { Budget, Work } from '../work.js';
 
-/** The keys that a move takes. */
+/** The keys selected for a move: the first ones under the source prefix. */
 export interface Head {
   readonly keys: Address[];
   hasMore: boolean;
-  /** The length of the first new key that is too long; 0 if there is none. */
+  /** The length of the first renamed key that would be too long, or 0 if there is none. */
   tooLongBytes: number;
 }
 
-/** No command can name a longer key. */
+/** The longest key that a command can encode. */
 const keyBytesMax = 0xffff;
-/** What a look at a block of deleted keys costs. */
+/** The cost in budget steps of scanning one index block of deleted keys. */
 const blockSteps = 32;
 
-/** Where a new key and its value are put together, unless they are longer. */
+/** A scratch buffer for joining a new key and its value. Longer pairs get their own buffer. */
 const short = sourceOf(keyBytesMax + 1);
-/** All nodes of a thread share it, so nothing may pause while it is in use. */
+/**
+ * A scratch buffer for the result. All nodes on a thread share it, so work must not pause while
+ * using it.
+ */
 let answer = new PieceBuffer(2 ** 12);
 
-/** `undefined` for a command that no client writes. */
+/**
+ * Selects the keys to move, up to the limits on their number and bytes. Returns `undefined` if the
+ * prefixes are invalid, which no client sends.
+ */
 export function* headOf(
   { records }: Contents,
   move: BatchReader,
@@ -69,30 +78,30 @@ export function* headOf(
   }
 }
 
-/** By how many bytes the keys get longer, all together. */
+/** Returns the total number of bytes by which the move lengthens the keys. May be negative. */
 export function lengthening({ keyStart, keyEnd, valueEnd }: BatchReader, { keys }: Head): number {
   return keys.length * (valueEnd - keyEnd - (keyEnd - keyStart));
 }
 
-/** The key that this one is moved to, or 0. It may have no value. */
+/** Returns the existing key that `key` would be moved onto, or 0. That key may be a deleted one. */
 export function targetOf(records: Records, move: BatchReader, key: Address): Address {
   return records.find(short, 0, writeNewKey(records, move, key, short));
 }
 
-/** Moves the keys in the newest revision. The answer is in `contents.result`. */
+/** Moves the keys as part of the current revision. The result is left in `contents.result`. */
 export function* moveKeys(contents: Contents, move: BatchReader, head: Head, budget: Budget): Work {
   const { records } = contents;
   const targets: Address[] = [];
   for (const key of head.keys) {
-    // An earlier command of its commit has deleted the key.
+    // An earlier command of the same commit deleted the key.
     if (records.newest(key) === 0) continue;
-    // The copy comes first, because the lease of a write of data format 2 ends with its last key.
+    // Copy before deleting, because in data format 2 the lease of a write ends with its last key.
     targets.push(copyKey(contents, move, key));
     if (budget.spend()) yield;
     records.delete(key);
     if (budget.spend()) yield;
   }
-  // One long value should not hold its memory for ever.
+  // Release a buffer that has grown, so that one long value does not hold memory permanently.
   if (answer.bytes.length > 4 * moveBytesMax) answer = new PieceBuffer(2 ** 12);
   answer.view.setFloat64(0, Number(head.hasMore), true);
   answer.at = 8;
@@ -100,7 +109,7 @@ export function* moveKeys(contents: Contents, move: BatchReader, head: Head, bud
   contents.result = answer.bytes.subarray(0, answer.at);
 }
 
-/** Returns the new key. */
+/** Copies a key's value to the renamed key, and returns the address of the renamed key. */
 function copyKey(contents: Contents, move: BatchReader, key: Address): Address {
   const { records } = contents;
   const version = records.newest(key);
@@ -116,7 +125,7 @@ function copyKey(contents: Contents, move: BatchReader, key: Address): Address {
   return known || records.find(pair, 0, at);
 }
 
-/** Returns its length. */
+/** Writes the renamed key at the start of `to`, and returns its length. */
 function writeNewKey(records: Records, move: BatchReader, key: Address, to: ByteSource): number {
   const { bytes } = records.memory;
   const start = records.keyStart(key);

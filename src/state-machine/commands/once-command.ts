@@ -1,9 +1,14 @@
 /**
- * `op.once`, the last command of a commit: the guard that its key is unused, and the record of what
- * the commit has come to (`protocol/once-record.ts`).
+ * The state machine's support for `op.once`, which makes an atomic commit idempotent.
  *
- * An error here would stop every node at the same entry. So bytes that cannot be decoded count as a
- * record, and a record that cannot be completed is stored as the client has sent it.
+ * `op.once` is the commit's last command. It acts as a guard that its idempotency key is unused,
+ * and it stores the commit's result under that key as an _idempotency record_
+ * (`protocol/once-record.ts`), which a retry receives instead of being applied. The client sends
+ * the record of a success, and this file fills in what only the state machine knows.
+ *
+ * An exception here would stop every node at the same log entry. Stored bytes that cannot be
+ * decoded therefore count as a record, and a record that cannot be completed is stored as the
+ * client sent it.
  */
 import { orNothing } from '../../base/errors.js';
 import { bytesIn, copyBytes, viewOf } from '../../protocol/bytes.js';
@@ -34,21 +39,27 @@ import type { Address } from '../memory/memory.js';
 import type { StoreTime } from '../store-time.js';
 import { leaseFor } from './key-commands.js';
 
-/** Where a key and its record are put together, unless they are longer. */
+/** A scratch buffer for joining a key and its record. Longer pairs get their own buffer. */
 const short = sourceOf(2 ** 11);
 
-/** Whether the client wants this of `onceNotes` in the record. */
+/**
+ * Returns whether the client requested this detail, one of the `onceNotes` flags, in the record.
+ */
 export function notes(once: BatchReader, note: number): boolean {
   return (once.argument(3) & note) !== 0;
 }
 
+/** Returns whether the idempotency key is already used, which makes this commit a retry. */
 export function isUsed({ records }: Contents, once: BatchReader): boolean {
   const version = records.newest(records.keyOf(once));
   if (version === 0) return false;
   return !orNothing(() => leavesKeyFree(recordIn(valueIn(records, version, codecOf(once)))));
 }
 
-/** The record of a success with its `total`, its count of `deleted` keys, or the result of its command. */
+/**
+ * Completes the record of a success with the `total` of an increment, the number of `deleted` keys,
+ * or the result of a custom state machine's command. Returns `undefined` if that fails.
+ */
 export function recordOfSuccess(
   once: BatchReader,
   end: number | RecordedCommand,
@@ -57,7 +68,7 @@ export function recordOfSuccess(
   return orNothing(() => endingWith(sent, codecOf(once), end));
 }
 
-/** The record with another result. `undefined` if that cannot be encoded. */
+/** Returns the client's record with a different result, or `undefined` if it cannot be encoded. */
 function recordWith(once: BatchReader, result: RecordedResult): Uint8Array | undefined {
   const codec = codecOf(once);
   return orNothing(() => {
@@ -66,7 +77,7 @@ function recordWith(once: BatchReader, result: RecordedResult): Uint8Array | und
   });
 }
 
-/** The record of a failed guard. `key` is the one that the guard has looked at, or 0. */
+/** Builds the record of a failed guard. `key` is the key that the guard checked, or 0. */
 export function recordOfFailure(
   { records }: Contents,
   once: BatchReader,
@@ -86,7 +97,9 @@ export function recordOfFailure(
   return recordWith(once, { succeeded: false, entries: [entry] });
 }
 
-/** Stores a record in the newest revision. Default: the one that the client has sent. */
+/**
+ * Stores a record as part of the current revision. `record` defaults to the one the client sent.
+ */
 export function keepRecord(
   contents: Contents,
   once: BatchReader,
@@ -123,7 +136,7 @@ function valueIn(records: Records, version: Address, codec: Codec): unknown {
   return codec.decode(storedIn(records, version));
 }
 
-/** The bytes of a record, in the memory of the store. */
+/** Returns a record's bytes as a view into the store's memory, without copying them. */
 export function storedIn({ memory }: Records, version: Address): Buffer {
   const start = valueStartOf(version);
   return memory.bytes.subarray(start, start + valueBytesOf(memory, version));

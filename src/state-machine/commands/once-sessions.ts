@@ -1,7 +1,11 @@
 /**
- * Up to release 0.5.0, the idempotency key of a command is the session `once/KEY` with the serial
- * number 1. Stored data has such sessions, and old clients still open them. So a key counts as used
- * in either form, whichever form its repeat has.
+ * Bridges the two representations of an idempotency key for a custom state machine's command.
+ *
+ * Current clients store the first result in an idempotency record (`op.once`). Releases up to 0.5.0
+ * instead open a named client session, `once/KEY`, and send the command with serial number 1.
+ * Stored data contains such sessions, and old clients still open them. A retry in either form
+ * therefore also looks for a first use in the other form, so that the command is never applied
+ * twice.
  */
 import { orNothing } from '../../base/errors.js';
 import { AnswerReader } from '../../protocol/answer.js';
@@ -24,11 +28,14 @@ import { recordOfSuccess, storedIn } from './once-command.js';
 
 interface FirstUse {
   readonly revision: number;
-  /** Absent if the session has lost its answer. */
+  /** The first result as an idempotency record. Absent if the session has dropped its response. */
   readonly record?: Uint8Array | undefined;
 }
 
-/** For `op.once`: what a session has applied under its key. A session does not know its machine. */
+/**
+ * For an `op.once` command, returns what a legacy session applied under the same idempotency key,
+ * if anything. Sessions do not record the state machine, so its name is ignored.
+ */
 export function firstUseInSession(
   { sessions, time }: State,
   once: BatchReader,
@@ -49,7 +56,10 @@ export function firstUseInSession(
   return { revision, record: recordOfSuccess(once, [index, code, result]) };
 }
 
-/** For a command in such a session: the result in the record of its key. */
+/**
+ * For a command sent in a legacy session, returns the result in the idempotency record with the
+ * same key, if there is one.
+ */
 export function firstUseInRecord(
   { sessions, contents: { records } }: State,
   command: BatchReader,
@@ -60,7 +70,7 @@ export function firstUseInRecord(
   const key = commandKeyOf(recordKeyOf(name.slice(onceSessionPrefix.length)), command.key());
   const version = records.newest(records.find({ bytes: key, view: viewOf(key) }, 0, key.length));
   if (version === 0) return undefined;
-  // The command does not name the codec. Only one of them finds a record in these bytes.
+  // The command does not name its codec, so try each. Only one can decode these bytes as a record.
   for (const codec of Object.values(codecs)) {
     const result = orNothing(() => {
       const stored = codec.decode(storedIn(records, version));

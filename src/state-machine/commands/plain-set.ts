@@ -1,11 +1,14 @@
-/** The most common command, without the steps that only other commands need. */
+/**
+ * The state machine's fast path for its most common command, an unconditional `set` without a TTL
+ * or lease. It skips the checks and the dispatch that only other commands need.
+ */
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { type Contents, stateBytesMax } from '../contents.js';
 import { leaseBytes } from './quota.js';
 
 /**
- * Does a `set` without arguments if no limit of the store is near. Nothing else can refuse it.
- * False for any other command, which `dispatch.ts` then judges.
+ * Applies a `set` without arguments, provided that the store is not near a limit, which is the only
+ * reason it could be rejected. Otherwise returns false, and `dispatch.ts` handles the command.
  */
 export function doPlainSet(contents: Contents, command: BatchReader): boolean {
   if (command.op !== op.set || command.has(commandFlag.hasArguments)) return false;

@@ -1,9 +1,11 @@
 /**
- * The limit on the bytes of a store, and which commands it concerns.
+ * Enforces the store's size limit in the state machine: decides which commands a full store
+ * rejects, and builds their response.
  *
- * The option `storeBytesMax` may differ at the next start, but a log must always replay alike. So
- * the state machine never sees the option. The leader writes the limit into the log, where it holds
- * until the next one, or until the `clock` command with which each leader begins.
+ * The `storeBytesMax` option may differ at the next start, but a log must always replay with the
+ * same results, so the state machine never sees the option. Instead, the leader writes the limit to
+ * the log. It stays in force until the next limit, or until the `clock` command with which each
+ * leader begins.
  */
 import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
@@ -14,20 +16,24 @@ import { valueBytesOf, versionHeadBytes } from '../keys/version.js';
 import type { State } from '../state.js';
 
 /**
- * Nobody knows whether a command of a custom machine adds data or removes some. One that removes
- * data only names it, and is short. So a full store still accepts commands of this length.
+ * The longest custom state machine command that a full store still accepts. The store cannot tell
+ * whether such a command adds or removes data, but one that removes data only names it and is
+ * therefore short.
  */
 const shortCommandBytes = 1_024;
 
-/** What a lease, or a place in the line of a lock, counts. It takes about so much in a snapshot. */
+/**
+ * The bytes that a lease, or a place in a lock's wait queue, counts against the limit. This is
+ * about its size in a snapshot.
+ */
 export const leaseBytes = 128;
 
-/** The commands that have a key and its new value. */
+/** The operations that carry a key and its new value. */
 const valueOps: readonly number[] = [op.set, op.update, op.cas, op.increment, op.once];
 
 /**
- * Whether the command at the reader may make the store larger. A full store accepts all others.
- * A lease whose `reserveBytes` pays for it is left to `reserve.ts`.
+ * Returns whether the command at the reader's position may grow the store. A full store accepts all
+ * other commands. A lease whose `reserveBytes` covers its size is checked in `reserve.ts` instead.
  */
 export function mayAdd(command: BatchReader): boolean {
   switch (command.op) {
@@ -51,18 +57,20 @@ export function mayAdd(command: BatchReader): boolean {
   }
 }
 
-/** Whether a command would take the keys and values above their limit, or further above it. */
+/**
+ * Returns whether a command would take the keys and values above their limit, or further above it.
+ */
 export function exceeds(command: BatchReader, { records, bytesMax }: Contents): boolean {
   if (command.op === op.full) return true;
   const { keyStart, keyEnd, valueEnd } = command;
   const byteLength = records.countedBytes;
-  // The first part of an import asks for the room of all parts.
+  // The first part of an import requests the space for all of its parts.
   if (command.op === op.stage) {
     return command.argument(0) === 0 && byteLength + command.argument(1) > bytesMax;
   }
   const wanted = byteLength + valueEnd - keyStart;
   if (wanted + leaseBytes <= bytesMax || !mayAdd(command)) return false;
-  // Its copy of the value needs memory, but replaces that value.
+  // `op.expire` copies the value, which needs memory, but the copy replaces the original.
   if (command.op === op.expire) return false;
   if (!valueOps.includes(command.op)) return true;
   const version = records.newest(records.find(command, keyStart, keyEnd));
@@ -72,15 +80,16 @@ export function exceeds(command: BatchReader, { records, bytesMax }: Contents): 
 }
 
 /**
- * Adds `outcome.full` to an answer, with the share of the records of `once` if they are a cause.
- * Sessions keep answers, so an entry of the rules before 5 must get the answer that it got then.
+ * Appends `outcome.full` to a response. If idempotency records are a significant part of the store,
+ * their count and size are included. Sessions cache responses, so an entry logged under rules
+ * before version 5 must get the response that it got then, without these figures.
  */
 export function answerFull(state: State, answer: AnswerWriter): void {
   const { contents, settings } = state;
   state.hasRefused = true;
   const { once, size, byteLength } = contents.records;
   const { exemptBytes, keysMax } = contents;
-  // Records that have their own room for bytes still count against the limit on keys.
+  // Records that fit into their separate byte allowance still count against the limit on keys.
   const areMany = isOnceShare(once.count, size) && (exemptBytes === 0 || 2 * size >= keysMax);
   const isCause = areMany || isOnceShare(once.byteLength - exemptBytes, byteLength - exemptBytes);
   if (!isCause || (settings.rules ?? 0) < 5) answer.push(outcome.full);

@@ -1,4 +1,11 @@
-/** `op.register`: opens a session, or names the owner of one that an earlier release has opened. */
+/**
+ * The state machine's handler for `op.register`, which opens a client session. A session caches the
+ * responses to a client's writes so that retries are not applied twice (dissertation §6.3).
+ *
+ * A session is either named, and can then be resumed by its name, or anonymous. An anonymous
+ * session can have an owner, the client thread with whose exit it is removed. The command can also
+ * set the owner of a session that an earlier release opened.
+ */
 import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import { type BatchReader, commandFlag } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
@@ -6,6 +13,7 @@ import { readUtf8 } from '../../protocol/text.js';
 import { ownerRules } from '../sessions/answer-limits.js';
 import type { State } from '../state.js';
 
+/** Applies `op.register`. The response holds the client id and its highest serial number so far. */
 export function register(
   { sessions, time }: State,
   command: BatchReader,
@@ -13,7 +21,7 @@ export function register(
 ): void {
   const { bytes, keyEnd, valueEnd } = command;
   if (command.format >= ownerRules && valueEnd > keyEnd) {
-    // If the session is gone, its next batch learns that.
+    // If the given session no longer exists, the client finds out with its next batch.
     const clientId = command.argument(0) || sessions.register('', time.sessionMs).clientId;
     sessions.own(clientId, readUtf8(bytes, keyEnd, valueEnd));
     answer.push(outcome.registered, numbersAsBytes(clientId, 0));

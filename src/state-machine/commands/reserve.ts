@@ -1,14 +1,17 @@
 /**
- * The option `reserveBytes`: a full store accepts a commit that grows it by no more than that. All
- * its commands count together, so what it deletes pays for what it adds.
+ * Implements the `reserveBytes` option in the state machine. The option lets cleanup work, which
+ * often has to write a little, proceed in a full store.
  *
- * All such calls share one reserve:
+ * A full store accepts a commit (an atomic group of commands) that grows it by at most
+ * `reserveBytes`. Growth is net over all its commands, so deletes offset additions. All such calls
+ * share one _reserve_, headroom above the limit that has three parts:
  *
- *     the data of a full store │ for any call │ for small calls │ for small calls that ask for little │
- *                         reserveStart
+ *     data of a full store │ any call │ small calls │ small calls with a low reserveBytes │
+ *                     reserveStart
  *
- * The reserve starts at the size that the store had when it became full. So a store that opens far
- * above its limit has one, too. The start follows the store down, and never rises while it is full.
+ * The reserve starts at the size that the store had when it became full, so even a store that is
+ * opened far above its limit has one. The start moves down as the store shrinks, and never rises
+ * while the store is full.
  */
 import { type BatchReader, op } from '../../protocol/command.js';
 import { deadlineBytes, firstDeadlineId } from '../../protocol/entry.js';
@@ -22,38 +25,45 @@ import { incrementedBytes, isOfOneKey } from './key-commands.js';
 import { type Head, lengthening, targetOf } from './move-command.js';
 import { leaseBytes } from './quota.js';
 
-/** What a commit adds to a store, less what it takes away. */
+/** The net growth that a commit causes: what it adds, less what it removes. */
 export interface Growth {
   bytes: number;
   keys: number;
-  /** The keys that it sets or moves. */
+  /** The number of keys that the commit sets or moves. */
   writes: number;
 }
 
-/** The limits that no option raises may be passed by this share. */
+/** The fraction by which the reserve may exceed the hard limits, which no option can raise. */
 const overdraft = 1 / 32;
-/** A call is small if it keeps to one of these. The second lets a worker claim many jobs. */
+/**
+ * A call is small if its growth is within either limit. The per-write limit lets a queue worker
+ * claim many jobs in one commit.
+ */
 const small = { bytes: 1_024, bytesPerWrite: 64 } as const;
-/** A call that asks for more never gets the last part. Queues of all releases store failures so. */
+/**
+ * A call with a higher `reserveBytes` never gets the last part of the reserve. The job queue of
+ * every release stores failed jobs with such calls.
+ */
 const askedBytesMax = 2 ** 19;
 const leaseGrowth: Growth = { bytes: leaseBytes, keys: 0, writes: 0 };
 
-/** Keeps `reserveStart` up to date. It is called before each batch. */
+/** Updates `reserveStart`. Called before each batch. */
 export function trackReserve(state: State, batch: BatchReader): void {
   const { contents } = state;
-  // A new leader logs its limit only before the first batch of a client.
+  // A new leader does not log its limit until just before the first client batch.
   const isLimitKnown = contents.quota.bytesMax < Infinity || batch.clientId !== 0;
   if (!isLimitKnown || !isShared(state)) return;
-  // With any room, a plain write of many keys may still pass the limit. That takes no reserve.
+  // While any space is left, a plain write of many keys may overshoot the limit. That does not
+  // count as use of the reserve.
   contents.reserveStart = capacityOf(contents) > 0 ? undefined : startOf(contents);
 }
 
-/** Whether a lease, or a place in the line of a lock, gets the reserve that it asks for. */
+/** Returns whether a lease or lock command gets the reserved space that it requests, if any. */
 export function admitLease(state: State, command: BatchReader): boolean {
   return !(command.argument(2) >= leaseBytes) || takeReserve(state, leaseGrowth, leaseBytes);
 }
 
-/** Whether a commit for which the store has no room is done nevertheless. */
+/** Returns whether a commit that exceeds the store's limit may be applied using reserved space. */
 export function admitCommit(state: State, growth: Growth, reserveBytes: number): boolean {
   const { records, keysMax } = state.contents;
   const { bytes, keys } = growth;
@@ -74,7 +84,7 @@ function takeReserve(state: State, { bytes, writes }: Growth, askedBytes: number
   return true;
 }
 
-/** Before the rules 7, each call has a reserve of its own. */
+/** Returns whether calls share one reserve. Before rules version 7, each call has its own. */
 function isShared({ settings }: State): boolean {
   return (settings.rules ?? 0) >= 7;
 }
@@ -83,17 +93,22 @@ function startOf(contents: Contents): number {
   return Math.min(contents.reserveStart ?? Infinity, sizeOf(contents) + capacityOf(contents));
 }
 
-/** The bytes of all that a reserve can add. */
+/** Returns the total size of everything that can use the reserve: keys, values and leases. */
 function sizeOf({ records, leases }: Contents): number {
   return records.countedBytes + leaseBytes * leases.size;
 }
 
-/** What is left below the limit. The leader has taken the leases off that limit. */
+/**
+ * Returns the free space below the limit. The leader has already deducted leases from the limit.
+ */
 function capacityOf({ records, bytesMax }: Contents): number {
   return Math.max(0, Math.min(bytesMax, stateBytesMax) - records.countedBytes);
 }
 
-/** Counts a command that has no problem, and is not done yet. `head` is that of a move. */
+/**
+ * Adds to `growth` the effect of a command that passed its checks but is not applied yet. For a
+ * move, `head` holds the selected keys.
+ */
 export function addGrowth(
   growth: Growth,
   contents: Contents,
@@ -131,7 +146,10 @@ function takeAway(growth: Growth, records: Records, key: Address): void {
   growth.keys -= 1;
 }
 
-/** `version` is the present one of its key, or 0. */
+/**
+ * Returns whether the key will have a TTL after the command. `version` is its current version, or
+ * 0.
+ */
 function getsDeadline(records: Records, part: BatchReader, version: Address): boolean {
   if (part.op === op.set) return part.argument(2) !== 0 || part.argument(1) >= firstDeadlineId;
   if (part.op !== op.once && version !== 0) return records.leaseOf(version) >= firstDeadlineId;

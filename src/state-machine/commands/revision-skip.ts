@@ -1,12 +1,16 @@
 /**
- * A restore or a recovery loses writes, but programs remember their revisions and fencing tokens.
- * So the log of the new cluster begins with a command that skips them. No client of the old cluster
- * can reach the new one, so it also ends the sessions without a name.
+ * Skips ahead in the store's revisions after a restore from a backup or a disaster recovery.
  *
- *     … history of the backup │ gap: no read, no watch │ new writes …
+ * Both lose writes, but applications still remember the revisions and fencing tokens of those
+ * writes, so the numbers must not be reused. The new cluster's log therefore begins with an
+ * `op.skip` command that jumps past them. No client of the old cluster can reach the new one, so
+ * the command also removes all anonymous client sessions.
  *
- * No fixed step would do: a second restore of the same backup would repeat the numbers of the
- * first. So the gap ends at a number that grows with the calendar, faster than any cluster writes.
+ *     … history of the backup │ gap: cannot be read or watched │ new writes …
+ *
+ * A fixed jump would not do, because a second restore of the same backup would repeat the numbers
+ * of the first. The gap instead ends at a number derived from the wall clock, which grows faster
+ * than any cluster can write.
  */
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import { batchHeaderBytes, op } from '../../protocol/command.js';
@@ -15,12 +19,16 @@ import type { Records } from '../keys/records.js';
 
 const epochMs = Date.UTC(2025, 0, 1);
 const revisionsPerMs = 4_000;
-/** The calendar reaches it in 2087. It leaves room for a thousand steps. */
+/**
+ * The limit on the target revision, reached in 2087. It leaves space for a thousand more `step`s.
+ */
 const targetMax = 2 ** 53 - 2 ** 50;
-/** For a calendar that cannot be right. Logs rely on it, so it must never change. */
+/** The jump to use if the wall clock is implausible. Logs depend on it, so it must never change. */
 const step = 2 ** 40;
 
-/** The entry that follows `last` in the log of a cluster that is made at this time. */
+/**
+ * Builds the `op.skip` entry that follows `last` in the log of a cluster created at `wallClockMs`.
+ */
 export function skipEntry(last: Pick<Entry, 'index' | 'term'>, wallClockMs: number): Entry {
   const bytes = Buffer.alloc(batchHeaderBytes + 32);
   const writer = new BatchWriter();
@@ -34,7 +42,7 @@ export function skipEntry(last: Pick<Entry, 'index' | 'term'>, wallClockMs: numb
   return { index: index + 1, term, kind: 'command', byteLength: payload.length, payload };
 }
 
-/** Does `op.skip`. */
+/** Applies `op.skip`: jumps to the `target` revision, or by `step` if the target is implausible. */
 export function skipRevisions(records: Records, target: number): void {
   const { revision } = records;
   const isPlausible = target > Math.max(revision, step) && target < targetMax;
