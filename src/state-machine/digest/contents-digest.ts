@@ -1,5 +1,8 @@
 /**
- * The digest of the contents of a store. Equal contents have equal ones, whatever their history.
+ * Computes the digest (a short hash) of the store's contents: its keys, leases, any import in
+ * progress, and custom state machines. It is one part of the state digest that replicas compare to
+ * detect divergence (`state-digest.ts`). Equal contents have equal digests, however much history
+ * each replica keeps.
  */
 
 import { PieceBuffer } from '../../protocol/snapshot-format.js';
@@ -9,10 +12,15 @@ import { addEntry } from '../queries/range-read.js';
 import type { Work } from '../work.js';
 import { Digest } from './digest.js';
 
-/** A key counts as so many bytes beside its entry, even if it was deleted. */
+/**
+ * The bytes that each scanned key counts toward a piece in addition to its entry, even if deleted.
+ */
 const lookBytes = 16;
 
-/** Reads the contents of this moment a piece at a time, while they go on changing. */
+/**
+ * Hashes the contents as of the first step, pausing after about `pieceBytes` bytes of keys and
+ * values. The store may change during the pauses, because the revision is pinned in the history.
+ */
 export function* digestContents(
   contents: Contents,
   machines: Machines,
@@ -26,7 +34,10 @@ export function* digestContents(
   if (staged) rest.text(`${staged.id} ${staged.byteLength}`);
   for (const machine of machines.values()) machine.addTo(rest);
   const [sum, entry, buffer] = [new Digest(), new Digest(), new PieceBuffer(2 ** 12)];
-  /** Returns the last key of a full piece, or 0. Inside the generator, V8 compiles it slowly. */
+  /**
+   * Hashes one piece. Returns the last key of a full piece, or 0 at the end of the range. This is a
+   * separate function because V8 is slow to compile the loop inside the generator.
+   */
   const addPiece = (range: typeof records.all): number => {
     let bytes = 0;
     for (let key = records.next(range); key !== 0; key = records.next(range)) {
@@ -49,7 +60,7 @@ export function* digestContents(
     for (let key = addPiece(records.all); key !== 0; ) {
       const after = Buffer.concat([records.textOf(key), Buffer.alloc(1)]);
       yield;
-      // Keys may have come and gone meanwhile.
+      // Keys may have been added or removed during the pause, so seek again.
       key = addPiece(records.from(after));
     }
   } finally {

@@ -1,7 +1,9 @@
 /**
- * Digests of the replicated state: a short text that is equal on replicas whose state is equal.
- * They are no protection against an adversary. Snapshots store some (`evicted-names.ts`), so the
- * function must never change.
+ * The 64-bit hash function behind the digests of the replicated state. A digest is a short string
+ * that is equal on replicas whose state is equal, and is used to detect divergence.
+ *
+ * The hash is not cryptographic, and offers no protection against an adversary. Snapshots store
+ * some of its values (`evicted-names.ts`), so the function must never change.
  */
 import { viewOf } from '../../protocol/bytes.js';
 
@@ -13,7 +15,10 @@ export function digestBytes(bytes: Uint8Array): string {
   return digest.toString();
 }
 
-/** Two hashes of 32 bits side by side: FNV-1a by the word, with different seeds and factors. */
+/**
+ * An incremental hash made of two 32-bit hashes: word-wise FNV-1a with different seeds and
+ * multipliers.
+ */
 export class Digest {
   a: number = seeds[0];
   b: number = seeds[1];
@@ -26,7 +31,7 @@ export class Digest {
   bytes(bytes: Buffer, view: DataView, start: number, end: number): void {
     const whole = start + ((end - start) & ~3);
     let at = start;
-    // As `word` does, but local variables stay in registers.
+    // This does the same as `word`, but on local variables, which stay in registers.
     let a = this.a | 0;
     let b = this.b | 0;
     for (; at < whole; at += 4) {
@@ -37,7 +42,7 @@ export class Digest {
     this.a = a;
     this.b = b;
     for (; at < end; at += 1) this.word(bytes[at] ?? 0);
-    this.word(end - start); // 'ab' + 'c' is not 'a' + 'bc'.
+    this.word(end - start); // Hash the length, so 'ab' + 'c' differs from 'a' + 'bc'.
   }
 
   all(bytes: Uint8Array): void {
@@ -49,13 +54,13 @@ export class Digest {
     this.all(Buffer.from(text));
   }
 
-  /** A whole number below 2^53. */
+  /** Hashes an integer below 2^53. */
   number(value: number): void {
     this.word(value | 0);
     this.word(Math.floor(value / 2 ** 32));
   }
 
-  /** Adds the digest of a part. The order in which parts are added does not count. */
+  /** Adds the digest of a part. The order in which parts are added does not affect the result. */
   add(part: Digest): void {
     this.a = (this.a + scramble(part.a)) | 0;
     this.b = (this.b + scramble(part.b)) | 0;
@@ -79,7 +84,7 @@ function mixB(hash: number, word: number): number {
   return scramble(Math.imul(hash ^ word, 0x85ebca6b) + 1);
 }
 
-/** The finalizer of MurmurHash3: every bit of the input moves every bit of the output. */
+/** The finalizer of MurmurHash3: every input bit affects every output bit. */
 function scramble(hash: number): number {
   let h = hash;
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);

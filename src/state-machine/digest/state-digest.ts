@@ -1,4 +1,10 @@
-/** The digest of the whole state: its settings, its time, its sessions and its contents. */
+/**
+ * Computes the digest (a short hash) of the whole replicated state: settings, time, client sessions
+ * and contents. Nodes compare their digests at the same log index to detect divergence.
+ *
+ * The computation is pausable, so that a large store does not block the node. It reflects the state
+ * at its first step, even though entries are applied during the pauses.
+ */
 import { pieceBytes as usualBytes } from '../../protocol/snapshot-format.js';
 import type { SessionTable } from '../sessions/session-table.js';
 import type { State } from '../state.js';
@@ -6,7 +12,7 @@ import type { Work } from '../work.js';
 import { digestContents } from './contents-digest.js';
 import { Digest } from './digest.js';
 
-/** Bytes that are read in one turn. */
+/** The bytes of session data to hash between two pauses. */
 const turnBytes = 2 ** 17;
 
 /** See `StateMachine.digesting`. */
@@ -15,9 +21,10 @@ export function digestState(state: State): Work<string | undefined> {
 }
 
 /**
- * A digest that reads custom machines in pieces, too. It leaves out the answers that sessions keep:
- * the message of a machine's error may differ between two versions of Node.js. `undefined` if a
- * snapshot came in between.
+ * Computes the digest for the automatic consistency check. Unlike `digestState`, it also reads
+ * custom state machines incrementally, and it leaves out the responses cached in sessions, because
+ * a state machine's error messages may differ between Node.js versions. Returns `undefined` if
+ * taking or restoring a snapshot interrupted it.
  */
 export function* backgroundDigest(state: State, pieceBytes: number): Work<string | undefined> {
   const machines = [...state.machines].sort(([a], [b]) => (a < b ? -1 : 1));
@@ -26,7 +33,7 @@ export function* backgroundDigest(state: State, pieceBytes: number): Work<string
     ...machines.map(([, machine]) => machine.checksum()),
   ];
   try {
-    // Each part shows the moment of its first step.
+    // Each part captures the state at its first step, so start all of them together.
     let steps = parts.map((part) => part.next());
     while (steps.some(({ done }) => !done)) {
       yield;
@@ -40,9 +47,11 @@ export function* backgroundDigest(state: State, pieceBytes: number): Work<string
 }
 
 interface Scope {
-  /** Whether a digest has the states of custom machines, and the answers with their results. */
+  /**
+   * Whether to include the custom state machines, and the cached responses that hold their results.
+   */
   readonly hasMachines: boolean;
-  /** Bytes of keys and values that are read in one step. */
+  /** The bytes of keys and values to read in one step. */
   readonly pieceBytes: number;
 }
 
@@ -69,7 +78,8 @@ function* digestParts(state: State, scope: Scope): Work<string | undefined> {
 }
 
 /**
- * Returns the work of adding the sessions of this moment. The order counts: they are evicted in it.
+ * Captures the sessions now, and returns the work of adding them to the digest. Their order is part
+ * of the state, because it determines which session is evicted first.
  */
 function digestSessions(sessions: SessionTable, digest: Digest, { hasMachines }: Scope): Work {
   const { snapshot, evicted } = sessions;

@@ -1,12 +1,16 @@
 /**
- * Closes the gaps between values, so that values of another length can use their memory.
+ * Defragments the store's memory, so that space freed by values of one size can be reused for
+ * values of another. The slab allocator gives each block of pages to a single size class, and can
+ * free a block only when it is empty (`memory/slab.ts`).
  *
- * Pages that were used once stay resident. So it begins only when the free ones among them run out,
- * although blocks have many gaps. It then walks the hash table once, and moves the values out of
- * those blocks.
+ * Pages stay resident once they have been used. Defragmentation therefore starts only when the free
+ * pages among them are running out even though blocks have many gaps. The allocator then marks the
+ * surplus blocks as draining, and the defragmenter walks the hash table once, a few keys at a time,
+ * and moves the values out of those blocks.
  *
- * Only a version that the history has passed can move: then its key is all that leads to it. A
- * reader in another thread notices the move as it notices one of a key, by the sequence of the part.
+ * A version (one value of a key) can move only after its change has left the history, because then
+ * only its key points to it. A reader in another thread detects the move the same way as a moved
+ * key: the sequence number of that part of the hash table changes.
  */
 import { advanceSequence, fence } from '../../base/memory/fences.js';
 import type { Address, Pages } from '../memory/memory.js';
@@ -16,30 +20,37 @@ import type { History } from './history.js';
 import { parts, wordsOfPart } from './key-table.js';
 import { leaseOf, revisionOf, valueBytesOf, versionBytes } from './version.js';
 
-/** What it needs of the records. */
+/** The parts of `Records` that the defragmenter needs. */
 interface Keys {
   readonly memory: Pages;
   readonly history: History;
   readonly table: Address;
 }
 
-/** It looks for gaps whenever the pages in use have grown by this share, or by 512 KiB. */
+/**
+ * Check for gaps whenever the pages in use have grown by this fraction, and by at least 512 KiB.
+ */
 const growth = { share: 1 / 32, pagesMin: 8 } as const;
-/** A walk begins with fewer free pages than this, if it can free so many. */
+/** A walk starts if fewer pages than this are free, and it can free at least this many. */
 const gain = { share: 1 / 16, pagesMin: 16 } as const;
-/** A step is a look at a key, or a copy of so many bytes. */
+/** One step of work is visiting a key, or copying this many bytes. */
 const copiedPerStep = 512;
-/** So many bytes of changes add a step. Then a walk ends before the memory has grown much more. */
+/**
+ * The walk gains a step for every this many bytes written, so that it finishes before the memory
+ * has grown much further.
+ */
 const writtenPerStep = 16;
 
 export class Defragmenter {
   readonly #keys: Keys;
   readonly #slab: Slab;
-  /** It looks for gaps when so many pages are in use. */
+  /** The number of pages in use at which to check for gaps next. */
   #lookAtPages = 0;
-  /** Pages that had been touched at the last look. */
+  /** The number of pages that had ever been used, as of the last check. */
   #touchedCount = 0;
-  /** The next slot of a walk, and what the history had been given at its last step. */
+  /**
+   * The walk in progress: its next hash table slot, and `History.bytesWritten` at its last step.
+   */
   #walk: { part: number; slot: number; bytesWritten: number } | undefined;
 
   constructor(keys: Keys, slab: Slab) {
@@ -47,7 +58,10 @@ export class Defragmenter {
     this.#slab = slab;
   }
 
-  /** Does about so many steps, and what the writes have added. True if there is more to do. */
+  /**
+   * Performs about `steps` steps, or more if needed to keep pace with the writes. Returns true if
+   * work remains.
+   */
   step(steps: number): boolean {
     const { memory, history } = this.#keys;
     if (this.#walk === undefined) this.#look();
@@ -56,7 +70,7 @@ export class Defragmenter {
     let stepsLeft = Math.max(1, steps, (history.bytesWritten - walk.bytesWritten) / writtenPerStep);
     walk.bytesWritten = history.bytesWritten;
     for (; walk.part < parts; walk.part += 1, walk.slot = 0) {
-      // A part that is resized between two turns may hide some keys from this walk.
+      // If a part is resized between two calls, this walk may miss some of its keys.
       const part = 2 * this.#keys.table + wordsOfPart * walk.part;
       const slots = 2 * (memory.words[part + 1] ?? 0);
       for (; walk.slot < 2 ** (memory.words[part + 2] ?? 0); walk.slot += 1) {
@@ -70,6 +84,7 @@ export class Defragmenter {
     return false;
   }
 
+  /** Starts a walk if a check is due and defragmenting is worthwhile. */
   #look(): void {
     const { memory, history } = this.#keys;
     const { count, touchedCount } = memory;
@@ -78,14 +93,18 @@ export class Defragmenter {
     if (isDue || nextPages < this.#lookAtPages) this.#lookAtPages = nextPages;
     if (!isDue) return;
     const pagesMin = Math.max(gain.pagesMin, gain.share * count);
-    // The free pages may be many, and still lie too far apart for long values.
+    // Even many free pages may be too scattered for long values, so also require that no new pages
+    // were needed since the last check.
     const hasCapacity = touchedCount - count >= pagesMin && touchedCount === this.#touchedCount;
     this.#touchedCount = touchedCount;
     if (hasCapacity || !this.#slab.beginDraining(pagesMin)) return;
     this.#walk = { part: 0, slot: 0, bytesWritten: history.bytesWritten };
   }
 
-  /** Moves the newest version of a key if it should and can. Returns the bytes that it has copied. */
+  /**
+   * Moves a key's newest version if it is in a draining block and has left the history. Returns the
+   * number of bytes copied.
+   */
   #move(part: number, key: Address): number {
     const { memory, history } = this.#keys;
     const version = memory.words[2 * key] ?? 0;
@@ -99,7 +118,8 @@ export class Defragmenter {
     fence();
     words[2 * key] = copy;
     publishVersion(memory, key, copy);
-    // The sequence advances twice, so it stays even. A reader with the old address then reads again.
+    // Advance the sequence number twice, so that it stays even. A reader with the old address
+    // retries.
     advanceSequence(words, part);
     advanceSequence(words, part);
     this.#slab.free(version);

@@ -1,6 +1,8 @@
 /**
- * The quick way from a version to an entry (`protocol/entry.ts`). Their heads differ only in the
- * first word, so the fields are copied as they are.
+ * The fast path for serializing a key and its value from the store's memory, for range reads and
+ * snapshots. The in-memory form is a _version_ (`version.ts`), and the serialized form is an
+ * _entry_ (`protocol/entry.ts`). Their headers differ only in the first word, so the fields are
+ * copied without decoding.
  */
 import { entryBytes } from '../../protocol/entry.js';
 import type { PieceBuffer } from '../../protocol/snapshot-format.js';
@@ -8,7 +10,10 @@ import type { Address, MemoryView } from '../memory/memory.js';
 import { copyOut, unitCopyBytesMax } from '../memory/unit-copy.js';
 import { valueAt, valueBytesOf, versionHeadBytes } from './version.js';
 
-/** Adds an entry to a buffer. False for a deletion, a long value, or a key with a deadline. */
+/**
+ * Appends an entry to a buffer. Returns false, without writing, for a deletion, a long value or a
+ * key with a TTL. The caller must then use the general path.
+ */
 export function copyEntry(
   buffer: PieceBuffer,
   memory: MemoryView,
@@ -20,7 +25,7 @@ export function copyEntry(
   const createRevision = floats[version + 2] as number;
   if (valueBytes < 0 || valueBytes > unitCopyBytesMax || createRevision < 0) return false;
   const keyBytes = words[2 * key + 1] ?? 0;
-  // The zeros after the value may reach beyond the entry.
+  // Reserve 8 extra bytes, because the zeros written after the value may extend past the entry.
   buffer.reserve(entryBytes(keyBytes, valueBytes) + 8);
   const { view, at } = buffer;
   view.setInt32(at, keyBytes, true);
@@ -33,7 +38,7 @@ export function copyEntry(
   for (let to = at + versionHeadBytes, word = 2 * key + 3; to < keyEnd; to += 4, word += 1) {
     view.setInt32(to, words[word] ?? 0, true);
   }
-  // The padding is part of a snapshot, and equal states give equal snapshots.
+  // Zero the padding. It ends up in snapshots, and equal states must give equal snapshots.
   view.setFloat64(keyEnd, 0, true);
   const valueStart = at + entryBytes(keyBytes, 0);
   copyOut(memory, valueAt(version), view, valueStart, valueStart + valueBytes);

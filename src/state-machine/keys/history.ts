@@ -1,20 +1,26 @@
 /**
- * The changes of a store in the order of their revisions, as far back as they are remembered.
+ * The store's history: a list of its recent changes to keys, in revision order. Watches, snapshots
+ * and reads of past revisions use it, and it determines when old values can be freed.
  *
- *     … forgotten │ held for readers ………… │ always kept ………… │
+ *     … discarded │ held for readers ………… │ always kept ………… │
  *              oldest                                  newest revision
  *                 │<─ at most `historyBytesMax` ─────────────>│
  *                                         │<─ `historyBytes` ─>│
  *
- * Each change leads to the version that it made, and that one to the version before it. So the
- * state after any revision from `oldest` on can be read.
+ * Each change points to the version (the value of a key) that it created, and that version points
+ * to the previous one. The state at any revision from `oldest` on can therefore be read.
+ *
+ * `forget` discards changes from the old end. A change is _due_ for that once it is beyond the size
+ * limit or has been compacted. Three things can keep it longer: `held` (a slow reader, up to
+ * `historyBytesMax`), a `pin` (a snapshot or digest, without limit), and `unread` (watches that
+ * have not seen it yet).
  */
 import type { Address } from '../memory/memory.js';
 
 export interface HistoryLimits {
-  /** Changes of so many bytes are always remembered. */
+  /** The bytes of recent changes that are always kept. */
   readonly historyBytes: number;
-  /** The most bytes of changes that are remembered for readers, beside the largest revision. */
+  /** The maximum bytes of changes kept for slow readers, not counting the largest revision. */
   readonly historyBytesMax: number;
 }
 
@@ -30,17 +36,25 @@ export function historyLimitsOf(given: Partial<HistoryLimits>): HistoryLimits {
   return { historyBytes, historyBytesMax: Math.max(historyBytes, historyBytesMax) };
 }
 
-/** Bytes of a change beside key and value: its row here, its version, the rest of its slot. */
+/**
+ * The overhead of a change beyond its key and value: its row here, its version header, and the
+ * unused rest of its allocator slot.
+ */
 const changeBytes = 64;
 
-/** Rows are kept in blocks, so that a history grows and shrinks without a copy. */
+/**
+ * Each change is a row. Rows are stored in blocks, so the history grows and shrinks without
+ * copying.
+ */
 const blockBits = 10;
 const blockRows = 1 << blockBits;
-/** A row has four numbers of 8 bytes. The middle two are read as the four words of `column`. */
+/**
+ * A row has four 8-byte numbers. The middle two are accessed as the four 32-bit words of `column`.
+ */
 const rowNumbers = 4;
 export const rowWords: number = 2 * rowNumbers;
 export const column = { key: 2, version: 3, before: 4, valueBytes: 5 } as const;
-/** The numbers of a row. `offset` is the sum of the bytes of all earlier changes. */
+/** The positions of a row's 8-byte fields. `offset` is the total size of all earlier changes. */
 const field = { revision: 0, offset: 3 } as const;
 
 interface Block {
@@ -48,34 +62,40 @@ interface Block {
   readonly words: Int32Array;
 }
 
-/** Gets rows that lie together: `rowWords` words each, from the word `start` up to `end`. */
+/** Receives consecutive rows of `rowWords` words each, from word `start` up to word `end`. */
 export type RowVisitor = (words: Int32Array, start: number, end: number) => void;
 
-/** How many changes were ever made before this one. */
+/** The sequence number of a change: how many changes were made before it. */
 export type ChangeNumber = number;
 
-/** The revisions between these two were skipped. Another cluster may have given them out. */
+/**
+ * A range of revisions, exclusive at both ends, that was skipped after a restore or recovery.
+ * Another cluster may have used those revisions.
+ */
 export type Gap = readonly [before: number, after: number];
 
-/** Changes that `#pass` moves over with one look. */
+/** The number of changes that `#pass` skips with a single check. */
 const strideRows = 16;
 const none = Number.POSITIVE_INFINITY;
 
 export class History {
   limits: HistoryLimits = defaultHistoryLimits;
-  /** The state after an older revision is no longer known. */
+  /** The oldest revision whose state can still be reconstructed. */
   oldest: number;
-  /** The first change that is remembered, and the next one to come. */
+  /** The oldest change that is still kept. */
   first: ChangeNumber = 0;
+  /** The number that the next change will get. */
   end: ChangeNumber = 0;
-  /** One for each restore, in their order. Replicas have the same, and never forget one. */
+  /** One gap for each restore, in order. All replicas have the same gaps, and never discard one. */
   gaps: readonly Gap[] = [];
   readonly #blocks: Block[] = [];
   /** The change in the first row of the first block. */
   #base: ChangeNumber = 0;
-  /** The block that was emptied last. It is probably still in the caches of the processor. */
+  /**
+   * The most recently emptied block, kept for reuse because it is probably still in the CPU cache.
+   */
   #spare: Block | undefined;
-  /** Bytes of all changes that were ever made. */
+  /** The total bytes of all changes ever added. */
   #total = 0;
   readonly #newest = { revision: 0, offset: 0 };
   readonly #largest = { revision: 0, bytes: 0 };
@@ -89,27 +109,33 @@ export class History {
     this.oldest = oldest;
   }
 
-  /** Bytes of the changes that are remembered. */
+  /** The bytes of the changes that are still kept. */
   get byteLength(): number {
     return this.bytesFrom(this.first);
   }
 
-  /** Bytes of all changes that were ever made. */
+  /** The total bytes of all changes ever added. */
   get bytesWritten(): number {
     return this.#total;
   }
 
-  /** How far a reader may lag. One revision may be of any size, because it cannot be divided. */
+  /**
+   * How many bytes a reader may lag behind. A revision cannot be split and may have any size, so
+   * the largest one is added to the limit.
+   */
   get lagBytesMax(): number {
     return this.limits.historyBytesMax + this.#largest.bytes;
   }
 
-  /** Readers may ask for the state after this revision, or after a later one. */
+  /** The oldest revision that readers may request, taking compaction into account. */
   get available(): number {
     return Math.max(this.oldest, this.#compacted);
   }
 
-  /** The revision itself, or the first one after the gap that it is in. */
+  /**
+   * Returns the first revision after the gap that contains `revision`, or `revision` if it is in no
+   * gap.
+   */
   pastGap(revision: number): number {
     for (const [before, after] of this.gaps)
       if (revision > before && revision < after) return after;
@@ -121,7 +147,7 @@ export class History {
     return this.#hasMore;
   }
 
-  /** The oldest revision that a reader holds; infinite if there is none. */
+  /** The oldest revision that a reader still needs, or Infinity if there is none. */
   get held(): number {
     return this.#held;
   }
@@ -132,22 +158,26 @@ export class History {
     if (isReleased) this.#hasMore = this.#mayForget(this.first);
   }
 
-  /** No change from this one on is forgotten, because the watches have not looked at it yet. */
+  /**
+   * The first change that the watches have not processed yet. Neither it nor any later change is
+   * discarded.
+   */
   set unread(change: ChangeNumber) {
     const wasInTheWay = this.#unread <= this.first;
     this.#unread = change;
     if (wasInTheWay) this.#hasMore = this.#mayForget(this.first);
   }
 
-  /** Goes on with the limits and the holds of the history that this one replaces. */
+  /** Inherits the limits and the held revision of the history that this one replaces. */
   takeOver(previous: History): void {
     this.limits = previous.limits;
     this.#held = previous.#held;
   }
 
   /**
-   * `before` is the version that was replaced, and `valueBytes` the length of the new value.
-   * `countedBytes` are those of the key, and of the longer one of the two values.
+   * Appends a change. `before` is the version that was replaced, and `valueBytes` is the length of
+   * the new value. `countedBytes` is the length of the key plus that of the longer of the two
+   * values.
    */
   add(
     revision: number,
@@ -190,17 +220,17 @@ export class History {
     return this.#word(change, column.version);
   }
 
-  /** The version that the change has replaced, or 0. */
+  /** Returns the version that the change replaced, or 0. */
   beforeOf(change: ChangeNumber): Address {
     return this.#word(change, column.before);
   }
 
-  /** The length of the new value; negative if the key was deleted. */
+  /** Returns the length of the new value, or a negative number if the key was deleted. */
   valueBytesOf(change: ChangeNumber): number {
     return this.#word(change, column.valueBytes);
   }
 
-  /** Visits the changes from `first` up to `end`. It is quicker than to ask for each one. */
+  /** Visits the changes from `first` up to `end`. This is faster than reading them one by one. */
   visit(first: ChangeNumber, end: ChangeNumber, visitor: RowVisitor): void {
     const last = (end - this.#base) | 0;
     for (let position = (first - this.#base) | 0; position < last; ) {
@@ -212,37 +242,43 @@ export class History {
     }
   }
 
-  /** Bytes of this change and all later ones. */
+  /** Returns the total bytes of this change and all later ones. */
   bytesFrom(change: ChangeNumber): number {
     return change < this.end ? this.#total - this.#number(change, field.offset) : 0;
   }
 
-  /** The first change after a revision. */
+  /** Returns the first change after a revision. */
   after(revision: number): ChangeNumber {
     return this.#firstWithout((change) => this.revisionOf(change) <= revision);
   }
 
-  /** The oldest revision after which there are changes of at most `bytes` bytes. */
+  /** Returns the oldest revision that is followed by at most `bytes` bytes of changes. */
   before(bytes: number): number {
     const change = this.#firstWithout((one) => this.bytesFrom(one) > bytes);
     return Math.max(this.oldest, change > this.first ? this.revisionOf(change - 1) : 0);
   }
 
-  /** The first change that stays. Earlier ones wait only for a pin, or for the watches. */
+  /**
+   * The first change that is not due to be discarded. Earlier ones remain only for a pin or the
+   * watches.
+   */
   get firstKept(): ChangeNumber {
     return this.#isDue(this.first) ? this.#firstWithout((one) => this.#isDue(one)) : this.first;
   }
 
-  /** A snapshot with room for `bytesMax` bytes of changes has those after this revision. */
+  /**
+   * Returns the revision after which a snapshot includes the changes, given `bytesMax` bytes of
+   * space for them.
+   */
   snapshotStart(bytesMax: number): number {
-    // Every checkpoint writes these changes again, so it takes only a part of a long history.
+    // Every checkpoint writes these changes again, so include only part of a long history.
     const { historyBytes } = this.limits;
     const usualBytes = Math.max(Math.min(historyBytes, 2 ** 20), historyBytes / 4);
     const wanted = Math.min(this.#held, this.before(usualBytes));
     return Math.max(wanted, this.before(bytesMax));
   }
 
-  /** Keeps the state after this revision until `unpin`, whatever that costs. */
+  /** Keeps this revision readable until `unpin` is called, regardless of the size limits. */
   pin(owner: object, revision: number): void {
     this.#pins.set(owner, revision);
   }
@@ -252,9 +288,9 @@ export class History {
   }
 
   /**
-   * Forgets what nobody needs, and all changes up to `compacted` that no pin needs, but at most
-   * `changesMax` changes. Returns those that were forgotten, so that their memory can be freed.
-   * They can be read until the next call.
+   * Discards up to `changesMax` changes: those that nobody needs, and those up to the revision
+   * `compacted` that no pin needs. Returns the range of discarded changes, so that the caller can
+   * free their versions. Their rows stay readable until the next call.
    */
   forget(
     compacted: number,
@@ -273,7 +309,10 @@ export class History {
     return [first, change];
   }
 
-  /** Moves `oldest` over the changes that are due. A revision goes as a whole. */
+  /**
+   * Advances `oldest` past the changes that are due, and returns the first change that remains. A
+   * revision becomes unreadable as a whole.
+   */
   #pass(end: ChangeNumber, pinned: number): ChangeNumber {
     const base = this.#base;
     const last = (end - base) | 0;
@@ -298,7 +337,9 @@ export class History {
     return revision <= pinned && this.#isDueAt(revision, numbers[row + field.offset] ?? 0);
   }
 
-  /** Invariant: if a change is due, so are all before it. */
+  /**
+   * Returns whether a change is due to be discarded. Invariant: if it is, so are all earlier ones.
+   */
   #isDue(change: ChangeNumber): boolean {
     if (change >= this.end) return false;
     return this.#isDueAt(this.revisionOf(change), this.#number(change, field.offset));
@@ -317,7 +358,10 @@ export class History {
     return this.#pins.size === 0 ? none : Math.min(...this.#pins.values());
   }
 
-  /** The first change that lacks a property. All changes before it must have it. */
+  /**
+   * Binary search for the first change for which `has` is false. It must be true for all earlier
+   * ones.
+   */
   #firstWithout(has: (change: ChangeNumber) => boolean): ChangeNumber {
     let low = this.first;
     let high = this.end;

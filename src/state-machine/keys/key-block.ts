@@ -1,9 +1,11 @@
 /**
- * A sorted list of keys that can be searched almost without reading them.
+ * One block of the store's sorted key index (`key-order.ts`): a sorted array of key addresses that
+ * can be searched almost without reading the keys themselves.
  *
- * In a large store every key that is read is a wait for memory. So the list notes how many bytes
- * all its keys share, and keeps the next four bytes of each key beside its address: its head. Only
- * keys with equal heads are compared.
+ * In a large store, every key that is read is a cache miss. The block therefore records the length
+ * of the prefix that all its keys share, and stores the next four bytes of each key, called its
+ * _head_, next to its address. A search compares heads, and compares full keys only if their heads
+ * are equal.
  *
  *     user:17 0412      shared: 7 bytes
  *     user:17 0498ab    heads:  0412, 0498, 2
@@ -11,32 +13,37 @@
  */
 import type { Address } from '../memory/memory.js';
 
-/** An order of keys. For its bytes, a key counts as if zeros followed it without end. */
+/**
+ * Defines an order of keys. `sharedBytes` and `headOf` treat a key as padded with endless zeros.
+ */
 export interface Ordering {
-  /** Negative if the first key comes first. */
+  /** Returns a negative number if `a` sorts before `b`. */
   compare(a: Address, b: Address): number;
-  /** How many bytes two keys share at their beginning, up to `bytesMax`. */
+  /** Returns the length of the common prefix of two keys, at most `bytesMax`. */
   sharedBytes(a: Address, b: Address, bytesMax: number): number;
-  /** Four bytes of a key. If two keys share all before them, the lower number comes first. */
+  /**
+   * Returns the four bytes of a key at `offset` as a number. If two keys agree before `offset`, the
+   * one with the lower number sorts first.
+   */
   headOf(key: Address, offset: number): number;
 }
 
-/** A longer beginning is not skipped. */
+/** The longest common prefix that a block skips. */
 const sharedBytesMax = 1_024;
 
 export class KeyBlock {
   count = 0;
-  /** If true, all its keys are deleted. The reverse need not hold. */
+  /** If true, all keys in the block are deleted. False does not imply that any key is live. */
   isDeleted = false;
   readonly #ordering: Ordering;
-  /** Head and address of each key. */
+  /** The head and the address of each key, interleaved. */
   #pairs: Uint32Array;
-  /** Invariant: all keys with a head agree in so many bytes, and their heads begin there. */
+  /** Invariant: all keys that have a head agree in this many bytes, and their heads start there. */
   #shared = 0;
-  /** So many keys at the end have no head yet. */
+  /** The number of keys at the end whose heads have not been computed yet. */
   #headless = 0;
 
-  /** It has room for `capacity` keys, and grows if it must. */
+  /** The block starts with space for `capacity` keys, and grows if necessary. */
   constructor(ordering: Ordering, capacity: number) {
     this.#ordering = ordering;
     this.#pairs = new Uint32Array(2 * capacity);
@@ -46,7 +53,7 @@ export class KeyBlock {
     return this.#pairs[2 * at + 1] ?? 0;
   }
 
-  /** How many keys are less than this one. */
+  /** Returns the number of keys in the block that are less than `key`. */
   rankOf(key: Address): number {
     if (this.#headless > 0) this.#addHeads();
     const ordering = this.#ordering;
@@ -68,7 +75,7 @@ export class KeyBlock {
     return low;
   }
 
-  /** For how many keys `isLess` is true. Those must come first. */
+  /** Returns the number of keys for which `isLess` is true. Those keys must come first. */
   rankBy(isLess: (key: Address) => boolean): number {
     let low = 0;
     for (let high = this.count; low < high; ) {
@@ -79,7 +86,10 @@ export class KeyBlock {
     return low;
   }
 
-  /** Adds a key after all others, where there is room. It gets its head when that is needed. */
+  /**
+   * Appends a key that sorts after all others. The block must have space. The head is computed
+   * lazily.
+   */
   push(key: Address): void {
     this.#pairs[2 * this.count + 1] = key;
     this.count += 1;
@@ -87,7 +97,7 @@ export class KeyBlock {
     this.isDeleted = false;
   }
 
-  /** Adds a key at its rank. */
+  /** Inserts a key at position `at`, which must be its rank. */
   insert(at: number, key: Address): void {
     this.#addHeads();
     const { count } = this;
@@ -101,7 +111,7 @@ export class KeyBlock {
     this.isDeleted = false;
   }
 
-  /** Puts a key in the place of another one. It must have the same rank. */
+  /** Replaces the key at position `at`. The new key must have the same rank. */
   replace(at: number, key: Address): void {
     this.#addHeads();
     this.#pairs[2 * at] = this.#admit(key);
@@ -134,14 +144,17 @@ export class KeyBlock {
     if (first === count) return;
     this.#headless = 0;
     if (first === 0) this.#shared = sharedBytesMax;
-    // No key shares less with the first one than the last one does.
+    // The keys are sorted, so the last one has the shortest common prefix with the first.
     this.#admit(this.keyAt(count - 1));
     for (let at = first; at < count; at += 1) {
       this.#pairs[2 * at] = this.#ordering.headOf(this.keyAt(at), this.#shared);
     }
   }
 
-  /** Returns the head of a new key. If it shares less than the others, their heads move forward. */
+  /**
+   * Returns the head of a new key. If the key shortens the shared prefix, the other heads are
+   * adjusted.
+   */
   #admit(key: Address): number {
     const ordering = this.#ordering;
     if (this.count === 0) this.#shared = ordering.sharedBytes(key, key, sharedBytesMax);
@@ -149,7 +162,10 @@ export class KeyBlock {
     return ordering.headOf(key, this.#shared);
   }
 
-  /** The bytes that enter the heads are alike in all keys, so only the first key is read. */
+  /**
+   * Shortens the shared prefix. The bytes that shift into the heads are the same in all keys, so
+   * only the first key is read.
+   */
   #shareLess(shared: number): void {
     if (shared === this.#shared) return;
     const pairs = this.#pairs;

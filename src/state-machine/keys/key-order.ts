@@ -1,18 +1,22 @@
 /**
- * Keys of a store in some order: a list of blocks with the addresses of keys.
+ * A sorted index of the store's keys, used for range operations and for finding the keys of a
+ * lease.
  *
- * Readers in other threads do not use it, so it is not in the shared memory.
+ * The index is a two-level structure: a list of sorted blocks of key addresses (`key-block.ts`),
+ * and one more block that holds the first key of each. The order is pluggable, and `ByteOrdering`
+ * is the usual lexicographic one. Readers in other threads use only the hash table, so this index
+ * lives on the node's heap and not in shared memory.
  */
 import type { Address, MemoryView } from '../memory/memory.js';
 import { KeyBlock, type Ordering } from './key-block.js';
 
-/** A position between two keys. It is good until a key is added or removed. */
+/** A position between two keys. It is valid until a key is added or removed. */
 export interface KeyPosition {
   block: number;
   at: number;
 }
 
-/** The keys by their numbers in the order, from 0. It is good until a key is added or removed. */
+/** Access to the keys by their rank, starting at 0. It is valid until a key is added or removed. */
 export interface NumberedKeys {
   readonly count: number;
   readonly numberOf: (position: KeyPosition) => number;
@@ -22,30 +26,34 @@ export interface NumberedKeys {
 export class KeyOrder {
   readonly #ordering: Ordering;
   readonly #blockMax: number;
-  /** None is empty. */
+  /** Invariant: no block is empty. */
   readonly #blocks: KeyBlock[] = [];
   /** The first key of each block. */
   #firsts: KeyBlock;
   /** Whether a block was ever marked as deleted. */
   #hasMarks = false;
-  /** The block of the last search. */
+  /** The index of the block that the last search found. */
   #recent = 0;
 
-  /** A block has at most `blockMax` keys. Neighbours with fewer than half of that become one. */
+  /**
+   * A block holds at most `blockMax` keys. Neighbors with fewer than half that many in total are
+   * merged.
+   */
   constructor(ordering: Ordering, blockMax: number) {
     this.#blockMax = blockMax;
     this.#ordering = ordering;
     this.#firsts = new KeyBlock(ordering, 8);
   }
 
-  /** The position before the first key that is not less than this one. */
+  /** Returns the position before the first key that is not less than `key`. */
   seek(key: Address): KeyPosition {
     const block = this.#blockOf(key);
     return this.#position(block, this.#blocks[block]?.rankOf(key) ?? 0);
   }
 
   /**
-   * The position before the first key for which `isLess` is false. It is true for all before that.
+   * Returns the position before the first key for which `isLess` is false. `isLess` must be true
+   * for all earlier keys.
    */
   seekBy(isLess: (key: Address) => boolean): KeyPosition {
     const block = Math.max(0, this.#firsts.rankBy(isLess) - 1);
@@ -62,7 +70,7 @@ export class KeyOrder {
     return { block: this.#blocks.length, at: 0 };
   }
 
-  /** It looks at each block, and at no key. */
+  /** Returns a view of the keys by rank. Building it visits every block, but reads no key. */
   numbered(): NumberedKeys {
     const blocks = this.#blocks;
     const starts = new Int32Array(blocks.length + 1);
@@ -82,7 +90,7 @@ export class KeyOrder {
     return { count: numberOf(this.end), numberOf, keyAt };
   }
 
-  /** Returns the key after a position and moves the position behind it; 0 at the end. */
+  /** Returns the key after `position` and advances the position past it. Returns 0 at the end. */
   next(position: KeyPosition): Address {
     const block = this.#blocks[position.block];
     if (block === undefined) return 0;
@@ -94,7 +102,9 @@ export class KeyOrder {
     return key;
   }
 
-  /** Returns the key before a position and moves the position before it; 0 at the beginning. */
+  /**
+   * Returns the key before `position` and moves the position back over it. Returns 0 at the start.
+   */
   previous(position: KeyPosition): Address {
     if (position.at === 0) {
       if (position.block === 0) return 0;
@@ -106,11 +116,12 @@ export class KeyOrder {
   }
 
   /**
-   * Moves a position past deleted keys, which stay until their history is forgotten. It may pass
-   * `end`. It looks into one block at most, and returns false if it has to be called again.
+   * Advances `position` past deleted keys, which stay in the index until their history is
+   * discarded. The position may move beyond `end`. One call scans at most one block, and returns
+   * false if it has to be called again.
    *
-   * A block of only such keys is marked. So they are read once, however often a range is asked for
-   * its first key.
+   * A block that holds only deleted keys is marked and then skipped, so its keys are read only
+   * once, however often the first key of a range is requested.
    */
   passDeleted(
     position: KeyPosition,
@@ -135,12 +146,12 @@ export class KeyOrder {
     return false;
   }
 
-  /** A key that was deleted has a value again. */
+  /** Clears the deleted mark of a key's block. Call it when a deleted key gets a value again. */
   revive(key: Address): void {
     if (this.#hasMarks) (this.#blocks[this.seek(key).block] as KeyBlock).isDeleted = false;
   }
 
-  /** Adds a key if it comes after all others, as keys often do. False if it does not. */
+  /** Adds a key if it sorts after all others, which is common. Returns false if it does not. */
   append(key: Address): boolean {
     const blocks = this.#blocks;
     const last = blocks.length === 0 ? undefined : blocks[blocks.length - 1];
@@ -155,7 +166,7 @@ export class KeyOrder {
     return true;
   }
 
-  /** Adds a key that is not there. */
+  /** Adds a key that is not in the index yet. */
   add(key: Address): void {
     if (this.append(key)) return;
     const index = this.#blockOf(key);
@@ -174,7 +185,7 @@ export class KeyOrder {
   }
 
   remove(key: Address): void {
-    // Keys that expire leave at the start.
+    // Expiring keys are removed from the front, which needs no search.
     const { block: index, at } = key === this.#firsts.keyAt(0) ? this.start : this.seek(key);
     const block = this.#blocks[index] as KeyBlock;
     block.remove(at);
@@ -192,8 +203,9 @@ export class KeyOrder {
   }
 
   /**
-   * The last block that begins before this key, or else the first one. A key with a number or a time
-   * mostly lies near the one before it, and then no other block has to be fetched from memory.
+   * Returns the index of the last block that begins before `key`, or 0 if there is none. The block
+   * of the previous search is tried first: keys that contain a counter or a timestamp tend to be
+   * near the previous one, and then no other block has to be fetched from memory.
    */
   #blockOf(key: Address): number {
     const firsts = this.#firsts;
@@ -206,12 +218,12 @@ export class KeyOrder {
     return this.#recent;
   }
 
-  /** The end of a block is written as the beginning of the next one. */
+  /** Normalizes a position: the end of a block is represented as the start of the next one. */
   #position(block: number, at: number): KeyPosition {
     return at === this.#blocks[block]?.count ? { block: block + 1, at: 0 } : { block, at };
   }
 
-  /** Makes one block of this one and the next, if they are small. */
+  /** Merges a block with the next one if both are small. Returns whether it did. */
   #join(index: number): boolean {
     const block = index < 0 ? undefined : this.#blocks[index];
     const next = this.#blocks[index + 1];
@@ -237,7 +249,7 @@ export function isBefore(a: KeyPosition, b: KeyPosition): boolean {
   return a.block < b.block || (a.block === b.block && a.at < b.at);
 }
 
-/** The order of unsigned bytes. */
+/** Orders keys lexicographically by unsigned bytes. */
 export class ByteOrdering implements Ordering {
   readonly #memory: MemoryView;
 
@@ -270,12 +282,14 @@ export class ByteOrdering implements Ordering {
   }
 }
 
-/** Four bytes of a key, from an offset that is a multiple of 4. Zeros after its end. */
+/**
+ * Returns four bytes of a key at an offset that is a multiple of 4, with zeros past the key's end.
+ */
 function wordOf(words: Int32Array, key: Address, offset: number): number {
   return offset < (words[2 * key + 1] ?? 0) ? (words[2 * key + 3 + (offset >>> 2)] ?? 0) : 0;
 }
 
-/** Negative if the key at `a` is less than that at `b`, by unsigned bytes. */
+/** Compares two keys by unsigned bytes. Returns a negative number if `a` sorts before `b`. */
 export function compareKeys(words: Int32Array, a: Address, b: Address): number {
   const aBytes = words[2 * a + 1] ?? 0;
   const bBytes = words[2 * b + 1] ?? 0;
@@ -285,11 +299,11 @@ export function compareKeys(words: Int32Array, a: Address, b: Address): number {
     const other = words[2 * b + at] ?? 0;
     if (one !== other) return bigEndian(one) - bigEndian(other);
   }
-  // Zeros follow each key, so a key is less than a longer one that begins with it.
+  // Keys are padded with zeros, so if all words match, the shorter key is a prefix and sorts first.
   return aBytes - bBytes;
 }
 
-/** The first byte counts most. */
+/** Swaps the bytes of a word so that the first byte in memory is the most significant. */
 function bigEndian(word: number): number {
   const turned = (word << 24) | ((word & 0xff00) << 8) | ((word >>> 8) & 0xff00) | (word >>> 24);
   return turned >>> 0;

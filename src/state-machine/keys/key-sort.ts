@@ -1,20 +1,24 @@
 /**
- * Sorts many keys at once, four bytes at a time: first all keys by their first four, then those
- * that agree by their next four, and so on. The runtime sorts plain numbers much faster than it
- * calls a comparison, and each key is read only once for each step.
+ * Sorts a large array of the store's keys in byte order. A restarted node uses this to rebuild a
+ * snapshot from the unordered hash table in its memory (`snapshot/partial-snapshot.ts`).
+ *
+ * The sort works on four bytes at a time, like an MSD radix sort: it orders all keys by their first
+ * four bytes, then each group that ties by the next four, and so on. The runtime sorts a typed
+ * array of numbers much faster than it calls a comparison function, and each key is read only once
+ * per round.
  */
 import { compareKeys } from './key-order.js';
 import type { KeyView } from './key-view.js';
 
-/** So few keys are sorted by comparing them. */
+/** A run of at most this many keys is sorted by insertion sort. */
 const comparedMax = 16;
 
 /** Keys from `start` to `end` that agree in their first `offset` bytes. */
 type Run = readonly [start: number, end: number, offset: number];
 
-/** Sorts the addresses of keys in place, and returns them without repeats. */
+/** Sorts key addresses in place, and returns them without duplicates. */
 export function sortKeys(view: KeyView, keys: Uint32Array): Uint32Array {
-  // The upper half of each number has four bytes of a key, and the lower half its address.
+  // The upper half of each number holds four bytes of a key, and the lower half holds its address.
   const numbers = new BigUint64Array(keys.length);
   const halves = new Uint32Array(numbers.buffer);
   const runs: Run[] = [[0, keys.length, 0]];
@@ -37,7 +41,10 @@ export function sortKeys(view: KeyView, keys: Uint32Array): Uint32Array {
   return keys.subarray(0, count);
 }
 
-/** Fills the numbers of a run. False if all its keys have ended. Zeros follow each key. */
+/**
+ * Fills in the numbers to sort for a run. Returns false if no key of the run has any bytes left.
+ * Keys are padded with zeros, so four bytes can always be read.
+ */
 function readDigits(view: KeyView, keys: Uint32Array, halves: Uint32Array, run: Run): boolean {
   const [start, end, offset] = run;
   let hasMore = false;

@@ -1,28 +1,31 @@
 /**
- * The hash table that finds keys, in the memory of the store, so that readers can use it, too.
+ * The hash table that maps the bytes of a key to its address. It lives in the store's shared
+ * memory, so that readers in other threads can use it too. Only the node's own thread writes to it.
  *
- * It has 256 parts, each for a range of the hashes. A part grows and shrinks by itself, so no write
- * has to move all keys at once. It uses open addressing with linear probing. A slot is a pair of
- * words: hash and address of the key. A removal leaves no mark; it moves later keys back (Knuth,
- * TAOCP 6.4, algorithm R).
+ * The table has 256 _parts_, each for a range of hashes. A part grows and shrinks independently, so
+ * no write has to rehash all keys. Each part uses open addressing with linear probing, and a slot
+ * is a pair of words: the hash and the address of a key. Removal leaves no tombstone, but shifts
+ * later keys back (Knuth, TAOCP 6.4, algorithm R).
  *
- *     part    | sequence | slots, an address | log2 of their number | keys |
- *     key     | newest version | key bytes | published version | key, padded with zeros to 8 |
+ *     part    | sequence | address of slots | log2 of slot count | key count |
+ *     key     | newest version | key length | published version | key, zero-padded to 8 bytes |
  *
- * Readers look at `sequence` before and after they use a part. It is odd while keys are moved.
+ * `sequence` is a seqlock. It is odd while keys are being moved, and readers check it before and
+ * after they use a part.
  *
- * Invariant: `keysOfTable` finds every key, even if the thread is killed between any two stores.
- * A node in memory has no other copy of its keys (`snapshot/partial-snapshot.ts`).
+ * Invariant: `keysOfTable` finds every key, even if the thread is killed between any two memory
+ * writes. A node that runs in memory has no other copy of its keys
+ * (`snapshot/partial-snapshot.ts`).
  */
 import { advanceSequence } from '../../base/memory/fences.js';
 import type { Address, MemoryView, Pages } from '../memory/memory.js';
 import { publishResize, resizedFrom } from '../memory/published.js';
 import type { Slab } from '../memory/slab.js';
 
-/** Somebody else's memory, with a key in it. */
+/** A caller's buffer that contains a key. */
 export interface ByteSource {
   readonly bytes: Buffer;
-  /** Covers the same memory. */
+  /** A view of the same memory as `bytes`. */
   readonly view: DataView;
 }
 
@@ -31,20 +34,27 @@ export const parts: number = 1 << partBits;
 const partShift = 32 - partBits;
 export const wordsOfPart = 4;
 const slotBitsMin = 2;
-/** A part with so few slots does not shrink. */
+/** A part with at most 2 to the power of this many slots does not shrink. */
 const slotBitsKept = 6;
 const slotBitsMax = 32 - partBits;
-/** A table with so few keys fits into the caches, so `addLater` adds them at once. */
+/**
+ * A table with up to this many keys fits into the CPU caches, so `addLater` adds them immediately.
+ */
 const laterMin = 4_096;
-/** Words for the waiting keys of one part. It is no power of two, which would crowd the caches. */
+/**
+ * The words that buffer the pending keys of one part. A power of two would cause cache conflicts.
+ */
 const waitingWords = 528;
 
-/** The first word of the part for a hash, in the table at `root`. */
+/** Returns the index of the first word of the part that covers `hash`, in the table at `root`. */
 export function partOf(root: Address, hash: number): number {
   return 2 * root + wordsOfPart * (hash >>> partShift);
 }
 
-/** The key with these bytes, or 0. Other threads may call it; then the answer may be wrong. */
+/**
+ * Returns the address of the key with these bytes, or 0. Other threads may call this, but the
+ * result may then be wrong, so they must check the part's sequence number afterwards.
+ */
 export function findKey(
   { words }: MemoryView,
   part: number,
@@ -66,7 +76,10 @@ export function findKey(
   return 0;
 }
 
-/** The keys in the table at `root`, whose thread has ended. One that was moving may come twice. */
+/**
+ * Returns all keys in the table at `root`, whose writer thread has exited. A key that was being
+ * moved at that moment may appear twice.
+ */
 export function keysOfTable(memory: MemoryView, root: Address): Uint32Array {
   const { words } = memory;
   const places = Array.from({ length: parts }, (_, at) => {
@@ -83,13 +96,17 @@ export function keysOfTable(memory: MemoryView, root: Address): Uint32Array {
   return keys.subarray(0, count);
 }
 
+/** The writer's side of the table, which adds and removes keys. Lookups use `findKey`. */
 export class KeyTable {
   readonly root: Address;
   readonly #pages: Pages;
   readonly #slab: Slab;
-  /** A row for each part: where its last pair begins, a gap, and pairs of hash and address. */
+  /**
+   * The keys buffered by `addLater`. Each part has a row: the offset of its last pair, an unused
+   * word, and pairs of hash and address.
+   */
   #waiting: Int32Array | undefined;
-  /** Calls of `addLater` since `settle`. */
+  /** The number of `addLater` calls since the last `settle`. */
   #laterCount = 0;
 
   constructor(pages: Pages, slab: Slab) {
@@ -103,12 +120,15 @@ export class KeyTable {
     }
   }
 
-  /** Replaces each of the first `count` hashes by the most likely key with it, or by 0. */
+  /**
+   * Replaces each of the first `count` hashes with the address of the first key that has this hash,
+   * or with 0. The bytes of the keys are not compared, so each result is only a guess.
+   */
   guessKeys(hashes: Int32Array, count: number): void {
     const { root } = this;
     const { words } = this.#pages;
     let sum = 0;
-    // No branch depends on these reads, so the processor waits for many slots at the same time.
+    // Prefetch the slots. No branch depends on these reads, so the CPU overlaps their cache misses.
     for (let next = 0; next < count; next += 1) {
       const hash = hashes[next] ?? 0;
       const part = partOf(root, hash);
@@ -121,7 +141,7 @@ export class KeyTable {
       const slots = 2 * (words[part + 1] ?? 0);
       const bits = words[part + 2] ?? 0;
       let at = homeOf(hash, bits);
-      // A part is never full.
+      // A part is never full, so this loop terminates.
       while (words[slots + 2 * at] !== hash && words[slots + 2 * at + 1] !== 0) {
         at = (at + 1) & ((1 << bits) - 1);
       }
@@ -129,18 +149,19 @@ export class KeyTable {
     }
   }
 
-  /** Adds a key that is not there. */
+  /** Adds a key that is not in the table yet. */
   add(hash: number, key: Address): void {
     const part = partOf(this.root, hash);
     const { words } = this.#pages;
-    // The address comes last: a reader that sees it also sees the hash.
+    // Write the address last, so that a reader that sees it also sees the hash.
     Atomics.store(words, takeSlot(words, part, hash), key);
     this.#countKey(part, hash);
   }
 
   /**
-   * As `add`, for a table that no reader uses yet. The key may not be found until `settle`. Keys
-   * wait for others of their part, because slots that lie close together are reached much sooner.
+   * Like `add`, but for bulk loading a table that no reader uses yet. The key may not be found
+   * until `settle` is called. Keys are buffered and inserted one part at a time, because nearby
+   * slots are much faster to reach.
    */
   addLater(hash: number, key: Address): void {
     this.#laterCount += 1;
@@ -158,6 +179,7 @@ export class KeyTable {
     if (end + 2 === waitingWords) this.#addRow(waiting, row);
   }
 
+  /** Inserts all keys that `addLater` has buffered. */
   settle(): void {
     const waiting = this.#waiting;
     this.#waiting = undefined;
@@ -177,7 +199,8 @@ export class KeyTable {
     advanceSequence(words, part);
     for (let at = (hole + 1) & mask; words[slots + 2 * at + 1] !== 0; at = (at + 1) & mask) {
       const home = homeOf(words[slots + 2 * at] ?? 0, bits);
-      // It may move unless its home lies between the hole and itself.
+      // A key can move into the hole unless its home slot lies between the hole and its current
+      // slot.
       if (((at - home) & mask) < ((at - hole) & mask)) continue;
       words.copyWithin(slots + 2 * hole, slots + 2 * at, slots + 2 * at + 2);
       hole = at;
@@ -202,8 +225,8 @@ export class KeyTable {
   }
 
   /**
-   * All parts fill at the same pace. So each has its own limit, from 9/16 to 13/16 of its slots, or
-   * they would all grow in the same turn.
+   * Counts a new key, and grows its part if necessary. All parts fill at the same rate, so each has
+   * its own maximum load, from 9/16 to 13/16. Otherwise they would all grow at the same time.
    */
   #countKey(part: number, hash: number): void {
     const { words } = this.#pages;
@@ -239,7 +262,7 @@ export class KeyTable {
   }
 }
 
-/** Writes a hash into a free slot. Returns the word for the address of its key. */
+/** Writes a hash into a free slot. Returns the index of the word for the key's address. */
 function takeSlot(words: Int32Array, part: number, hash: number): number {
   const slots = 2 * (words[part + 1] ?? 0);
   const bits = words[part + 2] ?? 0;
@@ -250,12 +273,15 @@ function takeSlot(words: Int32Array, part: number, hash: number): number {
   return slots + 2 * at + 1;
 }
 
-/** The first bits of a hash select the part, and the next ones the slot. */
+/**
+ * Returns the slot where probing starts. The top bits of a hash select the part, and the next ones
+ * the slot.
+ */
 function homeOf(hash: number, bits: number): number {
   return (hash << partBits) >>> (32 - bits);
 }
 
-/** Whether a key has these bytes. */
+/** Returns whether the key at this address has the given bytes. */
 export function isKey(
   words: Int32Array,
   key: Address,

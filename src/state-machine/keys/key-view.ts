@@ -1,8 +1,14 @@
-/** Keys and their versions, read by their addresses. It writes nothing, so any memory will do. */
+/**
+ * Read-only access to the keys in a store's memory, by address. Each key points to a chain of
+ * immutable versions, newest first, that hold its values (`version.ts`).
+ *
+ * `KeyView` is the base class of `Records`. Because it never writes, it also works on its own on
+ * any store memory, such as one left behind by a node that has exited.
+ */
 import type { Address, MemoryView } from '../memory/memory.js';
 import { beforeOf, deleted, revisionOf, valueBytesOf } from './version.js';
 
-/** Bytes before the text of a key. */
+/** The size of the header that precedes a key's bytes. `key-table.ts` shows its layout. */
 export const keyHeadBytes = 12;
 
 export class KeyView<Memory extends MemoryView = MemoryView> {
@@ -12,7 +18,7 @@ export class KeyView<Memory extends MemoryView = MemoryView> {
     this.memory = memory;
   }
 
-  /** The offset of the text of a key in the bytes of the memory. */
+  /** Returns the byte offset in the memory at which a key's bytes start. */
   keyStart(key: Address): number {
     return 8 * key + keyHeadBytes;
   }
@@ -21,7 +27,7 @@ export class KeyView<Memory extends MemoryView = MemoryView> {
     return this.memory.words[2 * key + 1] ?? 0;
   }
 
-  /** The value of a key after a revision, or 0. */
+  /** Returns the version that a key had at a revision, or 0 if the key was absent or deleted. */
   at(key: Address, revision: number): Address {
     let version = key === 0 ? 0 : (this.memory.words[2 * key] ?? 0);
     while (version !== 0 && revisionOf(this.memory, version) > revision) {

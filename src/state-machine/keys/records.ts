@@ -1,13 +1,19 @@
 /**
- * The keys of a store with their values, now and in the past.
+ * The store's multi-version (MVCC) key-value storage: all keys with their current and recent
+ * values.
  *
- * Nothing is overwritten. A change adds a version of its key and leaves the old one, until the
- * history moves past the change. So one idea serves everybody who looks back: snapshots, pages of
- * long ranges, reads of the past and watches. And readers in other threads need no lock.
+ * Nothing is overwritten. A change adds a new _version_ of its key, and the old version stays until
+ * the change drops out of the history, the list of recent changes. A delete adds a tombstone
+ * version. This one mechanism serves everything that looks at the past: snapshots, paged range
+ * reads, reads of old revisions and watches. It also lets other threads read without a lock.
  *
- *     hash table ──> key ──> newest version ──> version before it ──> …
- *     order of keys ──^         ^
+ *     hash table ──> key ──> newest version ──> previous version ──> …
+ *     sorted index ───^         ^
  *     history ──────────────────┘
+ *
+ * Keys and versions live in shared memory and are identified by their `Address`, where 0 means
+ * none. `key-table.ts` and `version.ts` show their layouts, which the code here accesses by word
+ * offset. Other threads see a change only after `publish`.
  */
 import { copyBytes } from '../../protocol/bytes.js';
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
@@ -43,10 +49,12 @@ import {
   versionHeadBytes,
 } from './version.js';
 
-/** The revision of an empty store. The first write makes the next one. */
+/** The revision of an empty store. The first write creates the next one. */
 export const firstRevision = 1;
 
-/** The keys between two positions. It gets shorter as they are taken. */
+/**
+ * The keys between two positions of the sorted index. The range shrinks as keys are taken from it.
+ */
 export interface KeyCursor {
   readonly start: KeyPosition;
   readonly end: KeyPosition;
@@ -54,28 +62,37 @@ export interface KeyCursor {
 
 export type KeyBounds = { readonly blockKeysMax: number; readonly prefetchedMax: number };
 
+/** Stores the keys and their versions, and keeps the hash table, indexes and history consistent. */
 export class Records extends KeyView<Pages> {
   readonly history: History;
   readonly leased: LeasedKeys;
   readonly defragmenter: Defragmenter;
-  /** Its memory belongs to other records now. The numbers and the history are what they were. */
+  /**
+   * True once `clear` has released the memory for reuse. The counters and the history keep their
+   * last values.
+   */
   isCleared = false;
-  /** The newest revision. */
+  /** The current revision. Callers increment it before they make the changes that belong to it. */
   revision: number = firstRevision;
-  /** Keys that have a value. */
+  /** The number of keys that have a value, which excludes deleted ones. */
   size = 0;
-  /** Bytes of all keys and their newest values, each with what a snapshot adds. */
+  /**
+   * The bytes of all keys and their current values, including the overhead of each in a snapshot.
+   */
   byteLength = 0;
   readonly once: OnceUsage = new OnceUsage();
-  /** The keys of the entry that is applied, probably; none once a key was removed. */
+  /**
+   * The probable key address for each command of the entry being applied. Removing a key
+   * invalidates all of them.
+   */
   readonly #prefetched: Int32Array;
   #prefetchedCount = 0;
-  /** The first change that readers do not see yet. */
+  /** The first change that is not visible to other threads yet. */
   #published: ChangeNumber = 0;
   readonly #slab: Slab;
   readonly #table: KeyTable;
   readonly #order: KeyOrder;
-  /** Hears of each lease that a key has left. */
+  /** Called with the lease id whenever a key is detached from a lease. */
   readonly #onLeft: (leaseId: number) => void;
 
   constructor(memory: Pages, bounds: KeyBounds, onLeft: (leaseId: number) => void) {
@@ -90,29 +107,32 @@ export class Records extends KeyView<Pages> {
     this.#onLeft = onLeft;
   }
 
-  /** Where the hash table is. */
+  /** The address of the hash table. */
   get table(): Address {
     return this.#table.root;
   }
 
-  /** How many changes readers in other threads do not see yet. */
+  /** The number of changes that are not visible to other threads yet. */
   get unpublished(): number {
     return this.history.end - this.#published;
   }
 
-  /** Lets readers in other threads see all changes. */
+  /** Makes all changes visible to readers in other threads. */
   publish(): void {
     this.prepublish(this.unpublished);
     publishRevision(this.memory, this.revision);
   }
 
-  /** Does the work of `publish` for so many changes. Until `publish`, readers avoid their keys. */
+  /**
+   * Does the per-key work of `publish` for the next `count` changes. Readers ignore these versions
+   * until `publish` publishes their revision.
+   */
   prepublish(count: number): void {
     publishVersions(this.memory, this.history, this.#published, this.#published + count);
     this.#published += count;
   }
 
-  /** Lets readers look at these records, instead of others. */
+  /** Directs readers to these records, in place of any others that were in the same memory. */
   publishAll(): void {
     this.#table.settle();
     this.prepublish(this.unpublished);
@@ -121,14 +141,17 @@ export class Records extends KeyView<Pages> {
     publishRevision(this.memory, this.revision);
   }
 
-  /** Goes on from a later revision, without a change. */
+  /** Jumps to a later revision without making a change, and records the gap. */
   skipTo(revision: number): void {
     this.history.gaps = [...this.history.gaps, [this.revision, revision]];
     this.revision = revision;
     this.#publishOldest();
   }
 
-  /** Readers know only its last 32 bits. So they ask a node for what lies before a gap. */
+  /**
+   * Publishes the oldest revision that other threads may read. They see only its low 32 bits, so
+   * revisions before a gap are excluded, and readers must request those from a node.
+   */
   #publishOldest(): void {
     const { oldest, gaps } = this.history;
     publishOldest(this.memory, Math.max(oldest, gaps.at(-1)?.[1] ?? 0));
@@ -140,7 +163,7 @@ export class Records extends KeyView<Pages> {
     for (const part of [this.#slab, this.#order, this.leased]) part.clear();
   }
 
-  /** The key with these bytes, or 0. It may have no value. */
+  /** Returns the address of the key with these bytes, or 0. The key may be a deleted one. */
   find(source: ByteSource, start: number, end: number): Address {
     const hash = hashOf(source, start, end);
     return findKey(this.memory, partOf(this.#table.root, hash), hash, source, start, end);
@@ -151,7 +174,7 @@ export class Records extends KeyView<Pages> {
     return Buffer.from(this.memory.bytes.subarray(start, start + this.keyBytes(key)));
   }
 
-  /** The newest value of a key, or 0. */
+  /** Returns a key's current version, or 0 if the key is absent or deleted. */
   newest(key: Address): Address {
     const version = key === 0 ? 0 : (this.memory.words[2 * key] ?? 0);
     return version === 0 || valueBytesOf(this.memory, version) === deleted ? 0 : version;
@@ -162,8 +185,8 @@ export class Records extends KeyView<Pages> {
   }
 
   /**
-   * Sets a key in the newest revision. The value stands in the same memory as the key. `key` is
-   * what `find` returns.
+   * Sets a key as part of the current revision. `source` contains both the key and the value. `key`
+   * is the result of `find`, so 0 for a new key.
    */
   set(
     key: Address,
@@ -187,7 +210,10 @@ export class Records extends KeyView<Pages> {
     this.#link(own, version, valueEnd - valueStart, revision, leaseId);
   }
 
-  /** Deletes the value of a key in the newest revision. The key must have one. */
+  /**
+   * Deletes a key as part of the current revision, by adding a tombstone. The key must have a
+   * value.
+   */
   delete(key: Address): void {
     const version = this.#slab.allocate(versionHeadBytes);
     this.memory.floats[version + 2] = 0;
@@ -195,7 +221,9 @@ export class Records extends KeyView<Pages> {
     this.#link(key, version, deleted, this.revision, 0);
   }
 
-  /** Adds the version at a reader of a snapshot. `find` may miss its key until `publishAll`. */
+  /**
+   * Adds the version at a snapshot reader's position. `find` may miss its key until `publishAll`.
+   */
   restore(entry: EntryReader): void {
     const { keyStart, keyEnd, valueStart, valueBytes, revision, leaseId } = entry;
     const key = this.#restoreKey(entry, keyStart, keyEnd);
@@ -209,7 +237,8 @@ export class Records extends KeyView<Pages> {
       this.#link(key, version, valueBytes, revision, leaseId);
       return;
     }
-    // Nearly every entry is a first value, without a lease, and older than the history.
+    // Fast path. Nearly every entry is a key's first version, has no lease, and predates the
+    // history.
     words[2 * version] = 0;
     words[2 * version + 1] = valueBytes;
     floats[version + 1] = revision;
@@ -221,9 +250,9 @@ export class Records extends KeyView<Pages> {
   }
 
   /**
-   * Finds the keys of a whole entry, and reads the newest version of each, before any command is
-   * done. Here the processor can wait for many of them at the same time, and later only for one
-   * after the other. If the state is larger than its caches, a replica spends most of its time
+   * Looks up the keys of a whole log entry and touches the newest version of each, before any
+   * command runs. Here the CPU can overlap many cache misses, whereas the commands would incur them
+   * one after another. Once the state outgrows the CPU caches, a replica spends most of its time
    * waiting for memory.
    */
   prefetch(entry: BatchReader): void {
@@ -234,7 +263,7 @@ export class Records extends KeyView<Pages> {
     while (entry.nextBatch()) {
       while (entry.nextCommand()) {
         const { position } = entry;
-        // The key of a custom machine's command is only the name of the machine.
+        // The key of a custom state machine's command is only the name of the state machine.
         if (position >= keys.length || entry.op === op.command) continue;
         while (count < position) keys[count++] = 0;
         keys[count++] = hashOf(entry, entry.keyStart, entry.keyEnd);
@@ -250,7 +279,7 @@ export class Records extends KeyView<Pages> {
     memory.prefetched = sum;
   }
 
-  /** As `find`, for the key of a command. Mostly `prefetch` has found it. */
+  /** Like `find`, for the key of a command. Usually `prefetch` has already found it. */
   keyOf(command: BatchReader): Address {
     const { keyStart, keyEnd, position } = command;
     const key = position < this.#prefetchedCount ? (this.#prefetched[position] ?? 0) : 0;
@@ -259,8 +288,10 @@ export class Records extends KeyView<Pages> {
   }
 
   /**
-   * The keys of a span: from the key of a command up to its value, or to the last key. They are in
-   * two parts if the records of `once` lie between them. Data format 3 took these for usual keys.
+   * Returns the keys in a command's range, which runs from the command's key up to its value, or to
+   * the last key if it is open-ended. Idempotency records are hidden unless the range starts among
+   * them, so a range that spans them is returned as two cursors. Data format 3 treated them as
+   * ordinary keys.
    */
   rangesOf({ bytes, flags, keyStart, keyEnd, valueEnd, format }: BatchReader): KeyCursor[] {
     const isOpen = (flags & commandFlag.isOpen) !== 0;
@@ -273,12 +304,12 @@ export class Records extends KeyView<Pages> {
     return [before, { start: this.#seek(onceEnd, 0, onceEnd.length), end }];
   }
 
-  /** The keys that are not less than this one. */
+  /** Returns a cursor over the keys that are greater than or equal to `text`. */
   from(text: Buffer): KeyCursor {
     return { start: this.#seek(text, 0, text.length), end: this.#order.end };
   }
 
-  /** All keys. */
+  /** A new cursor over all keys, including deleted ones that are still in the index. */
   get all(): KeyCursor {
     return { start: this.#order.start, end: this.#order.end };
   }
@@ -287,19 +318,25 @@ export class Records extends KeyView<Pages> {
     return this.#order;
   }
 
-  /** Takes the first key; 0 if there is none. */
+  /** Takes the first key from a cursor. Returns 0 if it is empty. */
   next({ start, end }: KeyCursor): Address {
     return isBefore(start, end) ? this.#order.next(start) : 0;
   }
 
-  /** Drops deleted keys from the start. False if there may be more; see `KeyOrder.passDeleted`. */
+  /**
+   * Skips deleted keys at the start of a cursor. Returns false if there may be more. See
+   * `KeyOrder.passDeleted`.
+   */
   passDeleted({ start, end }: KeyCursor): boolean {
     return this.#order.passDeleted(start, end, this.#isDeleted);
   }
 
   readonly #isDeleted = (key: Address): boolean => this.newest(key) === 0;
 
-  /** Fills `keys` with the first keys, and gets their newest versions into the caches. */
+  /**
+   * Fills `keys` from the start of a cursor, and prefetches their newest versions. Returns the
+   * count.
+   */
   take(range: KeyCursor, keys: Uint32Array): number {
     const { words } = this.memory;
     let count = 0;
@@ -310,29 +347,35 @@ export class Records extends KeyView<Pages> {
     for (let at = 0; at < count; at += 1) sum ^= words[2 * (keys[at] ?? 0)] ?? 0;
     for (let at = 0; at < count; at += 1) {
       const word = 2 * (words[2 * (keys[at] ?? 0)] ?? 0);
-      // A line of the cache has 16 words.
+      // A cache line holds 16 words, so this touches three consecutive lines.
       sum ^= (words[word] ?? 0) ^ (words[word + 16] ?? 0) ^ (words[word + 32] ?? 0);
     }
     this.memory.prefetched = sum;
     return count;
   }
 
-  /** Takes the last key; 0 if there is none. */
+  /** Takes the last key from a cursor. Returns 0 if it is empty. */
   previous({ start, end }: KeyCursor): Address {
     return isBefore(start, end) ? this.#order.previous(end) : 0;
   }
 
-  /** Forgets up to `changesMax` changes that nobody needs, or that are not after `compacted`. */
+  /**
+   * Discards up to `changesMax` changes that nobody needs or that are not after the revision
+   * `compacted`, and frees their memory.
+   */
   forget(compacted: number, changesMax?: number): void {
     const { history } = this;
     const [first, end] = history.forget(compacted, changesMax);
     if (first === end) return;
-    // A reader that finds its revision forgotten does not trust what it has copied.
+    // Publish before freeing. A reader that finds its revision discarded ignores what it copied.
     this.#publishOldest();
     history.visit(first, end, this.#free);
   }
 
-  /** Frees what forgotten changes have replaced, and the keys that they have left deleted. */
+  /**
+   * Frees the versions that discarded changes replaced, and removes the keys that they left
+   * deleted.
+   */
   readonly #free: RowVisitor = (rows, start, end) => {
     for (let row = start; row < end; row += rowWords) {
       const before = rows[row + column.before] ?? 0;
@@ -344,11 +387,14 @@ export class Records extends KeyView<Pages> {
     }
   };
 
-  /** What `set` and `#link` do if the key has a value without a lease. False if it has not. */
+  /**
+   * The fast path of `set` and `#link`, for a key that has a value and no lease or TTL. Returns
+   * false for any other key.
+   */
   #replace(key: Address, source: ByteSource, start: number, end: number): boolean {
     const { memory, revision } = this;
     const before = memory.words[2 * key] as number;
-    // It is 0 in a deletion, and negative with a deadline.
+    // This field is 0 in a tombstone, and negative if the key has a TTL.
     const createRevision = memory.floats[before + 2] as number;
     if (createRevision <= 0 || memory.words[2 * before + 7] !== 0) return false;
     const valueBytes = end - start;
@@ -369,7 +415,10 @@ export class Records extends KeyView<Pages> {
     return true;
   }
 
-  /** Writes the rest of a version, and makes it the newest one of its key. */
+  /**
+   * Completes a version's header, makes it the key's newest version, and updates the counters and
+   * the history.
+   */
   #link(
     key: Address,
     version: Address,
@@ -384,7 +433,7 @@ export class Records extends KeyView<Pages> {
     words[2 * version + 7] = leaseId;
     floats[version + 1] = revision;
     const bytesBefore = before === 0 ? deleted : (words[2 * before + 1] ?? 0);
-    // As `leaseOf` would say. A call of it costs every write a number on the heap.
+    // This inlines `leaseOf`, because calling it would allocate a heap number on every write.
     const hadLease =
       bytesBefore !== deleted && (words[2 * before + 7] !== 0 || (floats[before + 2] ?? 0) < 0);
     if (bytesBefore === deleted || valueBytes === deleted) {
@@ -397,14 +446,14 @@ export class Records extends KeyView<Pages> {
     if (hadLease) this.#linkLeased(key, version, this.leaseOf(before), leaseId);
     else if (leaseId !== 0) this.#linkLeased(key, version, 0, leaseId);
     else words[2 * key] = version;
-    // A snapshot begins with versions that are older than its history.
+    // A snapshot begins with versions that predate its history. Those are published directly.
     const { history } = this;
     const counted = (words[2 * key + 1] ?? 0) + Math.max(0, valueBytes, bytesBefore);
     if (revision > history.oldest) history.add(revision, key, version, before, valueBytes, counted);
     else publishVersion(this.memory, key, version);
   }
 
-  /** The end of `#link` for a key that has a lease, or had one. */
+  /** The part of `#link` for a key that has a lease or TTL, or had one before this change. */
   #linkLeased(key: Address, version: Address, leaseBefore: number, leaseId: number): void {
     const { memory, leased } = this;
     if (leaseId >= firstDeadlineId) {
@@ -425,12 +474,15 @@ export class Records extends KeyView<Pages> {
     if (hasLeft) this.#onLeft(leaseBefore);
   }
 
-  /** The bytes by which a write is judged. They never depend on the results of a custom machine. */
+  /**
+   * The size that is compared with the limit when a write is checked. It excludes the idempotency
+   * records of custom state machine commands, so it never depends on their results.
+   */
   get countedBytes(): number {
     return this.byteLength - this.once.commandBytes;
   }
 
-  /** What a version adds to `byteLength`; 0 if it has no lease. */
+  /** Returns what a version adds to `byteLength`, or 0 if it has no lease or TTL. */
   #leasedBytes(key: Address, version: Address, leaseId: number): number {
     if (leaseId === 0) return 0;
     return this.keyBytes(key) + versionBytes(valueBytesOf(this.memory, version), leaseId);
@@ -451,7 +503,10 @@ export class Records extends KeyView<Pages> {
     return key;
   }
 
-  /** A snapshot begins with its keys in their order. A key after all others needs no search. */
+  /**
+   * Finds or adds a key during a restore. A snapshot begins with its keys in sorted order, and a
+   * key that sorts after all others needs no search.
+   */
   #restoreKey(source: ByteSource, start: number, end: number): Address {
     const key = this.#writeKey(source, start, end);
     if (this.#order.append(key)) {
@@ -473,7 +528,7 @@ export class Records extends KeyView<Pages> {
     this.#slab.free(key);
   }
 
-  /** Copies a key into this memory, without a version. */
+  /** Copies a key into the store's memory, without a version. */
   #writeKey({ bytes, view }: ByteSource, start: number, end: number): Address {
     const key = this.#allocateKey(end - start);
     const { words } = this.memory;
@@ -486,11 +541,11 @@ export class Records extends KeyView<Pages> {
     return key;
   }
 
-  /** A key of so many bytes, without its text. */
+  /** Allocates a key of `length` bytes, and initializes everything but those bytes. */
   #allocateKey(length: number): Address {
     const key = this.#slab.allocate(keyHeadBytes + length);
     const { words, floats } = this.memory;
-    // Zeros after the key make it comparable by words.
+    // Pad the key with zeros, so that it can be compared a word at a time.
     if (length > 0) floats[key + ((keyHeadBytes + length - 1) >> 3)] = 0;
     words[2 * key] = 0;
     words[2 * key + 1] = length;

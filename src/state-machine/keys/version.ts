@@ -1,22 +1,26 @@
 /**
- * Where the fields of a version are: the value that a key had between two changes.
+ * The memory layout of a _version_, with accessors for its fields. A version is the value that a
+ * key of the store had between two changes, together with its metadata.
  *
- *     | version before it | value bytes | revision | createRevision | version | lease | value |
- *     | an address        | -1: deleted | f64      | f64            | u32     | u32   |       |
+ *     | previous version | value length | revision | createRevision | version | lease | value |
+ *     | address          | -1: deleted  | f64      | f64            | u32     | u32   |       |
  *
- * The id of a deadline follows the value, as in an entry (`protocol/entry.ts`).
+ * A TTL is represented as a lease id that encodes the expiry time (a _deadline_). Such an id needs
+ * more than 32 bits, so it follows the value as an f64, and `createRevision` is negated to signal
+ * that. Serialized entries do the same (`protocol/entry.ts`).
  *
- * A version never changes. A new value is a new version, and the key then leads to that one. One
- * that is older than the history may move (`defragmenter.ts`).
+ * A version is immutable. Setting a key creates a new version, to which the key then points. A
+ * version that is older than the history may be moved to another address (`defragmenter.ts`).
  */
 import { deadlineBytes, firstDeadlineId } from '../../protocol/entry.js';
 import type { Address, MemoryView } from '../memory/memory.js';
 
-/** Bytes before the value. */
+/** The size of the header that precedes the value. */
 export const versionHeadBytes = 32;
+/** The value length that marks a version as a tombstone. */
 export const deleted = -1;
 
-/** The length of a whole version. */
+/** Returns the total size of a version in bytes. */
 export function versionBytes(valueBytes: number, leaseId: number): number {
   return versionHeadBytes + valueBytes + (leaseId >= firstDeadlineId ? deadlineBytes : 0);
 }
@@ -25,7 +29,7 @@ export function beforeOf({ words }: MemoryView, version: Address): Address {
   return words[2 * version] ?? 0;
 }
 
-/** The length of the value; negative if the key was deleted. */
+/** Returns the length of the value, or a negative number if the key was deleted. */
 export function valueBytesOf({ words }: MemoryView, version: Address): number {
   return words[2 * version + 1] ?? 0;
 }
@@ -38,7 +42,7 @@ export function createRevisionOf({ floats }: MemoryView, version: Address): numb
   return Math.abs(floats[version + 2] ?? 0);
 }
 
-/** How often the key was set since it was created. */
+/** Returns how many times the key has been set since it was created. */
 export function versionOf({ words }: MemoryView, version: Address): number {
   return (words[2 * version + 6] ?? 0) >>> 0;
 }
@@ -48,7 +52,7 @@ export function leaseOf({ words, floats }: MemoryView, version: Address): number
   return floats[deadlineAt(version, words[2 * version + 1] ?? 0)] ?? 0;
 }
 
-/** The address of the deadline of a version. */
+/** Returns the address of the deadline id that follows a version's value. */
 export function deadlineAt(version: Address, valueBytes: number): Address {
   return version + ((versionHeadBytes + valueBytes + 7) >> 3);
 }
@@ -57,7 +61,7 @@ export function valueAt(version: Address): Address {
   return version + (versionHeadBytes >> 3);
 }
 
-/** The offset of the value in the bytes of the memory. */
+/** Returns the byte offset in the memory at which a version's value starts. */
 export function valueStartOf(version: Address): number {
   return version * 8 + versionHeadBytes;
 }
