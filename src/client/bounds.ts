@@ -34,7 +34,7 @@ export interface ClientBounds extends EngineBounds {
   /** Beyond so many waiting reads, only the results wait. That takes a third of the memory. */
   readonly waitingReadsMax: number;
   /** Tickets in one question. It fits into the smallest entry. */
-  readonly queriedLeasesMax: number;
+  readonly askedTicketsMax: number;
   /** Revisions that a frame names. A lower bound stands for all later ones. */
   readonly heldRevisionsMax: number;
   /** A node takes a few ms for a request of this length. Two may be unconfirmed. */
@@ -62,7 +62,7 @@ export const clientBounds: ClientBounds = {
   shortListMax: 5_000,
   listTriesMax: 3,
   waitingReadsMax: 16_384,
-  queriedLeasesMax: 128,
+  askedTicketsMax: 128,
   heldRevisionsMax: 24,
   watchRequestBytesMax: 2 ** 14,
   arrivalBytesMax: 2 ** 21,

@@ -176,7 +176,7 @@ export class LocalLeases {
       const localLeases: number[] = [];
       let differs = true;
       for (const localLeaseId of this.#positions.keys()) {
-        if (localLeases.push(localLeaseId) < this.#core.requests.bounds.queriedLeasesMax) continue;
+        if (localLeases.push(localLeaseId) < this.#core.requests.bounds.askedTicketsMax) continue;
         differs = await this.#askAbout(localLeases.splice(0));
         if (!differs) break;
       }

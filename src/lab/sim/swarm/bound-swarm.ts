@@ -85,7 +85,7 @@ export const smallBounds: SmallValues<SimBounds> = {
   listTriesMax: [1],
   versionsMax: [1, 3],
   waitingReadsMax: [0, 2],
-  queriedLeasesMax: [1, 2],
+  askedTicketsMax: [1, 2],
   heldRevisionsMax: [0, 1],
   watchRequestBytesMax: [32, 128],
   arrivalBytesMax: [100, 5_000],
