@@ -1,7 +1,16 @@
-/** The description in an export. Formats 1 and 2 both say version 1, and differ in this. */
+/**
+ * Normalizes the description (the metadata header) of a backup file, so that exports from the
+ * oldest on-disk format can still be restored.
+ *
+ * Data formats 1 and 2 both label their exports as version 1. They are told apart by the
+ * description: format 1 has `machine`, and later formats have `machines`.
+ */
 import type { BackupDescription } from '../storage/descriptions.js';
 
-/** Format 1 has keys or one machine, whose name it does not say. It has only one codec. */
+/**
+ * The description in format 1. The export holds either the key-value store or one unnamed custom
+ * state machine, and there is only one codec.
+ */
 interface Format1Description {
   readonly machine: 'store' | 'own';
 }

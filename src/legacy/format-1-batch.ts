@@ -1,5 +1,7 @@
 /**
- * Reads the payload of a log entry of data format 1: a row of batches. Little endian.
+ * Parses log entries in data format 1, balsa's oldest on-disk format, so that they can be upgraded
+ * (`format-1-log.ts`). An entry's payload is a sequence of batches, each holding the commands of
+ * one client. Numbers are little endian.
  *
  *     batch     | bytes u32 | count u32 | clientId f64 | firstSerial f64 | lowestSerial f64 |
  *               | actor u32 | requestId u32 | command, padded to 4 … |
@@ -7,7 +9,8 @@
  *     command   | op u8 | flags u8 | key bytes u16 | value bytes u32 | expected bytes u32 |
  *               | key | value | expected |                             ^ only a cas has these
  *
- * Later formats have the same header, but the time of the leader in place of its last 8 bytes.
+ * Later formats have the same batch header, except that its last 8 bytes hold the leader's
+ * timestamp.
  */
 
 export const format1Op = {
@@ -15,11 +18,11 @@ export const format1Op = {
   delete: 2,
   cas: 3,
   register: 4,
-  /** For the custom machine. The key is empty. */
+  /** A command for the custom state machine. The key is empty. */
   command: 6,
-  /** The next bytes of an import. The key is `importId:offset`. */
+  /** The next chunk of a snapshot import. The key is `importId:offset`. */
   stage: 8,
-  /** The import replaces the state. The key is `importId:length`. */
+  /** Replaces the state with the staged import. The key is `importId:length`. */
   adopt: 9,
 } as const;
 
@@ -34,20 +37,25 @@ export interface Format1Command {
 }
 
 export interface Format1Batch {
-  /** All of it. */
+  /** The entire batch, including its header. */
   readonly bytes: Buffer;
   readonly clientId: number;
   readonly firstSerial: number;
   readonly lowestSerial: number;
-  /** Whether it is of a later format. Read as a time, actor and request are less than 1 ms. */
+  /**
+   * Whether the batch is in a later format, which has a timestamp. Format 1's `actor` and
+   * `requestId`, read as a timestamp, are always less than 1 ms.
+   */
   readonly hasTime: boolean;
-  /** `undefined` if they do not fit into the batch. */
+  /** The parsed commands, or `undefined` if they overrun the batch. */
   readonly commands: readonly Format1Command[] | undefined;
 }
 
 const headerBytes = 40;
 
-/** The batches of a payload, as views of it; `undefined` if it is no row of batches. */
+/**
+ * Splits a payload into batches, without copying. Returns `undefined` if the payload is malformed.
+ */
 export function batchesOf(payload: Buffer): Format1Batch[] | undefined {
   const batches: Format1Batch[] = [];
   for (let at = 0; at < payload.length; ) {

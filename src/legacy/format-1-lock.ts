@@ -1,32 +1,38 @@
 /**
- * The lock of the release of data format 1, which knows nothing of later locks. The file
- * `holder-N.lock` with the highest number names the process that has the directory, or is empty.
+ * Reads and acquires the data directory lock of balsa's oldest release (data format 1).
  *
- * An upgrade must not replace files that such a process writes to, or begins to write to.
+ * That release does not know about the locks of later releases. Its lock is honoured as well, so
+ * that an upgrade never replaces files that an old process is writing to or is about to write to.
+ *
+ * The lock is a series of files named `holder-N.lock`. The file with the highest number describes
+ * the process that owns the directory, or is empty if the lock was released.
  */
 import { join } from 'node:path';
 import { orNothing } from '../base/errors.js';
 import { codeOf, type Files, isOutOfSpace } from '../base/system/system.js';
 
-/** A process as that release describes it. What the system does not tell is absent. */
+/**
+ * The owning process, as the old release records it. Fields that the operating system does not
+ * provide are absent.
+ */
 export interface Format1Holder {
   readonly host: string;
   readonly pid: number;
   readonly started?: string | undefined;
   readonly boot?: string;
   readonly pidSpace?: string;
-  /** A socket in the directory that the process listens on. */
+  /** A socket in the directory on which the process listens. */
   readonly socket?: string | undefined;
 }
 
 export interface Format1Lock {
   readonly number: number;
   readonly name: string;
-  /** Absent: the directory was given back. */
+  /** The owning process, or `undefined` if the lock was released. */
   readonly holder: Format1Holder | undefined;
 }
 
-/** The newest lock; `undefined` if that release has never had the directory. */
+/** Returns the newest lock, or `undefined` if the old release has never opened the directory. */
 export function readFormat1Lock(
   files: Files,
   directory: string,
@@ -41,8 +47,9 @@ export function readFormat1Lock(
 }
 
 /**
- * Takes the number after a lock, and returns its file; `undefined` if another was first. Without a
- * holder it gives the directory back.
+ * Acquires the lock by creating the file with the next number, and returns that file's path.
+ * Returns `undefined` if another process created it first. Without a `holder`, the new file is
+ * empty, which releases the lock.
  */
 export function takeFormat1Lock(
   files: Files,
@@ -55,7 +62,7 @@ export function takeFormat1Lock(
     files.create(file, JSON.stringify(holder));
   } catch (error) {
     if (codeOf(error) === 'EEXIST') return undefined;
-    // On a full disk that release cannot take the directory either.
+    // A full disk is not an error here, because the old release cannot acquire the lock either.
     if (!isOutOfSpace(error)) throw error;
   }
   return file;

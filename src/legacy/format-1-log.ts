@@ -1,9 +1,16 @@
 /**
- * Turns the snapshot and the log of a node of data format 1 into those of format 2.
+ * Upgrades a node's snapshot and Raft log from data format 1, balsa's oldest on-disk format, to
+ * format 2, which all later releases can read. This runs when a cluster opens an old data
+ * directory.
  *
- * Every entry keeps its index and its term, and gets the effects that it had: a cas that succeeded
- * becomes a set, and a repeated command is left out. A custom machine thus gets the same calls as
- * before. An import becomes the snapshot, and the entries before it go.
+ * The converter parses each entry (`format-1-batch.ts`), replays it under the old rules to learn
+ * what it did (`format-1-replay.ts`), and writes a new entry with just those effects. Every entry
+ * keeps its index and term. A successful compare-and-swap becomes a set and a duplicate command is
+ * dropped, so a custom state machine receives the same calls as before. A completed snapshot import
+ * becomes the node's snapshot, and the entries before it are discarded.
+ *
+ * A log can also be mixed: it contains batches of format 2 if the old release opened a directory
+ * that a later release had written.
  */
 import { RaftError } from '../base/errors.js';
 import { bufferOf, unpooled } from '../protocol/bytes.js';
@@ -24,25 +31,27 @@ import {
 import { convertedSnapshot } from './format-2-snapshot.js';
 
 export interface ConversionOptions extends Format1Log, Format1Limits {
-  /** Makes the custom machine. Only an import in the log needs it. */
+  /** Creates the custom state machine. Needed only if the log contains a snapshot import. */
   readonly loadMachine: () => Promise<Machine>;
 }
 
 type Change = Exclude<Format1Effect, { readonly kind: 'import' }>;
 
-/** Bytes of the log that are converted between two pauses. */
+/** The number of log bytes to convert between two yields. */
 const stepBytes = 2 ** 20;
 
 /**
- * `cluster/directories/in-steps.ts` runs it. Throws `RAFT_STORAGE_CORRUPT`, and as `loadMachine`
- * does.
+ * Converts one node's contents. This generator yields regularly so that the thread stays
+ * responsive, and is driven by `cluster/directories/in-steps.ts`. Throws `RAFT_STORAGE_CORRUPT`, or
+ * any error from `loadMachine`.
  */
 export function* convertFormat1(
   old: NodeContents,
   options: ConversionOptions,
 ): Generator<unknown, NodeContents> {
   const base = old.snapshot && isFormat1Snapshot(old.snapshot) ? old.snapshot : undefined;
-  // A snapshot of format 1 has lost what later batches depend on, such as their sessions.
+  // Batches of a later format can be kept only if there is no format 1 snapshot, because such a
+  // snapshot has lost the state that they depend on, such as their sessions.
   const keepsLater = options.isMixed && base === undefined;
   const casKeys = yield* casKeysOf(old);
   const replay = new Format1Replay({ ...options, casKeys }, base);
@@ -61,7 +70,8 @@ export function* convertFormat1(
       for (const effect of replay.apply(batch)) {
         if (effect.kind !== 'import') changes.push(effect);
         else if (options.isStore || (yield* isAccepted(effect.state, options))) {
-          // The commands after the import stay in its entry.
+          // The snapshot takes the previous entry's index, so that the commands after the import
+          // stay in this entry.
           const { index, term } = entries.at(-1) ?? snapshot?.name ?? { index: 0, term: 0 };
           snapshot = { name: { index, term }, ...convertedSnapshot(effect.state) };
           [entries, payload, changes] = [[], [], []];
@@ -105,8 +115,9 @@ function* casKeysOf(old: NodeContents): Generator<unknown, Set<string>> {
 }
 
 /**
- * The release of format 1 applied a later batch by its own rules, and judged its own commands on
- * the result. The numbers of its imports mean other commands there.
+ * Replays a batch of a later format the way the old release misinterpreted it. That release applied
+ * such batches by its own rules, and the resulting state determined the outcome of its own
+ * commands. The opcodes for imports mean other commands in later formats, so they are ignored.
  */
 function misread(replay: Format1Replay, batch: Format1Batch): void {
   const commands = (batch.commands ?? []).map((command) => {
@@ -115,7 +126,10 @@ function misread(replay: Format1Replay, batch: Format1Batch): void {
   replay.apply({ ...batch, commands });
 }
 
-/** An import that the machine refused had no effect. Only the machine can tell. */
+/**
+ * Tests whether the custom state machine accepts an imported snapshot, by restoring it into a new
+ * instance. A rejected import had no effect, and only the state machine can decide that.
+ */
 function* isAccepted(
   state: SnapshotSource,
   options: ConversionOptions,
@@ -135,7 +149,10 @@ function* isAccepted(
   return true;
 }
 
-/** A batch without a session and without a time. It is not longer than the one it stands for. */
+/**
+ * Encodes changes as a format 2 batch without a session or timestamp. The result is never longer
+ * than the original batch.
+ */
 function batchOf(changes: readonly Change[]): Buffer {
   const bytesMax = changes.reduce((sum, { command: { key, value } }) => {
     return sum + roundUp(8 + key.length + value.length, 4);

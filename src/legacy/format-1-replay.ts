@@ -1,6 +1,11 @@
 /**
- * Decides what each command of data format 1 did, by the rules of that format. It keeps only what
- * these decisions need: the sessions, an unfinished import, and the values that a cas looks at.
+ * Replays a log in data format 1, balsa's oldest on-disk format, to determine what each command did
+ * under that format's rules. The log upgrade (`format-1-log.ts`) then rewrites the log with just
+ * those effects.
+ *
+ * This is not a full state machine. It tracks only the state that decides whether a command took
+ * effect: client sessions (for detecting duplicates), an unfinished snapshot import, and the values
+ * of keys that a compare-and-swap (cas) will read.
  */
 import { isRaftError } from '../base/errors.js';
 import { decodeValue } from '../protocol/value.js';
@@ -16,20 +21,28 @@ import {
   type SnapshotSource,
 } from './format-1-snapshot.js';
 
-/** The options of the cluster that decide which commands are applied. */
+/** The cluster options that affect which commands are applied. */
 export interface Format1Limits {
   readonly sessionsMax: number;
   readonly serialWindowMax: number;
 }
 
 export interface ReplayOptions extends Format1Limits {
-  /** Otherwise the cluster had a custom machine, and no keys. */
+  /**
+   * Whether the cluster was a key-value store. If false, it had a custom state machine and no keys.
+   */
   readonly isStore: boolean;
-  /** The key of every cas that will come, one character for each byte. */
+  /**
+   * The keys of all cas commands in the log, as latin1 strings. Only these keys' values are
+   * tracked.
+   */
   readonly casKeys: ReadonlySet<string>;
 }
 
-/** A change of the state. An import into a custom machine counts if the machine accepts it. */
+/**
+ * A state change that a command caused. An import into a custom state machine takes effect only if
+ * the state machine accepts it.
+ */
 export type Format1Effect =
   | { readonly kind: 'set' | 'delete' | 'command'; readonly command: Format1Command }
   | { readonly kind: 'import'; readonly state: SnapshotSource };
@@ -40,18 +53,20 @@ interface Staged {
   byteLength: number;
 }
 
-/** The offset that gives an import up. */
+/** The offset value that cancels an import. */
 const abandoned = -1;
 
 export class Format1Replay {
   readonly #options: ReplayOptions;
-  /** From least to most recently used. */
+  /** Client sessions by id, ordered from least to most recently used. */
   readonly #sessions = new Map<number, Format1Session>();
   #lastClientId = 0;
   #values = new Map<string, Buffer>();
   #staged: Staged | undefined;
 
-  /** Throws `RAFT_STORAGE_CORRUPT` if the snapshot cannot be read. */
+  /**
+   * Starts from the snapshot, if there is one. Throws `RAFT_STORAGE_CORRUPT` if it cannot be read.
+   */
   constructor(options: ReplayOptions, snapshot: SnapshotSource | undefined) {
     this.#options = options;
     for (const part of snapshot ? readFormat1Snapshot(snapshot) : []) {
@@ -65,7 +80,7 @@ export class Format1Replay {
     }
   }
 
-  /** The effects of the next batch. A command that was repeated has none. */
+  /** Applies the next batch and returns its effects. A duplicate command has none. */
   apply(batch: Format1Batch): Format1Effect[] {
     const { clientId, firstSerial, commands = [] } = batch;
     const session = clientId === 0 ? undefined : this.#open(batch, commands.length);
@@ -162,7 +177,7 @@ export class Format1Replay {
         if (part.kind === 'record') this.#keep(values, part.key, part.value);
       }
     } catch (error) {
-      // The nodes refused such an import, and kept their state.
+      // The nodes rejected a corrupt import and kept their state.
       if (isRaftError(error, 'RAFT_STORAGE_CORRUPT')) return undefined;
       throw error;
     }

@@ -1,9 +1,10 @@
 /**
- * Reads the snapshot of data format 1, which has either keys or one custom machine. Little
- * endian.
+ * Parses snapshots in data format 1, balsa's oldest on-disk format, so that they can be upgraded.
+ * Such a snapshot holds either the key-value store or one custom state machine, plus the client
+ * sessions. Numbers are little endian.
  *
  *     store     | header | record … | session … | staged |
- *     machine   | header | (session, results) … | staged | the bytes of the machine |
+ *     machine   | header | (session, results) … | staged | the state machine's bytes |
  *
  *     header    | magic u32 | version u32 | count u32 | count u32 | lastClientId f64 |
  *     record    | key bytes u32 | value bytes u32 | key, padded to 4 | value, padded to 4 |
@@ -11,23 +12,30 @@
  *     results   | bytes u32, all ones for none | value |   for floor … highest
  *     staged    | importId f64 | bytes f64 | the beginning of a snapshot that is being imported |
  *
- * A store counts its keys and its sessions, a machine its sessions.
+ * For a store, the two counts in the header are the numbers of keys and sessions. For a custom
+ * state machine, the first count is the number of sessions.
  */
 import { corruptSnapshot, pieceBytes } from '../protocol/snapshot-format.js';
 
-/** Bytes that can be read several times. Each part is valid until the next one. */
+/**
+ * A snapshot's bytes, which can be iterated more than once. Each chunk is valid only until the next
+ * one is read.
+ */
 export interface SnapshotSource {
   parts(): Iterable<Uint8Array>;
 }
 
-/** Which commands of a client were applied. All below `floor` count as applied. */
+/**
+ * A client session, which records the serial numbers of applied commands. All numbers below `floor`
+ * count as applied.
+ */
 export interface Format1Session {
   floor: number;
   highest: number;
   readonly applied: Set<number>;
 }
 
-/** The bytes in a part are valid until the next part. */
+/** One parsed item of a snapshot. Its buffers are valid only until the next item is read. */
 export type Format1Part =
   | { readonly kind: 'header'; readonly isStore: boolean; readonly lastClientId: number }
   | { readonly kind: 'record'; readonly key: Buffer; readonly value: Buffer }
@@ -35,23 +43,31 @@ export type Format1Part =
   | { readonly kind: 'staged'; readonly importId: number; readonly bytes: Buffer }
   | { readonly kind: 'machine'; readonly bytes: Buffer };
 
-/** The newest version for each magic. The one before it has no staged part. */
+/** The latest version for each magic number. The version before it has no staged section. */
 const versions: Readonly<Record<string, number>> = { blsa: 3, blsm: 2 };
 const noResult = 0xffff_ffff;
 const storedUndefined = Buffer.from([0x05, 0xd4, 0x00, 0x00]);
 
-/** Later snapshots begin with the length of a short header, which is never one of these letters. */
+/**
+ * Whether a snapshot is in format 1. Later snapshots begin with the length of a short header, which
+ * can never equal one of the magic numbers.
+ */
 export function isFormat1Snapshot(source: SnapshotSource): boolean {
   const [first = new Uint8Array()] = source.parts();
   return Object.hasOwn(versions, Buffer.from(first.subarray(0, 4)).toString('latin1'));
 }
 
-/** Format 1 could store `undefined`. Such a key reads as a missing one, and becomes one. */
+/**
+ * Whether a stored value is `undefined`, which format 1 allowed. Such a key reads as missing, so
+ * the upgrade removes it.
+ */
 export function isUndefined(value: Buffer): boolean {
   return value.length === storedUndefined.length && value.equals(storedUndefined);
 }
 
-/** Reads a whole snapshot. Throws `RAFT_STORAGE_CORRUPT` for what is none. */
+/**
+ * Parses a whole snapshot, one item at a time. Throws `RAFT_STORAGE_CORRUPT` if it is malformed.
+ */
 export function* readFormat1Snapshot(source: SnapshotSource): Generator<Format1Part, void> {
   const input = new Input(source);
   const magic = input.take(4).toString('latin1');
@@ -103,7 +119,7 @@ function skipResults(input: Input, { floor, highest }: Format1Session): void {
   }
 }
 
-/** Reads across the borders of parts. */
+/** A sequential reader that handles fields spanning the boundaries between chunks. */
 class Input {
   readonly #parts: Iterator<Uint8Array>;
   #bytes: Buffer = Buffer.alloc(0);
@@ -128,7 +144,10 @@ class Input {
     return this.#bytes.subarray(at, this.#at);
   }
 
-  /** The next bytes, at most a piece; none at the end. */
+  /**
+   * Returns the next available bytes, at most `pieceBytes`. The result is empty at the end of the
+   * input.
+   */
   some(): Buffer {
     this.#fill(1);
     return this.take(Math.min(pieceBytes, this.#bytes.length - this.#at));

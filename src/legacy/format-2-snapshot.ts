@@ -1,8 +1,10 @@
 /**
- * Turns a snapshot of data format 1 into one of format 2, which all later formats read.
+ * Converts a snapshot in data format 1, balsa's oldest on-disk format, to format 2, which all later
+ * releases can read. It is used to upgrade old data directories and to restore old backups.
  *
- * Format 1 has no revisions, so all keys get the same one, as if one write had set them. Its
- * sessions are left out: they have no names, and their clients ended with their process.
+ * Format 1 has no revisions (the store's change counter), so all keys get the same revision, as if
+ * a single write had set them. Client sessions are dropped, because they have no names and their
+ * clients exited with the old process.
  */
 import { numbersAsBytes } from '../protocol/answer.js';
 import { entryBytes, writeEntry } from '../protocol/entry.js';
@@ -14,17 +16,22 @@ import {
   type SnapshotSource,
 } from './format-1-snapshot.js';
 
-/** The version in the header of a snapshot of format 2. */
+/** The version number in the header of a format 2 snapshot. */
 const version = 6;
 /** The revision of the first write to an empty store. */
 const revision = 2;
 
-/** A snapshot of any format as one that a node can read. */
+/**
+ * Returns a snapshot that a node can read: converted if it is in format 1, and otherwise unchanged.
+ */
 export function readableSnapshot(source: SnapshotSource): SnapshotSource {
   return isFormat1Snapshot(source) ? convertedSnapshot(source) : source;
 }
 
-/** The result is made when it is first read, and kept in memory. */
+/**
+ * Converts a format 1 snapshot. The conversion runs on the first read, and the result is cached in
+ * memory.
+ */
 export function convertedSnapshot(source: SnapshotSource): SnapshotSource {
   let pieces: readonly Uint8Array[] | undefined;
   return { parts: () => (pieces ??= Array.from(convert(source), (bytes) => Buffer.from(bytes))) };
@@ -48,13 +55,16 @@ function* convert(source: SnapshotSource): Generator<Uint8Array, void> {
 }
 
 /**
- * Format 1 has its keys in the order of their hashes. A node loads sorted ones five times as fast,
- * and has a time limit for its start.
+ * Collects key-value entries and emits them sorted by key. Format 1 stores keys in hash order, but
+ * a node loads sorted keys five times as fast, which matters because its startup has a time limit.
  */
 class Entries {
-  /** One character for each byte, so the texts have the order of the bytes. */
+  /** The keys as latin1 strings, which sort in the same order as their bytes. */
   readonly #keys: string[] = [];
-  /** For each key: its chunk, and where its entry starts and ends there. */
+  /**
+   * Three numbers per key: the index of its chunk, and the start and end of its entry in that
+   * chunk.
+   */
   readonly #positions: number[] = [];
   readonly #chunks: PieceBuffer[] = [new PieceBuffer()];
 
@@ -82,7 +92,8 @@ class Entries {
       piece.at += this.#chunks[chunk]?.bytes.copy(piece.bytes, piece.at, start, end) ?? 0;
       if (piece.at >= pieceBytes) yield piece.take();
     }
-    // The last entry has no key and no version. Its value counts the others.
+    // The terminating entry has an empty key and version 0. Its value is the number of entries
+    // before it.
     add(piece, Buffer.alloc(0), numbersAsBytes(keys.length), { createRevision: 0, version: 0 });
     yield piece.take();
   }

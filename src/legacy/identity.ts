@@ -1,9 +1,12 @@
 /**
- * Reads the `identity.json` of earlier data formats. Formats 1 and 2 both say `"format": 1`.
+ * Converts a node's `identity.json` from earlier data formats. That file records which cluster and
+ * node a data directory belongs to, and which state machines it holds.
  *
- *     format 1   no checksum; `machine` is a sentence about the one state machine
- *     format 2   `checksum`, and `machines`
- *     both       the release of format 1 has opened a directory of format 2, and added `machine`
+ * Formats 1 and 2 both contain `"format": 1`, so they are told apart by their other fields:
+ *
+ *     format 1   no checksum; `machine` is a phrase that describes the one state machine
+ *     format 2   has `checksum` and `machines`
+ *     mixed      the format 1 release opened a format 2 directory and added `machine`
  */
 import type { Identity, MachineNames } from '../storage/descriptions.js';
 
@@ -12,7 +15,10 @@ type Members = Readonly<Record<string, unknown>>;
 const store = 'the key-value store';
 const namePrefix = 'the state machine ';
 
-/** `undefined` for a damaged one. `checksumOf` is the checksum of format 2. */
+/**
+ * Converts a parsed identity of format 1 or 2. Returns `undefined` if it is damaged. `checksumOf`
+ * computes the format 2 checksum.
+ */
 export function oldIdentityOf(
   { checksum, ...members }: Members,
   checksumOf: (members: object) => string,
@@ -27,14 +33,18 @@ export function oldIdentityOf(
   }
   const identity = { ...rest, format: 2 } as unknown as Identity;
   if (checksum === checksumOf(members)) return identity;
-  // The release of format 1 also ends a founding that was interrupted.
+  // The checksum may predate changes by the format 1 release. Besides adding `machine`, that
+  // release completes an interrupted bootstrap, which changes `state`.
   const before = [rest, { ...rest, state: 'founding' }];
   if (!before.some((earlier) => checksumOf(earlier) === checksum)) return undefined;
   const machines = { ...own, ...identity.machines };
   return { ...identity, machines, format1Log: { isStore, isMixed: true } };
 }
 
-/** Format 3 applied its log with the limits of the last start, and had these defaults. */
+/**
+ * Adds `initialLimits` to an identity from format 3 or earlier. Format 3 applied its log with the
+ * limits from the most recent start, and used the defaults below.
+ */
 export function format3IdentityOf(identity: Identity): Identity {
   const { limits = {} } = identity;
   const { sessionsMax = 10_000, outstandingMax = 65_536, sessionTtlMs = 86_400_000 } = limits;
@@ -46,7 +56,10 @@ function nameIn(sentence: string): string {
   return sentence.startsWith(namePrefix) ? sentence.slice(namePrefix.length) : '';
 }
 
-/** Any other member shows a later identity whose checksum is lost. */
+/**
+ * Whether the fields are exactly those of format 1. Any other field indicates a later identity that
+ * has lost its checksum.
+ */
 function isFormat1(members: Members): members is Members & Identity {
   const { format, clusterId, nodeId, nodes, state, ...others } = members;
   return (

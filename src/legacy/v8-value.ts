@@ -1,10 +1,12 @@
 /**
- * Reads the values with tag 6, which data formats 1 and 2 have for all that is not plain data.
+ * Decodes stored values in V8's serialization format. Data formats 1 and 2 used it, under value tag
+ * 6, for everything other than plain data (maps, sets, errors and so on). balsa only reads this
+ * format and never writes it.
  *
- * They are in version 15 of the wire format of V8's serializer, as Node.js 20 to 26 write it. V8
- * itself cannot be asked: Node.js 20 writes the cause of an error before its stack, and later ones
- * refuse that order. A typed array or DataView is a host object: its position in `viewNames`, its
- * length in bytes, and its bytes.
+ * The bytes are in version 15 of V8's wire format, as written by Node.js 20 to 26. V8's own
+ * deserializer cannot be used, because Node.js 20 writes an error's cause before its stack and
+ * later versions reject that order. A typed array or DataView is stored as a host object: its index
+ * in `viewNames`, its length in bytes, and its bytes.
  */
 import { type ByteReader, checkLevel, unknownMark } from '../protocol/encoding/byte-reader.js';
 import {
@@ -18,10 +20,10 @@ import {
   viewAt,
 } from '../protocol/encoding/parts.js';
 
-/** What stands for a regular expression in the result. */
+/** The constructor to use for regular expressions in the decoded value. */
 export type RegExpClass = new (source: string, flags: string) => object;
 
-/** Throws for bytes that are not such a value. */
+/** Decodes one value. Throws if the bytes are not in V8's wire format. */
 export function readV8Value(source: ByteReader, regExpClass: RegExpClass = RegExp): unknown {
   if (source.uint16() !== 0xff0f) throw new Error('it is not in version 15 of the format of V8');
   return new V8Reader(source, regExpClass).part(1);
@@ -36,13 +38,13 @@ const errorClasses: Readonly<Record<string, string>> = {
   U: 'URIError',
 };
 
-/** The flags of a regular expression in their usual order, each with its bit. */
+/** Maps each regular expression flag to its bit, in the canonical order of flags. */
 const flagBits = { d: 128, g: 1, i: 2, m: 4, s: 32, u: 16, v: 256, y: 8 };
 
 class V8Reader {
   readonly #source: ByteReader;
   readonly #regExpClass: RegExpClass;
-  /** In the order in which they begin. */
+  /** All objects in the order in which they begin. Back-references are indexes into this list. */
   readonly #objects: object[] = [];
 
   constructor(source: ByteReader, regExpClass: RegExpClass) {
@@ -89,7 +91,10 @@ class V8Reader {
     }
   }
 
-  /** Tags are characters. Zeros before one align a string. */
+  /**
+   * Reads the next tag, which is a character. Skips the zero bytes that V8 inserts to align a
+   * string.
+   */
   #tag(): string {
     let byte = 0;
     while (byte === 0) byte = this.#source.uint8();
@@ -118,7 +123,8 @@ class V8Reader {
       case 'N':
         return source.view.getFloat64(source.skip(8), true);
       case 'Z': {
-        // The lowest bit is the sign, and the others are the length. The lowest byte comes first.
+        // The lowest bit of the header is the sign, and the remaining bits are the length. The
+        // digits are little endian.
         const head = source.varint();
         const digits = Buffer.from(source.copy(Math.floor(head / 2)).reverse());
         const absolute = BigInt(`0x0${digits.toString('hex')}`);
@@ -145,7 +151,10 @@ class V8Reader {
     return this.#properties(array, '$', level);
   }
 
-  /** Their count follows the tag `end`, and for an array also its length. */
+  /**
+   * Reads properties up to the tag `end`, and then skips the property count and, for an array, the
+   * length.
+   */
   #properties(object: object, end: string, level: number): object {
     for (let tag = this.#tag(); tag !== end; tag = this.#tag()) {
       setProperty(object, asKey(this.#primitive(tag)), this.part(level + 1));
@@ -205,5 +214,8 @@ class V8Reader {
   }
 }
 
-/** These values have no Float16Array, so every version of Node.js can read all of them. */
+/**
+ * The highest index in `viewNames` that this format uses. That excludes Float16Array, so every
+ * Node.js version can read these values.
+ */
 const lastViewPosition = 11;

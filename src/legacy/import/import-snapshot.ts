@@ -1,4 +1,11 @@
-/** The client's side of `importSnapshot`: sends a state through the log of a running cluster. */
+/**
+ * Implements the client side of the deprecated `importSnapshot`, which replaces the state of a
+ * running cluster with the contents of a backup file.
+ *
+ * The state is converted to command batches (`payload.ts`) and replicated through the Raft log in
+ * chunks (`op.stage`), which the nodes set aside. A final `op.adopt` command then replaces the
+ * state atomically. If the import fails, the client tells the nodes to discard the chunks.
+ */
 
 import { failureOf } from '../../api/write-outcome.js';
 import { RaftError } from '../../base/errors.js';
@@ -8,33 +15,36 @@ import { op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import { type ExportedState, payloadOf } from './payload.js';
 
-/** What was imported. */
+/** The result of `importSnapshot`. */
 export interface ImportedSnapshot {
-  /** From this entry of the log on, the state is that of the file. */
+  /** The index of the log entry at which the file's contents became the cluster's state. */
   readonly index: number;
-  /** Bytes of the state. */
+  /** The size of the imported state in bytes. */
   readonly byteLength: number;
 }
 
 export interface ImportOptions {
   readonly client: EmbeddedClient;
   readonly snapshotBytesMax: number;
-  /** So many bytes of the records of commands need no room in the store. */
+  /**
+   * How many bytes of idempotency records for custom commands are exempt from the store's size
+   * limit.
+   */
   readonly commandCapacityBytes: number;
   readonly valueBytesMax: number;
-  /** For the whole import. */
+  /** The timeout for the entire import. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
 }
 
 const partBytesMax = 2 ** 18;
 const dayMs = 86_400_000;
-/** Instead of the length of a complete import: it is given up. */
+/** Sent with `op.adopt` in place of the total length, to cancel the import. */
 const givenUp = -1;
 
 let importCount = 0;
 
-/** Resolves to the index of the entry that has replaced the state. */
+/** Imports a state, and resolves to the index of the log entry that replaced the old state. */
 export async function importState(state: ExportedState, options: ImportOptions): Promise<number> {
   const { client, timeoutMs, signal } = options;
   const deadlineMs = limitClock.nowMs() + timeoutMs;
@@ -56,7 +66,8 @@ export async function importState(state: ExportedState, options: ImportOptions):
     const byteLength = await stageAll(state, options, { leftMs, send });
     return await send(op.adopt, [byteLength]);
   } catch (error) {
-    // If this gets lost, the nodes drop the parts when their time is over.
+    // Cancel on a best-effort basis. If this request is lost, the nodes discard the chunks when the
+    // import expires.
     const step = { code: op.adopt, id, part: undefined, args: [givenUp] };
     client.importStep(step, { timeoutMs, signal: undefined, node: undefined }).catch(() => {});
     throw error;
@@ -64,12 +75,12 @@ export async function importState(state: ExportedState, options: ImportOptions):
 }
 
 interface Steps {
-  /** Throws if the import has to end. */
+  /** Returns the remaining time. Throws if the import has timed out or was aborted. */
   readonly leftMs: () => number;
   readonly send: (code: number, args: number[], part: Uint8Array) => Promise<number>;
 }
 
-/** Sends all parts, and resolves to their length. */
+/** Sends all chunks, and resolves to their total length. */
 async function stageAll(
   state: ExportedState,
   { snapshotBytesMax, commandCapacityBytes, valueBytesMax }: ImportOptions,
@@ -79,7 +90,8 @@ async function stageAll(
     const { batches, machineBytes, commandBytes } = await payloadOf(state, leftMs);
     const total = batches.reduce((sum, { length }) => sum + length, 0);
     const counted = total - Math.min(commandBytes, commandCapacityBytes);
-    // A snapshot has both states for a while. The nodes do not know the size of their machines.
+    // For a while, a snapshot must hold both the old and the new state. The nodes do not know the
+    // size of their custom state machines, so the client subtracts it from the limit.
     const bytesMax = snapshotBytesMax - machineBytes;
     const partBytes = Math.min(partBytesMax, valueBytesMax);
     let offset = 0;
@@ -92,7 +104,8 @@ async function stageAll(
     }
     return total;
   } catch (error) {
-    // A part changes nothing, whatever became of it.
+    // Staging does not change the state, so the import counts as rejected even if a chunk's outcome
+    // is unknown.
     throw failureOf(error, 'rejected');
   }
 }

@@ -1,5 +1,10 @@
 /**
- * Turns the state of an export into the payload that `state-machine/commands/import-commands.ts` applies.
+ * Converts the snapshot in a backup file into command batches for the deprecated `importSnapshot`,
+ * which replicates them through the Raft log. `state-machine/commands/import-commands.ts` applies
+ * them on the nodes.
+ *
+ * The snapshot is first loaded into a temporary in-memory store. The payload then consists of one
+ * command with the state of each custom state machine, followed by one `set` for each live key.
  */
 
 import { nextTurn, wallClockMs } from '../../base/time/clock.js';
@@ -17,18 +22,18 @@ import { storeLimitsOf } from '../../state-machine/settings.js';
 import { snapshotReaderOf } from '../../state-machine/snapshot/state-snapshot.js';
 import { StoreTime } from '../../state-machine/store-time.js';
 
-/** An export whose checksums are right. */
+/** The contents of a backup file whose checksums have been verified. */
 export interface ExportedState {
-  /** The names of its custom machines, by their slot. */
+  /** The names of the custom state machines, keyed by slot (their key in the `machines` option). */
   readonly machines: Readonly<Record<string, string>>;
   readonly parts: Iterable<Uint8Array>;
 }
 
 export interface ImportPayload {
   readonly batches: readonly Buffer[];
-  /** Bytes of the states of the custom machines. */
+  /** The total size of the custom state machines' states, in bytes. */
   readonly machineBytes: number;
-  /** Bytes of the batches that have the records of their commands. */
+  /** The total size of the batches that hold idempotency records for custom commands, in bytes. */
   readonly commandBytes: number;
 }
 
@@ -40,10 +45,13 @@ interface Command {
 }
 
 const batchBytes = 2 ** 18;
-/** More than the headers and arguments of a batch with one command need. */
+/** An upper bound for the bytes of headers and arguments in a batch with one command. */
 const headerBytesMax = 128;
 
-/** Other work on this thread goes on meanwhile. `check` throws to end it. */
+/**
+ * Builds the payload. Yields to the event loop regularly and then calls `check`, which can throw to
+ * cancel the work.
+ */
 export async function payloadOf(state: ExportedState, check: () => void): Promise<ImportPayload> {
   const commands: Command[] = [];
   const hosts = Object.entries(state.machines).map(([slot, name]) => {
@@ -70,7 +78,7 @@ export async function payloadOf(state: ExportedState, check: () => void): Promis
 
 /**
  * Reads the snapshot of an export. This avoids `StateMachine`, which would add the code of all
- * commands to what every program parses at startup.
+ * commands to what every application parses at startup.
  */
 async function readState(
   parts: Iterable<Uint8Array>,
@@ -93,15 +101,21 @@ async function readState(
   return { contents, time };
 }
 
-/** Stands in for a custom machine, whose module only the nodes load. */
+/**
+ * Creates a placeholder state machine that only captures its snapshot, because the real module is
+ * loaded only by the nodes.
+ */
 function capturingHost(restore: (state: Uint8Array, version?: string) => void): MachineHost {
   const nothing = (): undefined => undefined;
   return new MachineHost({ apply: nothing, query: nothing, snapshot: () => [], restore });
 }
 
 /**
- * A key keeps its deadline. In an export of data format 2 it keeps the time that it had left. Keys
- * of threads are left out: these threads are gone.
+ * Yields a `set` command for each live key. `ofCommands` selects either the idempotency records of
+ * custom commands, or all other keys.
+ *
+ * A key keeps its expiry time or, in an export of data format 2, its remaining time to live. Keys
+ * whose lease is tied to a thread are omitted, because those threads no longer exist.
  */
 function* setsOf(
   { records, leases }: Contents,
