@@ -1,29 +1,35 @@
-/** Files that the program opens by name: threads and pages. */
+/**
+ * Locates the files that balsa loads at run time by path rather than by `import`, such as worker
+ * thread scripts and the assets of its web pages. Also decodes files that the build inlined into
+ * the code, and provides the options for worker pools.
+ */
 import { isNodeJs } from './base/runtime/engine.js';
 
-// A bundler that changes the kind of module may leave no URL here. Then the files are gone, too.
+// A bundler that converts the module format may leave `import.meta.url` undefined. The built files
+// are missing in that case too, so any base URL will do.
 const here: string = import.meta.url ?? 'file:///';
 
 /**
- * A file by its path from the folder of all that is built. This file is src/built-file.js there,
- * and every bundle lies in src/, too.
+ * Resolves `path` against the root of the build output. This relies on being one level below that
+ * root: this module is built to src/built-file.js, and every bundle is also placed in src/.
  */
 export function builtFile(path: string): URL {
   return new URL(`../${path}`, here);
 }
 
-/** The text of a file that the build has put into the code (`build/embedded.js`). */
+/** Decodes a file that the build inlined into the code as gzipped base64 (`build/embedded.js`). */
 export function embeddedText(base64: string): string {
   const { gunzipSync } = process.getBuiltinModule('node:zlib');
   return gunzipSync(Buffer.from(base64, 'base64')).toString();
 }
 
 /**
- * Options for a Piscina pool whose threads run `worker`.
+ * Returns the options for a Piscina pool whose threads run `worker`.
  *
- * Piscina tries `require` first. Node.js 20 can abort the whole process if a thread is terminated
- * while it requires an ES module. With this flag, Piscina uses `import`. The threads do not inherit
- * the command-line options of the process. Deno refuses the flag.
+ * Piscina tries `require` first, and Node.js 20 can abort the whole process if a thread is
+ * terminated while it requires an ES module. The flag `--no-experimental-require-module` makes
+ * Piscina use `import` instead. The threads do not inherit the command-line options of the process.
+ * Deno rejects the flag, so it is passed only on Node.js.
  */
 export function poolOptions(worker: URL): { filename: string; execArgv: string[] } {
   return { filename: worker.href, execArgv: isNodeJs ? ['--no-experimental-require-module'] : [] };

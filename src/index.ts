@@ -1,8 +1,14 @@
 /**
- * balsa: a whole Raft cluster inside one Node.js process. This is the main public entry. The others
- * are `balsa/actor`, `balsa/cache`, `balsa/chaos`, `balsa/dashboard`, `balsa/queue`, `balsa/raft`,
- * `balsa/test`, and the adapters in src/features/adapters/. The entry `balsa/worker` is the script that the
- * threads of the nodes run. The option `worker` takes the URL of a copy of that script.
+ * balsa: a complete Raft cluster inside one Node.js process. This is the main public entry point.
+ *
+ * `openStore` opens a replicated key-value store. `createCluster` opens the same store with control
+ * over its nodes, membership and injected faults. `connect` opens a client of a running cluster
+ * from any thread.
+ *
+ * The other entry points are `balsa/actor`, `balsa/cache`, `balsa/chaos`, `balsa/dashboard`,
+ * `balsa/queue`, `balsa/raft`, `balsa/test`, and the adapters in src/features/adapters/. The entry
+ * point `balsa/worker` is the script that the node threads run. The option `worker` takes the URL
+ * of a copy of that script.
  */
 import './base/runtime/disposal.js';
 

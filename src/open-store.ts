@@ -1,4 +1,10 @@
-/** One way to open a store, whatever keeps it. So a program can move without changes. */
+/**
+ * Implements `openStore`, the single entry point for opening a key-value store. Its arguments
+ * select the backend: an embedded Raft cluster (in memory or in a data directory), a cluster that
+ * several local processes share, or an external etcd. All of them implement `BalsaStore`, so an
+ * application can switch between them without code changes. Inside a simulation (`balsa/test`),
+ * `openStore` returns the simulated store instead.
+ */
 import type { BalsaStore } from './api/balsa-store.js';
 import type { Value } from './api/store.js';
 import { isAddress } from './base/options/address.js';
@@ -13,53 +19,53 @@ import { openEtcdStore } from './etcd/store.js';
 
 export type { EtcdCredentials, EtcdOptions, SharedStatus, SharedStore };
 
-/** The options of `openStore` without a URL. */
+/** The options of `openStore` for an embedded cluster, as opposed to an etcd URL. */
 export interface OpenOptions extends ClusterOptions {
   /**
    * Whether all local processes that open this `dataDir` share one store. One of them, the host,
-   * runs the nodes, and another one takes over when it exits. Default false: a second one is
-   * refused.
+   * runs the nodes, and another one takes over when the host exits. Default false: a second process
+   * is rejected.
    */
   readonly shared?: boolean;
 }
 
 /**
- * Opens a store: a cluster in this process, or with a URL a real etcd, version 3.4 to 3.7.
+ * Opens a store: a cluster in this process or, given a URL, an etcd (3.4 to 3.7).
  *
- * Without a URL, the options are those of `createCluster`, and it rejects as that does. An etcd
- * needs the package `@grpc/grpc-js`. The call resolves when the etcd has answered a linearizable
- * read, so address, user and majority are right. Otherwise it rejects within `requestTimeoutMs`:
+ * Without a URL, the options and errors are those of `createCluster`. Connecting to etcd requires
+ * the package `@grpc/grpc-js`. The call resolves once etcd has served a linearizable read, which
+ * proves that the address and credentials are correct and that a majority is available. Otherwise
+ * it rejects within `requestTimeoutMs`:
  *
- * - `RAFT_INVALID_OPTION` for a wrong URL or option, `RAFT_GRPC_MISSING` without the package
- * - `RAFT_WRONG_SERVER` if something else answers: no etcd, an old one, or another certificate
+ * - `RAFT_INVALID_OPTION` for an invalid URL or option, `RAFT_GRPC_MISSING` without the package
+ * - `RAFT_WRONG_SERVER` if the server is not etcd, is too old, or has an unexpected certificate
  * - `RAFT_ACCESS_DENIED` for a wrong user or password
- * - `RAFT_TIMEOUT` if nobody answers, or no majority; the message says what each member did
+ * - `RAFT_TIMEOUT` if no member responds, or there is no majority; the message says what each
+ *   member did
  *
- * @example
- * // Embedded in tests, and an etcd where the variable has its URL.
- * await using store = await openStore(process.env.STORE_URL);
- * await store.set('answer', 42);
+ * @example // Embedded in tests, and etcd wherever the variable holds its URL. await using store =
+ * await openStore(process.env.STORE_URL); await store.set('answer', 42);
  */
 export function openStore<V = Value>(
   options?: OpenOptions & { readonly shared?: false },
 ): Promise<BalsaStore<V>>;
 /**
- * Opens the store in `dataDir` together with other processes (docs/guide/processes.md). It keeps
- * the process alive until it is closed. Rejects as `createCluster` does, and with:
+ * Opens the store in `dataDir` together with other processes (docs/guide/processes.md). The store
+ * keeps the process alive until it is closed. Rejects as `createCluster` does, and with:
  *
- * - `RAFT_INVALID_OPTION` without a `dataDir`, and for an option that differs from that of the host
- * - `RAFT_STORAGE_LOCKED` if a process has the directory without `shared`
- * - `RAFT_WRONG_MACHINE` if its custom machines could not continue those of the host
- * - `RAFT_WRONG_SERVER` if the host runs a release with another protocol
- * - `RAFT_TIMEOUT` if the host is frozen, and `RAFT_OVERLOADED` if it has 1,024 clients
+ * - `RAFT_INVALID_OPTION` without a `dataDir`, or if an option differs from the host's
+ * - `RAFT_STORAGE_LOCKED` if another process has opened the directory without `shared`
+ * - `RAFT_WRONG_MACHINE` if this process's custom state machines could not take over from the
+ *   host's
+ * - `RAFT_WRONG_SERVER` if the host runs a release with a different protocol
+ * - `RAFT_TIMEOUT` if the host is frozen, and `RAFT_OVERLOADED` if it already has 1,024 clients
  *
- * @example
- * await using store = await openStore({ dataDir: './data', shared: true });
+ * @example await using store = await openStore({ dataDir: './data', shared: true });
  */
 export function openStore<V = Value>(
   options: OpenOptions & { readonly shared: true },
 ): Promise<SharedStore<V>>;
-/** Opens a store that is shared or not, as the options say. */
+/** Opens an embedded store, which is shared between processes if `options.shared` is true. */
 export function openStore<V = Value>(options?: OpenOptions): Promise<BalsaStore<V>>;
 /** Opens the shared store in a directory: `openStore('./data', { shared: true })`. */
 export function openStore<V = Value>(
@@ -67,9 +73,9 @@ export function openStore<V = Value>(
   options: OpenOptions & { readonly shared: true },
 ): Promise<SharedStore<V>>;
 /**
- * Opens the store in a directory, or in the etcd at `etcd://HOST:PORT`, or at
- * `etcd://HOST:PORT,HOST:PORT` with several members. The port is 2379 by default. With `undefined`
- * it opens a cluster in memory. The options must be those of the kind of store.
+ * Opens the store in a directory, or connects to etcd at `etcd://HOST:PORT`. To list several etcd
+ * members, write `etcd://HOST:PORT,HOST:PORT`. The port is 2379 by default. If `target` is
+ * `undefined`, this opens a cluster in memory. The options must match the kind of store.
  */
 export function openStore<V = Value>(
   target: string | undefined,
@@ -89,6 +95,7 @@ export async function openStore(
   return isShared ? await openShared(own) : await createCluster(own);
 }
 
+/** Combines the arguments of the non-etcd overloads of `openStore` into one options object. */
 function clusterOptionsOf(
   target: string | OpenOptions | undefined,
   options: OpenOptions | undefined,

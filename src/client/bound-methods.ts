@@ -1,4 +1,7 @@
-/** Binds the methods of a client that is passed to a user's callback, which may destructure it. */
+/**
+ * Binds a store client's methods to the client, so that user code can destructure it, as in
+ * `({ get, set }) => …`. The testing tools do this before they pass a client to a user's callback.
+ */
 import { methodTable } from '../api/method-table.js';
 
 const names = [

@@ -1,47 +1,104 @@
-/** The internal bounds of a client. No option changes them, and the simulator makes them tiny. */
+/**
+ * The internal size and count limits of the store client. No option changes them. They are kept in
+ * one object so that the simulator can substitute tiny values and exercise the code that runs when
+ * a limit is reached.
+ *
+ * A _batch_ is a group of calls that the client sends to a node as one request.
+ */
 import { type EngineBounds, engineBounds } from '../api/engine-bounds.js';
 import { readerBounds } from '../state-machine/reader.js';
 
 export interface ClientBounds extends EngineBounds {
-  /** Of the stored values that one batch copies, or gets in its answer. The nodes allow no more. */
+  /**
+   * The total size of the stored values that one batch may copy or receive in its response. The
+   * nodes enforce the same limit.
+   */
   readonly storedBytesMax: number;
-  /** The nodes keep answers until a later batch confirms them. So many are not left to wait for one. */
+  /**
+   * The nodes keep responses until a later batch confirms that the client received them. Once this
+   * many bytes are unconfirmed, an idle client sends an empty batch to confirm them.
+   */
   readonly unconfirmedBytesMax: number;
-  /** The answers to the moves under way that the nodes cannot defer. They keep four times as much. */
+  /**
+   * The total size of the responses to in-flight `move` operations in batches that the nodes cannot
+   * defer. The nodes keep four times as much.
+   */
   readonly movedBytesMax: number;
-  /** Batches of one outbox. More would only wait in the nodes, and delay their heartbeats. */
+  /**
+   * The number of batches in flight per outbox (the reads or the writes of one route). Any more
+   * would only queue up in the nodes and delay their heartbeats.
+   */
   readonly underWayMax: number;
-  /** Earlier attempts of a batch whose answers still count. */
+  /** The number of earlier attempts of a batch whose responses are still accepted. */
   readonly earlierAttemptsMax: number;
-  /** Registrations under way. A longer burst would evict its own sessions before they are used. */
+  /**
+   * The number of session registrations in flight. A larger burst would evict its own sessions from
+   * the nodes before they are used.
+   */
   readonly registrationsMax: number;
-  /** Named sessions that are kept. One that comes again after so many others registers again. */
+  /**
+   * The number of named sessions that the client caches. A session that is used again after this
+   * many others has to register again.
+   */
   readonly namedRoutesMax: number;
-  /** Of the memory that batches are encoded in; a longer one gets memory of its own. From 4 KiB. */
+  /**
+   * The size of the pooled buffers that batches are encoded in; at least 4 KiB. A longer batch gets
+   * a dedicated buffer.
+   */
   readonly pooledBytes: number;
-  /** Free buffers of that length that outlast a collection: 4 MiB. */
+  /**
+   * The number of free buffers of `pooledBytes` that survive garbage collection: 4 MiB in total.
+   */
   readonly freeBuffersMax: number;
-  /** Batches are moved to smaller memory only while more buffers than this are in use. */
+  /** Batches are copied into smaller buffers only while more than this many buffers are in use. */
   readonly unmovedBuffersMax: number;
-  /** Keys that one part of a long `getMany` asks for. */
+  /** The number of keys in each request of a `getMany` that is split into parts. */
   readonly partKeysMax: number;
-  /** A longer list must fit into a request, because it may have to be asked for. */
+  /**
+   * A `getMany` with more keys than this is read from shared memory only if its keys fit into one
+   * request, because the read may have to fall back to a request.
+   */
   readonly shortListMax: number;
-  /** So often a list is begun again in shared memory if the history has moved past its revision. */
+  /**
+   * How many times a `getMany` starts reading shared memory, when the revision that it is reading
+   * keeps dropping out of the history.
+   */
   readonly listTriesMax: number;
-  /** See `readerBounds`. A read of an older version asks a node. */
+  /**
+   * How many versions of a key a shared-memory read walks back through (`readerBounds`). A read of
+   * an older version is sent to a node.
+   */
   readonly versionsMax: number;
-  /** Beyond so many waiting reads, only the results wait. That takes a third of the memory. */
+  /**
+   * The number of shared-memory reads that may be postponed to a later event-loop iteration.
+   * Further reads run immediately and only their results are postponed, which takes a third of the
+   * memory.
+   */
   readonly waitingReadsMax: number;
-  /** Tickets in one question. It fits into the smallest entry. */
+  /**
+   * The number of local lease ids in one lock status query, chosen so that the query fits into the
+   * smallest allowed log entry.
+   */
   readonly askedTicketsMax: number;
-  /** Revisions that a frame names. A lower bound stands for all later ones. */
+  /**
+   * The number of exact revisions that a history hold frame lists. A lower bound covers all later
+   * ones.
+   */
   readonly heldRevisionsMax: number;
-  /** A node takes a few ms for a request of this length. Two may be unconfirmed. */
+  /**
+   * The size of one request that opens or closes watches. A node needs a few ms to process a
+   * request of this size. Two such requests may be unconfirmed at a time.
+   */
   readonly watchRequestBytesMax: number;
-  /** The changes that may arrive in one turn, before even the quickest program can read them. */
+  /**
+   * The size of the watch changes that may arrive in one event-loop iteration, before even the
+   * fastest application can read them. This much is allowed on top of the lag limit for watches.
+   */
   readonly arrivalBytesMax: number;
-  /** While so many bytes wait for the gateway, no further frame is sent. */
+  /**
+   * For a client of a shared store in another process: no further frame is sent while this many
+   * bytes are waiting to be written to the host's socket.
+   */
   readonly unsentBytesMax: number;
 }
 

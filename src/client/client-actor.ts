@@ -1,10 +1,18 @@
-/** How a client reaches the nodes: by the rings of its thread, or by the socket of a host. */
+/**
+ * The transport interface through which the store client exchanges frames (binary messages) with
+ * the nodes. A client in the same process as the nodes is an actor and uses ring buffers in shared
+ * memory. A client of a shared store implements the same interface over the socket to the host, the
+ * process that runs the nodes.
+ */
 import type { Lane, Refusal } from '../actor/mailbox/link.js';
 import type { Mailbox } from '../actor/mailbox/mailbox.js';
 import type { Silences } from '../actor/silences.js';
 import type { ActorId, Space } from '../actor/space.js';
 
-/** What a client needs from the actor that it lives in. */
+/**
+ * The parts of an actor that a client uses: its id, its inbound mailbox, its links to the nodes,
+ * and `space`, the state that all actors share, such as which of them are alive.
+ */
 export interface ClientActor {
   readonly id: ActorId;
   readonly space: Pick<Space, 'incarnation' | 'setWaiting'> & {
@@ -15,13 +23,19 @@ export interface ClientActor {
   link(peer: ActorId): ClientLink | undefined;
 }
 
-/** How a client writes to a node. `LinkWriter` of the actor runtime is one. */
+/**
+ * The outbound connection from a client to one node. The actor runtime's `LinkWriter` implements
+ * it.
+ */
 export interface ClientLink {
-  /** For the last frame: which incarnation of the node will see it. */
+  /** The incarnation (run) of the node that will receive the most recently sent frame. */
   readonly destinationIncarnation: number;
-  /** For the last frame: whether it takes a way on which a network may lose or copy it. */
+  /**
+   * Whether the most recently sent frame was routed through the fault-injecting network, which may
+   * drop or duplicate it.
+   */
   readonly isDetoured: boolean;
-  /** After a refused `send`: why. */
+  /** Why the most recent `send` returned false. */
   readonly refusal: Refusal;
   send(lane: Lane, kind: number, body: Uint8Array, correlationId: number): boolean;
 }

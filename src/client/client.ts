@@ -1,91 +1,99 @@
-/** The public types of a client. `embedded-client.ts` has the class. */
+/**
+ * The public types of the client through which a thread uses an embedded cluster: the key-value
+ * store API, plus access to custom state machines and diagnostic counters. `embedded-client.ts`
+ * implements them.
+ */
 import type { BalsaStore } from '../api/balsa-store.js';
 import type { ReadOptions, SubmitResult, Value, WriteOptions } from '../api/store.js';
 import type { MachineSource, TypedMachineClient } from './typed-machine.js';
 
 /**
- * The store of a cluster in this process, for one thread. `connect` opens a client, and
- * `cluster.client` is the one on the thread of the cluster.
+ * One thread's connection to the store of a cluster in this process. `connect` opens a client, and
+ * `cluster.client` is the client on the thread that created the cluster.
  */
 export interface Client<V = Value> extends BalsaStore<V> {
   /**
-   * Its name as a target of faults: the `id` that `connect` got, or `c` and a number. Handles share
-   * it.
+   * The name by which faults target this client. This is the `id` passed to `connect`, or else `c`
+   * followed by a number. All handles to a client share its id.
    */
   readonly id: string;
-  /** Whether every call is refused. */
+  /** Whether the client is closed, so that every call is rejected. */
   readonly isClosed: boolean;
-  /** What the client has done since it was opened, and what is pending. */
+  /** Counts of the client's pending work, and of its activity since it was opened. */
   readonly counters: ClientCounters;
-  /** The node that gets the next request without a `node`, if it is known. */
+  /** The presumed leader, if one is known. Requests without a `node` option are sent there. */
   readonly leaderId: string | undefined;
   /**
-   * Resolves to a log index. Every write that was acknowledged so far is at or before it, so a node
-   * that has applied the log up to there has them all (ReadIndex, dissertation §6.4). Rejects as
-   * `get` does.
+   * Resolves to a log index that covers every write acknowledged so far. A node that has applied
+   * the log up to this index reflects all of those writes (ReadIndex, dissertation §6.4). Rejects
+   * as `get` does.
    */
   readIndex(options?: ReadOptions): Promise<number>;
   /**
-   * A custom state machine, by its name in `createCluster({ machines })`. Throws
-   * `RAFT_WRONG_MACHINE` if the cluster has none of that name. The `stateMachine` has the name `''`.
+   * Returns the client of a custom state machine in `createCluster({ machines })`. Throws
+   * `RAFT_WRONG_MACHINE` if the cluster has no state machine of that name. The one given as the
+   * option `stateMachine` has the name `''`.
    *
    * With a type argument, as in `machine<typeof import('./ledger.js')>('ledger')`, commands,
-   * questions and results have the types of that machine.
+   * queries and results have the types of that state machine.
    */
   machine<Source extends MachineSource = never>(
     name: string,
   ): [Source] extends [undefined] ? MachineClient : TypedMachineClient<Source>;
-  // With a second signature, TypeScript accepts an implementation that has no type parameter.
-  // It then puts `any` for `Source`, which extends `undefined`, as `never` does.
+  // This second signature lets TypeScript accept an implementation without a type parameter. When
+  // it checks overloads, it substitutes `any` for `Source`, which extends `undefined` just as
+  // `never` does.
   machine<_Source extends MachineSource = never>(name: string): MachineClient;
-  /** Sends a command to the machine of the option `stateMachine`. */
+  /** Sends a command to the state machine given as the option `stateMachine`. */
   submit(command: Value, options?: WriteOptions): Promise<SubmitResult>;
-  /** Queries the machine of the option `stateMachine`. */
+  /** Queries the state machine given as the option `stateMachine`. */
   query(question: Value, options?: ReadOptions): Promise<Value>;
   /** @deprecated Use `close`. */
   stop(): void;
-  /** What `console.log(client)` prints. */
+  /** Returns the one-line summary that `console.log(client)` prints. */
   toString(): string;
   /** Closes the client, for `await using`. */
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** A custom state machine beside the store (`createCluster({ machines })`). */
+/** A client of one custom state machine (`createCluster({ machines })`). */
 export interface MachineClient {
   /**
-   * Sends a command to the machine, and resolves to its result.
+   * Sends a command to the state machine and resolves to its result.
    *
-   * Linearizable and exactly once, as `set` is. Rejects as `set` does, except for errors about
-   * keys, and with `RAFT_MACHINE_FAILED`: the machine threw, and the command was not applied
-   * (`rejected`); or it was applied, but its result is too long or cannot be encoded (`unknown`).
-   * `cause` is what the machine threw, with its stack.
+   * Like `set`, the call is linearizable and is applied exactly once. Rejects as `set` does, except
+   * for errors about keys. It also rejects with `RAFT_MACHINE_FAILED` in two cases: the state
+   * machine threw, so the command was not applied (outcome `rejected`); or the command was applied,
+   * but its result is too large or cannot be encoded (outcome `unknown`). `cause` is what the state
+   * machine threw, with its stack.
    *
-   * Each machine has its own keys of `once`. A repeat gets the first result or error, and only its
-   * `fingerprint` is compared. The option `lock` is refused.
+   * Each state machine has its own namespace of idempotency keys (`once`). A duplicate call gets
+   * the first call's result or error, and only its `fingerprint` is compared. The option `lock` is
+   * not allowed.
    */
   submit(command: Value, options?: WriteOptions): Promise<SubmitResult>;
   /**
-   * Queries the machine; linearizable by default, as `get` is. Rejects as `get` does, and with
-   * `RAFT_MACHINE_FAILED` if the machine threw or if its answer cannot be encoded. A machine has
-   * no history, so the option `revision` has no effect.
+   * Queries the state machine. Like `get`, the query is linearizable by default. Rejects as `get`
+   * does, and with `RAFT_MACHINE_FAILED` if the state machine threw or its result cannot be
+   * encoded. A custom state machine keeps no history, so the option `revision` has no effect.
    */
   query(question: Value, options?: ReadOptions): Promise<Value>;
 }
 
 /** The counters of a client since it was opened. */
 export interface ClientCounters {
-  /** Calls that are not settled. */
+  /** Calls that have not settled yet. */
   readonly pendingCalls: number;
-  /** Watches, scans and transactions that have not ended. */
+  /** Watches, scans and transactions that are still open. */
   readonly readers: number;
-  /** Batches sent, each attempt counted. */
+  /** Batches sent, including retries. */
   readonly attempts: number;
-  /** Attempts that still need an answer. */
+  /** Attempts that are still waiting for a response. */
   readonly awaited: number;
-  /** How often a batch found its ring buffer full. */
+  /** How often a batch could not be sent because the ring buffer to its node was full. */
   readonly blocked: number;
-  /** Attempts that a node refused. */
+  /** Attempts that a node rejected. */
   readonly refusals: number;
-  /** Attempts that timed out without an answer. */
+  /** Attempts that timed out without a response. */
   readonly silences: number;
 }

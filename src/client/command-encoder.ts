@@ -1,4 +1,9 @@
-/** Turns the keys, values and options of a call into the parts of its commands. */
+/**
+ * Prepares the keys, values and TTLs of the store client's calls for `BatchWriter`, which
+ * serializes them into commands. Keys are validated, and values are encoded with the store's codec.
+ * Plain string keys and values in the default codec pass through unchanged, because the writer can
+ * encode them directly into the batch.
+ */
 
 import { type Codec, codecs } from '../api/codec.js';
 import { type KeyOptions, keyBytes } from '../api/key-range.js';
@@ -7,9 +12,13 @@ import type { WriteLimits } from '../api/write-limits.js';
 import { isWellFormed } from '../protocol/text.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
 
-/** A key as it can be encoded. Throws `RAFT_INVALID_OPTION` or `RAFT_KEY_TOO_LONG`. */
+/**
+ * Returns a key in a form that `BatchWriter` accepts: a well-formed string as it is, anything else
+ * as validated bytes. Throws `RAFT_INVALID_OPTION` or `RAFT_KEY_TOO_LONG`.
+ */
 export function encodableKey(key: Key, options: KeyOptions): Key {
-  // No limit allows a longer key, and `keyBytes` refuses it without reading it.
+  // No key size limit exceeds 0xffff, so a longer key goes to `keyBytes`, which rejects it without
+  // scanning it.
   const isPlain = typeof key === 'string' && key.length <= 0xffff && isWellFormed(key);
   return isPlain ? key : keyBytes(key, options);
 }
@@ -20,7 +29,7 @@ export class CommandEncoder {
   readonly #valueBytesMax: number;
   readonly #ttlSlackMs: () => number;
 
-  /** See `ClientCore.ttlSlackMs`. */
+  /** `ttlSlackMs` returns the time to add to each TTL; see `ClientCore.ttlSlackMs`. */
   constructor(
     options: KeyOptions & Pick<WriteLimits, 'codec' | 'valueBytesMax'>,
     ttlSlackMs: () => number,
@@ -35,14 +44,20 @@ export class CommandEncoder {
     return encodableKey(key, this.#keys);
   }
 
-  /** The usual codec writes a value straight into the batch. */
+  /**
+   * Encodes a value with the store's codec. With the default codec the value is returned unchanged,
+   * and is later encoded directly into the batch.
+   */
   value(value: Value | undefined): Value | undefined {
     const codec = this.#codec;
     if (codec === codecs.balsa || value === undefined) return value;
     return new EncodedValue(codec.encode(value, this.#valueBytesMax));
   }
 
-  /** A number to add. Other programs write numbers as text. */
+  /**
+   * Encodes the amount of an `increment`. With any codec but the default it is sent as decimal
+   * text, which is how other applications store numbers.
+   */
   number(by: number): Value {
     return this.#codec === codecs.balsa ? by : new EncodedValue(Buffer.from(`${by}`));
   }

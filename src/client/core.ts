@@ -1,4 +1,11 @@
-/** What all handles of one client share: its requests, and its view of the nodes' memory. */
+/**
+ * Builds `ClientCore`, the internal components of one store client: the batchers that group calls,
+ * the tracker of pending requests, the routes to the nodes, the watches, and the reader of the
+ * nodes' shared memory.
+ *
+ * Several `EmbeddedClient` objects (_handles_) can share one core. `connect()` returns a new handle
+ * for each caller in a thread, so that each can be closed independently.
+ */
 
 import { codecs } from '../api/codec.js';
 import { ReadBudget } from '../api/read-budget.js';
@@ -14,7 +21,7 @@ import type { ClientSetup } from './setup.js';
 import { ClientWatches } from './watches/watches.js';
 import { SameKeyWrites } from './writes/same-key-writes.js';
 
-/** The most checks, and the most writes, of one atomic write. */
+/** The maximum number of checks, and separately of writes, in one atomic write. */
 const operationsMax = 1_024;
 
 export interface ClientCore {
@@ -29,20 +36,28 @@ export interface ClientCore {
   readonly lapses: Lapses;
   /** The names of the custom state machines. */
   readonly machines: readonly string[];
-  /** Names the thread of this client for leases that depend on it. */
+  /**
+   * The name under which the nodes record this client's leases and locks, so that they can be
+   * revoked when its thread exits.
+   */
   readonly owner: string;
   /**
-   * The ms that the client adds to each TTL. A host of an earlier release counts whole ticks, and a write may come
-   * just before its time goes on.
+   * Returns the ms that the client adds to each TTL so that no key expires early. Nodes of release
+   * 0.3.0 or earlier count time in whole ticks, and a write may arrive just before their clock
+   * advances, so they get one extra tick. For later releases this is 0.
    */
   readonly ttlSlackMs: () => number;
-  /** False while most nodes are down, or have failed and are about to stop. */
+  /** False while a majority of the nodes is down, or has failed and is about to stop. */
   readonly hasMajority: () => boolean;
-  /** Whether the nodes run release 0.3.0 or an earlier one. Once it is false, it stays so. */
+  /**
+   * Whether the nodes run release 0.3.0 or earlier, which is possible in a store shared between
+   * processes. Once false, it stays false.
+   */
   readonly hasOldHost: () => boolean;
   isStopped: boolean;
 }
 
+/** Creates the components of a new client and connects them to each other. */
 export function coreOf(setup: ClientSetup): ClientCore {
   const { whenTickEnds = nextTick, stores, machines = [], actor, failures, peer } = setup;
   const requests = new Requests(setup);
@@ -64,7 +79,7 @@ export function coreOf(setup: ClientSetup): ClientCore {
   const reads = batcher(readOptions);
   const watches = new ClientWatches({ setup, requests, reader, readOptions, writes, reads });
   requests.background = watches;
-  // A caller with its own ticks wants a run that can be repeated.
+  // A caller that supplies its own tick scheduler, such as the simulator, needs a reproducible run.
   const readBudget = setup.whenTickEnds
     ? ReadBudget.simulated(requests.clock)
     : ReadBudget.ofThread;

@@ -1,13 +1,26 @@
 /**
- * The store in this process: it turns a call into bytes, and an answer into its result.
+ * The store client for balsa's own ("embedded") cluster, and the entry file of `src/client/`. It
+ * implements the public `Client` interface by encoding calls as commands, sending them to the
+ * nodes, and decoding the responses. A client belongs to one thread, which can be any thread;
+ * `connect` (open-clusters.ts) opens it.
  *
  *     set() ── encode ──> batch of this tick ── ring ──> leader ── log, quorum, apply ─┐
- *     await <── one result for each call <── one answer for the batch <── ring ────────┘
+ *     await <── one result per call <── one response per batch <── ring ───────────────┘
  *
- *     get() ── a look into the leader's memory, or a message if that is not possible
+ *     get() ── read the leader's shared memory, or send a request if that is not possible
  *
- * A `set` passes `Batcher`, `Requests` and `Sender`, and comes back through `batches/answers.ts`.
- * A client lives in one thread, which can be any thread; `connect` (open-clusters.ts) opens it.
+ * Calls made in the same tick (before the next `process.nextTick` callback) travel together as one
+ * _batch_, through a ring buffer in shared memory. `Batcher` fills the batch, `Requests` tracks it
+ * until it is settled, `Sender` sends and resends it, and `batches/answers.ts` turns the response
+ * into results. `ClientCore` holds these components.
+ *
+ * The other directories contain:
+ *
+ * - `routing/`: choosing the node for a request
+ * - `reads/`: reads from shared memory, and reads by request
+ * - `writes/`: encoding of conditional and multi-key writes
+ * - `watches/`: change subscriptions, and the history that the nodes keep for readers
+ * - `leases/`: leases and locks
  */
 
 import { inspect } from 'node:util';
@@ -62,7 +75,7 @@ const compactable = whole({ min: 1 });
 
 export class EmbeddedClient extends StoreMethods implements Client {
   readonly id: string;
-  /** No other client of any cluster has this name. */
+  /** The name under which the nodes record this client's leases. Unique across all clusters. */
   readonly owner: string;
   readonly #core: ClientCore;
   readonly #encoder: CommandEncoder;
@@ -77,7 +90,11 @@ export class EmbeddedClient extends StoreMethods implements Client {
   readonly #machines = new Map<string, MachineClient>();
   #closing: Promise<void> | undefined;
 
-  /** If `origin` is a client, this is a handle to it. Closing the handle leaves the other open. */
+  /**
+   * Creates a new client from a `ClientSetup`, or a _handle_ to an existing client. A handle shares
+   * the client's connection, but closing it releases only its own leases, locks and watches and
+   * leaves the client open.
+   */
   constructor(origin: ClientSetup | EmbeddedClient) {
     const isHandle = origin instanceof EmbeddedClient;
     const core = isHandle ? origin.#core : coreOf(origin);
@@ -124,7 +141,10 @@ export class EmbeddedClient extends StoreMethods implements Client {
     return this.#core.requests.routing.leaderId;
   }
 
-  /** @internal How full the store is, for a client that has no `status`. */
+  /**
+   * @internal Returns how full the store is, for callers that have a client but no cluster
+   * `status`.
+   */
   storeSize(): StoreSize | undefined {
     return this.isClosed ? undefined : this.#size?.read();
   }
@@ -195,7 +215,8 @@ export class EmbeddedClient extends StoreMethods implements Client {
       const list = checkOption(listOfKeys, 'keys', keys);
       if (list.length === 0) return this.#core.memory.noValues();
       const mayLook = !this.isClosed && !this.#messages.isNeededFor(call);
-      // Bytes are copied, because the read may wait.
+      // Binary keys are copied, because the read may be postponed and the caller could modify them
+      // meanwhile.
       const own = list.map((key) => (typeof key === 'string' ? key : this.#encoder.key(key)));
       const ask = (): Promise<unknown[]> =>
         this.#messages.getMany(
@@ -233,7 +254,10 @@ export class EmbeddedClient extends StoreMethods implements Client {
     return this.#mayLook(call) ? this.#core.memory.observe(key, past) : undefined;
   }
 
-  /** Whether a read may look into shared memory. If not, the way of messages knows what to say. */
+  /**
+   * Whether a read may use shared memory. If not, the read takes the request path, which also
+   * produces the right error for an aborted signal or a closed client.
+   */
   #mayLook({ node, signal }: CheckedCall): boolean {
     return node === undefined && !signal?.aborted && !this.isClosed;
   }
@@ -244,7 +268,10 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   // ── writes ──
 
-  /** The one short cut: a `set` without options is encoded straight into its batch. */
+  /**
+   * Sets a key. This is the only write with a fast path: without options, and with no tracked
+   * writes to order it against, it is encoded directly into its batch.
+   */
   override set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
     const { writes, sameKeys } = this.#core;
     const isFree = this.common.order.isEmpty && sameKeys.isEmpty;
@@ -258,7 +285,11 @@ export class EmbeddedClient extends StoreMethods implements Client {
     }
   }
 
-  /** Only plans come here, while the host has an earlier release. */
+  /**
+   * Sends the operations of a _plan_, which emulates a complex write with reads and simpler
+   * conditional operations (`api/writes/plans.ts`). This client needs plans only while the nodes
+   * run an earlier release.
+   */
   protected override async commit(
     operations: readonly StoreOperation[],
     call: CommitCall,
@@ -307,7 +338,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     return readTimeLeft(this.#core, this.#optionsOf(call, true), leaseId);
   }
 
-  /** @internal The ms until a lease or a deadline ends. */
+  /** @internal Resolves to the ms until a lease, or the TTL of a key, expires. */
   timeLeftOf(leaseId: api.LeaseId): Promise<number> {
     return readTimeLeft(this.#core, this.#usual(this.#core.reads), leaseId);
   }
@@ -358,7 +389,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     const client = machineClient(name, this.#core, {
       check: (options) => checkOption(write, '', options),
       writeOptions: (call) => {
-        // A command may look at `context.nowMs`.
+        // The command may read `context.nowMs`, so report any wall-clock jump first.
         if (!this.isClosed) this.#wallClock?.checkBeforeCommand();
         return call ? this.#optionsOf(call, false) : this.#usual(writes);
       },
@@ -371,34 +402,40 @@ export class EmbeddedClient extends StoreMethods implements Client {
     return client;
   }
 
-  // ── for the host of the client ──
+  // ── for the code that runs the client ──
 
-  /** Reads the frames that have arrived. Called by the loop of the thread. */
+  /**
+   * Processes the frames that have arrived, and returns whether there were any. The thread's actor
+   * loop calls this.
+   */
   turn(): boolean {
     return this.#core.requests.turn();
   }
 
-  /** A fault may have made it silent, or revoked its leases. */
+  /** Checks whether an injected fault has cut this client off or revoked its leases. */
   noticeFaults(): void {
     this.#core.lapses.look();
   }
 
-  /** Tells the store of jumps of the calendar until it is closed. */
+  /** Starts reporting wall-clock jumps to the store, until the client is closed. */
   watchWallClock(): void {
     this.#wallClock?.watch();
   }
 
-  /** A node has died: its requests are sent elsewhere at once. */
+  /** Handles the death of a node by immediately resending its requests to another node. */
   peerDown(): void {
     this.#core.requests.lookForDeaths();
   }
 
-  /** Ends its leases and locks, because the nodes have given them a deadline. */
+  /**
+   * Releases this handle's leases and locks. Called when a shared store took this process for dead
+   * and has already scheduled them to expire.
+   */
   endHoldings(): Promise<void> {
     return this.#holdings.close(lostPlace);
   }
 
-  /** Rejects all pending calls, and every later call, but keeps the actor. */
+  /** Rejects all pending and future calls. Unlike `close`, this does not release the actor. */
   stop(): void {
     const { writes, reads, requests, isStopped } = this.#core;
     if (isStopped) return;
@@ -409,7 +446,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     this.#core.memory.close();
   }
 
-  /** Sends a command of `Cluster.importSnapshot`. */
+  /** Sends one of the commands that make up `Cluster.importSnapshot`. */
   async importStep(
     { code, id, part, args }: ImportStep,
     call: CheckedCall,
@@ -419,7 +456,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     return await writes.add(this.#optionsOf(call, false), code, `${owner} ${id}`, value, args);
   }
 
-  // ── the end ──
+  // ── closing ──
 
   override ref(): this {
     this.#keepAlive?.ref();
@@ -432,7 +469,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   }
 
   close(): Promise<void> {
-    // Somebody may wait for the end.
+    // Keep the process alive, because the caller may be awaiting the close.
     this.#keepAlive?.ref();
     this.#closing ??= this.#leave();
     return this.#closing;
@@ -444,13 +481,13 @@ export class EmbeddedClient extends StoreMethods implements Client {
     return `Client: ${this.leaderId ?? 'nobody'} leads, ${pendingCalls} calls are pending`;
   }
 
-  /** The options of the batch for a call that has none. */
+  /** Returns the batch options for a call made without options. Throws if the client is closed. */
   #usual({ options }: Batcher): BatchOptions {
     if (this.isClosed) throw stopped('rejected');
     return options;
   }
 
-  /** The options of the batch for a checked call. */
+  /** Returns the batch options for a call's validated options. Throws if the client is closed. */
   #optionsOf(
     call: BatchCall,
     isRead: boolean,
@@ -458,7 +495,8 @@ export class EmbeddedClient extends StoreMethods implements Client {
   ): BatchOptions {
     if (this.isClosed) throw stopped('rejected');
     const { timeoutMs, signal, sinceMs } = call;
-    // The route of a named session carries only writes. An empty write is a read.
+    // The route of a named session carries only writes. An empty write is sent as a read, so its
+    // `once` is ignored.
     const once = isRead ? undefined : call.once;
     const route = this.#core.routes.to(call.node, once?.session);
     return {

@@ -1,6 +1,10 @@
 /**
- * The errors of failed calls: what was tried, what the nodes said, and what is known about the
- * outcome.
+ * Builds the `RaftError`s with which the store client rejects failed calls. Each error describes
+ * what was attempted, what the nodes last reported, and the _outcome_: `rejected` if the write
+ * certainly was not applied, or `unknown` if it may have been.
+ *
+ * Most functions take a `Batch`, a group of calls that was sent as one request, because all calls
+ * in a batch fail together.
  */
 
 import { type ErrorCode, isRaftError, RaftError, unpackError } from '../base/errors.js';
@@ -12,7 +16,9 @@ import type { Routing } from './routing/routing.js';
 
 type NoSpace = 'disk-full' | 'memory-full';
 
-/** A code and a sentence for each reason why a batch gets no answer. */
+/**
+ * The error code and message text for each reason why a batch can fail. The text follows a node id.
+ */
 const reasons: Readonly<Record<LastWord['reason'] | NoSpace, readonly [ErrorCode, string]>> = {
   'not-leader': ['RAFT_NOT_LEADER', 'is not the leader'],
   'no-leader': ['RAFT_NO_LEADER', 'knows no leader: there is no quorum, or an election goes on'],
@@ -49,10 +55,13 @@ const reasons: Readonly<Record<LastWord['reason'] | NoSpace, readonly [ErrorCode
   full: ['RAFT_OVERLOADED', 'does not read its mailbox, which is full'],
 };
 
-/** The deadline has come. */
+/**
+ * Returns the error for a batch whose deadline has passed. `known` is the most recent failure of
+ * any batch in the same outbox.
+ */
 export function timedOut(batch: Batch, known: LastWord | undefined): RaftError {
   const { timeoutMs } = batch.options;
-  // The last answer to another batch explains why this one was not even sent.
+  // If this batch was never sent, the last failure of another batch explains why.
   const last = lastWordOf(batch) ?? known;
   const cause = last && causeOf(last);
   const code = last?.reason === 'log-full' ? 'RAFT_LOG_FULL' : 'RAFT_TIMEOUT';
@@ -64,10 +73,16 @@ export function timedOut(batch: Batch, known: LastWord | undefined): RaftError {
   });
 }
 
-/** Begins the failure of each node, for a client that can neither join a host nor become one. */
+/**
+ * The message prefix of the failure that is recorded for every node when a process can neither
+ * connect to the host of its shared store nor become the host.
+ */
 export const lostHost = 'this process cannot reach its shared store: ';
 
-/** A process that cannot host for one of these reasons may soon be able to, or another one is. */
+/**
+ * Errors that stop a process from hosting only temporarily: it may soon succeed, or another process
+ * may become the host.
+ */
 const passingCodes: readonly string[] = [
   'RAFT_STORAGE_FAILED',
   'RAFT_STORAGE_LOCKED',
@@ -75,12 +90,18 @@ const passingCodes: readonly string[] = [
   'RAFT_OVERLOADED',
 ];
 
-/** For a shared store. Its host restarts the nodes, or steps down. */
+/**
+ * Whether the failed nodes of a shared store may recover without intervention. Normally they do,
+ * because the host either restarts them or steps down.
+ */
 export function mayHeal([first]: readonly NodeFailure[]): boolean {
   return !first?.message.startsWith(lostHost) || passingCodes.includes(first.code);
 }
 
-/** Any live node answers a stale read. */
+/**
+ * Whether a batch is bound to fail now that the nodes in `lost` have cost the cluster its majority.
+ * Only a stale read can still succeed, because any live node can serve it.
+ */
 export function needsMajority(
   { options }: Batch,
   lost: readonly NodeFailure[],
@@ -89,7 +110,10 @@ export function needsMajority(
   return !options.isRead || options.consistency !== 'stale' || lost.length === ids.length;
 }
 
-/** Too many nodes have failed for good: no answer can come until somebody starts them again. */
+/**
+ * Returns the error for a batch that cannot succeed because too many nodes have failed permanently.
+ * No response can arrive until they are restarted.
+ */
 export function majorityLost(
   batch: Batch,
   failures: readonly NodeFailure[],
@@ -116,7 +140,10 @@ export function majorityLost(
   });
 }
 
-/** The only node that may have the batch is down, died with it, or was removed. */
+/**
+ * Returns the error for a batch that is pinned to one node, when that node is down, died before
+ * responding, or was removed.
+ */
 export function nodeDown(batch: Batch, nodeId: string, nodes: Pick<Routing, 'has'>): RaftError {
   const fate = batch.delivery.attempts === 0 ? 'is down' : 'died before it answered';
   const what = nodes.has(nodeId) ? fate : 'was removed from the cluster';
@@ -125,6 +152,7 @@ export function nodeDown(batch: Batch, nodeId: string, nodes: Pick<Routing, 'has
   });
 }
 
+/** Returns the error for a write whose result the nodes no longer remember. */
 export function sessionExpired(batch: Batch): RaftError {
   return new RaftError(
     'RAFT_SESSION_EXPIRED',
@@ -133,7 +161,7 @@ export function sessionExpired(batch: Batch): RaftError {
   );
 }
 
-/** A node refuses for a reason that no repeat can change. */
+/** Returns the error for a rejection that retrying cannot fix. */
 export function refusedForGood(
   { delivery: { nodeId }, failedOutcome }: Batch,
   reason: 'malformed' | 'wrong-machine' | 'answer-too-large',
@@ -146,7 +174,10 @@ export function refusedForGood(
   });
 }
 
-/** A node has no room for new data. An earlier attempt may have been done. */
+/**
+ * Returns the error for a node that has no disk space or memory for new data. An earlier attempt of
+ * the batch may still have been applied.
+ */
 export function noSpace(
   { delivery: { nodeId }, failedOutcome }: Batch,
   reason: NoSpace,
@@ -159,8 +190,9 @@ export function noSpace(
 }
 
 /**
- * The state machine has refused a command that adds data. `usage` is the value of its answer, and
- * `note` what the node has added to that.
+ * Returns the error for a command that the state machine rejected because the store is full.
+ * `usage` is the payload of the response, which may describe the space taken by idempotency
+ * (`once`) records. `note` is the node's description of what fills the store.
  */
 export function storeFull(usage: Buffer, note = ''): RaftError {
   const advice =
@@ -186,7 +218,10 @@ function adviceOnRecords(usage: Buffer): string {
   );
 }
 
-/** A custom machine threw, and so has changed nothing; see `machine.ts`. */
+/**
+ * Returns the error for a command or query that made a custom state machine throw. Nothing was
+ * changed; see `machine.ts`.
+ */
 export function machineThrew(message: string, cause?: Error): RaftError {
   return new RaftError('RAFT_MACHINE_FAILED', `the state machine threw: ${message}`, {
     ...(cause && { cause }),
@@ -194,7 +229,10 @@ export function machineThrew(message: string, cause?: Error): RaftError {
   });
 }
 
-/** A custom machine has done a command, but the caller cannot get the result. */
+/**
+ * Returns the error for a command that a custom state machine applied, but whose result cannot be
+ * delivered to the caller.
+ */
 export function resultLost(message: string, revision: number): RaftError {
   const text =
     message === storedPromiseResult
@@ -206,6 +244,10 @@ export function resultLost(message: string, revision: number): RaftError {
   });
 }
 
+/**
+ * Returns the error for a named session that cannot be opened because the store has no space for
+ * another name.
+ */
 export function namesFull(): RaftError {
   return new RaftError(
     'RAFT_OVERLOADED',
@@ -225,7 +267,7 @@ function attemptsOf(batch: Batch): string {
   return `it was sent ${times} and ${outcome}`;
 }
 
-/** The current attempt, if there is one, has no answer yet. */
+/** Returns the batch's most recent failure. An attempt still in flight counts as unanswered. */
 function lastWordOf(batch: Batch): LastWord | undefined {
   if (!batch.delivery.isSent) return batch.delivery.lastWord;
   return { nodeId: batch.delivery.nodeId, reason: 'silent' };

@@ -1,4 +1,8 @@
-/** Custom state machines, as a program talks to them. */
+/**
+ * Implements `MachineClient`, the object returned by `client.machine(name)`. Applications use it to
+ * submit commands to, and query, a custom state machine that they replicate alongside the key-value
+ * store. These calls travel in the same batches as ordinary writes and reads.
+ */
 
 import { isOnceKey, type OnceKey, type WriteCall } from '../api/call-options.js';
 import { codecs } from '../api/codec.js';
@@ -18,7 +22,10 @@ import type { MachineClient } from './client.js';
 import type { ClientCore } from './core.js';
 import { keyedCommand } from './writes/keyed-command.js';
 
-/** What a machine needs of its client. The options of a batch throw if that is closed. */
+/**
+ * The functions that a `MachineClient` needs from the store client that owns it. `writeOptions` and
+ * `readOptions` throw if that client is closed.
+ */
 interface Caller {
   readonly check: (options: WriteOptions) => WriteCall;
   readonly writeOptions: (call: CommitCall | undefined) => BatchOptions;
@@ -26,8 +33,9 @@ interface Caller {
 }
 
 /**
- * Creates the client of one state machine. `submit` and `query` are not `async`: they return the
- * batcher's own promise, because every further promise costs about as much as the rest of a call.
+ * Creates the client of one state machine. `submit` and `query` are deliberately not `async`: they
+ * return the batcher's own promise, because each additional promise costs about as much as the rest
+ * of the call.
  */
 export function machineClient(name: string, core: ClientCore, caller: Caller): MachineClient {
   const { writes, reads, requests, engine } = core;
@@ -70,7 +78,10 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
   };
 }
 
-/** See `state-machine/commands/once-sessions.ts`. */
+/**
+ * Emulates an idempotency key for nodes that run a release before 0.6.0, by using a session named
+ * after the key with serial number 1 (`state-machine/commands/once-sessions.ts`).
+ */
 function sessionForOldHost({ name, fingerprint, onRepeat }: OnceKey): CommitCall['once'] {
   if (!fingerprint && !onRepeat) return { session: onceSessionPrefix + name, serial: 1 };
   const option = fingerprint ? 'once.fingerprint' : 'once.onRepeat';
@@ -78,11 +89,15 @@ function sessionForOldHost({ name, fingerprint, onRepeat }: OnceKey): CommitCall
   throw invalidOption(option, 'is given for a custom machine', expected);
 }
 
-/** `undefined` would be sent as no value at all, and the machine would get `null`. */
+/**
+ * Prepares a command or query for sending. `undefined` is encoded explicitly, because it would
+ * otherwise be sent as no value at all and the state machine would receive `null`.
+ */
 function sent(value: Value): Value {
   return value === undefined ? new EncodedValue(codecs.balsa.encode(value)) : value;
 }
 
+/** Returns the error for a state machine name that the cluster does not have. */
 export function noMachine(name: string, known: readonly string[]): RaftError {
   const which = name === '' ? 'no stateMachine' : `no state machine '${name}'`;
   const names = known.filter((name) => name !== '').join(', ') || 'none';

@@ -1,11 +1,14 @@
 /**
- * The open clusters of this process that a thread knows. With them, `connect()` needs no port.
+ * Implements `connect`, which opens a store client in the calling thread, and the per-thread
+ * registry of the clusters that are open in this process. The registry lets `connect()` find a
+ * cluster without being given its _port_ (the connection details from `cluster.port()`).
  *
  *     thread of a cluster ── "these are open" ──> all threads that use balsa
  *                         <── "who is there?" ── connect()
  *
- * They talk through a `BroadcastChannel`, which keeps no thread alive and is silent while no
- * cluster opens. Each thread opens one client for a cluster, and gives every caller a handle to it.
+ * Threads exchange these messages over a `BroadcastChannel`, which keeps no thread alive and
+ * carries no traffic while no cluster is opening. Each thread opens one client per cluster, and
+ * gives every caller its own handle to that client.
  */
 import { type BroadcastChannel, threadId } from 'node:worker_threads';
 import { Space, supervisorId } from '../actor/space.js';
@@ -29,17 +32,21 @@ import { clientIdOption } from './client-name.js';
 import { EmbeddedClient } from './embedded-client.js';
 import { type ClientPort, openClient, portOption } from './port.js';
 
-/** Which cluster, and how long to wait until somebody creates it. */
+/** Selects the cluster to connect to, and how long to wait for it to be created. */
 export interface ConnectOptions extends WaitOptions {
-  /** The `name` that `createCluster` got. Default: the only cluster of the process. */
+  /** The `name` that was passed to `createCluster`. Default: the only cluster of the process. */
   readonly name?: string;
   /**
-   * Opens a separate client with this name, so that faults can target it:
-   * `cluster.isolate('worker')`. It has 1 to 100 characters, and is not that of a node, a role or
-   * an open client. Default: a handle to the client of this thread, whose id is `c` and a number.
+   * Opens a separate client with this name, so that faults can target it. For example:
+   * `cluster.isolate('worker')`. The name has 1 to 100 characters, and must differ from those of
+   * nodes, roles and open clients. Default: a handle to the client of this thread, whose id is `c`
+   * and a number.
    */
   readonly id?: string;
-  /** As in `openStore`. It needs a separate client if it differs. Default: as the cluster has it. */
+  /**
+   * The same option as in `openStore`. A value that differs from the cluster's opens a separate
+   * client. Default: the cluster's setting.
+   */
   readonly retry?: boolean;
 }
 
@@ -51,20 +58,18 @@ export function connect<V = Value>(
   options: Pick<ConnectOptions, 'id' | 'retry'>,
 ): Promise<Client<V>>;
 /**
- * Opens a client of a cluster in this thread. With a port, it is the cluster that the port leads
- * to. Otherwise it is a cluster that is open in any thread of this process.
+ * Opens a client of a cluster in this thread. Given a port, it connects to that port's cluster.
+ * Otherwise it finds a cluster that is open in any thread of this process.
  *
- * Without a port or an `id`, a thread has one client for a cluster. Each call gives a handle to it.
- * Closing the handle leaves the others open. A client does not keep the process alive, except while
- * calls are pending. It is released when its thread ends.
+ * Without a port or an `id`, a thread has one client per cluster, and each call returns a new
+ * handle to it. Closing a handle leaves the others open. A client keeps the process alive only
+ * while calls are pending. It is released when its thread exits.
  *
- * Rejects with `RAFT_INVALID_OPTION` for a wrong argument and if several clusters fit, with
- * `RAFT_TIMEOUT` or the reason of the signal if there is no cluster in time, with `RAFT_STOPPED` if
- * the cluster of the port is closed, and with `RAFT_OVERLOADED` if some 1,000 clients are open.
+ * Rejects with `RAFT_INVALID_OPTION` for an invalid argument or if several clusters match, with
+ * `RAFT_TIMEOUT` or the signal's reason if no cluster appears in time, with `RAFT_STOPPED` if the
+ * port's cluster is closed, and with `RAFT_OVERLOADED` if about 1,000 clients are already open.
  *
- * @example
- * await using store = await connect();
- * await store.set('answer', 42);
+ * @example await using store = await connect(); await store.set('answer', 42);
  */
 export function connect<V = Value>(target?: ClientPort | ConnectOptions): Promise<Client<V>>;
 export async function connect(
@@ -72,7 +77,7 @@ export async function connect(
   options?: Pick<ConnectOptions, 'id' | 'retry'>,
 ): Promise<Client> {
   const checked = checkOption(targetOption, 'options', target);
-  // `ports.map(connect)` passes an index.
+  // `ports.map(connect)` passes the array index as the second argument.
   const { id, retry } = checkOption(
     ownOption,
     'options',
@@ -107,28 +112,34 @@ const targetOption: Option<ClientPort | Wanted> = {
   accept: (target, name) => portOption.accept(target, name) ?? wantedOption.accept(target, name),
 };
 
-/** What threads tell each other. */
+/** The description of an open cluster that threads broadcast to each other. */
 interface OpenCluster {
   readonly name: string | undefined;
   readonly port: ClientPort;
-  /** Whether a `connect` without a name finds it. */
+  /** Whether `connect` without a `name` can find this cluster. */
   readonly isListed: boolean;
 }
 
 interface KnownCluster extends OpenCluster {
-  /** The client of this thread. */
+  /** This thread's client of the cluster. */
   client?: EmbeddedClient | undefined;
   opening?: Promise<void> | undefined;
-  /** Why there is no client. */
+  /** The error from the last attempt to open `client`, until a `connect` call rethrows it. */
   error?: unknown;
 }
 
 declare const BALSA_VERSION: string | undefined;
 
-/** Versions of balsa do not understand each other, so they do not hear each other either. */
+/**
+ * Names the broadcast channel and the global registry. It includes the version, because different
+ * versions of balsa are incompatible and must not discover each other.
+ */
 const key = `balsa ${typeof BALSA_VERSION === 'string' ? BALSA_VERSION : 'from source'}`;
 
-/** ES modules and CommonJS load a copy of this package each. The copies of a thread share this. */
+/**
+ * Returns this thread's registry. It is stored on `globalThis` because ES modules and CommonJS each
+ * load their own copy of this package, and both copies must share it.
+ */
 export function openClusters(): OpenClusters {
   const shared = globalThis as { [key: symbol]: OpenClusters | undefined };
   shared[Symbol.for(key)] ??= new OpenClusters();
@@ -138,21 +149,24 @@ export function openClusters(): OpenClusters {
 class OpenClusters {
   readonly #known = new Map<string, KnownCluster>();
   #channel: BroadcastChannel | undefined;
-  /** Calls of `connect` that have not ended. */
+  /** The pending `connect` calls. */
   readonly #waits = new Set<{ wake: () => void }>();
 
-  /** Begins to hear of the clusters of other threads. */
+  /** Subscribes to the announcements of other threads' clusters, and returns the channel. */
   join(): BroadcastChannel {
     if (this.#channel === undefined) {
       this.#channel = openBroadcastChannel(key);
       this.#channel.onmessage = (event) => this.#hear((event as { data: OpenCluster[] }).data);
-      // An empty list is a question.
+      // An empty list asks the other threads to announce their clusters.
       this.#channel.postMessage([]);
     }
     return this.#channel;
   }
 
-  /** Tells all threads about a cluster of this thread. `client` is the client of this thread. */
+  /**
+   * Announces a cluster created by this thread to all other threads. `client` is this thread's
+   * client of it.
+   */
   announce(cluster: OpenCluster & { readonly client: EmbeddedClient }): void {
     this.join();
     this.#known.set(keyOf(cluster), { ...cluster });
@@ -160,7 +174,9 @@ class OpenClusters {
     this.#changed();
   }
 
-  /** Forgets the clusters that are closed, and hears nothing more if there is no other. */
+  /**
+   * Removes closed clusters, and closes the channel if no cluster and no pending `connect` is left.
+   */
   forget(): void {
     for (const [key, { port }] of this.#known) {
       if (new Space(port.guest.space).incarnation(supervisorId) === 0) this.#known.delete(key);
@@ -209,7 +225,11 @@ class OpenClusters {
     this.join().postMessage(news);
   }
 
-  /** The cluster with its client, once it is certain that no other cluster fits. */
+  /**
+   * Returns the cluster that matches `name`, with its client open, or `undefined` if the caller
+   * must keep waiting. It first opens a client for every match, which weeds out clusters that have
+   * closed, and throws if more than one match remains.
+   */
   #find(name: string | undefined): KnownCluster | undefined {
     // A cluster may have closed while this thread was blocked.
     this.forget();
@@ -235,7 +255,7 @@ class OpenClusters {
     try {
       cluster.client = await openClient(cluster.port);
     } catch (error) {
-      // The cluster was closed, or its thread has ended.
+      // The cluster was closed, or its thread has exited.
       if (isRaftError(error, 'RAFT_STOPPED')) this.#known.delete(keyOf(cluster));
       else cluster.error = error;
     }

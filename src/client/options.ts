@@ -1,41 +1,56 @@
 /**
- * The options of a client and of its calls: documented, defaulted and validated here.
+ * The options of a store client (timeouts, retries, and limits on batches, keys and values), with
+ * their defaults and validation. A _batch_ is a group of calls that the client sends as one
+ * request.
  */
 import { clientLimits } from '../api/client-limits.js';
 import { type CodecName, codecOption } from '../api/codec.js';
 import { checkOptions, type Option, type OptionTable, whole } from '../base/options/options.js';
 
-/** All have defaults; a cluster hands its own limits to its clients. */
+/**
+ * The options of a client. All have defaults, and a cluster passes its own limits to its clients.
+ */
 export interface ClientOptions {
-  /** Time limit of a call that states none. Whole ms > 0, default 5,000. */
+  /** The timeout of a call that does not specify its own. Whole ms > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
   /** @internal See `PortOptions`. */
   readonly resendMs?: number;
-  /** Whether calls wait out passing faults and bursts, with no default time limit. Default false. */
+  /**
+   * Whether calls wait out transient faults and overload, with no default timeout. Default false.
+   */
   readonly retry?: boolean;
-  /** Calls that may be under way; one more rejects with `RAFT_OVERLOADED`. Default 65,536. */
+  /**
+   * The maximum number of calls in flight. Further calls reject with `RAFT_OVERLOADED`. Default
+   * 65,536.
+   */
   readonly outstandingMax?: number;
-  /** Encoded bytes of the writes in flight, and of the reads. From 4 KiB, default 512 MiB. */
+  /**
+   * The maximum encoded size of the writes in flight, and separately of the reads. From 4 KiB,
+   * default 512 MiB.
+   */
   readonly outstandingBytesMax?: number;
-  /** Watches that may be open. 1 to 8,388,608, default 250,000. */
+  /** The maximum number of open watches. 1 to 8,388,608, default 250,000. */
   readonly watchesMax?: number;
-  /** Calls that travel together at most. 1 to 65,536, default 512. */
+  /** The maximum number of calls that are sent in one batch. 1 to 65,536, default 512. */
   readonly batchMax?: number;
   /**
-   * Bytes of the largest batch, and so of one `setMany`. The nodes store a batch as one log entry.
-   * 4 KiB to 16 MiB, default 1 MiB.
+   * The maximum size of a batch, and therefore of one `setMany`. The nodes store a batch as one log
+   * entry. 4 KiB to 16 MiB, default 1 MiB.
    */
   readonly batchBytesMax?: number;
-  /** Bytes of a key in UTF-8. 1 to 65,535, default 1,024. */
+  /** The maximum size of a key, in UTF-8 bytes. 1 to 65,535, default 1,024. */
   readonly keyBytesMax?: number;
-  /** Bytes of an encoded value. Default: half of `batchBytesMax`, which is also the maximum. */
+  /**
+   * The maximum size of an encoded value. Default: half of `batchBytesMax`, which is also the
+   * maximum.
+   */
   readonly valueBytesMax?: number;
   /**
-   * Serial numbers that may be under way in a session; at most as many as the nodes remember.
-   * 8,192.
+   * The maximum number of write commands (serial numbers) in flight in one session. It must not
+   * exceed the number of results that the nodes remember for detecting duplicates. Default 8,192.
    */
   readonly serialWindowMax?: number;
-  /** How values are stored. Default `balsa`. */
+  /** The codec that converts values to bytes. Default `balsa`. */
   readonly codec?: CodecName;
   /** Seeds the jitter of the back-off. A safe integer, default 0. */
   readonly seed?: number;

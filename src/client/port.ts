@@ -1,4 +1,11 @@
-/** How a thread gets a client of a cluster: by a port, which is plain data. */
+/**
+ * Opens a store client from a `ClientPort`. A port is a plain, cloneable object (not a
+ * `MessagePort`) that describes how to reach a cluster, mostly through references to its shared
+ * memory. `cluster.port()` creates one, and the application can post it to any thread.
+ *
+ * `openClient` registers the calling thread with the cluster's supervisor as a _guest_ (an actor on
+ * a thread that the supervisor did not start), and runs an `EmbeddedClient` on that actor.
+ */
 
 import { type GuestPort, openGuest } from '../actor/guest.js';
 import { isRaftError, RaftError } from '../base/errors.js';
@@ -14,30 +21,41 @@ import { type FeedRecord, MemoryFeed } from './reads/memory-feed.js';
 import { FailureBoard } from './routing/failure-board.js';
 import type { ClientSetup } from './setup.js';
 
-/** Plain data: any thread of the process may open clients with it, as many as it likes. */
+/**
+ * Cloneable connection details with which any thread can open clients of a cluster. A port can be
+ * used any number of times within the process.
+ */
 export interface ClientPort extends Pick<ClientSetup, 'machines' | 'run'> {
   readonly guest: GuestPort;
-  /** The memory of the `MemberTable`. */
+  /** The shared memory of the `MemberTable`, which lists the nodes. */
   readonly members: SharedArrayBuffer;
-  /** Which nodes are down for good, as `FailureBoard` reads it. Default: none. */
+  /**
+   * The shared memory of the `FailureBoard`, which lists permanently failed nodes. Default: none.
+   */
   readonly failures?: SharedArrayBuffer;
-  /** For a supervisor that gives its guests no `FeedRecord`: where its nodes keep their keys. */
+  /**
+   * The shared memory in which the nodes keep their keys. Used only if the supervisor gives its
+   * guests no `FeedRecord`.
+   */
   readonly stores?: readonly SharedArrayBuffer[] | undefined;
-  /** Default: see `ClientOptions`. */
+  /** The options of the clients that are opened with this port. Default: see `ClientOptions`. */
   readonly options?: ClientOptions;
-  /** @internal Under a memory limit: what the calls in flight of all clients may take. */
+  /**
+   * @internal The memory budget that the in-flight calls of all clients share, if the process has a
+   * memory limit.
+   */
   readonly budget?: SharedBudget | undefined;
-  /** @internal The memory of the `SizeBoard`. */
+  /** @internal The shared memory of the `SizeBoard`, which shows how full the store is. */
   readonly storeSize?: SharedArrayBuffer;
   /** @internal See `PortOptions`. */
   readonly memoryReads?: boolean;
 }
 
-/** What holds for all clients of a port. */
+/** Options that apply to all clients opened with a port. */
 export interface PortOptions {
   /**
-   * Whether its clients read the leader's shared memory. Otherwise each read asks a node, as on a
-   * network, and `peek` throws. Default true.
+   * Whether the port's clients read directly from the leader's shared memory. If false, each read
+   * is sent to a node, as it would be over a network, and `peek` throws. Default true.
    */
   readonly memoryReads?: boolean;
   /**
@@ -53,15 +71,20 @@ export const portOptions: OptionTable<Required<PortOptions>> = {
   resendMs,
 };
 
-/** In what one client differs from the others of its port. */
+/** The settings in which one client can differ from the other clients of its port. */
 interface OwnSetup extends Pick<ClientSetup, 'id' | 'keepAlive'> {
   readonly retry?: boolean | undefined;
 }
 
-/** The cluster hears a little later that a client has ended. So a taken id is asked for again. */
+/**
+ * Retry settings for a client id that is in use. The cluster learns that a client has closed only
+ * after a short delay, so the id may be about to become free.
+ */
 const takenId = { triesMax: 10, againMs: 10 } as const;
 
-/** Opens the client of a port in this thread; `connect` says how it ends. */
+/**
+ * Opens a client of the port's cluster in this thread. `connect` documents its lifetime and errors.
+ */
 export async function openClient(
   clientPort: ClientPort,
   own: OwnSetup = {},
@@ -111,10 +134,11 @@ async function openOnce(
         return false;
       },
       peerDown: () => opened.peerDown(),
-      // The other side may end the guest: calls settle all the same.
+      // The supervisor's side may close the guest, and pending calls must still be settled then.
       close: () => {
         opened.stop();
-        // The program may keep the client, and the client keeps these lists.
+        // The application may keep the closed client, which would keep the nodes' memory alive
+        // through these lists.
         feed?.close();
         fixed?.splice(0);
       },
@@ -134,7 +158,10 @@ export const portOption: Option<ClientPort> = {
   },
 };
 
-/** This also accepts memory from another context of the process. */
+/**
+ * Tests for a `SharedArrayBuffer`. Unlike `instanceof`, this also accepts one from another `vm`
+ * context.
+ */
 function isShared(memory: unknown): boolean {
   return Object.prototype.toString.call(memory) === '[object SharedArrayBuffer]';
 }

@@ -1,15 +1,22 @@
-/** What a call that has named a revision comes to. */
+/**
+ * Error handling for the store client's calls that specify a revision (a version number of the
+ * whole store), such as a read of the past or `compact`. A node reports an unavailable revision as
+ * an outcome code in its response, and these functions turn that code into an error.
+ */
 import { compacted, notYet } from '../api/refusal.js';
 import { outcome } from '../protocol/outcome.js';
 import { CommandAnswer } from './batches/answers.js';
 
-/** Refuses the answer to a call that has named a wrong revision. */
+/** Throws if the response says that `revision` has been compacted away or does not exist yet. */
 export function refuseRevision({ outcome: code, bytes }: CommandAnswer, revision: number): void {
   if (code === outcome.compacted) throw compacted(revision, bytes.readDoubleLE());
   if (code === outcome.future) throw notYet(revision, bytes.readDoubleLE());
 }
 
-/** The value of a `get` that has named a revision. */
+/**
+ * Awaits the response to a `get` at `revision` and returns the value. Throws if that revision is
+ * unavailable.
+ */
 export async function valueAt(answer: Promise<unknown>, revision: number): Promise<unknown> {
   const value = await answer;
   if (value instanceof CommandAnswer) refuseRevision(value, revision);

@@ -1,4 +1,9 @@
-/** What the host of a client provides: a thread of a live cluster, the simulator, or a test. */
+/**
+ * `ClientSetup` lists the dependencies of a store client (`EmbeddedClient`): its transport, its
+ * clock, and the cluster's shared memory. They are injected so that the same client code runs in a
+ * thread of a live cluster, in a process that has joined a shared store, in the simulator and in
+ * tests.
+ */
 
 import type { CallBudget } from '../api/call-budget.js';
 import type { MemberTable } from '../base/memory/member-table.js';
@@ -11,54 +16,89 @@ import type { ClientActor } from './client-actor.js';
 import type { ClientOptions } from './options.js';
 import type { FailureBoard } from './routing/failure-board.js';
 
-/** What a client needs whose cluster may be in another process. */
+/**
+ * The additional dependencies of a _peer_, a client of a store that several processes share. The
+ * nodes run in one of those processes, the _host_, and move to another if the host exits.
+ */
 export interface PeerSetup {
-  /** The name of its leases and locks, in all runs of the cluster. */
+  /** The owner name of the client's leases and locks. It stays the same across host failovers. */
   readonly owner: string;
-  /** It has the memory of the nodes while they are in this process. */
+  /** Reads the nodes' shared memory. It is open only while the nodes run in this process. */
   readonly reader: StoreReader;
-  /** False during a takeover. Its end is told with `peerDown`. */
+  /**
+   * False during a host failover. The client is notified through `peerDown` when the failover
+   * completes.
+   */
   readonly hasHost: () => boolean;
-  /** The data format of the release that the nodes run. It never falls. */
+  /** Returns the data format version of the release that the nodes run. It never decreases. */
   readonly hostFormat: () => number;
-  /** Finds out a revision that has no change which begins after this call. 0 will always do. */
+  /**
+   * Calls back with a revision that precedes every change started after this call. 0 is always a
+   * valid result.
+   */
   readonly findRevision: (onFound: (revision: number) => void) => void;
 }
 
 export interface ClientSetup {
   readonly actor: ClientActor;
-  /** Its name in faults. Default: one that follows from its actor. */
+  /** The name by which faults target the client. Default: a name derived from its actor id. */
   readonly id?: string | undefined;
   readonly members: MemberTable;
   readonly options?: ClientOptions;
-  /** Default: `clientBounds`. */
+  /** The client's internal limits. Default: `clientBounds`. */
   readonly bounds?: ClientBounds | undefined;
-  /** What it shares with the other clients of the process. Default: it has only its own limits. */
+  /**
+   * The memory budget for in-flight calls, shared with the other clients of the process. Default:
+   * only the client's own limits apply.
+   */
   readonly budget?: CallBudget | undefined;
-  /** Default: the clock of the machine. */
+  /** Default: the system clock. */
   readonly clock?: Clock;
-  /** Calls back when all calls that are made together are complete. Default: `process.nextTick`. */
+  /**
+   * Schedules a callback for the end of the current tick, after all calls that belong in one batch
+   * have been made. Default: `process.nextTick`.
+   */
   readonly whenTickEnds?: (callback: () => void) => void;
-  /** Which nodes are down for good. Default: none. */
+  /** Lists the nodes that have failed permanently. Default: none. */
   readonly failures?: FailureBoard;
-  /** @internal Where the leader shows how full the store is. */
+  /** @internal The shared memory in which the leader publishes how full the store is. */
   readonly size?: SizeBoard;
-  /** Where the nodes keep their keys. Default: out of reach, so all reads need a message. */
+  /**
+   * The shared memory in which the nodes keep their keys. Default: not accessible, so every read is
+   * sent to a node.
+   */
   readonly stores?: Memories | undefined;
-  /** Without `stores`: where a watch begins. Default: the newest revision that it has seen. */
+  /**
+   * Returns the revision at which a new watch starts, for a client without `stores`. Default: the
+   * newest revision that the client has seen.
+   */
   readonly newestRevision?: () => number;
-  /** For a client that goes on when the cluster moves to another process. */
+  /**
+   * Present for a client of a shared store, which keeps working when the nodes move to another
+   * process.
+   */
   readonly peer?: PeerSetup;
   /** The names of the custom state machines. Default: none. */
   readonly machines?: readonly string[] | undefined;
-  /** Names the run of the cluster, for leases. */
+  /**
+   * Identifies the current run of the cluster. It is part of the owner name of the client's leases.
+   */
   readonly run?: string | undefined;
-  /** The time of a host of an earlier release goes on in steps of this length. */
+  /**
+   * The nodes' tick length. The store's clock advances in steps of this length if the host runs
+   * release 0.3.0 or earlier.
+   */
   readonly tickMs?: number | undefined;
-  /** Reads the calendar, in ms since 1970. Default: the store hears of no jump. */
+  /**
+   * Reads the wall clock, in ms since 1970. Default: wall-clock jumps are not reported to the
+   * store.
+   */
   readonly wallClock?: () => number;
-  /** What keeps the process alive for this client. Default: nothing does. */
+  /**
+   * The handle that keeps the process alive for this client (`ref` and `unref`). Default: nothing
+   * does.
+   */
   readonly keepAlive?: Refable | undefined;
-  /** Gives the actor of the client back. */
+  /** Releases the client's actor. Called when the client closes. */
   readonly leave: () => Promise<void> | void;
 }

@@ -1,19 +1,25 @@
-/** The types of `submit` and `query`, inferred from those of `apply` and `query` of a machine. */
+/**
+ * Compile-time types for the client of a user-defined state machine. Given the state machine's
+ * type, as in `client.machine<typeof import('./ledger.js')>('ledger')`, they derive the signatures
+ * of the client's `submit` and `query` from the state machine's `apply` and `query` methods,
+ * including each overload. This file has no run-time code.
+ */
 import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.js';
 import type { Machine, MachineFactory } from '../protocol/custom-machine.js';
 
-/** What has the types of a machine: its module, its `createStateMachine`, or the machine itself. */
+/** The type of a state machine's module, its `createStateMachine`, or the machine itself. */
 export type MachineSource = Machine | MachineFactory | { createStateMachine: MachineFactory };
 
 /**
- * A `MachineClient` with the types of one machine. If its `apply` or `query` has overloads, each
- * command or question gets the result of its overload. These types are not checked at run time.
- * If a method of the state machine returns a promise, calls to `submit` and `query` do not compile.
+ * A `MachineClient` that is typed for one state machine. If the state machine's `apply` or `query`
+ * is overloaded, each command or query gets the result type of its overload. These types are not
+ * checked at run time. If a method of the state machine returns a promise, calls to `submit` and
+ * `query` do not compile.
  */
 export interface TypedMachineClient<Source extends MachineSource> {
-  /** As `MachineClient.submit`. */
+  /** The typed form of `MachineClient.submit`. */
   readonly submit: IfSynchronous<Source, Submits<CallsOf<Source, 'apply'>>>;
-  /** As `MachineClient.query`. */
+  /** The typed form of `MachineClient.query`. */
   readonly query: IfSynchronous<Source, Queries<CallsOf<Source, 'query'>>>;
 }
 
@@ -47,7 +53,7 @@ type AnyResult<Callback> =
   | null
   | undefined;
 
-/** The argument of one signature, and its result. */
+/** The argument type and the result type of one signature. */
 type Call = [unknown, unknown];
 
 type MachineOf<Source> = Source extends { createStateMachine(): infer Made }
@@ -60,15 +66,20 @@ type CallsOf<Source, Method extends string> =
   MachineOf<Source> extends Record<Method, infer Code> ? WithUnion<OverloadsOf<Code>> : never;
 
 /**
- * TypeScript infers only from the last signatures. But an intersection drops a signature that it
- * already has, so with the known ones in front, the one before them becomes the last.
+ * Lists all overloads of the function type `Code` as `Call` tuples. TypeScript infers only from the
+ * last signatures of an overloaded function. However, an intersection drops signatures that it
+ * already contains, so putting the known signatures in front makes the preceding one the last, and
+ * recursion reaches each in turn.
  */
 type OverloadsOf<Code, Known = unknown, Calls extends Call[] = []> =
   FirstNew<LastOf<Known & Code>, Calls[number]> extends [infer Args extends unknown[], infer Result]
     ? OverloadsOf<Code, Known & ((...args: Args) => Result), [[FirstOf<Args>, Result], ...Calls]>
     : Calls;
 
-/** The last signature comes first. Generic ones are never dropped, so this looks past five of them. */
+/**
+ * Lists the last six signatures of `Code`, last one first. An intersection never drops generic
+ * signatures, so this allows skipping up to five of them.
+ */
 type LastOf<Code> = Code extends {
   (...args: infer A6): infer R6;
   (...args: infer A5): infer R5;
@@ -91,14 +102,20 @@ type FirstNew<Last, Known> = Last extends [
 
 type FirstOf<Args extends unknown[]> = Args extends [] ? unknown : Args[0];
 
-/** Tests for identity, because `any` or an optional field makes different types assignable. */
+/**
+ * Whether `One` is a member of the union `All`. This tests for type identity, because `any` or an
+ * optional field can make different types assignable to each other.
+ */
 type IsAmong<One, All> = All extends unknown
   ? (<T>() => T extends One ? 1 : 2) extends <T>() => T extends All ? 1 : 2
     ? true
     : never
   : never;
 
-/** The last signature accepts a command whose kind is known only at run time. */
+/**
+ * Appends a signature for the union of all overloads, which accepts a command whose kind is known
+ * only at run time.
+ */
 type WithUnion<Calls extends Call[]> = Calls extends [Call]
   ? Calls
   : [...Calls, [Calls[number][0], Calls[number][1]]];

@@ -1,19 +1,25 @@
 /**
- * Tells the store when the calendar has jumped, for example because it was corrected. The nodes
- * never read the calendar themselves (`state-machine/store-time.ts`).
+ * Detects jumps of the system's wall clock, for example after a time correction, and reports them
+ * to the store through the Raft log.
+ *
+ * The replicated state never reads the wall clock itself. It derives wall-clock time from the
+ * monotonic timestamps in the log plus an offset (`state-machine/store-time.ts`). The store
+ * client's `WallClockWatch` measures that offset, and writes an `op.calendar` command when it
+ * changes.
  */
 
 import type { Clock, Timer } from '../base/time/clock.js';
 import { op } from '../protocol/command.js';
 import type { ClientCore } from './core.js';
 
-/** A smaller difference is no jump. */
+/** Smaller changes of the offset are not treated as a jump. */
 const jumpMsMin = 20;
 const lookEveryMs = 1_000;
 
-/** The calendar minus a monotonic clock, in ms. */
+/** Returns the wall-clock time minus the time of a monotonic clock, in ms. */
 export function wallClockOffset(wallClock: () => number, clock: Pick<Clock, 'nowMs'>): number {
-  // The thread may stall between two readings.
+  // The thread may stall between the two readings, so try up to three times to take them within 1
+  // ms.
   for (let tries = 1; ; tries += 1) {
     const beforeMs = clock.nowMs();
     const offsetMs = wallClock() - beforeMs;
@@ -25,7 +31,10 @@ export class WallClockWatch {
   readonly #core: ClientCore;
   readonly #clock: Clock;
   readonly #wallClock: () => number;
-  /** The offset that the store knows, as far as this client can tell. */
+  /**
+   * The offset that the store has, as far as this client knows. Infinite after a failed report, so
+   * that the next check reports again.
+   */
   #toldMs: number;
   /** The wall-clock time at the last check before a command. */
   #checkedAtMs = Number.NaN;
@@ -39,15 +48,19 @@ export class WallClockWatch {
     this.#toldMs = wallClockOffset(wallClock, clock);
   }
 
-  /** If there was a jump, the store hears of it before the next write of this client. */
+  /**
+   * Reports a jump, if there was one. The store receives the report before this client's next
+   * write.
+   */
   check(): void {
     const offsetMs = wallClockOffset(this.#wallClock, this.#clock);
     if (Math.abs(offsetMs - this.#toldMs) >= jumpMsMin) this.#telling = this.#tell(offsetMs);
   }
 
   /**
-   * As `check`, for each command of a burst. While a batch is being filled, the full check is only
-   * repeated when the wall clock has changed, because it costs more than encoding a command.
+   * A cheaper `check`, called before each command for a custom state machine. While a batch is
+   * being filled, the full check is repeated only when the wall clock has changed, because it costs
+   * more than encoding a command.
    */
   checkBeforeCommand(): void {
     const wallClockMs = this.#wallClock();
@@ -56,14 +69,17 @@ export class WallClockWatch {
     this.check();
   }
 
-  /** Checks each second from now on, so that the next run knows of a jump even after a crash. */
+  /**
+   * Starts checking once per second, so that a jump is in the log for the cluster's next run even
+   * if this process crashes.
+   */
   readonly watch = (): void => {
     if (this.#core.isStopped) return;
     this.check();
     this.#timer = this.#clock.setTimer(lookEveryMs, this.watch, { keepsAlive: false });
   };
 
-  /** Ends `watch` with a last check. Never rejects. */
+  /** Stops the periodic checks after one final check. Never rejects. */
   async close(): Promise<void> {
     if (this.#timer === undefined || this.#core.isStopped) return;
     this.#timer[Symbol.dispose]();
