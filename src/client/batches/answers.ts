@@ -1,8 +1,11 @@
 /**
- * From the answer to a batch back to its calls.
+ * Decodes a node's response to a batch (a group of client calls sent as one request), and resolves
+ * or rejects the promise of each call in it. A response contains one _outcome_, a status code with
+ * an optional payload, for each command of the batch.
  *
- * A plain `set`, `get`, `submit` or `query`, and a commit, get their final results here. All other
- * calls get a `CommandAnswer`, which they interpret themselves.
+ * Plain `set`, `get`, `submit` and `query` calls get their final results here, and so do _commits_
+ * (conditional or multi-key writes, which may span several commands). All other calls resolve to a
+ * `CommandAnswer`, which their callers interpret.
  */
 
 import { type Codec, codecs } from '../../api/codec.js';
@@ -22,17 +25,20 @@ import type { Answer, Batch } from './batch.js';
 import { decodeResult, machineValue, submitResultOf } from './machine-answers.js';
 import { callsIn, sentCommand } from './remainder.js';
 
+/**
+ * The outcome of one command, copied out of the response so that it outlives the receive buffer.
+ */
 export class CommandAnswer implements Answer {
   readonly outcome: Outcome;
   readonly index: number;
   readonly revision: number;
   readonly bytes: Buffer;
-  /** What fills the store, if it is full. */
+  /** Describes what fills the store, if the outcome is `full`. */
   readonly note: string;
-  /** What a custom machine has thrown. */
+  /** The error that a custom state machine threw, if the outcome is `failed`. */
   readonly cause: Error | undefined;
 
-  /** The reader stands at the outcome. */
+  /** `reader` must be positioned at the command's outcome. */
   constructor(reader: AnswerReader, revision: number) {
     const { bytes, valueStart: start, valueEnd: end, hasValue } = reader;
     this.outcome = reader.outcome;
@@ -46,7 +52,10 @@ export class CommandAnswer implements Answer {
 
 const nothing = Buffer.alloc(0);
 
-/** What a read that is a batch of its own resolves to. */
+/**
+ * The result of a read call that occupies a whole batch, such as `getMany`: one outcome per
+ * command, all at the same log index and revision.
+ */
 export interface WholeRead {
   readonly index: number;
   readonly revision: number;
@@ -54,12 +63,13 @@ export interface WholeRead {
 }
 
 /**
- * Settles the writes that are answered. False, with nothing settled, if the session has expired:
- * the commands were not applied.
+ * Settles the write calls that the response covers. Returns false, without settling anything, if
+ * the session has expired and the commands were therefore not applied.
  */
 export function answerWrites(batch: Batch, reader: AnswerReader): boolean {
   if (batch.codes[0] === op.claim) {
-    // These are the outcomes of another batch, if that was done.
+    // A settlement claim (`settlement.ts`) asks about another batch. If that batch was applied,
+    // these are its outcomes.
     if (reader.next()) batch.resolves[0]?.(answersOf(reader));
     return true;
   }
@@ -107,7 +117,10 @@ function answerSubmit(batch: Batch, at: number, reader: AnswerReader, revision: 
   }
 }
 
-/** The reader stands at the first outcome of the call, and ends at its last one. */
+/**
+ * Settles the call at position `at` in the general case. `reader` must be at the call's first
+ * outcome, and is left at its last one.
+ */
 function answerCall(batch: Batch, at: number, reader: AnswerReader, revision: number): void {
   const commit = batch.commits?.[at];
   const answer = new CommandAnswer(reader, revision);
@@ -123,11 +136,12 @@ function answerCall(batch: Batch, at: number, reader: AnswerReader, revision: nu
   });
 }
 
+/** Whether a command with this outcome advanced the store's revision. */
 function takesRevision(code: Outcome): boolean {
   return code === outcome.ok || code === outcome.recorded;
 }
 
-/** The id of the session that the nodes have opened; 0 if they have no room for its name. */
+/** Returns the id of the session that the nodes opened, or 0 if they have no space for its name. */
 export function answerRegistration(batch: Batch, reader: AnswerReader): number {
   const code = reader.next() ? reader.outcome : undefined;
   if (code === outcome.full) return 0;
@@ -135,7 +149,10 @@ export function answerRegistration(batch: Batch, reader: AnswerReader): number {
   return reader.number(0);
 }
 
-/** Settles the reads that are answered. A value that cannot be decoded fails its own call only. */
+/**
+ * Settles the read calls that the response covers. A value that cannot be decoded fails only its
+ * own call.
+ */
 export function answerReads(batch: Batch, reader: AnswerReader, codec: Codec): void {
   const { count } = reader;
   const isSound = count <= batch.commands && (count > 0 || batch.commands === 0);
@@ -171,7 +188,7 @@ function keyOfRead(batch: Batch, at: number): Uint8Array {
   return batch.memory.subarray(keyStart, keyEnd);
 }
 
-/** All answers of a batch. The reader stands at the first one. */
+/** Returns all outcomes of a response. `reader` must be positioned at the first one. */
 export function answersOf(reader: AnswerReader): CommandAnswer[] {
   const answers: CommandAnswer[] = [];
   let { revision } = reader;
@@ -182,6 +199,10 @@ export function answersOf(reader: AnswerReader): CommandAnswer[] {
   return answers;
 }
 
+/**
+ * Rejects the call at position `at` if its outcome is an error, and otherwise resolves it with
+ * `result()`.
+ */
 function settle(
   batch: Batch,
   at: number,
@@ -197,18 +218,25 @@ function settle(
   }
 }
 
-/** The entry whose revision or value was not as expected; `undefined` if there is none. */
+/**
+ * Returns the current entry of a key whose revision or value did not match a condition, or
+ * `undefined` if the key does not exist.
+ */
 export function entryThere({ bytes }: CommandAnswer, codec: Codec): StoreEntry | undefined {
   const [entry] = entriesOf(bytes, codec);
   if (entry === undefined || entry.value !== undefined) return entry;
-  // Many conditions have failed in one batch, and there are large values.
+  // The node left the value out, which happens when many conditions on large values fail in one
+  // batch.
   const message = `'${entry.key}' was not changed, and its value does not fit into the answer`;
   throw new RaftError('RAFT_VALUE_TOO_LARGE', `${message}; make fewer calls at once`, {
     details: { outcome: 'rejected' },
   });
 }
 
-/** Errors that mean the same for every call. The others are for whoever knows what was asked. */
+/**
+ * Returns the error for an outcome that means failure for every kind of call. Other outcomes are
+ * left to the caller, which knows what was requested.
+ */
 function errorOf(batch: Batch, answer: CommandAnswer): RaftError | undefined {
   const { outcome: code, bytes } = answer;
   switch (code) {
@@ -225,7 +253,7 @@ function errorOf(batch: Batch, answer: CommandAnswer): RaftError | undefined {
       return machineThrew(`${machineValue(bytes)}`, answer.cause);
     default:
       if (code >= outcome.ok && code <= outcome.keyTooLong) return undefined;
-      // Nobody knows what this outcome means.
+      // This client does not know the outcome code.
       return new RaftError('RAFT_BROKEN_INVARIANT', `outcome ${outcomeName(code)}`, {
         details: { outcome: batch.failedOutcome },
       });
@@ -241,7 +269,7 @@ function nameOfAnother(): RaftError {
   return invalidOption('once', 'names another write', 'a number of its own for each write');
 }
 
-/** The value of a key. If it cannot be read, the error names the key. */
+/** Decodes the value of a key. If that fails, the error names the key. */
 export function decode(codec: Codec, key: Key, { bytes, start, end }: ByteRange): Value {
   try {
     return decodeRange(codec, bytes, start, end);
@@ -251,12 +279,14 @@ export function decode(codec: Codec, key: Key, { bytes, start, end }: ByteRange)
 }
 
 function decodeRange(codec: Codec, bytes: Buffer, start: number, end: number): Value {
-  // The usual codec needs no view of its own for each value.
+  // The default codec decodes in place, which avoids allocating a view for each value.
   if (codec === codecs.balsa) return decodeValue(bytes, start, end);
   return codec.decode(bytes.subarray(start, end));
 }
 
-/** The entries that stand in an answer; see `entry.ts`. */
+/**
+ * Decodes the key-value entries in a response payload. `protocol/entry.ts` defines their format.
+ */
 export function entriesOf(bytes: Buffer, codec: Codec, start = 0): StoreEntry[] {
   const reader = new EntryReader();
   const entries: StoreEntry[] = [];
@@ -265,7 +295,7 @@ export function entriesOf(bytes: Buffer, codec: Codec, start = 0): StoreEntry[] 
   return entries;
 }
 
-/** The entry at a reader. A key that was deleted has the version 0. */
+/** Decodes the entry at the reader's position. A deleted key has version 0. */
 export function entryAt(reader: EntryReader, codec: Codec): StoreEntry {
   const { bytes, keyStart, keyEnd, valueStart, valueBytes, leaseId } = reader;
   const hasValue = valueBytes >= 0 && valueBytes !== isLeftOut;

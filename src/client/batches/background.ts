@@ -1,18 +1,27 @@
-/** What a client does beside its calls: watches, and holds of the history. */
+/**
+ * The interface between the store client's request loop (`Requests`) and its long-running work that
+ * is not tied to a single call: watches, and the _holds_ that ask the nodes to keep old revisions
+ * for scans and transactions. `ClientWatches` implements it.
+ */
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { NodeId } from '../../raft/index.js';
 
-/** `Requests` gives it its frames, and tells it of changes among the nodes. */
+/** `Requests` calls these methods to deliver frames and to report changes among the nodes. */
 export interface Background {
-  /** Watches, scans and transactions that have not ended. */
+  /** The number of open watches, scans and transactions. */
   readonly size: number;
-  /** Handles a `watch` or a `hold`. */
+  /** Handles a `watch` or `hold` frame from a node. */
   receive(nodeId: NodeId, frame: Frame): void;
-  /** A node may have died or come back, or another one may lead. */
+  /**
+   * Re-examines the nodes, because one may have died or restarted, or the leader may have changed.
+   */
   review(): void;
-  /** A node has joined, or was removed. */
+  /** Called when a node has joined or was removed. */
   nodesChanged(): void;
-  /** No call is pending. True if the program still waits for changes that have happened. */
+  /**
+   * Called periodically while no call is pending. Requests any changes that have already happened
+   * but that a waiting watch has not received, and returns true while there may be such changes.
+   */
   pursue(nowMs: number): boolean;
   close(): void;
 }

@@ -1,20 +1,24 @@
 /**
- * The memory in which a client encodes its batches.
+ * A pool of the buffers into which the store client encodes its batches of calls.
  *
- * V8 collects the buffers of a burst late, so the next burst would add its own to them. The pool
- * refers to them weakly instead. They are used again if they are still there, and are freed by the
- * same collection that would have freed them anyway.
+ * A limited number of free buffers of the standard size is always kept. All other free buffers are
+ * referenced weakly. V8 collects the buffers of a burst late, so without the pool the next burst
+ * would allocate its own on top of them. With weak references they are reused while they still
+ * exist, and are freed by the same garbage collection that would have freed them anyway.
  */
 
 import { type ClientBounds, clientBounds } from '../bounds.js';
 import type { Batch } from './batch.js';
 
-/** Node.js cuts shorter buffers from a slab. */
+/** Smaller buffers are not pooled, because Node.js allocates them from its own slab. */
 const leastBytes = 2 ** 12;
-/** A batch that fills no more than this share of its memory is moved to memory of its size. */
+/**
+ * A batch that fills no more than this fraction of its buffer is copied into a buffer of its own
+ * size.
+ */
 const movedShare = 3 / 4;
 
-/** Buffers to encode in, used again and again. */
+/** Lends out buffers with `take`, and gets them back for reuse with `give`. */
 export class BatchPool {
   readonly #free: Buffer[] = [];
   /** All other free buffers, by their length. */
@@ -49,7 +53,10 @@ export class BatchPool {
     this.#spare.clear();
   }
 
-  /** Replaces a buffer that is too large for its content, because thousands of batches may wait. */
+  /**
+   * Copies a batch into a smaller buffer if its current one is too large for its content. This
+   * saves memory when thousands of batches are waiting.
+   */
   fit(batch: Batch): void {
     const { memory, byteLength } = batch;
     const { unmovedBuffersMax } = this.#bounds;
@@ -69,7 +76,10 @@ export class BatchPool {
   }
 }
 
-/** Rounds up to one of eight lengths between two powers of two, so that buffers fit again. */
+/**
+ * Rounds up to one of eight size classes between consecutive powers of two, so that buffers can be
+ * reused.
+ */
 function lengthFor(byteLength: number): number {
   const step = 2 ** (28 - Math.clz32(byteLength));
   return step * Math.ceil(byteLength / step);

@@ -1,6 +1,11 @@
-/** Batches in the order of their calls. */
+/**
+ * A queue of the store client's batches (groups of calls sent as one request), sorted by the order
+ * in which their calls were made. A batch that is re-queued for a retry therefore returns to its
+ * original position. A batch that finishes while it is queued is removed lazily, when it reaches
+ * the front.
+ */
 
-/** What a queue has to know of a batch. */
+/** The fields of a batch that the queue uses. */
 export interface QueuedBatch {
   readonly isSettled: boolean;
   readonly delivery: { readonly sequence: number };
@@ -10,13 +15,15 @@ function isSettled(batch: QueuedBatch): boolean {
   return batch.isSettled;
 }
 
-/** A queue closes the gap at its front when it has this many empty slots. */
+/** The array is compacted when this many slots at its front are empty. */
 const emptyMax = 1_024;
 
-/** A queue that skips batches which are over: by default, those that were settled. */
+/**
+ * An ordered queue that skips finished batches. By default, a batch is finished once it is settled.
+ */
 export class BatchQueue<Batch extends QueuedBatch> {
   readonly #isOver: (batch: Batch) => boolean;
-  /** Slots at the front become empty when their batch is taken, so that nothing keeps it alive. */
+  /** A slot is cleared when its batch is removed, so that the batch can be garbage-collected. */
   #batches: (Batch | undefined)[] = [];
   #first = 0;
 
@@ -24,7 +31,7 @@ export class BatchQueue<Batch extends QueuedBatch> {
     this.#isOver = isOver;
   }
 
-  /** Puts a batch behind those whose calls came before. That is mostly the end. */
+  /** Inserts a batch in call order, which usually means at the end. */
   push(batch: Batch): void {
     const batches = this.#batches;
     const { sequence } = batch.delivery;

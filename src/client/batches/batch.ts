@@ -1,16 +1,18 @@
 /**
- * A batch: the calls of one tick that have the same options, encoded as they are made. And the
- * routes that batches take.
+ * The data structures behind the store client's requests. A `Batch` holds the calls that were made
+ * in one tick with the same options. They are encoded as they are made, and sent to a node as one
+ * request. A `ClientRoute` is a destination for batches (the leader, or one specific node), with a
+ * session and two _outboxes_ (`WaitingBatches`), one for reads and one for writes.
  *
- *     open ──seal──> queued ──send──> sent ──answer──> settled
- *                      ^               │ refusal, silence, death of the node
+ *     open ──seal──> queued ──send──> sent ──response──> settled
+ *                      ^               │ rejection, timeout, death of the node
  *                      └───────────────┘
  *
- * `Batcher` fills a batch, seals it and hands it to `Requests`, which owns it from then on. How the
- * batch travels is its `BatchDelivery`, which only `Sender` changes.
+ * `Batcher` fills a batch, seals it and hands it to `Requests`, which owns it from then on. The
+ * state of its send attempts is its `BatchDelivery`, which only `Sender` changes.
  *
- * The bytes stay with the client until the batch is settled, so that a repeat carries the same
- * bytes and the same serial numbers, and is applied once (dissertation §6.3).
+ * The client keeps the encoded bytes until the batch is settled, so that a retry carries the same
+ * bytes and the same serial numbers, and is applied only once (dissertation §6.3).
  */
 
 import type { WriteResult } from '../../api/store.js';
@@ -31,46 +33,65 @@ import { ClientSession, type OwnCommand } from './client-session.js';
 export type Resolve = (value: unknown) => void;
 export type Reject = (reason: unknown) => void;
 
-/** What all calls of a batch have in common. */
+/** The options that all calls in a batch share. */
 export interface BatchOptions {
   readonly route: ClientRoute;
   readonly isRead: boolean;
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
-  /** For a read only. */
+  /** Applies only to reads. */
   readonly consistency: Consistency;
-  /** The number that the caller gave a write of a named session. */
+  /** The serial number that the caller chose for a write in a named session. */
   readonly serial?: number | undefined;
-  /** When the call began, if this batch is one of its parts. `timeoutMs` counts from then. */
+  /**
+   * The start time of a call that consists of several requests. `timeoutMs` is measured from this
+   * time.
+   */
   readonly sinceMs?: number | undefined;
 }
 
-/** How a command ended. */
+/** The result of one command, as the node reported it. */
 export interface Answer {
   readonly outcome: Outcome;
   readonly index: number;
   /** The revision of the store after the command. */
   readonly revision: number;
-  /** What the outcome says besides. Empty if there is nothing. */
+  /** The payload that accompanies the outcome. Empty if there is none. */
   readonly bytes: Buffer;
-  /** What a custom machine has thrown. */
+  /** The error that a custom state machine threw. */
   readonly cause?: Error | undefined;
 }
 
-/** A call that changes keys, while it waits for its answer. */
+/**
+ * Interprets the response to a _commit_: a write call that consists of one or more commands, which
+ * are applied atomically.
+ */
 export interface CommitCallState {
   readonly commands: number;
   readonly hasMove: boolean;
-  /** Its first outcome is `ok`, and it has no move. Takes the reader from there to its last outcome. */
+  /**
+   * The fast path, for a commit whose first outcome is `ok` and that contains no move. Advances
+   * `reader` from that outcome to the commit's last one.
+   */
   successAt(reader: AnswerReader, revision: number): WriteResult;
-  /** Any other case. Gets the answers of its commands. Throws what the call rejects with. */
+  /**
+   * Handles every other case, given the outcomes of the commit's commands. Throws the error that
+   * the call rejects with.
+   */
   resultOf(answers: readonly Answer[]): WriteResult;
 }
 
-/** What happened to the batch at one node, for the message of its failure. */
+/**
+ * Why the most recent attempt failed, and at which node. Used for the error message if the batch
+ * ultimately fails.
+ */
 export interface LastWord {
   readonly nodeId: NodeId;
-  /** `silent`: no answer came; `died`: the node died; `full`: the ring to the node was full. */
+  /**
+   * The node's reason for rejecting the attempt, or one of: `silent` (no response arrived), `died`
+   * (the node died), `full` (the ring buffer to the node was full) and `deferred` (the node
+   * postponed the batch).
+   */
   readonly reason: RefusalReason | 'silent' | 'died' | 'full' | 'deferred';
 }
 
@@ -78,42 +99,53 @@ const heapBytesOf = { batch: 2_000, call: 300, commit: 800 } as const;
 const noBytes = Buffer.alloc(0);
 const noCalls: never[] = [];
 
-/** The header of a batch without a session. `Sender` stamps the real one before each attempt. */
+/**
+ * The header fields of a batch without a session. `Sender` writes the real values before each
+ * attempt.
+ */
 export const unstamped = { clientId: 0, firstSerial: 0, lowestSerial: 0 } as const;
 
 export class Batch {
   readonly options: BatchOptions;
   readonly deadlineMs: number;
-  /** The body is at the front of it. */
+  /** The buffer that holds the encoded request body, starting at offset 0. */
   memory: Buffer;
-  /** Length of the body: what is sent. */
+  /** The length of the request body in `memory`. */
   byteLength = 0;
-  /** What it has added to the outstanding bytes of its client. */
+  /** The bytes that this batch added to its client's count of outstanding bytes. */
   countedBytes = 0;
   countedHeapBytes = 0;
-  /** Commands or keys in the body. */
+  /** The number of commands in the body. A read has one command per key. */
   commands = 0;
   isSettled = false;
-  /** Listens to the signal of the calls until the batch is settled. */
+  /** Listens to the calls' abort signal until the batch is settled. */
   abortListener: Disposable | undefined;
 
-  /** One function for each call; `codes` says what was called (`op` of command.ts). */
+  /**
+   * `resolves`, `rejects` and `codes` have one element per call. A code identifies the operation
+   * (`op` in command.ts).
+   */
   resolves: Resolve[] = [];
   rejects: Reject[] = [];
   readonly codes: number[] = [];
-  /** By call, for those that are commits. Every other write is one command. */
+  /**
+   * Indexed by call, and set only for calls that are commits. Every other write is a single
+   * command.
+   */
   commits: (CommitCallState | undefined)[] | undefined;
-  /** How many stored values its commits may copy, or get in their answers. */
+  /** How many stored values the batch's commits may copy, or receive in their responses. */
   values = 0;
-  /** The most bytes that the answers to its moves may take. */
+  /** The maximum size of the responses to the batch's `move` operations. */
   movedBytesMax = 0;
-  /** Whether it has the reads of one call. */
+  /** Whether all commands in the batch belong to a single read call, such as `getMany`. */
   isWhole = false;
-  /** Whether all calls are a `set` without options. */
+  /** Whether every call is a `set` without options. */
   isOfSets = true;
-  /** The session that this batch opens. Such a batch belongs to no call. */
+  /**
+   * The session that this batch opens, if it is a registration. A registration belongs to no call.
+   */
   registers: ClientSession<Batch> | undefined;
-  /** The parts of a read's answer that have arrived. */
+  /** The parts of a multi-frame response that have arrived so far. */
   fragments: Fragments | undefined;
   readonly delivery: Readonly<BatchDelivery> = new BatchDelivery();
 
@@ -123,40 +155,50 @@ export class Batch {
     this.deadlineMs = deadlineMs;
   }
 
-  /** Where it waits to be sent. */
+  /** The outbox in which this batch waits to be sent. */
   get outbox(): WaitingBatches {
     const { isRead, route } = this.options;
     return isRead ? route.reads : route.writes;
   }
 
-  /** About what a batch of writes takes on the heap, with the promises of its calls. */
+  /** An estimate of the heap that a batch of writes uses, including the promises of its calls. */
   get heapBytes(): number {
     if (this.options.isRead) return 0;
     const { batch, call, commit } = heapBytesOf;
     return batch + this.codes.length * (this.commits ? commit : call);
   }
 
-  /** The outcome of a batch that will get no answer. */
+  /**
+   * The outcome to report if the batch fails now: `rejected` if it certainly had no effect, and
+   * otherwise `unknown`.
+   */
   get failedOutcome(): FailedOutcome {
     if (this.options.isRead) return 'rejected';
-    // An earlier call may have done the write of this name, even in another process.
+    // If the caller chose the serial number, an earlier call may already have applied this write,
+    // possibly from another process.
     return this.options.serial === undefined ? this.delivery.doubts.outcome : 'unknown';
   }
 
-  /** A settled batch may live on: in an error, or in a queue behind one that is in doubt. */
+  /**
+   * Releases the buffers. A settled batch may stay reachable, from an error or from a queue in
+   * which it is behind a batch with an unknown outcome.
+   */
   dropBytes(): void {
     this.memory = noBytes;
     this.fragments = undefined;
   }
 
-  /** The functions of a call keep its result alive. */
+  /** Releases the calls' resolve and reject functions, which would keep their results alive. */
   dropCalls(): void {
     this.resolves = noCalls;
     this.rejects = noCalls;
   }
 }
 
-/** A batch of one command that the client itself sends: a registration, or a claim. */
+/**
+ * Creates a batch with one command that the client sends on its own behalf: a session registration,
+ * or a settlement claim (`settlement.ts`).
+ */
 export function batchOfOne(
   options: BatchOptions,
   deadlineMs: number,
@@ -174,7 +216,10 @@ export function batchOfOne(
   return batch;
 }
 
-/** The bytes of a batch without commands. Its stamp confirms answers. */
+/**
+ * Encodes a batch without commands. Its header confirms that the client has received earlier
+ * responses, so that the nodes can discard them.
+ */
 export function emptyBatch(stamp: BatchStamp): Buffer {
   const memory = Buffer.alloc(batchHeaderBytes);
   const writer = new BatchWriter();
@@ -183,46 +228,65 @@ export function emptyBatch(stamp: BatchStamp): Buffer {
   return memory;
 }
 
-/** How a batch travels: its serial numbers and its attempts. Only `Sender` changes it. */
+/**
+ * The delivery state of a batch: its serial numbers and its send attempts. Only `Sender` changes
+ * it.
+ */
 export class BatchDelivery {
-  /** The session that gave the serial numbers. Absent until the first attempt, and for reads. */
+  /**
+   * The session that assigned the serial numbers. Absent before the first attempt, and for reads.
+   */
   session: ClientSession<Batch> | undefined;
   firstSerial = 0;
-  /** Counts the batches of the client in the order of their calls. */
+  /** The position of the batch among all of the client's batches, in call order. */
   sequence = 0;
-  /** The batch before it in its session. */
+  /** The preceding batch in the same session. */
   previous: Batch | undefined;
-  /** The batch has failed, and may have been done. The nodes keep its answer while they can. */
+  /**
+   * The batch failed but may have been applied. The nodes keep its response for as long as they
+   * can, so that `error.settle()` can retrieve it.
+   */
   isInDoubt = false;
 
   /** False while the batch waits in its outbox. */
   isSent = false;
-  /** The current attempt: its request id, and which incarnation of which node has it. */
+  /**
+   * The request id of the current attempt. The following fields say which incarnation (run) of
+   * which node it was sent to, and when.
+   */
   requestId = 0;
   nodeId: NodeId = '';
   actor = 0;
   incarnation = 0;
   sentAtMs = 0;
-  /** What it has added to `Sender.sentBytes`. */
+  /** The bytes that this batch added to `Sender.sentBytes`. */
   sentBytes = 0;
 
-  /** What it has added to the moves that the nodes cannot defer. */
+  /**
+   * The bytes that this batch added to the sender's total for `move` responses that the nodes
+   * cannot defer.
+   */
   movedBytesMax = 0;
 
   attempts = 0;
   refusals = 0;
-  /** Request ids of earlier attempts. An answer to one of them counts, too. */
+  /** The request ids of earlier attempts. A response to any of them is also accepted. */
   earlierIds: number[] | undefined;
-  /** Attempts that may have had an effect, or may still have one. */
+  /** Counts the attempts that may have had an effect, or may still have one. */
   readonly doubts: Attempts = new Attempts();
-  /** A frame took the detour. The network may deliver a copy of it even after a refusal. */
+  /**
+   * An attempt was routed through the fault-injecting network, which may deliver a duplicate of it
+   * even after a node has rejected it.
+   */
   isDetoured = false;
   lastWord: LastWord | undefined;
 }
 
-/** The parts of one read's answer, put together in any order. */
+/** Reassembles a response that was split into several frames, which may arrive in any order. */
 export class Fragments {
-  /** The attempt that they answer, so that parts of two answers never mix. */
+  /**
+   * The attempt that the parts respond to. Parts of two different responses must never be mixed.
+   */
   readonly requestId: number;
   readonly bytes: Buffer;
   readonly #offsets = new Set<number>();
@@ -234,7 +298,7 @@ export class Fragments {
     this.#left = total;
   }
 
-  /** Adds a part, unless it is a repeat; true when the answer is complete. */
+  /** Adds a part, unless it is a duplicate. Returns true when the response is complete. */
   add(part: Uint8Array, offset: number): boolean {
     if (this.#offsets.has(offset) || offset + part.length > this.bytes.length) return false;
     this.#offsets.add(offset);
@@ -245,18 +309,21 @@ export class Fragments {
 }
 
 /**
- * The route of a batch: to the leader, wherever it is, or to one node and to no other.
+ * A destination for batches: either whichever node is the leader, or one specific node.
  *
- * Each route has a session of its own, so that writes which are stuck at one node do not use up
- * the serial window of the others.
+ * Each route has its own session, so that writes that are stuck at one node do not use up the
+ * serial number window of the other routes.
  */
 export class ClientRoute {
-  /** The node that the calls were made for; `undefined` for the leader. */
+  /** The node that the route is pinned to, or `undefined` for the leader. */
   readonly pin: NodeId | undefined;
   readonly writes: WaitingBatches = new WaitingBatches();
   readonly reads: WaitingBatches = new WaitingBatches();
   session: ClientSession<Batch>;
-  /** The session before. Its batches come back one by one, and the new ones must not overtake. */
+  /**
+   * The previous session, after it has expired. Its batches are returned one by one, and batches of
+   * the new session must not overtake them.
+   */
   expired: ClientSession<Batch> | undefined;
   readonly #serialWindowMax: number;
 
@@ -266,7 +333,7 @@ export class ClientRoute {
     this.session = new ClientSession(serialWindowMax, sessionName);
   }
 
-  /** The nodes have forgotten this client: it registers anew with its next write. */
+  /** Replaces a session that the nodes no longer know. The next write registers the new one. */
   renewSession(expired: ClientSession<Batch>): void {
     if (this.session !== expired) return;
     this.expired = expired;
@@ -274,31 +341,44 @@ export class ClientRoute {
   }
 }
 
-/** The wait after a refusal. */
+/** The range of the back-off delay after a rejection. */
 const backOffMs = { min: 5, max: 100 } as const;
 
-/** Batches that wait to be sent. Bounded by the calls that a client may have under way. */
+/**
+ * An outbox: the read or write batches of one route that are waiting to be sent, with their shared
+ * back-off state. Its size is limited by the number of calls that a client may have in flight.
+ */
 export class WaitingBatches {
-  /** Batches that were sent before, or that go before all others. */
+  /**
+   * Batches that are being retried, or that have priority for another reason. They are sent before
+   * `fresh` ones.
+   */
   readonly repeats: BatchQueue<Batch> = new BatchQueue();
   readonly fresh: BatchQueue<Batch> = new BatchQueue();
-  /** Batches that were sent, and are not settled. */
+  /** The number of batches that have been sent and are not settled. */
   underWay = 0;
-  /** Only of writes: the bytes of the longest answer in parts since none was under way. */
+  /**
+   * For writes only: the size of the largest multi-frame response since the last time no batch was
+   * in flight.
+   */
   longestAnswer = 0;
-  /** When a part of such an answer has last come. The other answers wait behind it. */
+  /**
+   * When a frame of a multi-frame write response last arrived. Other responses queue up behind such
+   * a response.
+   */
   partAtMs: number = -Infinity;
   /** Nothing is sent before this time. */
   notBeforeMs = 0;
-  /** What the last node that refused has said. Cleared when a node accepts. */
+  /** The most recent failure of any batch in this outbox. Cleared when a node accepts a batch. */
   lastWord: LastWord | undefined;
   readonly #backoff = new ExponentialBackoff(backOffMs);
 
-  /** Waits before the next attempt. Many refusals at once cause one wait. */
+  /** Delays the next attempt. Rejections that arrive during the delay do not extend it. */
   backOff(nowMs: number, prng: Prng): void {
     if (this.notBeforeMs > nowMs) return;
     const delayMs = this.#backoff.next();
-    // Half of it is jitter: clients that were refused together should not come back together.
+    // Half of the delay is jitter, so that clients that were rejected together do not retry
+    // together.
     this.notBeforeMs = nowMs + delayMs * (0.5 + prng.next() / 2);
   }
 

@@ -1,10 +1,11 @@
 /**
- * Where the calls of one tick become a batch.
+ * Groups the store client's calls into batches, each of which is sent to a node as one request.
  *
- * A call is encoded at once, into the open batch of its route. The batch goes when the tick ends:
- * `process.nextTick` runs after the whole cascade of promise continuations, so all calls that
- * follow from the answers of one turn travel together. The batch goes earlier when it is full, or
- * when a call has other options. So batches leave in the order of their calls.
+ * Each call is encoded immediately into the open batch. The batch is _sealed_ and handed to
+ * `Requests` when the current tick ends. `process.nextTick` runs after the whole cascade of promise
+ * continuations, so all calls triggered by one round of responses travel together. A batch is
+ * sealed earlier if it is full, or if a call has different options. Batches therefore leave in the
+ * order of their calls.
  */
 
 import { tracingChannel } from 'node:diagnostics_channel';
@@ -32,63 +33,89 @@ import {
 } from './batch.js';
 import type { Requests } from './requests.js';
 
-/** With `retry`. It is the largest `outstandingMax`. */
+/**
+ * The limit on pending calls when `retry` is enabled. It equals the largest `outstandingMax` that a
+ * cluster accepts.
+ */
 const waitingMax = 2 ** 20;
 
-/** A call that changes keys. */
+/**
+ * Describes a _commit_ for `Batcher.addCommit`: a write call that consists of one or more commands,
+ * which are applied atomically.
+ */
 export interface CommitToSend {
-  /** That of its first command. */
+  /** The `op` code of the commit's first command. */
   readonly code: number;
-  /** For traces. Absent if it has several commands. */
+  /** The key to report to tracing subscribers. Absent if the commit has several commands. */
   readonly key?: Key;
-  /** Writes its commands, and returns false if there is no room. */
+  /** Writes the commit's commands. Returns false if they do not fit. */
   readonly encode: (writer: BatchWriter) => boolean;
   readonly sent: CommitCallState;
-  /** A batch of only this call is no longer. 0 if that is not known. */
+  /**
+   * An upper limit on the size of a batch that contains only this call, or 0 if that is not known.
+   */
   readonly byteLength: number;
-  /** How many stored values it may copy, or get in its answer. */
+  /** How many stored values the commit may copy, or receive in its response. */
   readonly values: number;
-  /** Otherwise it joins a batch whose answer may have no room for them. */
+  /**
+   * Whether the response must have space for those values. If false, the commit may join a batch
+   * whose response leaves them out.
+   */
   readonly needsValues: boolean;
-  /** It shares its batch with no other call. */
+  /** Whether the commit must be the only call in its batch. */
   readonly isAlone: boolean;
 }
 
 export interface BatcherParts {
   readonly requests: Requests;
   readonly whenTickEnds: (callback: () => void) => void;
-  /** See `writes/same-key-writes.ts`. */
+  /**
+   * Counts the pending calls that are exempt from `outstandingMax` (`writes/same-key-writes.ts`).
+   */
   readonly sameKeys: { readonly uncounted: number };
 }
 
-// The executor runs within `new Promise`. One executor for all saves a closure for each call.
+// The batch to which `keepSettlers` adds a new promise's resolve and reject functions. A promise
+// executor runs synchronously, so all calls can share one, which saves a closure per call.
 let filling: Batch | undefined;
 const keepSettlers = (resolve: Resolve, reject: Reject): void => {
   filling?.resolves.push(resolve);
   filling?.rejects.push(reject);
 };
 
-/** Subscribers are told of each call that is sent, and how it ends. */
+/** The diagnostics channel that reports each call that is sent, and its result. */
 const calls = tracingChannel<unknown, { readonly operation: string; readonly key?: string }>(
   'balsa:call',
 );
 
-/** The writes of a client, or its reads. A call that is refused leaves no trace. */
+/**
+ * Batches either the writes or the reads of one client. A call that throws while it is being added
+ * leaves nothing behind in the batch.
+ */
 export class Batcher {
-  /** The options of calls without options. */
+  /** The batch options for calls that are made without options. */
   readonly options: BatchOptions;
   readonly #writer: BatchWriter;
   readonly #requests: Requests;
   readonly #sameKeys: BatcherParts['sameKeys'];
   readonly #whenTickEnds: (callback: () => void) => void;
   readonly #batchMax: number;
-  /** With `retry`, calls above `outstandingMax` wait for room in the window of their session. */
+  /**
+   * The limit on pending calls. With `retry`, calls beyond `outstandingMax` are accepted, and wait
+   * for space in their session's serial number window.
+   */
   readonly #pendingMax: number;
-  /** The results of this many commands for a custom machine surely fit into one answer. */
+  /**
+   * The limit on custom state machine commands per batch, chosen so that their results always fit
+   * into one response.
+   */
   readonly #commandsMax: number;
   readonly #valuesMax: number;
   readonly #moveBytesMax: number;
-  /** Where the batch begins in the body: reads have a header of their own before it. */
+  /**
+   * The offset of the batch within the request body. Read requests have an extra header in front of
+   * it.
+   */
   readonly #start: number;
   readonly #bodyBytesMax: number;
   #batch: Batch | undefined;
@@ -111,7 +138,10 @@ export class Batcher {
     this.#writer = new BatchWriter(requests.limits);
   }
 
-  /** For what the client asks by itself. Nobody could end that, so it always has a time limit. */
+  /**
+   * The batch options for requests that the client makes on its own behalf. The application cannot
+   * cancel these, so they always have a timeout, even with `retry`.
+   */
   get ownOptions(): BatchOptions {
     return { ...this.options, timeoutMs: this.#requests.limits.requestTimeoutMs };
   }
@@ -121,14 +151,14 @@ export class Batcher {
     return this.#batch !== undefined;
   }
 
-  /** How many more calls it accepts. */
+  /** How many more calls the client can accept. */
   get freeCalls(): number {
     return this.#pendingMax - this.#requests.pendingCalls + this.#sameKeys.uncounted;
   }
 
   /**
-   * Adds a call of one command to the open batch, if that has the same options. `code` is one of
-   * `op`, and `numbers` are its arguments.
+   * Adds a single-command call to the open batch, or to a new batch if the options differ. `code`
+   * is a member of `op`, and `numbers` are the command's arguments.
    */
   add<T>(
     options: BatchOptions,
@@ -148,7 +178,7 @@ export class Batcher {
     return this.#added(code, key);
   }
 
-  /** The same, for a command that has another form. */
+  /** Like `add`, for a command with a different layout, which `encode` writes. */
   addBy<T>(
     options: BatchOptions,
     code: number,
@@ -165,7 +195,10 @@ export class Batcher {
     return this.#added(code, '');
   }
 
-  /** Adds a call that changes keys to the open batch, if that has the same options. */
+  /**
+   * Adds a commit to the open batch, or to a new batch if the options differ or the commit does not
+   * fit.
+   */
   addCommit<T>(options: BatchOptions, commit: CommitToSend): Promise<T> {
     const { code, key, encode, sent, byteLength, values, needsValues, isAlone } = commit;
     this.#admit(code);
@@ -192,8 +225,8 @@ export class Batcher {
   }
 
   /**
-   * Adds a read that is a batch of its own. `encode` writes its commands, and returns false if
-   * there is no room.
+   * Adds a read call that gets a batch to itself. `encode` writes its commands, and returns false
+   * if they do not fit.
    */
   addWhole<T>(options: BatchOptions, encode: (writer: BatchWriter) => boolean): Promise<T> {
     this.#admit(op.atomic);
@@ -207,17 +240,17 @@ export class Batcher {
     } finally {
       this.#isEncoding = false;
       if (this.#batch) this.#batch.isWhole = true;
-      // Without a promise in it, the batch is dropped.
+      // If encoding threw, the batch contains no call, and `seal` discards it.
       this.seal();
     }
   }
 
-  /** Sends the open batch, unless it is empty. */
+  /** Finishes the open batch and submits it for sending. An empty batch is discarded. */
   readonly seal = (): void => {
     const batch = this.#batch;
     const { pool } = this.#requests;
     this.#batch = undefined;
-    // It would keep its client alive.
+    // The module-level reference would keep the batch's client alive.
     filling = undefined;
     if (batch === undefined) return;
     if (batch.codes.length === 0) {
@@ -227,13 +260,13 @@ export class Batcher {
     batch.commands = this.#writer.count;
     batch.byteLength = this.#writer.finish(unstamped);
     if (batch.options.isRead) writeReadHeader(batch);
-    // The writer would keep the memory of a long batch alive.
+    // The writer would otherwise keep the buffer of a large batch alive.
     if (batch.memory.length > this.#requests.bounds.pooledBytes) this.#writer.reset(idle);
     pool.fit(batch);
     this.#requests.submit(batch);
   };
 
-  /** Rejects the calls of the open batch, which is no longer sent. */
+  /** Discards the open batch without sending it, and rejects its calls. */
   reject(reason: unknown): void {
     const batch = this.#batch;
     this.#batch = undefined;
@@ -251,8 +284,9 @@ export class Batcher {
   }
 
   /**
-   * The calls that are refused in one tick share their error. Making an error takes longer than a
-   * write, so a client that makes one for each call would never catch up with a steady load.
+   * Returns the overload error, which all calls rejected in the same tick share. Creating an error
+   * takes longer than a write, so a client that created one per call would never catch up with a
+   * steady load.
    */
   #overloaded(): RaftError {
     if (this.#overload === undefined) {
@@ -264,7 +298,9 @@ export class Batcher {
     return this.#overload;
   }
 
-  /** Opens a batch that this call may join. */
+  /**
+   * Ensures that the open batch has these options, sealing it and starting a new one if necessary.
+   */
   #open(options: BatchOptions, byteLength?: number): void {
     const batch = this.#batch;
     if (batch !== undefined && (batch.options === options || areEqual(batch.options, options)))
@@ -281,7 +317,9 @@ export class Batcher {
   }
 
   /**
-   * Makes room for a command that did not fit: in the next batch, or in one of the largest size.
+   * Makes space for a command that did not fit, by starting a new batch. If the command did not
+   * even fit into an empty batch, the new one gets the maximum size. Throws if that was already the
+   * case.
    */
   #grow(): void {
     const batch = this.#batch;
@@ -317,7 +355,11 @@ export class Batcher {
   }
 }
 
-/** The others have little more than a key. So a lock can be released in the middle of a burst. */
+/**
+ * Whether a command of this kind can be large, and is therefore subject to the limit on outstanding
+ * bytes. Other commands contain little more than a key, and exempting them lets a lock be released
+ * in the middle of a burst.
+ */
 function mayBeLong(code: number): boolean {
   return (
     code === op.set ||
@@ -329,13 +371,16 @@ function mayBeLong(code: number): boolean {
   );
 }
 
-/** This is not a closure in the calls themselves, which would cost each call an allocation. */
+/**
+ * Reports a call to tracing subscribers. This is a separate function because a closure in the
+ * calling methods would cost every call an allocation.
+ */
 function traced<T>(promise: Promise<T>, operation: string, key?: string): Promise<T> {
   const context = key === undefined ? { operation } : { operation, key };
   return calls.tracePromise(() => promise, context);
 }
 
-/** Tells subscribers that changes for watches have arrived. */
+/** Notifies tracing subscribers that changes for watches have arrived. */
 export function traceReport(): void {
   if (calls.hasSubscribers) void traced(Promise.resolve(), 'changes', '');
 }
@@ -348,7 +393,7 @@ function writeReadHeader({ memory, options }: Batch): void {
 }
 
 function areEqual(a: BatchOptions, b: BatchOptions): boolean {
-  // A write with a number of its own travels alone.
+  // A write with a caller-chosen serial number never shares a batch.
   if (a.serial !== undefined || b.serial !== undefined) return false;
   const isSameWay = a.route === b.route && a.consistency === b.consistency;
   const isSameLimit = a.timeoutMs === b.timeoutMs && a.sinceMs === b.sinceMs;

@@ -1,9 +1,14 @@
 /**
- * What the clients of a cluster have in flight, in shared memory. Each writes the row of its actor.
+ * A table in shared memory that records how many bytes of calls each client of a cluster has in
+ * flight. When the process has a memory limit, clients in different threads use it to stay within
+ * one common budget (`api/call-budget.ts`).
+ *
+ * Each client writes the row of its own actor id, and sums the rows of other threads:
  *
  *     | incarnation | thread | KiB of writes | KiB of reads |
  *
- * A row counts while its incarnation lives. So a thread that dies takes its share with it.
+ * A row counts only while its incarnation (one run of the actor) is alive, so a thread that dies
+ * automatically gives up its share.
  */
 import { threadId } from 'node:worker_threads';
 import type { CallBudget, CallKind, OtherThreads } from '../../api/call-budget.js';
@@ -15,18 +20,19 @@ const column = { incarnation: 0, thread: 1, writes: 2, reads: 3 } as const;
 const rowWords = 4;
 const unitBytes = 2 ** 10;
 
-/** A budget as plain data, for any thread. */
+/** A budget in cloneable form, which can be posted to any thread. */
 export interface SharedBudget {
   readonly bytesMax: number;
   readonly board: SharedArrayBuffer;
 }
 
+/** Allocates the table for a cluster with up to `actorsMax` actors. */
 export function shareBudget({ bytesMax }: CallBudget, actorsMax: number): SharedBudget {
   const board = new SharedArrayBuffer(actorsMax * rowWords * Int32Array.BYTES_PER_ELEMENT);
   return { bytesMax, board };
 }
 
-/** The budget, as the client of an actor sees it. */
+/** Returns the view of a shared budget for the client that runs on `actor`. */
 export function joinBudget({ bytesMax, board }: SharedBudget, actor: Owner): CallBudget {
   return { bytesMax, threads: new CallBoard(board, actor) };
 }
@@ -40,20 +46,24 @@ class CallBoard implements OtherThreads {
     this.#words = new Int32Array(memory);
     this.#actor = actor;
     this.#incarnation = actor.space.incarnation(actor.id);
-    // An earlier client may have left its figures in this row.
+    // An earlier client with this actor id may have left its counts in the row.
     this.tell('writes', 0);
     this.tell('reads', 0);
     Atomics.store(this.#words, actor.id * rowWords + column.thread, threadId);
     Atomics.store(this.#words, actor.id * rowWords + column.incarnation, this.#incarnation);
   }
 
+  /** Publishes how many bytes this client has in flight. */
   tell(kind: CallKind, bytes: number): void {
     const { id, space } = this.#actor;
     if (space.incarnation(id) !== this.#incarnation) return;
     Atomics.store(this.#words, id * rowWords + column[kind], bytes / unitBytes);
   }
 
-  /** Plain reads will do: a figure that is a moment old admits one more batch at most. */
+  /**
+   * Returns the bytes in flight in all other threads. Non-atomic reads are sufficient, because a
+   * slightly stale value admits at most one extra batch.
+   */
   sum(kind: CallKind): number {
     const words = this.#words;
     const at = column[kind];

@@ -1,23 +1,29 @@
 /**
- * The client's side of exactly-once: serial numbers, and how many of them may be under way.
+ * The client side of a session, which makes writes exactly-once (dissertation §6.3). The client
+ * registers with the nodes to obtain a `clientId`, and gives each write command a serial number by
+ * which the nodes recognize retries. `ClientSession` assigns those numbers to batches of commands,
+ * and limits how many are in flight:
  *
- *         lowest                      next
- *     ------|---------------------------|------------------->  serial
- *    settled  sent, or waits for a repeat   not given yet
- *           |<------- serialWindowMax ------->|
+ *          lowest                      next
+ *      ------|---------------------------|------------------->  serial
+ *     settled   sent, or awaiting retry    not assigned yet
+ *            |<------- serialWindowMax ------->|
  *
- * The nodes remember the outcomes of the last `serialWindowMax` numbers only. A batch that would
- * exceed them waits. Otherwise a repeat of the oldest command would look like a new command.
+ * The nodes remember only the outcomes of the last `serialWindowMax` numbers. A batch that would
+ * exceed this window must wait, or a retry of the oldest command would look like a new command.
  *
- * The nodes defer batches when they keep too many answers for this session
- * (`state-machine/sessions/answer-limits.ts`). The window then shrinks to one batch, and grows by each
- * batch that is answered.
+ * When the nodes hold too many unconfirmed responses for this session, they _defer_ its batches:
+ * they do not apply them, and the client must resend them under new numbers
+ * (`state-machine/sessions/answer-limits.ts`). The window then shrinks to one batch, and grows
+ * again with each batch that gets a response.
+ *
+ * In a _named_ session, the application chooses the serial numbers, and the window does not apply.
  */
 import { type BatchStamp, followsNone, op } from '../../protocol/command.js';
 import { ownerRules } from '../../state-machine/sessions/answer-limits.js';
 import { BatchQueue } from './batch-queue.js';
 
-/** What a session has to know of a batch (`batch.ts`). It changes only `previous`. */
+/** The fields of a batch (`batch.ts`) that a session uses. The session modifies only `previous`. */
 interface NumberedBatch<Batch> {
   readonly isSettled: boolean;
   readonly commands: number;
@@ -32,7 +38,7 @@ interface NumberedBatch<Batch> {
   };
 }
 
-/** A command that the client itself sends. */
+/** A command that the client sends on its own behalf, not for an application call. */
 export interface OwnCommand {
   readonly code: number;
   readonly key?: string;
@@ -43,11 +49,13 @@ export interface OwnCommand {
 const none: readonly never[] = [];
 
 export class ClientSession<Batch extends NumberedBatch<Batch>> {
-  /** Empty, unless a program wants to continue the session after a restart. */
+  /**
+   * The name of a session that the application wants to continue after a restart. Otherwise empty.
+   */
   readonly name: string;
   /** 0 until the nodes have registered the client. */
   clientId = 0;
-  /** The registration that is under way. */
+  /** The registration request that is in flight, if any. */
   registration: Batch | undefined;
   readonly #serialWindowMax: number;
   readonly #numbered = new BatchQueue<Batch>(
@@ -56,12 +64,21 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
   #next = 1;
   #last: Batch | undefined;
   #window: number;
-  /** Batches were deferred. They get new numbers when no batch with an old one is open. */
+  /**
+   * The nodes have deferred batches. Those get new serial numbers once no batch with an old number
+   * is pending.
+   */
   #isDeferred = false;
-  /** No batch with an old number is open, and `takeDoubts` has given out the others. */
+  /**
+   * During a deferral: no batch with an old number is pending, and `takeDoubts` has returned those
+   * whose outcome is unknown.
+   */
   #hasAsked = false;
   #unconfirmedBytes = 0;
-  /** Whether the last registration has named the owner, and was answered. */
+  /**
+   * Whether the nodes know the session's _owner_, the thread whose exit closes the session. `sent`
+   * means that a registration naming the owner has had no response yet.
+   */
   #owner: 'untold' | 'sent' | 'known' = 'untold';
 
   constructor(serialWindowMax: number, name = '') {
@@ -70,7 +87,10 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
     this.name = name;
   }
 
-  /** A session that a host of an earlier release has opened registers again, to name its owner. */
+  /**
+   * Whether a registration must precede the next write. A session that was opened by nodes of an
+   * earlier release registers again after they are upgraded, to name its owner.
+   */
   mustRegister(hostFormat: number): boolean {
     return this.clientId === 0 || (this.#owner !== 'known' && this.#takesOwner(hostFormat));
   }
@@ -92,15 +112,20 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
     return this.name === '' && hostFormat >= ownerRules;
   }
 
-  /** The lowest serial number that still needs an answer. */
+  /**
+   * The lowest serial number that still needs a response. The nodes may discard the results of all
+   * lower ones.
+   */
   get lowestSerial(): number {
-    // Only the caller knows what it may repeat, so the nodes remember as much as they can.
+    // In a named session only the application knows what it may retry, so the nodes keep as much as
+    // they can.
     if (this.name !== '') return 0;
     return this.#numbered.peek()?.delivery.firstSerial ?? this.#next;
   }
 
   /**
-   * Whether this many more commands may be under way. A batch that is alone may have any length.
+   * Whether the window has space for this many more commands. If nothing is in flight, a batch of
+   * any size is admitted.
    */
   admits(commands: number): boolean {
     if (this.name !== '') return true;
@@ -111,20 +136,28 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
       const window = isInDoubt ? this.#serialWindowMax : this.#window;
       if (underWay === 0 || underWay + commands <= window) return true;
       if (!isInDoubt) return false;
-      // New calls matter more than the answer that `settle()` might ask for.
+      // Give up on the oldest failed batch: new calls matter more than a response that
+      // `error.settle()` might request.
       this.#numbered.shift();
     }
   }
 
-  /** The nodes have deferred a batch. It holds `lowestSerial` down, so later ones cannot overtake. */
+  /**
+   * Records that the nodes deferred a batch. That batch keeps `lowestSerial` from advancing, so
+   * later batches cannot overtake it.
+   */
   defer(): void {
     this.#isDeferred = true;
     this.#window = 0;
   }
 
   /**
-   * The end of a deferral confirms all answers, also those that `settle()` might ask for. So it
-   * waits until the batches that this returns are no longer in doubt. Each is given out once.
+   * Returns the failed batches with an unknown outcome that must be settled before a deferral can
+   * finish. Each batch is returned only once.
+   *
+   * Finishing a deferral confirms all responses, which lets the nodes discard those that
+   * `error.settle()` might still request. The session therefore stays deferred until these batches
+   * are no longer in doubt.
    */
   takeDoubts(): readonly Batch[] {
     if (!this.#isDeferred || this.#hasAsked || this.lastOpen()) return none;
@@ -134,7 +167,7 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
     return doubts;
   }
 
-  /** False while an old number is still needed. */
+  /** Finishes a deferral if possible. Returns false while an old serial number is still needed. */
   #resume(): boolean {
     if (!this.#hasAsked || this.#numbered.peek()) return false;
     this.#last = undefined;
@@ -143,19 +176,23 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
     return true;
   }
 
+  /** Records a response of `byteLength` bytes, and widens the window again after a deferral. */
   answered({ commands }: Batch, byteLength: number): void {
     if (!this.#isDeferred) this.#window = Math.min(this.#window + commands, this.#serialWindowMax);
     this.#unconfirmedBytes += byteLength;
   }
 
-  /** The stamp of an empty batch that confirms all answers, if one is due. It is given out once. */
+  /**
+   * If enough response bytes are unconfirmed, returns the header for an empty batch that confirms
+   * them all, and resets the count.
+   */
   takeConfirmation(unconfirmedBytesMax: number): BatchStamp | undefined {
     if (this.#unconfirmedBytes < unconfirmedBytesMax || this.name !== '') return undefined;
     this.#unconfirmedBytes = 0;
     return { clientId: this.clientId, firstSerial: this.#next, lowestSerial: this.lowestSerial };
   }
 
-  /** Gives out the serial numbers of a batch, and returns the first one. */
+  /** Assigns serial numbers to the commands of a batch, and returns the first one. */
   number(batch: Batch): number {
     const first = batch.options.serial ?? this.#next;
     if (this.name !== '') return first;
@@ -167,7 +204,10 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
     return first;
   }
 
-  /** The last batch up to this one that still needs an answer in this session. Default: of all. */
+  /**
+   * Returns the last batch of this session, at or before `upTo`, that still needs a response. By
+   * default, all batches are considered.
+   */
   lastOpen(upTo: Batch | undefined = this.#last): Batch | undefined {
     let batch = upTo;
     while (batch && (batch.isSettled || batch.delivery.session !== this)) {
@@ -176,14 +216,20 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
     return batch;
   }
 
-  /** The open batch that this one must not overtake. It drops the links to those that are over. */
+  /**
+   * Returns the pending batch that `batch` must not overtake. Also unlinks predecessors that have
+   * finished.
+   */
   before(batch: Batch): Batch | undefined {
     const { delivery } = batch;
     delivery.previous &&= this.lastOpen(delivery.previous);
     return delivery.previous;
   }
 
-  /** `BatchStamp.follows`. The numbers of a named session, and claims, are in no order. */
+  /**
+   * Returns the value for `BatchStamp.follows`, with which the leader keeps a client's writes in
+   * order. Batches of a named session and settlement claims (`settlement.ts`) are unordered.
+   */
   follows(batch: Batch): number {
     if (this.name !== '' || batch.codes[0] === op.claim) return 0;
     return this.before(batch)?.delivery.firstSerial ?? followsNone;

@@ -1,4 +1,7 @@
-/** Turns the outcome of a custom state machine's command into the result of `submit`. */
+/**
+ * Decodes a node's response to a command for a user-defined state machine into the result of the
+ * client's `submit` call, or into the error that the call rejects with.
+ */
 import type { SubmitResult } from '../../api/store.js';
 import { failureOf } from '../../api/write-outcome.js';
 import type { ByteRange } from '../../protocol/bytes.js';

@@ -1,13 +1,21 @@
 /**
- * Keeps commands from a host that does not know them. Such a host refuses them only after it has
- * logged them, and releases 0.3.0 and 0.4.0 apply them when they take over and replay that log.
+ * Stops the client from sending commands that the host of a shared store does not support. The
+ * _host_ is the process that runs the nodes, and it may run an earlier release of balsa than the
+ * client.
+ *
+ * The check has to happen in the client. An older host rejects an unknown command only after
+ * appending it to the log, and releases 0.3.0 and 0.4.0 would apply that command when they take
+ * over and replay the log.
  */
 import { RaftError } from '../../base/errors.js';
 import { BatchReader, unknownOp } from '../../protocol/command.js';
 import { presentRules } from '../../state-machine/settings.js';
 import type { Batch } from './batch.js';
 
-/** `undefined` if the release of this data format knows all commands of the batch. */
+/**
+ * Returns the error to fail the batch with, or `undefined` if a host with the data format version
+ * `hostFormat` supports all of its commands.
+ */
 export function refusalByHost(batch: Batch, hostFormat: number): RaftError | undefined {
   if (hostFormat >= presentRules || batch.options.isRead) return undefined;
   const reader = new BatchReader();

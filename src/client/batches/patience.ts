@@ -1,16 +1,25 @@
-/** When a node counts as silent, so that a batch is sent again. */
+/**
+ * The store client's resend timeout: decides when a batch of calls has gone without a response for
+ * so long that it should be sent again. `Requests` checks this periodically for every pending
+ * batch.
+ */
 import type { Batch } from './batch.js';
 
-/** An attempt gets a ms more for so many bytes on their way. Repeats would only prolong a burst. */
+/**
+ * The timeout grows by 1 ms for this many bytes in flight, because resending would only prolong a
+ * burst.
+ */
 const bytesPerMs = 10_000;
-/** Of the attempts of a batch, so many count at most. */
+/** At most this many attempts of a batch count towards lengthening its timeout. */
 const attemptsMax = 8;
 
 /**
- * An attempt is given up after `resendMs`, or after a third of the call's time.
+ * Whether the current attempt of a batch has timed out. The timeout is `resendMs` plus an allowance
+ * for the data in transit, but at most a third of the call's own timeout.
  *
- * `sentBytes` are those of all batches under way. Each attempt of a write may bring a long answer
- * of its own, behind those of the earlier attempts. So each one waits longer.
+ * `sentBytes` is the size of all batches in flight. Each attempt of a write may produce its own
+ * large response, which queues up behind those of earlier attempts, so each attempt waits longer
+ * than the one before.
  */
 export function isSilent(
   batch: Batch,

@@ -1,4 +1,8 @@
-/** A batch of which only the first calls were answered, because their answers are long. */
+/**
+ * Handles partial responses in the store client. When results are large, a node may process only
+ * the first calls of a batch (a group of calls sent as one request). The client settles those
+ * calls, cuts their commands out of the encoded batch, and sends the remainder again.
+ */
 import {
   BatchReader,
   batchAlignment,
@@ -10,12 +14,15 @@ import { readHeaderBytes } from '../../protocol/frames.js';
 import { refusedForGood } from '../failure.js';
 import type { Batch } from './batch.js';
 
-/** Whether an answer with so many outcomes leaves calls open. */
+/** Whether a response with `count` outcomes leaves calls that must be sent again. */
 export function hasRemainder({ commands, isWhole, options }: Batch, count: number): boolean {
   return count < commands && !isWhole && options.serial === undefined;
 }
 
-/** How many calls the first `count` commands make up. Throws unless a call ends there. */
+/**
+ * Returns how many calls the first `count` commands make up. A call may span several commands, and
+ * this throws if `count` falls in the middle of one.
+ */
 export function callsIn(batch: Batch, count: number): number {
   const { codes, commits, commands } = batch;
   if (count === commands) return codes.length;
@@ -26,7 +33,10 @@ export function callsIn(batch: Batch, count: number): number {
   throw refusedForGood(batch, 'malformed');
 }
 
-/** Takes the first commands out, so that the others can be sent again. Returns how many calls went. */
+/**
+ * Removes the first `count` commands from the batch in place, so that the rest can be sent again.
+ * Returns the number of calls removed.
+ */
 export function dropAnswered(batch: Batch, count: number): number {
   const { memory } = batch;
   const calls = callsIn(batch, count);
@@ -47,7 +57,7 @@ export function dropAnswered(batch: Batch, count: number): number {
   return calls;
 }
 
-/** A reader at one command of the bytes that were sent. */
+/** Returns a reader positioned at command number `at` of the encoded batch. */
 export function sentCommand(batch: Batch, at: number): BatchReader {
   const sent = new BatchReader();
   sent.reset({ bytes: batch.memory, start: startOf(batch), end: batch.byteLength });

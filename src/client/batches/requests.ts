@@ -1,12 +1,16 @@
 /**
- * The pending requests of a client, from the submission of a batch to its end.
+ * The store client's request loop. `Requests` tracks every batch (a group of calls sent as one
+ * request) from its submission until it is settled. It dispatches the frames that arrive from the
+ * nodes, and handles rejections, timeouts, leader changes and node deaths. `Sender` decides when
+ * and where each batch is sent.
  *
- * Everything happens in a turn (frames have come), at a submission, or in a pass: one timer, set
- * only while calls are pending, looks at deadlines, silence and deaths. So a process lives exactly
- * as long as its work, and a call costs no timer.
+ * All work happens at one of three points: in `submit`, in `turn` when frames have arrived, or in a
+ * _pass_. A pass is a periodic check for expired deadlines, unanswered attempts and dead nodes. It
+ * runs from a single timer that is set only while calls are pending, so the client keeps the
+ * process alive exactly as long as it has work, and a call needs no timer of its own.
  *
- * A batch is settled once, by whichever comes first: the answer to any of its attempts, its
- * deadline, an abort, the end of the client. When and where it is sent is left to the `Sender`.
+ * A batch is settled exactly once, by whichever comes first: a response to any of its attempts, its
+ * deadline, an abort, or the client closing.
  */
 
 import type { Frame } from '../../actor/mailbox/mailbox.js';
@@ -62,7 +66,10 @@ import { type ClaimSender, settleAhead, settleCall } from './settlement.js';
 import { WaitSignal } from './wait-signal.js';
 
 const passMs = 5;
-/** The same while a shared store has no host. */
+/**
+ * The longest interval between passes while a shared store has no host. Normally the interval is
+ * `passMs`.
+ */
 const dozeMsMax = 1_000;
 
 export class Requests {
@@ -71,17 +78,26 @@ export class Requests {
   readonly clock: Clock;
   readonly pool: BatchPool;
   readonly routing: Routing;
-  /** The route of calls without `node` and `once`. */
+  /**
+   * The default route, which leads to the leader. Calls without the `node` and `once` options use
+   * it.
+   */
   readonly usualRoute: ClientRoute;
-  /** See `PeerSetup.hostFormat`. */
+  /** Returns the data format version of the nodes; see `PeerSetup.hostFormat`. */
   readonly hostFormat: () => number;
-  /** Names the thread of this client for the leases and sessions that end with it. */
+  /**
+   * The name under which the nodes record this client's leases and sessions, so that they can be
+   * removed when its thread exits.
+   */
   readonly owner: string;
-  /** The newest revision that an answer has named. */
+  /** The newest store revision seen in any response. */
   newestRevision = 0;
-  /** Gets the body of each `lock-news` frame. The bytes are valid only during the call. */
+  /**
+   * Called with the body of each `lock-news` frame, which reports changes to this client's locks.
+   * The bytes are valid only during the call.
+   */
   onLeaseUpdates: ((body: ByteRange) => void) | undefined;
-  /** Called when a node has named a new leader, or a new term of the same leader. */
+  /** Called when a node reports a new leader, or a new term of the same leader. */
   onLeaderChange: (() => void) | undefined;
   background: Background | undefined;
   readonly #outstanding: Readonly<Record<CallKind, OutstandingBytes>>;
@@ -95,8 +111,9 @@ export class Requests {
   readonly #codec: Codec;
   readonly #counts = { refusals: 0, silences: 0 };
   /**
-   * Batches that no node could answer when they were made, and why. They fail in the next pass, not
-   * at once: a caller that retries for ever must not block its thread.
+   * Batches that no node could serve when they were submitted, with their errors. They fail in the
+   * next pass rather than immediately, so that a caller that retries forever cannot block its
+   * thread.
    */
   #doomed: { readonly batch: Batch; readonly reason: unknown }[] = [];
   #pendingCalls = 0;
@@ -135,7 +152,8 @@ export class Requests {
     this.#claims = {
       routeOf: ({ options: { route } }) => {
         if (route.pin === undefined || this.routing.has(route.pin)) return route;
-        // The number of a named write would mean another write in the usual session.
+        // The batch's node was removed. The serial number of a named session would identify a
+        // different write in the default session, so a named session needs its own route.
         const { name } = route.session;
         return name === '' ? this.usualRoute : this.addRoute(undefined, name);
       },
@@ -156,29 +174,35 @@ export class Requests {
     return { ...this.#counts, ...this.#sender.counters, pendingCalls, readers };
   }
 
-  /** Calls that are not settled, also those of a batch that is still open. */
+  /** The number of unsettled calls, including those in a batch that is still being filled. */
   get pendingCalls(): number {
     return this.#pendingCalls;
   }
 
-  /** Calls have joined an open batch or, if `count` is negative, were rejected there. */
+  /**
+   * Adjusts `pendingCalls` for calls that were added to an open batch or, if `count` is negative,
+   * rejected before it was submitted.
+   */
   countCalls(count: number): void {
     this.#pendingCalls += count;
   }
 
-  /** Reads are counted apart, so that a burst of writes does not make them fail. */
+  /**
+   * Returns the counter of outstanding bytes for reads or for writes. They are counted separately,
+   * so that a burst of writes does not make reads fail.
+   */
   outstandingOf({ isRead }: { readonly isRead: boolean }): OutstandingBytes {
     return isRead ? this.#outstanding.reads : this.#outstanding.writes;
   }
 
-  /** Adds a route to one node, or to the leader. */
+  /** Creates a route to the node `pin`, or to the leader if `pin` is `undefined`. */
   addRoute(pin: NodeId | undefined, sessionName?: string): ClientRoute {
     const route = new ClientRoute(pin, this.limits.serialWindowMax, sessionName);
     this.#sender.addRoute(route);
     return route;
   }
 
-  /** Takes over a sealed batch and sends it as soon as it may go. */
+  /** Takes ownership of a sealed batch, and sends it as soon as possible. */
   submit(batch: Batch): void {
     const { signal } = batch.options;
     this.#unsettled.add(batch);
@@ -204,7 +228,10 @@ export class Requests {
     this.#actOn(this.#sender.send(batch));
   }
 
-  /** Reads the frames that have arrived, and sends what may go now; true if a frame had arrived. */
+  /**
+   * Processes the frames that have arrived, and sends every batch that can be sent now. Returns
+   * whether any frame had arrived.
+   */
   turn(): boolean {
     const { mailbox } = this.#actor;
     if (this.routing.noticeChanges()) this.#nodesChanged();
@@ -214,27 +241,31 @@ export class Requests {
     return frames > 0;
   }
 
-  /** A node has died, or another one leads: the requests of a dead node are repeated at once. */
+  /**
+   * Immediately resends the requests whose node has died. Called when a node dies or the leader
+   * changes.
+   */
   lookForDeaths(): void {
     if (this.#isDozing) this.passSoon();
     this.#findDeaths();
     this.#actOn(this.#sender.pumpAll());
   }
 
-  /** Rejects everything that is under way with `RAFT_STOPPED`. */
+  /** Rejects all pending calls with `RAFT_STOPPED`. */
   close(): void {
     this.#isClosed = true;
     for (const batch of [...this.#unsettled]) this.#fail(batch, stopped(batch.failedOutcome));
     this.#timer?.[Symbol.dispose]();
     this.#timer = undefined;
     this.background?.close();
-    // The program may keep a closed client, which must not keep rings or buffers.
+    // The application may keep a closed client, which must not keep ring buffers or pooled buffers
+    // alive.
     this.#reader = new AnswerReader();
     this.pool.clear();
     this.#wait.end();
   }
 
-  /** Acts on what happened while batches were sent. */
+  /** Handles the events that `Sender` reported while sending. */
   #actOn(reports: readonly SenderReport[]): void {
     if (reports.length === 0) return;
     for (const report of reports) {
@@ -268,16 +299,20 @@ export class Requests {
       else if (frame.kind === clientFrame.writePending) this.#sender.postponeResend(batch);
       else if (frame.kind === clientFrame.refusal) this.#refused(batch, nodeId, frame);
     } catch (error) {
-      // A malformed answer fails its batch, not the client.
+      // A malformed response fails only its own batch, not the whole client.
       this.#fail(batch, refusedForGood(batch, 'malformed', error));
     }
   };
 
-  /** A reader keeps its last answer alive, so a long answer gets one of its own. */
+  /**
+   * Handles a complete response. A reader keeps its last response alive, so callers pass a
+   * temporary `reader` for a large one.
+   */
   #answered(batch: Batch, answer: ByteRange, reader: AnswerReader = this.#reader): void {
     reader.reset(answer);
     this.newestRevision = Math.max(this.newestRevision, reader.revision);
-    // A claim gets the answer of the batch that it asks about.
+    // A settlement claim receives the response of the batch that it asks about, so a deferral in
+    // that response does not apply to the claim.
     if (reader.isDeferral && batch.codes[0] !== op.claim) {
       this.#sender.deferred(batch);
       return;
@@ -306,7 +341,7 @@ export class Requests {
     if (clientId !== 0) return;
     const reason = namesFull();
     for (const batch of this.#sender.takeWaiting(registration.options.route)) {
-      // The nodes have never heard of its name.
+      // The nodes do not know the session's name, so no earlier call can have applied this write.
       this.#fail(batch, reason, batch.delivery.doubts.outcome);
     }
   }
@@ -345,7 +380,7 @@ export class Requests {
     }
     if (reason === 'stopping') this.routing.suspect(nodeId, this.clock.nowMs());
     const hasOther = this.routing.refused(nodeId, bytes.readUInt32LE(start + 4));
-    // A refusal of an earlier attempt says nothing about the current one.
+    // The rejection of an earlier attempt says nothing about the current one.
     if (!isCurrent) return;
     if (reason === 'disk-full' || reason === 'memory-full') {
       this.#fail(batch, noSpace(batch, reason));
@@ -356,6 +391,7 @@ export class Requests {
     this.#repeat(batch, reason);
   }
 
+  /** Handles a `leader-hint` frame, in which a node reports the current leader and term. */
   #hinted(nodeId: NodeId, { bytes, start, end }: Frame): void {
     if (end - start < leaderHintBytes) return;
     const leader = bytes.readUInt32LE(start);
@@ -368,7 +404,10 @@ export class Requests {
     this.#findDeaths();
   }
 
-  /** Another node leads now. Those that have requests may be paused or cut off. */
+  /**
+   * Resends pending batches after a leader change, because the nodes that received them may be
+   * paused or partitioned.
+   */
   #followLeader(): void {
     for (const batch of this.#unsettled) {
       const { isSent, nodeId } = batch.delivery;
@@ -377,6 +416,7 @@ export class Requests {
     }
   }
 
+  /** Schedules a pass in `passMs`, unless one is already due by then. */
   passSoon(): void {
     if ((this.#timer !== undefined && !this.#isDozing) || this.#isClosed) return;
     this.#timer?.[Symbol.dispose]();
@@ -385,7 +425,10 @@ export class Requests {
     this.#timer = this.clock.setTimer(passMs, this.#pass);
   }
 
-  /** Without a host, only a deadline can pass. A new call, or the next host, ends the pause. */
+  /**
+   * Schedules the next pass for the earliest deadline, because nothing else can happen while a
+   * shared store has no host. A new call or a new host restores the normal interval.
+   */
   #doze(nowMs: number): void {
     if (this.#timer !== undefined || this.#isClosed) return;
     let untilMs = nowMs + dozeMsMax;
@@ -397,7 +440,8 @@ export class Requests {
   readonly #pass = (): void => {
     this.#timer = undefined;
     this.#isDozing = false;
-    // Answers that have arrived count, even if this thread was too busy to read them until now.
+    // Process waiting responses first, so that calls do not time out just because this thread was
+    // too busy to read them.
     this.turn();
     const doomed = this.#doomed;
     this.#doomed = [];
@@ -420,7 +464,7 @@ export class Requests {
       return;
     }
     this.#wait.end();
-    // Only registrations are left, and no caller waits for them.
+    // Only session registrations are left, and no caller is waiting for them.
     for (const batch of [...this.#unsettled]) this.#fail(batch, undefined);
   };
 
@@ -437,7 +481,10 @@ export class Requests {
     }
   }
 
-  /** With `retry`, calls wait while a shared store heals itself. */
+  /**
+   * Returns the permanent node failures if they leave no majority. With `retry`, failures that a
+   * shared store may repair automatically are ignored, so that calls keep waiting.
+   */
   #lostMajority(): readonly NodeFailure[] | undefined {
     const lost = this.#failures?.lostMajority();
     return lost && this.limits.retry && this.#isShared && mayHeal(lost) ? undefined : lost;
@@ -456,7 +503,8 @@ export class Requests {
   #hasDied({ delivery }: Batch): boolean {
     const { isSent, nodeId, actor, incarnation } = delivery;
     if (!isSent) return false;
-    // The name of a node that never voted may be given to another one.
+    // Compare the actor too, because the id of a node that never voted may be reused for another
+    // node.
     const { routing } = this;
     return routing.incarnation(nodeId) !== incarnation || routing.actorOf(nodeId) !== actor;
   }
@@ -472,12 +520,16 @@ export class Requests {
     this.passSoon();
   }
 
-  /** Every batch that gets no answer ends here, so that no reason can claim its own outcome. */
+  /**
+   * Rejects the calls of a batch. Every batch that fails goes through here, so that the reported
+   * outcome (`rejected` or `unknown`) always reflects the batch's own attempts, whatever outcome
+   * `reason` carries.
+   */
   #fail(batch: Batch, reason: unknown, outcome: FailedOutcome = batch.failedOutcome): void {
     if (batch.isSettled) return;
     if (batch.delivery.attempts > 0) this.#wait.giveUp();
     this.#retire(batch);
-    // Only an error of balsa has `settle`.
+    // Only balsa's own errors have `settle()`, so the response is worth keeping only for those.
     if (outcome === 'unknown' && outcomeSaidBy(reason) !== undefined)
       this.#sender.keepAnswer(batch);
     for (const [at, reject] of batch.rejects.entries()) {
@@ -487,6 +539,7 @@ export class Requests {
     batch.dropCalls();
   }
 
+  /** Marks a batch as settled, and releases its buffer and its share of the client's limits. */
   #retire(batch: Batch): void {
     batch.isSettled = true;
     this.#unsettled.delete(batch);

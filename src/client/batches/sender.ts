@@ -1,12 +1,16 @@
 /**
- * Sends the waiting batches: which batch may go, to which node, under which serial numbers.
+ * The store client's send scheduler. `Sender` decides when each batch (a group of calls sent as one
+ * request) may be sent, to which node, and under which session serial numbers.
  *
- * A batch that may not go waits in its outbox: for the end of a back-off, for its session, for room
- * in the serial window, for a node that is alive, or for room in a ring. Whatever ends the wait (an
- * answer, a bell, the next pass) makes `Requests` call `pumpAll`.
+ * Every batch belongs to a _route_, which leads to the leader or to one specific node and has one
+ * _outbox_ for reads and one for writes. A batch waits in its outbox for a back-off to finish, for
+ * its session to be registered, for space in the serial number window, for a live node, or for
+ * space in the ring buffer to that node. Whenever a wait may be over (a response arrives, the
+ * thread is woken, or a timer fires), `Requests` calls `pumpAll` to send what it can.
  *
- * The sender owns the outboxes, the sessions and the `BatchDelivery` of each batch. It settles no
- * call, and never calls `Requests`. Instead, `send` and `pumpAll` return reports.
+ * The sender owns the outboxes, the sessions and each batch's `BatchDelivery`. It never settles a
+ * call and never calls `Requests`. Instead, `send` and `pumpAll` return reports for `Requests` to
+ * act on.
  */
 
 import { tooLarge } from '../../api/write-limits.js';
@@ -38,41 +42,52 @@ export interface SenderParts {
   readonly routing: Routing;
   readonly clock: Clock;
   readonly bounds: ClientBounds;
-  /** For the jitter of back-offs. */
+  /** Provides the jitter for back-off delays. */
   readonly prng: Prng;
-  /** See `Requests`, for both. */
+  /** `hostFormat` and `owner` are documented on `Requests`. */
   readonly hostFormat: () => number;
   readonly owner: string;
 }
 
-/** Something that happened while batches were sent. */
+/** An event that occurred during sending, and that `Requests` must handle. */
 export type SenderReport =
-  /** The sender has made a batch that opens a session. It has a deadline like any other. */
+  /**
+   * The sender created a batch that registers a session. Its deadline must be tracked like any
+   * other.
+   */
   | { readonly kind: 'registering'; readonly batch: Batch }
-  /** The outcome of this failed batch is unknown, and the nodes are about to forget it. */
+  /**
+   * The outcome of this failed batch is unknown, and the nodes are about to discard its response.
+   */
   | { readonly kind: 'in-doubt'; readonly batch: Batch }
-  /** The batch can never be sent, and has left its outbox. */
+  /** The batch can never be sent, and was removed from its outbox. */
   | { readonly kind: 'undeliverable'; readonly batch: Batch; readonly reason: unknown };
 
 const noReports: readonly SenderReport[] = [];
 const requestIdMax = 0x7fffffff;
-/** The shortest time in which a node that is not too busy can answer. */
+/** The shortest time in which a node that is not overloaded can be expected to respond. */
 const lastAttemptMs = 25;
 
 export class Sender {
-  /** Of the batches that were sent, and are not settled. */
+  /** The total size of the batches that have been sent and are not settled. */
   sentBytes = 0;
   readonly #parts: SenderParts;
-  /** Routes that `pumpAll` looks at. That of a named session is here only while it has work. */
+  /**
+   * The routes that `pumpAll` visits. The route of a named session is included only while it has
+   * work.
+   */
   readonly #routes = new Set<ClientRoute>();
-  /** Attempts that may still get an answer, by request id. Refused ones are not among them. */
+  /** The attempts that may still get a response, by request id. Rejected attempts are removed. */
   readonly #awaited = new Map<number, Batch>();
   readonly #counts = { attempts: 0, blocked: 0 };
   #lastId = 0;
   #sequence = 0;
   #registrations = 0;
   #movedBytes = 0;
-  /** Routes that wait until they may register, in their order. */
+  /**
+   * Routes that are waiting to register a session because `registrationsMax` was reached, oldest
+   * first.
+   */
   readonly #unregistered = new Set<ClientRoute>();
   readonly #reports: SenderReport[] = [];
 
@@ -89,29 +104,34 @@ export class Sender {
     this.#routes.add(route);
   }
 
-  /** The batch whose attempt has this request id, if an answer to it still counts. */
+  /**
+   * Returns the batch that was sent with this request id, if a response to that attempt is still
+   * accepted.
+   */
   batchOf(requestId: number): Batch | undefined {
     return this.#awaited.get(requestId);
   }
 
   // ── sending ──
 
-  /** Queues a new batch, and sends it at once if it may go. */
+  /** Queues a new batch, and sends it immediately if possible. */
   send(batch: Batch): readonly SenderReport[] {
     const { route } = batch.options;
     this.#sequence += 1;
     deliveryOf(batch).sequence = this.#sequence;
-    // A claim has its serial numbers, so it need not wait behind batches that lack theirs.
+    // A settlement claim (`settlement.ts`) already has its serial numbers, so it need not wait
+    // behind batches that still need theirs.
     batch.outbox[batch.delivery.session ? 'repeats' : 'fresh'].push(batch);
     this.#routes.add(route);
     this.#pump(route, batch.outbox);
     return this.#takeReports();
   }
 
-  /** Sends what may go, on all routes. */
+  /** Sends every batch that can be sent now, on all routes. */
   pumpAll(): readonly SenderReport[] {
     for (const route of this.#routes) {
-      // The pumps give up all batches for a node that was removed before them.
+      // Check for removal first, so that the pumps below have failed all of a removed node's
+      // batches before its route is dropped.
       const isRemoved = route.pin !== undefined && !this.#parts.routing.has(route.pin);
       this.#pump(route, route.writes);
       this.#pump(route, route.reads);
@@ -128,7 +148,7 @@ export class Sender {
     return this.#takeReports();
   }
 
-  /** Queues a batch again whose current attempt has come to nothing. */
+  /** Queues a batch for a retry after its current attempt failed. */
   repeat(batch: Batch, reason: LastWord['reason']): void {
     const delivery = deliveryOf(batch);
     delivery.lastWord = { nodeId: delivery.nodeId, reason };
@@ -136,23 +156,29 @@ export class Sender {
     this.#queue(batch, 'repeats');
   }
 
-  /** The leader has not got the batch before this one. So that was lost, or is late. */
+  /**
+   * Resends the batch that precedes this one in its session. The leader reported that it has not
+   * received that batch, so it was lost or delayed.
+   */
   repeatBefore(batch: Batch): void {
     const { session, requestId } = batch.delivery;
     const before = session?.before(batch);
     if (before && before.delivery.requestId < requestId) this.#queue(before, 'repeats');
   }
 
-  /** The current attempt was refused. `hasOther`: the refusal has named another node. */
+  /**
+   * Starts a back-off after the current attempt was rejected. `hasOther` says whether there is
+   * another node to try.
+   */
   backOff(batch: Batch, { hasOther }: { readonly hasOther: boolean }): void {
     const delivery = deliveryOf(batch);
     delivery.refusals += 1;
-    // The client follows the first refusal that names another node at once, but no chain of them.
+    // The first redirect to another node is followed immediately, but a chain of redirects is not.
     if (hasOther && batch.options.route.pin === undefined && delivery.refusals === 1) return;
     batch.outbox.backOff(this.#parts.clock.nowMs(), this.#parts.prng);
   }
 
-  /** There is a new node to ask: no batch waits for the end of a back-off. */
+  /** Cancels all back-offs, because there is a new leader to try. */
   endBackOffs(): void {
     for (const { writes, reads } of this.#routes) {
       writes.endBackOff();
@@ -160,25 +186,31 @@ export class Sender {
     }
   }
 
-  /** The batch has become shorter. No answer to an earlier attempt fits it any more. */
+  /**
+   * Queues what is left of a batch after a partial response. Responses to earlier attempts no
+   * longer match the shortened batch, so they are ignored.
+   */
   sendRemainder(batch: Batch): void {
     this.#forgetAttempts(batch);
     this.#queue(batch, 'repeats');
   }
 
-  /** Lets a claim travel under the serial numbers of the batch that it asks about. */
+  /** Gives a settlement claim the session and serial numbers of the batch that it asks about. */
   shareSerials(claim: Batch, { delivery: { session, firstSerial } }: Batch): void {
     Object.assign(deliveryOf(claim), { session, firstSerial });
   }
 
-  // ── what the nodes have said ──
+  // ── responses from the nodes ──
 
   accepted(batch: Batch, answerBytes: number): void {
     batch.outbox.accepted();
     batch.delivery.session?.answered(batch, answerBytes);
   }
 
-  /** No attempt has applied the batch, or ever will. It waits for new serial numbers. */
+  /**
+   * Handles a batch that the nodes deferred because they hold too many unconfirmed responses. No
+   * attempt has applied it or ever will, so it is queued to get new serial numbers.
+   */
   deferred(batch: Batch): void {
     const delivery = deliveryOf(batch);
     delivery.session?.defer();
@@ -194,7 +226,10 @@ export class Sender {
     deliveryOf(batch).sentAtMs = this.#parts.clock.nowMs();
   }
 
-  /** A long answer may take longer than the time after which a node counts as silent. */
+  /**
+   * Records the arrival of one frame of a multi-frame response. This restarts the resend timer,
+   * because a large response may take longer than the resend timeout.
+   */
   answeredInPart(batch: Batch, answerBytes: number): void {
     const { outbox, options } = batch;
     this.postponeResend(batch);
@@ -203,20 +238,22 @@ export class Sender {
     outbox.longestAnswer = Math.max(outbox.longestAnswer, answerBytes);
   }
 
-  /** A node has refused the attempt that has this request id. */
+  /** Records that a node rejected the attempt with this request id. */
   refused(batch: Batch, requestId: number, reason: RefusalReason): void {
     this.#awaited.delete(requestId);
     if (reason !== 'in-doubt') clearDoubt(batch);
   }
 
-  /** The nodes have answered a registration. `clientId` is 0 if they have opened no session. */
+  /**
+   * Records the response to a registration. `clientId` is 0 if the nodes did not open a session.
+   */
   registered({ registers }: Batch, clientId: number): void {
     registers?.registered(clientId);
   }
 
   /**
-   * The nodes do not know the session. If the commands were surely not applied, they go into the
-   * next one. False if they may have been.
+   * Handles a batch whose session the nodes no longer know. If its commands certainly were not
+   * applied, it is queued for a new session. Returns false if they may have been applied.
    */
   expired(batch: Batch): boolean {
     const delivery = deliveryOf(batch);
@@ -233,14 +270,20 @@ export class Sender {
     this.#queue(batch, 'fresh');
   }
 
-  // ── the end of a batch ──
+  // ── finished batches ──
 
-  /** Takes out the writes that wait for their session, because the nodes do not open it. */
+  /**
+   * Removes and returns the writes that are waiting for a session, after the nodes declined to open
+   * it.
+   */
   takeWaiting({ writes }: ClientRoute): Batch[] {
     return writes.fresh.takeAll();
   }
 
-  /** The batch is settled. If it was a registration, the writes of its route may go on. */
+  /**
+   * Drops all state for a settled batch. If the batch was a registration, the writes of its route
+   * can proceed.
+   */
   forget(batch: Batch): void {
     this.#forgetAttempts(batch);
     this.sentBytes -= batch.delivery.sentBytes;
@@ -251,12 +294,16 @@ export class Sender {
     if (batch.registers === undefined) return;
     batch.registers.registration = undefined;
     this.#registrations -= 1;
-    // To the end of the line, or it would overtake routes whose sessions have opened before.
+    // Move the route to the end of the iteration order, or it would overtake routes whose sessions
+    // opened earlier.
     this.#routes.delete(batch.options.route);
     this.#routes.add(batch.options.route);
   }
 
-  /** Has the nodes keep the answer of a batch that has failed, so that `settle()` can ask. */
+  /**
+   * Makes the nodes keep the response to a failed batch, by not confirming it, so that
+   * `error.settle()` can request it.
+   */
   keepAnswer(batch: Batch): void {
     deliveryOf(batch).isInDoubt = true;
   }
@@ -267,7 +314,7 @@ export class Sender {
 
   #queue(batch: Batch, queue: 'repeats' | 'fresh'): void {
     const delivery = deliveryOf(batch);
-    // A batch that already waits for its repeat stays where it is.
+    // A batch that is already queued for a retry stays where it is.
     if (!delivery.isSent) return;
     delivery.isSent = false;
     batch.outbox[queue].push(batch);
@@ -283,7 +330,10 @@ export class Sender {
     delivery.earlierIds = undefined;
   }
 
-  /** Whether nothing of a named session can be sent until an answer or another call comes. */
+  /**
+   * Whether the route of a named session has nothing to send until a response or another call
+   * arrives.
+   */
   #hasNoWork(route: ClientRoute): boolean {
     const { writes, session } = route;
     if (writes.repeats.peek() !== undefined) return false;
@@ -291,10 +341,12 @@ export class Sender {
     return isWaiting || writes.fresh.peek() === undefined;
   }
 
+  /** Sends as many batches from an outbox as possible, retries first. */
   #pump(route: ClientRoute, outbox: WaitingBatches): void {
     if (outbox.repeats.peek() === undefined && outbox.fresh.peek() === undefined) return;
     const { routing, clock } = this.#parts;
-    // The link to a new node may still be on its way.
+    // Test whether the node is running rather than whether it is linked, because the link to a new
+    // node may not have arrived yet.
     if (route.pin !== undefined && routing.incarnation(route.pin) === 0) {
       this.#giveUp(outbox, route.pin);
       return;
@@ -305,7 +357,10 @@ export class Sender {
     }
   }
 
-  /** False if one is blocked: then the others are blocked, too. */
+  /**
+   * Sends the batches that are queued for a retry. Returns false if one is blocked, in which case
+   * all later batches are blocked too.
+   */
   #pumpRepeats({ repeats, fresh }: WaitingBatches, nowMs: number): boolean {
     for (let batch = repeats.peek(); batch; batch = repeats.peek()) {
       if (wantsSerials(batch)) fresh.push(batch);
@@ -328,7 +383,10 @@ export class Sender {
     }
   }
 
-  /** False while the batch has to wait for its session, or for room in the window. */
+  /**
+   * Assigns serial numbers to a write batch. Returns false while the batch must wait for its
+   * session, or for space in the window.
+   */
   #takeSerials(route: ClientRoute, batch: Batch, nowMs: number): boolean {
     const { session } = route;
     if (session.mustRegister(this.#parts.hostFormat())) {
@@ -350,12 +408,18 @@ export class Sender {
     return true;
   }
 
-  /** The numbers of a named session are the caller's, so its batches cannot get new ones. */
+  /**
+   * Whether the nodes may defer this session's batches. Deferral requires new serial numbers, which
+   * is impossible in a named session because the caller chooses them.
+   */
   #mayDefer({ name }: ClientSession<Batch>): boolean {
     return name === '' && this.#parts.hostFormat() >= deferringRules;
   }
 
-  /** Lets the nodes forget long answers. If the frame is lost, they only keep them for longer. */
+  /**
+   * Confirms the responses received so far with an empty batch, so that the nodes can discard large
+   * ones. If this frame is lost, the nodes merely keep them longer.
+   */
   #confirm({ session, pin }: ClientRoute): void {
     const { actor, routing, bounds } = this.#parts;
     const stamp = session.takeConfirmation(bounds.unconfirmedBytesMax);
@@ -366,7 +430,8 @@ export class Sender {
   }
 
   /**
-   * The first write of a session opens it. The registration has the same time limit as that write.
+   * Registers the route's session on behalf of its first write, `waiting`. The registration has the
+   * same deadline as that write.
    */
   #register(route: ClientRoute, waiting: Batch, nowMs: number): void {
     const { name } = route.session;
@@ -384,7 +449,10 @@ export class Sender {
     if (!this.#attempt(batch, nowMs)) route.writes.repeats.push(batch);
   }
 
-  /** False if the batch has to wait, because no node can accept it now. */
+  /**
+   * Sends one attempt of a batch. Returns false if the batch must wait, because no node can accept
+   * it now.
+   */
   #attempt(batch: Batch, nowMs: number): boolean {
     const { actor, routing } = this.#parts;
     const nodeId = batch.options.route.pin ?? routing.pick(nowMs);
@@ -398,7 +466,7 @@ export class Sender {
     if (delivery.attempts > 0) {
       delivery.earlierIds ??= [];
       delivery.earlierIds.push(delivery.requestId);
-      // With `retry`, the attempts have no end.
+      // With `retry` there is no limit on attempts, so only the most recent ones are tracked.
       if (delivery.earlierIds.length > this.#parts.bounds.earlierAttemptsMax)
         this.#awaited.delete(delivery.earlierIds.shift() ?? 0);
     }
@@ -440,7 +508,10 @@ export class Sender {
     return link.send('bulk', kind, body, requestId);
   }
 
-  /** The ring did not accept the batch. True if it never will. */
+  /**
+   * Handles a batch that the link's ring buffer did not accept. Returns true if it never will, in
+   * which case the batch is reported as undeliverable.
+   */
   #refusedBy(link: ClientLink, batch: Batch, nodeId: NodeId): boolean {
     if (link.refusal === 'too-large') {
       this.#reports.push({ kind: 'undeliverable', batch, reason: tooLarge(batch.byteLength - 1) });
@@ -453,7 +524,10 @@ export class Sender {
     return false;
   }
 
-  /** The only node that these batches may go to is down. */
+  /**
+   * Reports all batches in an outbox as undeliverable, because the node that they are pinned to is
+   * down.
+   */
   #giveUp({ repeats, fresh }: WaitingBatches, nodeId: string): void {
     for (const batch of [...repeats.takeAll(), ...fresh.takeAll()]) {
       const reason = nodeDown(batch, nodeId, this.#parts.routing);
@@ -472,19 +546,23 @@ export class Sender {
   }
 }
 
-/** Everybody may read the delivery of a batch. Only this file changes it. */
+/** Returns a writable view of `batch.delivery`, which is read-only everywhere outside this file. */
 function deliveryOf(batch: Batch): BatchDelivery {
   return batch.delivery;
 }
 
-/** A node has said that an attempt had no effect. */
+/**
+ * Records a node's report that one attempt had no effect. The report proves nothing if the network
+ * may have duplicated a frame.
+ */
 function clearDoubt({ delivery }: Batch): void {
   if (!delivery.isDetoured) delivery.doubts.refused();
 }
 
 /**
- * If nodes refused every attempt of a write, it was surely not done. One more attempt that ends
- * after the deadline would only make this uncertain, so the write waits for its deadline instead.
+ * Whether a write is too close to its deadline for another attempt. If the nodes rejected every
+ * attempt so far, the write certainly was not applied. An attempt that is still in flight at the
+ * deadline would only make the outcome unknown, so the write waits for its deadline instead.
  */
 function isTooLate({ options, delivery, deadlineMs }: Batch, nowMs: number): boolean {
   const { attempts, doubts } = delivery;

@@ -1,8 +1,11 @@
 /**
- * `error.settle()`: finds out whether a write was done whose outcome is unknown.
+ * Implements `error.settle()`, which determines whether a failed write with an unknown outcome
+ * (after a timeout, for example) was applied.
  *
- * A claim takes the serial number of the batch. If the nodes have done the batch, they give its
- * answer. If not, they never will do it, even if it still arrives.
+ * The client sends a _settlement claim_ (`op.claim`) with the same session and serial number as the
+ * write's batch. If the nodes have already applied the batch, they treat the claim as a retry and
+ * return the batch's original response. Otherwise the claim uses up the serial number, so the batch
+ * will never be applied, even if it arrives later.
  */
 
 import { failureOf } from '../../api/write-outcome.js';
@@ -13,20 +16,26 @@ import { sessionExpired } from '../failure.js';
 import type { CommandAnswer } from './answers.js';
 import { type Batch, batchOfOne, type ClientRoute } from './batch.js';
 
-/** What a claim needs of its client. */
+/** The functions that settlement needs from the client. `Requests` provides them. */
 export interface ClaimSender {
-  /** The time limit of a claim. */
+  /** The timeout of a claim. */
   readonly timeoutMs: number;
   readonly nowMs: () => number;
-  /** The route of the batch. If its only node was removed, any other one can answer. */
+  /**
+   * Returns the route for the claim. This is the batch's own route, unless that is pinned to a
+   * removed node, in which case any other node can respond.
+   */
   readonly routeOf: (batch: Batch) => ClientRoute;
   /** Sends a claim under the serial numbers of the batch that it asks about. */
   readonly submit: (claim: Batch, batch: Batch) => void;
-  /** The nodes may forget the answer of this batch. */
+  /** Lets the nodes discard the response to this batch. */
   readonly dropAnswer: (batch: Batch) => void;
 }
 
-/** The call would have succeeded. One that finds nothing to end does, too. */
+/**
+ * The outcomes with which the call would have succeeded. `absent` is included, because a call that
+ * finds nothing to delete or release also succeeds.
+ */
 const doneOutcomes: ReadonlySet<number | undefined> = new Set([
   outcome.ok,
   outcome.done,
@@ -34,13 +43,15 @@ const doneOutcomes: ReadonlySet<number | undefined> = new Set([
   outcome.resultLost,
 ]);
 
-/** Only the commit knows whether it has succeeded with these. */
+/**
+ * Outcomes that may mean success or failure, depending on the write. Its `CommitCallState` decides.
+ */
 const resultOutcomes: ReadonlySet<number | undefined> = new Set([outcome.absent, outcome.repeated]);
 
-/** What the nodes say when they are asked about a batch again. All its calls share one claim. */
+/** The response to the claim for each batch. All calls in a batch share one claim. */
 const claims = new WeakMap<Batch, Promise<readonly CommandAnswer[]>>();
 
-/** Settles the call at a position of a batch. */
+/** Determines whether the call at position `at` of a failed batch was applied. */
 export async function settleCall(sender: ClaimSender, batch: Batch, at: number): Promise<Settled> {
   const asked = claims.get(batch) ?? sendClaim(sender, batch);
   claims.set(batch, asked);
@@ -49,7 +60,7 @@ export async function settleCall(sender: ClaimSender, batch: Batch, at: number):
     answers = await asked;
   } catch (error) {
     claims.delete(batch);
-    // That the claim was not done says nothing about the write.
+    // The failure of the claim says nothing about the write, whose outcome is still unknown.
     throw failureOf(error, 'unknown', () => settleCall(sender, batch, at));
   }
   sender.dropAnswer(batch);
@@ -59,7 +70,8 @@ export async function settleCall(sender: ClaimSender, batch: Batch, at: number):
   if (code === outcome.sessionExpired || code === outcome.answeredLongAgo) {
     throw sessionExpired(batch);
   }
-  // The batch was claimed, or deferred before this call.
+  // The response has no outcome for this call: either the claim arrived first, or the nodes
+  // deferred the batch before reaching the call.
   if (first >= answers.length) return { done: false, revision: undefined };
   const commit = batch.commits?.[at];
   const isOwn = answers.length === batch.commands || batch.options.serial === undefined;
@@ -74,7 +86,10 @@ export async function settleCall(sender: ClaimSender, batch: Batch, at: number):
   return { done: isDone, revision: isDone ? answer?.revision : undefined };
 }
 
-/** Asks about a batch while the nodes still know it. A later `settleCall` gets that answer. */
+/**
+ * Sends the claim for a batch in advance, while the nodes still have its response. A later
+ * `settleCall` reuses the result.
+ */
 export function settleAhead(sender: ClaimSender, batch: Batch): void {
   settleCall(sender, batch, 0).catch(() => sender.dropAnswer(batch));
 }

@@ -1,28 +1,44 @@
 /**
- * Tells the nodes when a client waits for them, so that they notice a leader that has stalled in its
- * sleep (`raft/quiescence.ts`). That costs an election timeout of heartbeats. So a call that is
- * answered soon does not count.
+ * Sets a flag in shared memory while the store client has been waiting unusually long for the
+ * nodes.
+ *
+ * An idle cluster is _quiescent_: it sends no heartbeats, so its followers cannot notice a leader
+ * that has stalled (`raft/quiescence.ts`). The flag wakes the nodes and makes them resume
+ * heartbeats. That costs a full election timeout of heartbeats, so the flag is set only once the
+ * oldest request has been pending for `quietMs`, and calls that get a prompt response never set it.
+ *
+ * `Requests` drives this class from its periodic check of pending requests, called a _pass_.
  */
 import type { ClientActor } from '../client-actor.js';
 
 export class WaitSignal {
   readonly #actor: ClientActor;
   #oldest: object | undefined;
+  /** How long the oldest pending batch, `#oldest`, has been the oldest. */
   #openMs = 0;
-  /** Up to when `#openMs` is counted. On a busy thread, a pass comes late. */
+  /**
+   * The time up to which `#openMs` has been accumulated. Elapsed time is measured because a pass
+   * can run late on a busy thread.
+   */
   #countedMs: number | undefined;
 
   constructor(actor: ClientActor) {
     this.#actor = actor;
   }
 
-  /** Work is open, and a pass will follow. With the shortest heartbeats, that would be too late. */
+  /**
+   * Called when work is pending and a pass has been scheduled. The flag is also checked here,
+   * because with the shortest heartbeat intervals the first pass would come too late.
+   */
   begin(nowMs: number): void {
     this.#countedMs ??= nowMs;
     if (this.#isOverdue) this.#tell(true);
   }
 
-  /** A pass has left work open. `batches` has the oldest first, and is empty if only a watch waits. */
+  /**
+   * Called after a pass that left work pending. The first argument lists the pending batches,
+   * oldest first, and is empty if only a watch is waiting.
+   */
   pass([oldest]: Iterable<object>, nowMs: number): void {
     const passMs = Math.round(nowMs - (this.#countedMs ?? nowMs));
     this.#countedMs = nowMs;
@@ -31,13 +47,16 @@ export class WaitSignal {
     this.#tell(this.#isOverdue);
   }
 
-  /** A batch has got no answer. Calls that give up early must not hide a stalled leader. */
+  /**
+   * Called when a batch fails without a response. This wakes the nodes once, so that calls with
+   * short timeouts cannot hide a stalled leader.
+   */
   giveUp(): void {
     this.#tell(true);
     this.#tell(this.#isOverdue);
   }
 
-  /** Nothing is open. */
+  /** Called when no work is pending. Clears the flag. */
   end(): void {
     this.#oldest = undefined;
     this.#openMs = 0;
