@@ -1,12 +1,17 @@
 /**
- * The leases and locks of one handle of a client. The leader looks after them as long as their
- * thread lives (`replica/leases/lease-expiry.ts`).
+ * Implements `lease()` and `lock()` for one handle of the store client, and tracks the leases and
+ * locks (together, _holdings_) that it has acquired, so that closing the handle releases them. The
+ * client does not renew them: the leader keeps them alive for as long as the client's thread lives
+ * (`replica/leases/lease-expiry.ts`).
  *
- * The write that opens one does not end with the caller's patience. It runs until its outcome is
- * certain, and then what nobody wants any more is released.
+ * The write that acquires a holding is not cancelled when the caller times out or aborts. The
+ * client follows it until its outcome is certain, and then releases the holding if nobody wants it
+ * any more. Each holding has a client-chosen _local lease id_, so it can be released even if the
+ * response was lost.
  *
- * A fault can make a ticket lapse (`lapses.ts`). If its answer has not come by then, the caller has
- * lost nothing yet. The answer is not trusted, and the call begins again with another ticket.
+ * An injected fault can make a holding _lapse_, which means that the leader may have revoked it
+ * (`lapses.ts`). If that happens before the response arrives, the caller has not lost anything yet.
+ * The client then distrusts the response, and restarts the call with a new local lease id.
  */
 
 import { lockLost, notFree, stopped } from '../../api/refusal.js';
@@ -30,29 +35,34 @@ export interface HoldingsParts {
   readonly clock: Clock;
 }
 
-/** What the caller has asked for. */
+/** The arguments of a `lease()` or `lock()` call. */
 export interface HoldingRequest {
   readonly options: BatchOptions;
   readonly ttlMs: number;
   readonly reserveBytes?: number | undefined;
-  /** `undefined`: the caller waits without a limit. */
+  /** How long to wait for a lock. `undefined` means no limit. */
   readonly timeoutMs?: number | undefined;
 }
 
-/** A call that waits for its lease or lock. It ends once. */
+/**
+ * A call that is waiting for its lease or lock. Only the first `succeed` or `fail` takes effect.
+ */
 interface Wait<T> {
   readonly succeed: (result: T | Promise<T>) => void;
   readonly fail: (reason: unknown) => void;
-  /** Fails it after a time, unless it has ended. */
+  /** Fails the call after a delay, unless it has finished by then. */
   readonly failAfter: (delayMs: number, reason: () => unknown) => void;
 }
 
 export class Holdings {
   readonly #parts: HoldingsParts;
   readonly #owner: EncodedValue;
-  /** Those that the nodes have confirmed, and that have not ended. */
+  /** The holdings that the nodes have confirmed and that are still active. */
   readonly #open = new Set<Holding>();
-  /** Those that have ended here, but not yet on the nodes. Their callers may have left. */
+  /**
+   * Holdings that are closed locally but not yet released on the nodes. Their callers may not be
+   * awaiting the release.
+   */
   readonly #releasing = new Set<Holding>();
   readonly #waits = new Set<Wait<never>>();
 
@@ -97,8 +107,9 @@ export class Holdings {
   }
 
   /**
-   * A free lock needs no timer, because its write has the same time limit as the call. A timer is
-   * set only for a wait in the line.
+   * Acquires a lock, waiting in the lock's queue if another client holds it. A free lock needs no
+   * timer, because its write has the same timeout as the call. A timer is set only for waiting in
+   * the queue.
    */
   lock(name: string, request: HoldingRequest): Promise<Lock> {
     const { options, ttlMs, timeoutMs } = request;
@@ -131,7 +142,7 @@ export class Holdings {
       localLeases.follow(localLeaseId, ({ token, state }) => {
         if (!core.isStopped && !mayGoOn()) return;
         if (state === localLeaseState.held) {
-          // The news of the lock may overtake the answer to the write.
+          // The notification that the lock was granted may overtake the response to the write.
           this.#open.add(holding);
           succeed(new ThreadLock(name, token, holding));
           return;
@@ -152,25 +163,32 @@ export class Holdings {
     });
   }
 
-  /** Ends them all, so that their keys go now and not when the thread ends. */
+  /**
+   * Releases all holdings and fails all waiting calls, so that leased keys are deleted now rather
+   * than when the thread exits.
+   */
   async close(reason = (): unknown => stopped('rejected')): Promise<void> {
     const { core, clock } = this.#parts;
     const closings = [...this.#open, ...this.#releasing].map((holding) => holding.close());
     for (const { fail } of this.#waits) fail(reason());
     const until = Promise.allSettled(closings);
-    // A silent client would only wait for its time limit. Its releases are repeated, or it ends.
+    // A client that a fault has cut off would only wait for its timeout. Either its releases are
+    // retried later, or the client exits, which also releases them.
     if (closings.length === 0 || core.lapses.isSilent) return;
     const { retry, requestTimeoutMs } = core.requests.limits;
     await (retry ? sleep(clock, requestTimeoutMs, { until }) : until);
   }
 
-  /** Replaces a holding that has lapsed before its caller got it. */
+  /** Discards a holding that lapsed before the caller received it, and restarts the call. */
   #again<T>(holding: Holding, begin: () => Promise<T>): Promise<T> {
     giveUp(holding);
     return begin();
   }
 
-  /** An old host gets no reserve, because a later release may replay its log. */
+  /**
+   * Returns the command's arguments. `reserveBytes` is not sent to nodes of release 0.3.0 or
+   * earlier, because a later release may replay their log and would then interpret it.
+   */
   #argumentsOf({ ttlMs, reserveBytes }: HoldingRequest, localLeaseId: number): number[] {
     const hasReserve = reserveBytes !== undefined && !this.#parts.core.hasOldHost();
     return hasReserve ? [ttlMs, localLeaseId, reserveBytes] : [ttlMs, localLeaseId];
@@ -192,8 +210,9 @@ export class Holdings {
   }
 
   /**
-   * Ends with what `begin` reports, or with the signal or the handle. It makes no signal of its
-   * own, which would cost as much as a write.
+   * Runs `begin`, and returns a promise that settles with whatever `begin` reports, unless the
+   * signal aborts or the handle closes first. This avoids creating an `AbortSignal`, which would
+   * cost as much as a write.
    */
   #wait<T>(holding: Holding, { signal }: BatchOptions, begin: (wait: Wait<T>) => void): Promise<T> {
     const { clock } = this.#parts;
@@ -208,7 +227,8 @@ export class Holdings {
       const fail = (error: unknown): void => {
         if (!end()) return;
         this.#abandon(holding);
-        // Its write may have been done. But the caller has nothing, and never gets this one.
+        // The write may have been applied, but the caller never receives this holding, so the
+        // outcome is `rejected`.
         reject(failureOf(error, 'rejected'));
       };
       const wait: Wait<T> = {
@@ -226,7 +246,11 @@ export class Holdings {
     });
   }
 
-  /** Sends the write that opens a holding. If `isPatient`, it is repeated after a timeout. */
+  /**
+   * Sends the write that acquires a holding. If the write fails but may have been applied, the
+   * holding is still confirmed, so that it gets released. If `isPatient` is true, the write is
+   * retried after a timeout.
+   */
   async #opened(
     holding: Holding,
     send: () => Promise<CommandAnswer>,
@@ -248,26 +272,35 @@ export class Holdings {
     }
   }
 
-  /** The caller has given up. If the nodes do not have the holding yet, `#confirm` ends it. */
+  /**
+   * Cleans up after a caller that gave up. If the nodes have not confirmed the holding yet,
+   * `#confirm` releases it later.
+   */
   #abandon(holding: Holding): void {
     if (this.#open.has(holding)) holding.close().catch(() => undefined);
     else holding.lose();
   }
 
-  /** The nodes have the holding, or may have it. */
+  /**
+   * Records that the nodes have the holding, or may have it, and releases it if the caller has
+   * already given up.
+   */
   #confirm(holding: Holding): void {
     if (holding.hasEnded) giveUp(holding);
     else this.#open.add(holding);
   }
 }
 
-/** Ends it here at once. The nodes may have ended it, too, so nobody waits for them. */
+/**
+ * Closes a holding locally and releases it in the background. The nodes may have revoked it
+ * already, so nothing waits for their response.
+ */
 function giveUp(holding: Holding): void {
   holding.lose();
   holding.release().catch(() => undefined);
 }
 
-/** The write goes on when the caller gives up. */
+/** Removes the abort signal, so that the write continues when the caller gives up. */
 function withoutSignal(options: BatchOptions): BatchOptions {
   return options.signal === undefined ? options : { ...options, signal: undefined };
 }

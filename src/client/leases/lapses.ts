@@ -1,9 +1,12 @@
 /**
- * The holder's side of a fault that costs leases (`actor/silences.ts`). A ticket lapses when its
- * client has been silent for its `ttlMs`, or when it was revoked.
+ * Detects, on the holder's side, leases and locks that were lost to an injected fault
+ * (`actor/silences.ts`). A lease _lapses_ when a fault has kept its client _silent_ (cut off from
+ * the nodes) for the lease's `ttlMs`, or when a fault has revoked it. Leases are identified by
+ * their local lease id, a number that the client assigns in increasing order.
  *
- * The holder finds all that a leader may have ended, and releases what it finds. So both agree in
- * the end, whichever of them has seen the silence last long enough.
+ * The holder detects every lease that a leader may have revoked, and releases each lease that it
+ * detects. The two sides therefore agree eventually, whichever of them saw the silence last long
+ * enough.
  */
 import type { Silence } from '../../actor/silences.js';
 import type { Clock, Timer } from '../../base/time/clock.js';
@@ -14,11 +17,11 @@ interface Watched {
 }
 
 export class Lapses {
-  /** Absent where no fault can reach the client. */
+  /** The client's fault state in shared memory. Absent if faults cannot affect this client. */
   readonly #silence: Silence | undefined;
   readonly #clock: Clock;
   readonly #watched = new Map<number, Watched>();
-  /** No watched ticket has a shorter `ttlMs`. */
+  /** A lower bound on the `ttlMs` of all watched leases. */
   #shortestMs = Number.POSITIVE_INFINITY;
   #revokedLocalLeaseId = 0;
   #timer: Timer | undefined;
@@ -32,10 +35,13 @@ export class Lapses {
     return this.#silence?.isSilent === true;
   }
 
-  /** Calls back once if the ticket lapses before `forget`, but never during this call. */
+  /**
+   * Calls `onLapse` once if the lease lapses before `forget` is called. The callback never runs
+   * during this call.
+   */
   watch(localLeaseId: number, watched: Watched): void {
     if (this.#silence === undefined) return;
-    // A silence that is over must not count for this ticket.
+    // Process any past silence first, so that it does not count against this lease.
     this.look();
     this.#silence.recordLocalLeaseId(localLeaseId);
     this.#watched.set(localLeaseId, watched);
@@ -48,13 +54,13 @@ export class Lapses {
     if (this.#watched.size === 0) this.#timer?.[Symbol.dispose]();
   }
 
-  /** Finds what has lapsed by now. */
+  /** Checks the fault state, and calls `onLapse` for each lease that has lapsed by now. */
   readonly look = (): void => {
     const silence = this.#silence;
     if (silence === undefined) return;
     const { isSilent } = silence;
     const silentMs = Math.max(isSilent ? silence.silentMs : 0, silence.takeLongestMs());
-    // No news reaches a silent client.
+    // A client that is cut off cannot learn of a revocation until the silence is over.
     const revokedLocalLeaseId = isSilent ? this.#revokedLocalLeaseId : silence.revokedLocalLeaseId;
     const isRevoked = revokedLocalLeaseId !== this.#revokedLocalLeaseId;
     this.#revokedLocalLeaseId = revokedLocalLeaseId;
@@ -63,7 +69,7 @@ export class Lapses {
     this.#plan(silence);
   };
 
-  /** The client has stopped. */
+  /** Stops watching all leases. Called when the client stops. */
   stop(): void {
     this.#watched.clear();
     this.#timer?.[Symbol.dispose]();
@@ -80,11 +86,14 @@ export class Lapses {
         lapsed.push(watched);
       }
     }
-    // A listener of a signal may take the next lease at once.
+    // Run the callbacks last, because an abort listener may immediately acquire another lease.
     for (const { onLapse } of lapsed) onLapse();
   }
 
-  /** A holder may wait for nothing but its signal, so this timer keeps the thread alive. */
+  /**
+   * During a silence, sets a timer for when the next lease would lapse. The timer keeps the thread
+   * alive, because a holder may be waiting for nothing but its lease's abort signal.
+   */
   #plan(silence: Silence): void {
     this.#timer?.[Symbol.dispose]();
     this.#timer = undefined;

@@ -1,22 +1,26 @@
-/** A lease and a lock of a store in this process, as their holder sees them. */
+/**
+ * The `Lease` and `Lock` objects that the embedded store's client returns to the application. Both
+ * wrap a `Holding`, which tracks whether the lease or lock is still held, aborts its `signal` when
+ * it is not, and releases it on the nodes. `holdings.ts` acquires them.
+ */
 import type { Lease, LeaseId, Lock } from '../../api/store.js';
 import { inMicrotask } from '../../base/runtime/promises.js';
 
 interface HoldingParts {
-  /** Asks the nodes to end it. */
+  /** Asks the nodes to release the lease or lock. */
   readonly release: () => Promise<unknown>;
-  /** Called if `close` ends it, before `release`. */
+  /** Called when `close` is what ends the holding, before `release`. */
   readonly onClose: () => void;
-  /** Called once, when the thread stops relying on it. */
+  /** Called once, when the holding is closed or lost and the thread stops relying on it. */
   readonly onEnd: () => void;
 }
 
-/** What a lease and a lock have in common: something that a thread holds until it ends. */
+/** The lifecycle that leases and locks share: held by a thread until it is closed or lost. */
 export class Holding {
   readonly release: HoldingParts['release'];
   readonly #onClose: HoldingParts['onClose'];
   readonly #onEnd: HoldingParts['onEnd'];
-  /** Made on demand: most holders never look at it. */
+  /** Created lazily, because most holders never use `signal`. */
   #controller: AbortController | undefined;
   #closing: Promise<void> | undefined;
   #hasFailed = false;
@@ -37,11 +41,15 @@ export class Holding {
     return this.#controller.signal;
   }
 
-  /** Ends it here, and then on the nodes. After a failure, the next call asks the nodes again. */
+  /**
+   * Ends the holding locally, and then releases it on the nodes. If the release fails, the next
+   * call retries it.
+   */
   close(): Promise<void> {
     if (!this.hasEnded) this.#onClose();
     if (this.#hasFailed) this.#closing = this.#releaseAtNodes();
-    // The holder hears of the end before the next holder begins.
+    // The signal is aborted first, so the current holder is notified before the next holder can
+    // start.
     return this.#end(() => this.#releaseAtNodes());
   }
 
@@ -55,14 +63,14 @@ export class Holding {
     }
   }
 
-  /** Ends it here only: the nodes do not have it. */
+  /** Ends the holding locally without contacting the nodes, for when they do not have it. */
   lose(): void {
     void this.#end(() => Promise.resolve());
   }
 
   #end(atNodes: () => Promise<void>): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
-    // The write leaves this thread only after the listeners of the signal have run.
+    // Release in a microtask, so that the write is sent only after the signal's listeners have run.
     this.#closing = inMicrotask(atNodes);
     this.#onEnd();
     this.#controller?.abort();

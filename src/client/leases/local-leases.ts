@@ -1,11 +1,18 @@
 /**
- * The leases of a thread, and its positions in the lines of locks. Each has a ticket: a number by
- * which the thread can end it, even if the answer to its opening was lost.
+ * Per-client bookkeeping for leases and locks. `LocalLeases` assigns _local lease ids_, releases
+ * leases and locks reliably, and follows the client's position in the wait queue of each lock. The
+ * client chooses the id itself, so it can release a lease even if the response to acquiring it was
+ * lost.
  *
- *     open ──> waiting ──> held ──> ended        the leader tells of each step, unasked
+ * A lock request goes through these states:
  *
- * Without a fault, nobody else ends a ticket while its thread lives. So every end is repeated
- * until it is answered.
+ *     open ──> waiting ──> held ──> ended
+ *
+ * The leader pushes a notification at each step. Notifications can be lost, so the client also
+ * polls.
+ *
+ * Unless a fault intervenes, the nodes never release a lease on their own while its thread is
+ * alive. Every release is therefore retried until it gets a response.
  */
 
 import { failureOf, outcomeSaidBy } from '../../api/write-outcome.js';
@@ -23,14 +30,20 @@ import { outcome } from '../../protocol/outcome.js';
 import type { CommandAnswer } from '../batches/answers.js';
 import type { ClientCore } from '../core.js';
 
-/** After this time a request that must not be lost is made again. */
+/** The interval at which failed releases and settlement requests are retried. */
 const againMs = 1_000;
-/** News may be lost. So a thread asks after this time while it waits, and while it only holds. */
+/**
+ * The polling intervals that make up for lost notifications: one while the client is waiting for
+ * any lock, and one while it only holds locks.
+ */
 const askMs = { waiting: 1_000, holding: 5_000 } as const;
 
-/** A position in the line of a lock. */
+/** The client's entry in the wait queue of a lock. The first entry in a queue holds the lock. */
 interface Position {
-  /** 0 until a node has confirmed it. */
+  /**
+   * The fencing token, which is the revision at which the entry joined the queue. 0 until a node
+   * has confirmed it.
+   */
   token: number;
   state: LocalLeaseState;
   readonly onUpdate: (update: LeaseUpdate) => void;
@@ -43,10 +56,12 @@ export class LocalLeases {
   #last = 0;
   #held = 0;
   #timer: Timer | undefined;
-  /** Whether the timer was set for a thread that waits, and so keeps it alive. */
+  /**
+   * Whether the poll timer was set while waiting for a lock, and therefore keeps the thread alive.
+   */
   #isTimerForWaiting = false;
   #isAsking = false;
-  /** Requests that have failed, and must not be lost. */
+  /** Failed requests that are queued for a retry. */
   readonly #repeats: (() => void)[] = [];
   #repeatTimer: Timer | undefined;
 
@@ -57,12 +72,16 @@ export class LocalLeases {
     core.requests.onLeaderChange = () => void this.#ask();
   }
 
+  /** Returns a new local lease id. */
   take(): number {
     this.#last += 1;
     return this.#last;
   }
 
-  /** Passes on each step of a ticket for a lock, until its end or `forget`. */
+  /**
+   * Calls `onUpdate` at each state change of a lock request, until the request ends or `forget` is
+   * called.
+   */
   follow(localLeaseId: number, onUpdate: Position['onUpdate']): void {
     this.#positions.set(localLeaseId, { token: 0, state: localLeaseState.waiting, onUpdate });
   }
@@ -70,17 +89,18 @@ export class LocalLeases {
   forget(localLeaseId: number): void {
     if (this.#positions.get(localLeaseId)?.state === localLeaseState.held) this.#held -= 1;
     this.#positions.delete(localLeaseId);
-    // Any other timer may run out by itself. So a row of short locks does not set one for each.
+    // Only a timer that keeps the thread alive must be cancelled. Any other is left to expire, so
+    // that a series of short locks does not set a timer for each.
     if (this.#positions.size === 0 && this.#isTimerForWaiting) this.#plan();
   }
 
-  /** Reads what a node says. It may come twice, late, or out of order. */
+  /** Applies lock state updates from a node. They may be duplicated, late or out of order. */
   hear(body: ByteRange): void {
     for (const update of readLeaseUpdates(body)) this.#note(update);
     if (this.#timer === undefined || this.#isTimerForWaiting !== this.#isWaiting) this.#plan();
   }
 
-  /** The client has stopped. */
+  /** Ends all lock requests locally. Called when the client stops. */
   stop(): void {
     this.#core.lapses.stop();
     for (const localLeaseId of [...this.#positions.keys()])
@@ -88,7 +108,10 @@ export class LocalLeases {
     this.#plan();
   }
 
-  /** Ends a ticket. If this attempt fails, others follow by themselves. */
+  /**
+   * Releases a lease or lock on the nodes. If this attempt fails, it is retried automatically in
+   * the background.
+   */
   async release(localLeaseId: number): Promise<Settled> {
     const { writes, owner } = this.#core;
     try {
@@ -99,12 +122,16 @@ export class LocalLeases {
       return { done: true, revision: answer.revision };
     } catch (error) {
       this.#later(() => void this.release(localLeaseId).catch(() => undefined));
-      // Whatever became of this attempt, a later one may end the ticket.
+      // The outcome is `unknown` whatever happened to this attempt, because a later retry may
+      // succeed.
       throw failureOf(error, 'unknown', () => this.release(localLeaseId));
     }
   }
 
-  /** Resolves when a write that has failed can no longer be done. True if it may have been done. */
+  /**
+   * Given the error of a failed write, waits until that write can no longer take effect. Resolves
+   * to true if it was, or may have been, applied.
+   */
   async settle(error: unknown): Promise<boolean> {
     if (outcomeSaidBy(error) !== 'unknown' || !isRaftError(error)) return false;
     while (!this.#core.isStopped) {
@@ -121,8 +148,9 @@ export class LocalLeases {
   }
 
   /**
-   * Failed requests are repeated one at a time, and each answer lets two more go. All at once, they
-   * could keep a slow cluster so busy that none of them ever gets its answer in time.
+   * Queues a failed request for a retry. The timer retries one request at a time, and each success
+   * starts two more. Retrying all of them concurrently could keep a slow cluster so busy that none
+   * gets its response in time.
    */
   #later(repeat?: () => void): void {
     if (repeat) this.#repeats.push(repeat);
@@ -154,7 +182,10 @@ export class LocalLeases {
     position.onUpdate(update);
   }
 
-  /** Sets the timer for the next question. Only a thread that waits stays alive for it. */
+  /**
+   * Schedules the next poll. The timer keeps the thread alive only while the client is waiting for
+   * a lock.
+   */
   #plan(): void {
     this.#timer?.[Symbol.dispose]();
     this.#timer = undefined;
@@ -169,6 +200,7 @@ export class LocalLeases {
     this.#timer = this.#clock.setTimer(delayMs, ask, { keepsAlive, isPoll: true });
   }
 
+  /** Polls a node for the state of all lock requests, in chunks of `queriedLeasesMax`. */
   async #ask(): Promise<void> {
     if (this.#positions.size === 0 || this.#core.isStopped || this.#isAsking) return;
     this.#isAsking = true;
@@ -182,13 +214,16 @@ export class LocalLeases {
       }
       if (differs && localLeases.length > 0) await this.#askAbout(localLeases);
     } catch {
-      // The next question follows.
+      // The next poll tries again.
     }
     this.#isAsking = false;
     this.#plan();
   }
 
-  /** False if the node counts as many tickets as this thread does. Then no other has changed. */
+  /**
+   * Queries a node for the state of these lock requests. Returns false if the node counts as many
+   * requests and held locks as this client does, in which case no other request has changed either.
+   */
   async #askAbout(localLeases: readonly number[]): Promise<boolean> {
     const { reads, owner } = this.#core;
     const options = { ...reads.ownOptions, consistency: 'stale' } as const;
@@ -198,7 +233,10 @@ export class LocalLeases {
     return answer.outcome === outcome.ok;
   }
 
-  /** A ticket that a node lacks has ended, if that node has applied the revision of its token. */
+  /**
+   * Applies the response to a poll. A request that the node does not list has ended, provided that
+   * the node has applied the revision that created it (its token).
+   */
   #compare(localLeases: readonly number[], { bytes, revision }: CommandAnswer): void {
     const known = new Set<number>();
     for (const update of readLeaseUpdates({ bytes, start: 0, end: bytes.length })) {

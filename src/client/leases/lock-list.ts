@@ -1,4 +1,8 @@
-/** `locks()`: asks a node for all locks, page by page, and sorts them as keys are sorted. */
+/**
+ * Implements the store client's `locks()`, which lists all held locks with their fencing tokens and
+ * waiter counts. It fetches them from a node page by page, and sorts them by the UTF-8 bytes of
+ * their names, the same order as keys.
+ */
 import type { LockInfo } from '../../api/store.js';
 import { op } from '../../protocol/command.js';
 import type { LockPage } from '../../state-machine/leases/lock-table.js';

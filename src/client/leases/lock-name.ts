@@ -1,11 +1,15 @@
-/** Which names a lock may have. */
+/** Validates the name of a lock before the store client sends a request for it. */
 import { type KeyOptions, keyBytes } from '../../api/key-range.js';
 import { checkOption, text } from '../../base/options/options.js';
 import { isWellFormed } from '../../protocol/text.js';
 
 const lockName = text('the name of a lock');
 
-/** On etcd, the name begins a key. It has to leave room for the rest here, too. */
+/**
+ * Returns `name`, or throws if it is not a valid lock name. On etcd the name is the prefix of a
+ * key, so it must leave space for a suffix within the key size limit. The embedded store applies
+ * the same rule.
+ */
 export function checkLockName(
   name: string,
   options: KeyOptions & { readonly keyBytesMax: number },

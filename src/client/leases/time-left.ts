@@ -1,4 +1,7 @@
-/** Asks a node how long a lease lasts. */
+/**
+ * The store client's query for the time remaining until a lease expires. The TTL of a key counts as
+ * a lease too, with an id of at least `firstDeadlineId`.
+ */
 import type { LeaseId } from '../../api/store.js';
 import { op } from '../../protocol/command.js';
 import { firstDeadlineId } from '../../protocol/entry.js';
@@ -6,6 +9,7 @@ import type { CommandAnswer } from '../batches/answers.js';
 import type { BatchOptions } from '../batches/batch.js';
 import type { ClientCore } from '../core.js';
 
+/** Resolves to the remaining time in ms, excluding any slack that the client added to a TTL. */
 export async function readTimeLeft(
   core: ClientCore,
   given: BatchOptions,
@@ -13,9 +17,10 @@ export async function readTimeLeft(
 ): Promise<number> {
   const { reads, requests, ttlSlackMs } = core;
   let options = given;
-  // A host of 0.2.0 counts from the time of its last write.
+  // The clock of nodes that run release 0.2.0 advances only with writes, so send a no-op write
+  // first.
   if (requests.hostFormat() < 4 && given.consistency !== 'stale') {
-    // Only calls with the same deadline share a batch.
+    // Round the start time, because only calls with the same deadline can share a batch.
     options = { ...given, sinceMs: given.sinceMs ?? Math.ceil(requests.clock.nowMs()) };
     await writeNothing(core, options);
   }
@@ -24,12 +29,13 @@ export async function readTimeLeft(
   return Math.max(0, bytes.readDoubleLE() - (id >= firstDeadlineId ? ttlSlackMs() : 0));
 }
 
-/** Deletes a key under a condition that never holds. */
+/** Sends a write that has no effect: a delete with a condition that never holds. */
 async function writeNothing({ writes }: ClientCore, options: BatchOptions): Promise<void> {
   const ifRevision = Number.MAX_SAFE_INTEGER;
   try {
     await writes.add({ ...options, isRead: false }, op.delete, '', undefined, [ifRevision]);
   } catch {
-    // The read that follows meets the same trouble, and its error has no unknown outcome.
+    // The read that follows will run into the same problem, and its error is clearer because it has
+    // no unknown outcome.
   }
 }

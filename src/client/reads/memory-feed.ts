@@ -1,19 +1,25 @@
 /**
- * The memories of the nodes, as a client in any thread follows them. Their owner posts each new
- * list to the port, and then raises the counter (`cluster/store-memories.ts`).
+ * Keeps a client's list of the nodes' shared memory buffers up to date. Clients read keys directly
+ * from these buffers, and the list changes when nodes are added or removed.
+ *
+ * The cluster's thread posts each new list to a `MessagePort`, and then increments a counter in
+ * shared memory (`cluster/store-memories.ts`). A reader in any thread that sees the counter change
+ * can therefore fetch the list synchronously, without returning to its event loop.
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import { collector } from '../../base/memory/collection.js';
 import type { MemorySource } from '../../state-machine/reader.js';
 
 export interface MemoryList {
-  /** By slot. */
+  /** The store memory of each node, indexed by the node's slot in the member table. */
   readonly memories: readonly SharedArrayBuffer[];
-  /** The size of the stores of all nodes that were ever removed. */
+  /** The total size of the store memories of all nodes that were ever removed. */
   readonly vacatedBytes: number;
 }
 
-/** What each guest of a cluster finds as `context.data`. */
+/**
+ * The initial list and the means to follow it. Each client's actor receives this as `context.data`.
+ */
 export interface FeedRecord extends MemoryList {
   readonly counter: SharedArrayBuffer;
   readonly port: MessagePort;
@@ -25,14 +31,18 @@ export class MemoryFeed implements MemorySource {
   readonly #port: MessagePort;
   #list: MemoryList;
 
-  /** Takes the memories out of `record`. The runtime keeps that as long as the guest lives. */
+  /**
+   * Moves the buffers out of `record`. The actor runtime keeps the record for as long as the
+   * client's actor lives, so it would otherwise keep them alive.
+   */
   constructor(record: FeedRecord) {
     const { memories, vacatedBytes, counter, port } = record;
     Object.assign(record, { memories: [] });
     this.#list = { memories, vacatedBytes };
     this.#counter = new Int32Array(counter);
     this.#port = port;
-    // A client that reads nothing must let go of the memory of a removed node, too.
+    // Also listen asynchronously, so that a client that never reads still releases the memory of a
+    // removed node.
     port.on('message', (list: MemoryList) => {
       this.#keep(list);
       this.onChange?.();
@@ -40,7 +50,10 @@ export class MemoryFeed implements MemorySource {
     port.unref();
   }
 
-  /** A plain read is enough: a thread learns of anything later only by an atomic operation. */
+  /**
+   * A counter that changes whenever the list does. A non-atomic read is sufficient, because a
+   * thread can only learn of a later event through an atomic operation.
+   */
   get version(): number {
     return this.#counter[0] as number;
   }
@@ -61,7 +74,7 @@ export class MemoryFeed implements MemorySource {
   #keep(list: MemoryList): void {
     const freedBytes = list.vacatedBytes - this.#list.vacatedBytes;
     this.#list = list;
-    // The reader still has the old list now.
+    // Wait for a microtask, because the reader still references the old list at this point.
     if (freedBytes > 0) queueMicrotask(() => collector.atRest(freedBytes));
   }
 }

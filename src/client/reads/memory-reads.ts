@@ -1,4 +1,16 @@
-/** Reads of single keys without a message: a look into the memory of the leader. */
+/**
+ * The store client's fast path for reading individual keys (`get`, `getMany`, `peek` and so on). It
+ * reads directly from the leader's shared memory, without sending a request. `StoreReader` does the
+ * lookup and verifies that it is linearizable. If it cannot, the methods here return `unreadable`,
+ * and the read falls back to a request to a node.
+ *
+ * These reads are synchronous, so a loop of them could starve the event loop. They therefore draw
+ * on a `ReadBudget`, and once that is spent, further reads are postponed to a later event-loop
+ * iteration.
+ *
+ * In this file, `past` is the revision to read, and 0 means the current one. A key is _due_ if its
+ * TTL has passed but its deletion has not been applied yet.
+ */
 
 import type { CheckedRead } from '../../api/call-options.js';
 import type { Codec } from '../../api/codec.js';
@@ -20,9 +32,9 @@ import { decode } from '../batches/answers.js';
 import type { ClientBounds } from '../bounds.js';
 import { encodableKey } from '../command-encoder.js';
 
-/** What a read returns if the memory of the leader cannot be read now. */
+/** Returned by a read if the leader's memory cannot be read right now. */
 export const unreadable: unique symbol = Symbol('unreadable');
-/** In a request, each key has at least so many bytes before it. */
+/** The minimum overhead of each key in a request, in bytes. */
 const keyHeadBytes = 8;
 
 interface MemoryOptions extends KeyOptions {
@@ -33,10 +45,10 @@ interface MemoryOptions extends KeyOptions {
   readonly bounds: ClientBounds;
 }
 
-/** Reads after the revision `past`, or at present if that is 0. */
+/** Reads from shared memory at revision `past`, or at the current revision if that is 0. */
 type Look<T> = (past: number) => T | Promise<T> | typeof unreadable;
 
-/** A `getMany`. `ask` sends it as a message. */
+/** A `getMany` call. `ask` is the fallback that sends it as a request. */
 interface ListRead {
   readonly keys: readonly Key[];
   readonly call: CheckedRead;
@@ -44,10 +56,10 @@ interface ListRead {
 }
 
 export class MemoryReads {
-  /** Absent where the memory of the nodes is out of reach. */
+  /** Absent if this client has no access to the nodes' memory. */
   readonly #reader: StoreReader | undefined;
   readonly #options: MemoryOptions;
-  /** The bytes of the key that is looked at. */
+  /** A reusable buffer for the bytes of the key that is being looked up. */
   readonly #probe: { readonly bytes: Buffer; readonly view: DataView };
   readonly #budget: ReadBudget;
   #isClosed = false;
@@ -60,14 +72,15 @@ export class MemoryReads {
     this.#probe = { bytes, view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length) };
   }
 
-  /** Whether the event loop has to run before the next read. */
+  /** Whether the read budget is spent, so that the event loop must run before the next read. */
   mustWait(): boolean {
     return this.#budget.isSpent() && !this.#isClosed && this.#reader?.isOpen === true;
   }
 
   /**
-   * Looks as soon as the budget allows, and asks if that fails. A read that waits still sees the
-   * revision of its call, and so no write that the program has made after it.
+   * Runs `look` as soon as the read budget allows, and falls back to `ask` if the memory is
+   * unreadable. A postponed read still uses the revision that was current when it was called, so it
+   * does not see writes that the application made afterwards.
    */
   read<T>(call: CheckedRead, look: Look<T>, ask: () => Promise<T>): Promise<T> {
     const { revision, signal } = call;
@@ -75,7 +88,7 @@ export class MemoryReads {
     if (!mustWait || this.#budget.waiting >= this.#options.bounds.waitingReadsMax) {
       const found = look(revision);
       if (found === unreadable) return ask();
-      // A list that is not complete waits already.
+      // A promise comes from an unfinished `getMany`, which is already waiting for the budget.
       const isEarly = mustWait && !isThenable(found);
       return unlessAborted(isEarly ? this.#budget.wait(found) : found, signal);
     }
@@ -87,7 +100,10 @@ export class MemoryReads {
     });
   }
 
-  /** Looks at a revision that was the present during the call. It shows no key that is due. */
+  /**
+   * Runs `look` at a revision that was current when the call was made. Unlike a historical read,
+   * this never returns a key that is due.
+   */
   #forPresent<T>(look: (past: number) => T, past: number): T {
     const reader = this.#reader;
     if (reader === undefined) return look(past);
@@ -99,7 +115,7 @@ export class MemoryReads {
     }
   }
 
-  /** Why a read has returned `unreadable`. */
+  /** Explains, for an error message, why a read returned `unreadable`. */
   get obstacle(): string {
     if (this.#reader === undefined) return 'this client does not read shared memory';
     if (!this.#reader.isOpen) return 'the keys are in the memory of another process';
@@ -107,7 +123,7 @@ export class MemoryReads {
     return 'no leader can be read now: there is an election, or a node has just started';
   }
 
-  /** The value of a key after the revision `past`, or at present if that is 0. */
+  /** Returns the value of a key at revision `past`, or `unreadable`. */
   value(key: Key, past = 0): unknown {
     const reader = this.#reader;
     if (reader === undefined) return unreadable;
@@ -115,7 +131,10 @@ export class MemoryReads {
     return length === isUnreadable ? unreadable : this.#decode(reader, key, length);
   }
 
-  /** The same for a caller that cannot wait for the delete of a key: it gets a grace. */
+  /**
+   * Like `value`, for the synchronous `peek`, which cannot wait for a due key to be deleted. Such a
+   * key stays readable for a grace period of `overdueMs`.
+   */
   peek(key: Key): unknown {
     const reader = this.#reader;
     if (reader === undefined) return unreadable;
@@ -126,13 +145,13 @@ export class MemoryReads {
     return length === isUnreadable ? unreadable : this.#decode(reader, key, length);
   }
 
-  /** Whether it has one. */
+  /** Returns whether a key exists at revision `past`, or `unreadable`. */
   has(key: Key, past: number): boolean | typeof unreadable {
     const length = this.#reader?.read(this.#probe, 0, this.#write(key), past) ?? isUnreadable;
     return length === isUnreadable ? unreadable : length !== isAbsent;
   }
 
-  /** Its value with its revisions. */
+  /** Returns the value of a key with its version and revisions, or `unreadable`. */
   entry(key: Key, past: number): StoreEntry | undefined | typeof unreadable {
     const value = this.value(key, past);
     if (value === unreadable || this.#reader === undefined) return unreadable;
@@ -142,7 +161,10 @@ export class MemoryReads {
     return { key: text, value, version, createRevision, revision, leaseId: leaseName(leaseId) };
   }
 
-  /** The same for a transaction, which keeps the bytes; `undefined` if it cannot be read now. */
+  /**
+   * Reads a key for a transaction, which keeps the undecoded bytes. Returns `undefined` if the
+   * memory is unreadable.
+   */
   observe(key: Key, past: number): Observation | undefined {
     const reader = this.#reader;
     if (reader === undefined) return undefined;
@@ -156,7 +178,7 @@ export class MemoryReads {
     return observationOf(value, reader.head.revision, reader.revision);
   }
 
-  /** The values of keys at one revision. */
+  /** Implements `getMany`: reads the values of several keys, all at the same revision. */
   values(list: ListRead): Promise<unknown[]> {
     const reader = this.#reader;
     if (reader === undefined || this.#isTooLong(list.keys)) return list.ask();
@@ -171,7 +193,10 @@ export class MemoryReads {
     return this.read(list.call, look, list.ask);
   }
 
-  /** The values of no keys. */
+  /**
+   * Returns the result of a `getMany` without keys. It still yields to the event loop if the budget
+   * is spent.
+   */
   noValues(): Promise<never[]> {
     return this.#budget.isSpent() ? this.#budget.wait([]) : Promise.resolve([]);
   }
@@ -182,7 +207,10 @@ export class MemoryReads {
     return bytes > this.#options.writeBytesMax;
   }
 
-  /** Adds the missing values, in several turns if need be. `undefined` if the revision is gone. */
+  /**
+   * Appends the remaining values to `values`, over several event-loop iterations if necessary.
+   * Returns `undefined` if the revision has dropped out of the history.
+   */
   #fill(
     reader: StoreReader,
     list: ListRead,
@@ -197,7 +225,7 @@ export class MemoryReads {
       if (length === isUnreadable) return unreadable;
       values.push(this.#decode(reader, key, length));
       if (values.length === keys.length) return values;
-      // Revision 0 cannot be named later.
+      // A read of revision 0 cannot be resumed later, because 0 means "current".
     } while (revision === 0 || !this.mustWait());
     return this.#later(call.signal, () => {
       const rest = (past: number): ReturnType<Look<unknown[]>> | undefined =>
@@ -221,26 +249,28 @@ export class MemoryReads {
   }
 
   /**
-   * The present revision, if shared memory proves it, and if a node that has reached it may answer
-   * a read of `past` (0: the present) without asking anybody. Not while a key is due: only a read
-   * that is not `stale` waits for its delete.
+   * Returns the current revision if shared memory proves what it is. A node that has reached this
+   * revision can then serve a read of `past` without ReadIndex. Returns `undefined` while any key
+   * is due, because the read is sent as `stale`, and stale reads do not wait for such a key's
+   * deletion.
    */
   provenRevision(past: number): number | undefined {
     const reader = this.#reader;
     if (reader === undefined) return undefined;
-    // The second look finds a revision that is no older than the deadline that was read.
+    // The second `begin` yields a revision that is at least as new as the expiry time that
+    // `hasDueKey` read.
     const isProven = reader.begin(past) && !reader.hasDueKey && reader.begin(past);
     return isProven ? reader.present : undefined;
   }
 
-  /** The reads that wait are answered first. */
+  /** Completes the postponed reads, and then releases the nodes' memory. */
   close(): void {
     this.#isClosed = true;
     this.#budget.flush(this);
     this.#reader?.close();
   }
 
-  /** Puts a key into the probe, and returns its length. */
+  /** Writes a key into `#probe`, and returns its length in bytes. */
   #write(key: Key): number {
     const { bytes } = this.#probe;
     const own = encodableKey(key, this.#options);
@@ -249,7 +279,7 @@ export class MemoryReads {
       return own.length;
     }
     const end = writeUtf8(own, bytes, 0, bytes.length);
-    // If it is too long, `keyBytes` says so.
+    // If the key did not fit, `keyBytes` throws the appropriate error.
     return end < 0 ? keyBytes(key, this.#options).length : end;
   }
 
@@ -260,7 +290,9 @@ export class MemoryReads {
   }
 }
 
-/** A signal that is aborted right after the call ends it, as it ends a read that is sent. */
+/**
+ * Rejects if the signal is aborted right after the call, as a read that was sent to a node would.
+ */
 function unlessAborted<T>(result: T | Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return Promise.resolve(result);
   return Promise.resolve(result).then((found) => {

@@ -1,4 +1,10 @@
-/** Reads that ask a node, and may need several requests: many keys, or a page of a range. */
+/**
+ * The store client's reads that send a request to a node. Range reads always take this path. Reads
+ * of individual keys take it when they cannot use the leader's shared memory (`memory-reads.ts`).
+ *
+ * A large `getMany` or range read may need several requests. All of them read the same revision,
+ * and a _hold_ asks the nodes to keep that revision in their history meanwhile.
+ */
 
 import type { CheckedRead, ReadCall } from '../../api/call-options.js';
 import { type Codec, codecs } from '../../api/codec.js';
@@ -15,10 +21,13 @@ import type { BatchOptions } from '../batches/batch.js';
 import type { ClientCore } from '../core.js';
 import { refuseRevision, valueAt } from '../results.js';
 
-/** When a call began that needs several requests. Its time limit is for all of them. */
+/** The start time of a call that needs several requests. The call's timeout covers all of them. */
 export type Begun = Pick<BatchOptions, 'sinceMs'>;
 
-/** The options of the batch for a call. Throws if the client is closed. */
+/**
+ * Returns the batch options for a call, optionally with another consistency level. Throws if the
+ * client is closed.
+ */
 type OptionsOf = (call: ReadCall & Begun, instead?: Consistency) => BatchOptions;
 
 export class MessageReads {
@@ -33,8 +42,9 @@ export class MessageReads {
   }
 
   /**
-   * Whether a read has to ask, whatever shared memory says. The memory of a leader stays readable
-   * while most nodes are down. A read that fails then tells the caller of it.
+   * Whether a read must be sent to a node even if shared memory is readable. The leader's memory
+   * stays readable while a majority of the nodes is down, and sending the read lets the caller
+   * learn of the outage through its failure.
    */
   isNeededFor({ node }: ReadCall): boolean {
     return node !== undefined || !this.#core.hasMajority();
@@ -62,19 +72,26 @@ export class MessageReads {
     );
     const isWhole = read.answers.length === list.length;
     if (isWhole) return this.#valuesOf(read.answers, list, call.revision);
-    // `compact` respects no hold. Then the read begins again, and at last asks for one long answer.
+    // The values did not fit into one response, so read them in parts. `compact` ignores holds and
+    // may remove the revision in between. In that case start over once, and finally request a
+    // single large response.
     const long = { ...call, sinceMs };
     const values = (await this.#getInParts(list, long)) ?? (await this.#getInParts(list, long));
     return values ?? (await this.#getAtOnce(list, long));
   }
 
-  /** Where log and store are, at least. */
+  /**
+   * Sends an empty read, which resolves to lower bounds on the current log index and store
+   * revision.
+   */
   now(call: ReadCall): Promise<WholeRead> {
     return this.#core.reads.addWhole(this.#optionsOf(call), () => true);
   }
 
+  /** Reads one page of a key range, or counts the keys in the whole range. */
   async readPage(query: PageQuery, call: ReadCall & InTransaction): Promise<Page> {
-    // A count may take many parts. A scan of entries has a hold already.
+    // A count may need many requests, so it holds its revision. A scan of entries already has a
+    // hold.
     using _hold =
       query.what === 'count' ? this.#core.watches.holds.take(query.revision) : undefined;
     const codec = query.isRaw ? codecs.bytes : this.#codec;
@@ -101,19 +118,23 @@ export class MessageReads {
       const hasMore = answer.outcome === outcome.done;
       const entries = entriesOf(answer.bytes, codec, isCount ? 8 : 0);
       if (isCount) count += answer.bytes.readDoubleLE();
-      // The last one only says where the next page begins.
+      // The last entry only marks where the next page begins.
       const last = hasMore ? entries.pop() : undefined;
       if (last === undefined || (!isCount && entries.length > 0)) {
         return { revision, entries, hasMore, count };
       }
-      // A part without entries: there are many deleted keys, or they are only counted.
+      // This response had no entries, because it covered many deleted keys or was a count. Continue
+      // after the marker.
       const next = spanOf(last.key, anyKey);
       if (query.isReverse) end = next.start;
       else start = next.end ?? start;
     }
   }
 
-  /** Reads large values at one revision. `undefined` if `compact` has overtaken the read. */
+  /**
+   * Reads large values in several requests, all at one revision. Resolves to `undefined` if
+   * `compact` removed that revision in the meantime.
+   */
   async #getInParts(
     list: readonly Key[],
     call: CheckedRead & Begun,
@@ -124,7 +145,7 @@ export class MessageReads {
     for (let { revision } = call; values.length < list.length; ) {
       const keys = list.slice(values.length, values.length + partKeysMax);
       const numbers = revision === 0 ? undefined : [revision];
-      // As many keys as fit, and at least one.
+      // Encode as many keys as fit. Encoding fails only if not even the first one does.
       const encode = (writer: BatchWriter): boolean =>
         keys.findIndex((key) => !writer.add(op.get, key, undefined, numbers)) !== 0;
       const read = await this.#askForPart(call, revision, (batchOptions) =>
@@ -155,8 +176,10 @@ export class MessageReads {
   }
 
   /**
-   * Sends a read of `revision`. If shared memory proves which revision is the present, the node
-   * need not ask the others: any state from that one on is new enough. An older answer is dropped.
+   * Sends a read of `revision`. If shared memory proves what the current revision is, a
+   * linearizable read is sent as `stale` to skip ReadIndex, because any state from that revision on
+   * is recent enough. If the response turns out to be older, it is discarded and the read is sent
+   * again as linearizable.
    */
   async #ask<Read extends WholeRead | CommandAnswer>(
     call: ReadCall & Begun,
@@ -173,8 +196,9 @@ export class MessageReads {
   }
 
   /**
-   * Asks for a part of a long read. A node may lack the revision of the earlier parts. If it lags,
-   * it has to catch up first. If it has caught up by a snapshot, the leader is asked instead.
+   * Requests one part of a multi-part read. The node may lack the revision of the earlier parts. If
+   * it lags behind, the read is repeated as linearizable, which makes it catch up first. If it
+   * skipped the revision by installing a snapshot, the read is sent to the leader instead.
    */
   async #askForPart<Read extends WholeRead | CommandAnswer>(
     call: ReadCall & Begun,

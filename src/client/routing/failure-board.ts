@@ -1,14 +1,18 @@
-/** The nodes that have failed for good, in memory that all clients share. */
+/**
+ * A table in shared memory that lists the nodes that have failed permanently. The cluster's
+ * supervisor writes it. Clients read it so that, when no majority is left, their calls fail
+ * promptly with the cause instead of timing out.
+ */
 import { exchangeFenced, isSequenceKept } from '../../base/memory/fences.js';
 import type { MemberTable } from '../../base/memory/member-table.js';
 import type { NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
 
-/** Why a node stays down. */
+/** The error that keeps a node down. */
 export interface NodeFailure {
   readonly nodeId: NodeId;
   readonly code: string;
-  /** Cut after some 500 bytes. */
+  /** Truncated to about 500 bytes. */
   readonly message: string;
 }
 
@@ -22,13 +26,16 @@ export function allocateFailures(slots: number): SharedArrayBuffer {
 }
 
 /**
- * Which nodes have failed and will not restart by themselves, and why. It is in shared memory, so
- * clients in all threads see a failure, and its end, at once.
+ * Records which nodes have failed and will not restart automatically, and why. The table is in
+ * shared memory, so clients in all threads immediately see when a failure is set or cleared.
  *
  *     0            4        8           512
- *     | generation | length | text …    |   one row a slot; generation 0: it runs, or will again
+ *     | generation | length | text …    |
  *
- * Each thread has its own view. Only the thread of the supervisor writes.
+ * There is one row per slot of the member table. Generation 0 means that the node is running or
+ * will be restarted. The generation also acts as a sequence lock for the text.
+ *
+ * Each thread has its own `FailureBoard` over the same memory. Only the supervisor's thread writes.
  */
 export class FailureBoard {
   readonly #members: MemberTable;
@@ -53,20 +60,25 @@ export class FailureBoard {
     Atomics.store(this.#words, row * wordsOfRow, this.#generation);
   }
 
-  /** The node is being started, or is about to lose its row in the table. */
+  /**
+   * Clears a node's failure. Called when the node is started, or before it is removed from the
+   * member table.
+   */
   clear(nodeId: NodeId): void {
     const row = this.#members.slotOf(nodeId);
     if (row >= 0) exchangeFenced(this.#words, row * wordsOfRow, 0);
   }
 
-  /** Why a node stays down, if it does. */
+  /** Returns the failure that keeps a node down, if there is one. */
   failureOf(nodeId: NodeId): NodeFailure | undefined {
     return this.#read(nodeId, this.#members.slotOf(nodeId));
   }
 
-  /** All failures, if the remaining nodes can never be a majority again; else nothing. */
+  /**
+   * Returns all failures if the remaining nodes cannot form a majority, and otherwise `undefined`.
+   */
   lostMajority(): readonly NodeFailure[] | undefined {
-    // Every batch asks, and nearly always no node has failed.
+    // Every batch calls this, so keep the common case of no failures cheap.
     for (const { slot } of this.#members.all)
       if (this.#hasFailed(slot)) return this.#failuresIfLost();
     return undefined;

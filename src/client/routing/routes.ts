@@ -1,14 +1,22 @@
-/** The routes of a client: to the leader or to one node, and for a named session or for none. */
+/**
+ * Looks up or creates the route for a call of the store client. A _route_ (`ClientRoute`) is a
+ * destination with its own send queues and session. The call's options select it: `node` pins the
+ * call to one node instead of the leader, and `once` may name a session whose serial numbers the
+ * application chooses. The routes of named sessions are kept in an LRU cache.
+ */
 import { unknownNode } from '../../base/options/options.js';
 import type { ClientRoute } from '../batches/batch.js';
 import type { Requests } from '../batches/requests.js';
 
 export class Routes {
-  /** The route of calls without `node` and `once`. */
+  /**
+   * The default route, which leads to the leader. Calls without the `node` and `once` options use
+   * it.
+   */
   readonly usual: ClientRoute;
   readonly #requests: Requests;
   readonly #pinned = new Map<string, ClientRoute>();
-  /** From least to most recently used. */
+  /** The routes of named sessions, from least to most recently used. */
   readonly #named = new Map<string, ClientRoute>();
 
   constructor(requests: Requests) {
@@ -16,7 +24,10 @@ export class Routes {
     this.usual = requests.usualRoute;
   }
 
-  /** Throws `RAFT_UNKNOWN_NODE`. */
+  /**
+   * Returns the route to `node` (or to the leader) for the named `session` (or an anonymous one).
+   * Throws `RAFT_UNKNOWN_NODE`.
+   */
   to(node: string | undefined, session = ''): ClientRoute {
     if (node === undefined && session === '') return this.usual;
     const { routing } = this.#requests;
@@ -28,7 +39,7 @@ export class Routes {
     routes.delete(name);
     routes.set(name, route);
     if (this.#named.size > this.#requests.bounds.namedRoutesMax) {
-      // Its batches keep it as long as they need it.
+      // Eviction is safe, because pending batches keep their own reference to the route.
       const [oldest = ''] = this.#named.keys();
       this.#named.delete(oldest);
     }

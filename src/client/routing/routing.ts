@@ -1,13 +1,14 @@
 /**
- * Where to send a request: which node probably leads, which nodes live, and which have not answered
- * lately.
+ * Chooses the node to which the store client sends a request. `Routing` tracks the presumed leader,
+ * which nodes are alive, and which are _suspects_ because they recently failed to respond.
  *
- * Any node accepts any request, so a wrong guess costs a hop and never an answer. This file
- * prevents that a client is sent in circles, or waits again and again for a node that cannot be
- * reached.
+ * Any node accepts any request and forwards it if necessary, so a wrong guess costs only an extra
+ * hop. The purpose of this class is to keep the client from being redirected in circles, or from
+ * repeatedly waiting for an unreachable node.
  *
- * A client knows nodes by their names, because slots and actor ids are used again. Another thread
- * may remove a node between any two look-ups. So a name that the table lacks is a dead node here.
+ * The cluster's members come from a table in shared memory (`MemberTable`). Nodes are tracked by
+ * their ids, because table slots and actor ids are reused. Another thread may remove a node between
+ * any two lookups, so an id that is missing from the table is treated as a dead node.
  */
 
 import type { ActorId, Space } from '../../actor/space.js';
@@ -16,25 +17,30 @@ import { noActor } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
 import { hasQuorumOfBits } from '../../raft/quorum.js';
 
-/** A node that did not answer gets no requests for this long. Then one batch tries it again. */
+/** A node that did not respond gets no requests for this long. After that, one batch probes it. */
 const suspectMs = 1_000;
 
 export class Routing {
   readonly #space: Pick<Space, 'incarnation'>;
   readonly #isLinked: (actor: ActorId) => boolean;
   readonly #members: MemberTable;
-  /** For each node that has not answered: when one batch may try it again. */
+  /** For each suspect, the time at which one batch may probe it. */
   readonly #probeAtMs = new Map<NodeId, number>();
   #leader: NodeId | undefined;
   #leaderTerm = 0;
-  /** The slot that is asked while no leader is known: the same one, until it fails. */
+  /**
+   * The slot of the node to use while no leader is known. It stays the same until that node fails.
+   */
   #other = 0;
-  /** The version of the table that `noticeChanges` has seen, and its nodes. */
+  /**
+   * The version of the member table that `noticeChanges` last saw. `#known` lists the nodes in that
+   * version.
+   */
   #version: number;
   #known: readonly NodeId[];
   /** New nodes that have not started yet, or whose link has not arrived. */
   #newcomers: readonly NodeId[] = [];
-  /** The slots of the voters in one version of the table, a bit for each. */
+  /** The slots of the voters as bit masks, cached for one version of the member table. */
   #votes = { version: 0, voters: 0, outgoing: 0 };
 
   constructor(
@@ -53,7 +59,7 @@ export class Routing {
     return this.#members.ids;
   }
 
-  /** The probable leader, for the next request. */
+  /** The presumed leader, which gets the next request. */
   get leaderId(): NodeId | undefined {
     return this.#leader !== undefined && this.has(this.#leader) ? this.#leader : undefined;
   }
@@ -63,7 +69,10 @@ export class Routing {
     return this.#leaderTerm > 0;
   }
 
-  /** Whether the threads of most voters run. They may be paused or cut off. */
+  /**
+   * Whether the threads of a majority of the voters are running. They may still be paused or
+   * partitioned.
+   */
   get hasLivingMajority(): boolean {
     const { voters, outgoing } = this.#presentVotes();
     let living = 0;
@@ -75,7 +84,10 @@ export class Routing {
     return false;
   }
 
-  /** True once after the table has changed, and once when a new node can be reached. */
+  /**
+   * Checks for membership changes. Returns true once after the member table has changed, and once
+   * when a new node becomes reachable.
+   */
   noticeChanges(): boolean {
     const { version } = this.#members;
     const hasChanged = version !== this.#version;
@@ -93,12 +105,14 @@ export class Routing {
     return hasChanged || this.#newcomers.length < length;
   }
 
-  /** False for a node that was removed, or that never existed. */
+  /** Whether the node is a member. False if it was removed or never existed. */
   has(id: NodeId): boolean {
     return this.#members.withId(id) !== undefined;
   }
 
-  /** `noActor` for a node that was removed. Nobody has a link to that. */
+  /**
+   * Returns the actor id of a node. For a removed node this is `noActor`, to which no link exists.
+   */
   actorOf(id: NodeId): ActorId {
     return this.#members.withId(id)?.actor ?? noActor;
   }
@@ -107,13 +121,16 @@ export class Routing {
     return this.#members.withActor(actor)?.id;
   }
 
-  /** 0 while the node is down, and after its removal. */
+  /**
+   * Returns the number that identifies the node's current run. It is 0 while the node is down, and
+   * after its removal.
+   */
   incarnation(id: NodeId): number {
     const member = this.#members.withId(id);
     return member === undefined ? 0 : this.#space.incarnation(member.actor);
   }
 
-  /** Whether the node runs, and this client has a link to it. */
+  /** Whether the node is running and this client has a link to it. */
   isAlive(id: NodeId): boolean {
     const member = this.#members.withId(id);
     if (member === undefined) return false;
@@ -121,15 +138,17 @@ export class Routing {
   }
 
   /**
-   * Picks the node for the next attempt. The leader comes first, then a node that answers, then one
-   * that lives. Voters come before learners, because a new node may have no keys yet.
+   * Picks the node for the next attempt: preferably the leader, then a node that is not a suspect,
+   * then any live node. Voters are preferred to learners, because a new node may not have any keys
+   * yet.
    */
   pick(nowMs: number): NodeId | undefined {
     const leader = this.#leader;
     if (leader !== undefined && this.isAlive(leader) && this.#mayTry(leader, nowMs)) return leader;
     const { voters, outgoing = [], learners } = this.#members.configuration;
     const votes = (id: NodeId): boolean => voters.includes(id) || outgoing.includes(id);
-    // Suspects get their probe here, too: the only node that answers may be cut off from the others.
+    // Suspects are probed here too, because the only responsive node may be partitioned from the
+    // others.
     const answers = (id: NodeId): boolean => this.#mayTry(id, nowMs);
     return (
       this.#otherWhere((id) => votes(id) && answers(id)) ??
@@ -139,27 +158,30 @@ export class Routing {
     );
   }
 
-  /** The node has answered. */
+  /** Records that a node responded, so that it is no longer a suspect. */
   recordContact(id: NodeId): void {
     if (this.#probeAtMs.size > 0) this.#probeAtMs.delete(id);
   }
 
-  /** The node did not answer in time, or said that it will not. */
+  /**
+   * Marks a node as a suspect, because it did not respond in time or announced that it is stopping.
+   */
   suspect(id: NodeId, nowMs: number): void {
     if (!this.has(id)) return;
     this.#probeAtMs.set(id, nowMs + suspectMs);
     this.#leave(id);
   }
 
-  /** The node died, and no longer leads. */
+  /** Records that a node died, and therefore is not the leader. */
   died(id: NodeId): void {
     if (this.#leader === id) this.#leader = undefined;
     this.#leave(id);
   }
 
   /**
-   * A node says who leads in its term. Only the leader itself can say that nobody leads: a node
-   * that is cut off raises its term and knows nothing. True if there is a new leader.
+   * Handles a node's report of the leader in its term, and returns true if there is a new leader. A
+   * report that there is no leader is accepted only from the presumed leader itself, because a
+   * partitioned node raises its term without knowing who leads.
    */
   hint(from: NodeId, leader: ActorId, term: number): boolean {
     if (term < this.#leaderTerm) return false;
@@ -172,8 +194,9 @@ export class Routing {
   }
 
   /**
-   * A node that refused says who leads, without a term. The client believes it if it had asked this
-   * node as the leader, or if it knows no other leader. True if there is another node to ask now.
+   * Handles the leader hint in a rejection, which carries no term. The hint is trusted if it comes
+   * from the presumed leader, or if no leader is known. Returns true if there is now another node
+   * to try.
    */
   refused(from: NodeId, leader: ActorId): boolean {
     this.#leave(from);
@@ -192,7 +215,10 @@ export class Routing {
     return this.#votes;
   }
 
-  /** Half open: one batch finds out whether a suspect answers again. The others go elsewhere. */
+  /**
+   * Whether a node may be sent a request. This works like a half-open circuit breaker: one batch
+   * probes whether a suspect responds again, while the others go elsewhere.
+   */
   #mayTry(id: NodeId, nowMs: number): boolean {
     const probeAtMs = this.#probeAtMs.get(id);
     if (probeAtMs === undefined) return true;
@@ -201,6 +227,9 @@ export class Routing {
     return true;
   }
 
+  /**
+   * Returns the first live node that matches, starting at slot `#other`, and remembers its slot.
+   */
   #otherWhere(isWanted: (id: NodeId) => boolean): NodeId | undefined {
     const count = this.#members.slotCount;
     for (let step = 0; step < count; step += 1) {
@@ -213,13 +242,17 @@ export class Routing {
     return undefined;
   }
 
+  /** Advances `#other` to the next slot if it points at this node. */
   #leave(id: NodeId): void {
     const members = this.#members;
     if (this.#other === members.slotOf(id)) this.#other = (this.#other + 1) % members.slotCount;
   }
 }
 
-/** A voter without a row has slot -1. That is the highest bit, which no living node has. */
+/**
+ * Converts slots to a bit mask. A voter that is missing from the member table has slot -1, which
+ * maps to the highest bit. No live node has that bit.
+ */
 function bitsOf(slots: readonly number[]): number {
   return slots.reduce((bits, slot) => bits | (1 << slot), 0);
 }
