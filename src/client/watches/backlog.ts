@@ -1,6 +1,12 @@
 /**
- * Changes that have arrived, and that the program has not read yet. They stay in the bytes of their
- * report, which all watches of a client share, and are decoded when they are read.
+ * The client-side buffer of one watch: key changes that have arrived but that the application has
+ * not read yet.
+ *
+ * A node sends changes in _reports_, messages that serve all watches of a client together. A
+ * backlog only points into the bytes of those shared reports, and decodes a change when it is read.
+ * The changes of one revision may span several reports, and become readable only once the revision
+ * is complete. Backlogs also count the memory that they retain, so that the client can abort
+ * watches that lag too far behind.
  */
 
 import type { Codec } from '../../api/codec.js';
@@ -8,56 +14,64 @@ import type { Change, RevisionChanges } from '../../api/store.js';
 import type { EntryReader } from '../../protocol/entry.js';
 import { entryAt } from '../batches/answers.js';
 
-/** A report of a node. */
+/** The bytes of one report, shared by all backlogs that have changes in it. */
 export interface SharedReport {
   readonly bytes: Buffer;
-  /** Backlogs that have a change in it. */
+  /** The number of backlogs that have a change in this report. */
   users: number;
 }
 
-/** Where a change stands. */
+/** The location of one encoded change: a report, and the offset within it. */
 export interface ReportedChange {
   readonly report: SharedReport;
   readonly at: number;
   readonly revision: number;
 }
 
-/** What all backlogs of a client share. */
+/** State that all backlogs of a client share: their total memory use, and a reusable decoder. */
 export interface BacklogMemory {
   byteLength: number;
   readonly reader: EntryReader;
 }
 
-/** Bytes of the objects around a report, and of the slot of a change in a backlog. */
+/**
+ * The estimated overhead, in bytes, of the objects around a report and of one change's slot in a
+ * backlog.
+ */
 const reportBytes = 64;
 const slotBytes = 8;
-/** A backlog closes the gap at its front when that has so many slots, and half of all. */
+/**
+ * The array is compacted when at least this many slots at its front, and at least half of all
+ * slots, are empty.
+ */
 const emptyMin = 1_024;
 const keptBytesMax = 2 ** 12;
 const nothing = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
 export class Backlog {
-  /** The memory that it keeps from being freed. Other backlogs may keep the same. */
+  /** The memory that this backlog retains. Other backlogs may retain the same reports. */
   byteLength = 0;
   readonly #memory: BacklogMemory;
   #changes: (ReportedChange | undefined)[] = [];
   #first = 0;
-  /** The changes before this position are those of whole revisions. */
+  /** The changes before this index belong to complete revisions. */
   #whole = 0;
 
   constructor(memory: BacklogMemory) {
     this.#memory = memory;
   }
 
+  /** Whether a complete revision is ready to be read. */
   get hasRevision(): boolean {
     return this.#first < this.#whole;
   }
 
-  /** The oldest revision that it has; 0 if there is none. */
+  /** The oldest revision in the backlog, or 0 if it is empty. */
   get firstRevision(): number {
     return this.#changes[this.#first]?.revision ?? 0;
   }
 
+  /** Whether the backlog contains changes of a revision that is not complete yet. */
   get hasPart(): boolean {
     return this.#whole < this.#changes.length;
   }
@@ -67,14 +81,17 @@ export class Backlog {
     this.#changes.push(change);
   }
 
-  /** The revisions up to this one are whole. Returns the newest one that it has; 0 if none. */
+  /**
+   * Marks all revisions up to `revision` as complete. Returns the newest complete revision in the
+   * backlog, or 0 if there is none.
+   */
   complete(revision: number): number {
     const changes = this.#changes;
     while (this.hasPart && (changes[this.#whole]?.revision ?? 0) <= revision) this.#whole += 1;
     return changes[this.#whole - 1]?.revision ?? 0;
   }
 
-  /** Forgets the revisions that are not whole. */
+  /** Discards the changes of incomplete revisions. */
   dropPart(): void {
     while (this.hasPart) {
       this.#count(this.#changes.pop() as ReportedChange, this.#changes.at(-1), -1);
@@ -87,7 +104,9 @@ export class Backlog {
     this.#closeGap();
   }
 
-  /** Takes the oldest revision. Throws if a value cannot be decoded. */
+  /**
+   * Removes and decodes the changes of the oldest revision. Throws if a value cannot be decoded.
+   */
   take(codec: Codec): RevisionChanges {
     const revision = this.firstRevision;
     const changes: Change[] = [];
@@ -99,7 +118,7 @@ export class Backlog {
       this.#count(change, this.#changes[this.#first], -1);
       changes.push(decodeChange(change, reader, codec));
     }
-    // The reader would keep the last report alive.
+    // The decoder would otherwise keep a large report alive.
     if (reader.bytes.length > keptBytesMax) reader.reset(nothing);
     const { length } = this.#changes;
     if (this.#first === length || this.#first >= Math.max(emptyMin, length / 2)) this.#closeGap();
@@ -112,7 +131,10 @@ export class Backlog {
     this.#first = 0;
   }
 
-  /** A change comes or goes. Its report counts once, however many changes a backlog has in it. */
+  /**
+   * Updates the memory counts for a change that is added (`sign` 1) or removed (-1). A report is
+   * counted once, however many of the backlog's changes it contains.
+   */
   #count({ report }: ReportedChange, neighbour: ReportedChange | undefined, sign: 1 | -1): void {
     this.byteLength += sign * slotBytes;
     this.#memory.byteLength += sign * slotBytes;

@@ -1,9 +1,12 @@
 /**
- * Tells all nodes which history the readers of this client still need. Any node may be the next
- * leader, so each one keeps it (`replica/watches/history-holds.ts`).
+ * Tells the nodes which old revisions of the store this client still needs, so that they do not
+ * discard them from their history. Each scan or transaction (a _reader_) takes a _hold_ on the
+ * revision that it reads, and the watches need every revision after the last one that they
+ * received. `Holds` combines these into one frame and sends it to every node, because any node may
+ * become the next leader (`replica/watches/history-holds.ts`).
  *
- * A hold that asks for more goes out at once. One that asks for less goes out a little later, so a
- * stream of short scans costs a few frames a second, and not six for each scan.
+ * An update that needs more history is sent immediately. One that needs less is delayed slightly,
+ * so that a stream of short scans costs a few frames per second rather than six per scan.
  */
 
 import type { Hold } from '../../api/pages.js';
@@ -19,11 +22,17 @@ export interface HoldParts {
   readonly actor: ClientActor;
   readonly routing: Routing;
   readonly clock: Clock;
-  /** A revision that the store has reached. */
+  /** Returns a revision that the store is known to have reached. */
   readonly newestRevision: () => number;
-  /** The watches need nothing up to this revision; infinite if there are none. */
+  /**
+   * Returns the revision up to which the watches need no history, or infinity if there are no
+   * watches.
+   */
   readonly watched: () => number;
-  /** Absent where the garbage collector must not influence a run. */
+  /**
+   * Releases the holds of readers that were garbage-collected. Absent if garbage collection must
+   * not influence the run, as in a simulation.
+   */
   readonly collector: FinalizationRegistry<Disposable> | undefined;
   /** See `ClientBounds.heldRevisionsMax`. */
   readonly revisionsMax: number;
@@ -31,7 +40,10 @@ export interface HoldParts {
 
 class Reader extends Link implements Disposable {
   revision: number;
-  /** If not, it will read this revision or a later one. */
+  /**
+   * Whether the reader needs exactly `revision`. If false, it will read that revision or a later
+   * one.
+   */
   isExact = false;
   listeners: readonly Disposable[] | undefined;
   readonly #end: (reader: Reader) => void;
@@ -49,7 +61,7 @@ class Reader extends Link implements Disposable {
 
 type Keep = (hold: Hold, reader: Reader, revision: number, signals: readonly AbortSignal[]) => void;
 
-/** A node hears so much later that history is no longer needed. */
+/** The delay before the nodes are notified that history is no longer needed. */
 const releaseMs = 20;
 /** A frame that may have been lost is sent again after this time. */
 const repeatMs = 250;
@@ -59,11 +71,16 @@ const none = Number.POSITIVE_INFINITY;
 export class Holds {
   readonly #parts: HoldParts;
   readonly #readers = new LinkedList<Reader>();
-  /** What the nodes were told last, and the revision from which that surely keeps everything. */
+  /**
+   * The frame body that was last sent to the nodes. `#keptFrom` is the revision from which it
+   * guarantees that all history is kept.
+   */
   #body: Buffer = holdBody(none, []);
   #keptFrom = none;
   #serial = 0;
-  /** The incarnation of each node that surely has `#body`. */
+  /**
+   * For each node that is certain to have received `#body`, the incarnation (run) that received it.
+   */
   readonly #told = new Map<NodeId, number>();
   #timer: { readonly timer: Timer; readonly delayMs: number } | undefined;
   #isClosed = false;
@@ -72,12 +89,12 @@ export class Holds {
     this.#parts = parts;
   }
 
-  /** Scans and transactions that hold history. */
+  /** The number of scans and transactions that hold history. */
   get size(): number {
     return [...this.#readers].length;
   }
 
-  /** Holds a revision; 0 stands for the one that the next read will see. */
+  /** Takes a hold on a revision. 0 means whichever revision the next read will see. */
   take(revision: number): Hold {
     const reader = new Reader(revision || this.#parts.newestRevision(), this.#end);
     reader.isExact = revision !== 0;
@@ -86,24 +103,27 @@ export class Holds {
     return new ReaderHold(reader, this.#keep);
   }
 
-  /** A reader or a watch has begun to need what follows this revision. */
+  /** Ensures that the nodes keep the history from this revision on, for a new reader or watch. */
   need(revision: number): void {
     if (revision < this.#keptFrom) this.#send(this.#wanted(revision));
     this.release();
   }
 
-  /** Less may be needed than the nodes keep. */
+  /** Schedules an update, because the client may need less history than the nodes are keeping. */
   release(): void {
     this.#updateIn(releaseMs);
   }
 
-  /** A node has joined or restarted, and keeps all its history until it gets an answer. */
+  /**
+   * Responds to a node's request for the holds. A node that has joined or restarted keeps all of
+   * its history until it gets this response.
+   */
   answer(nodeId: NodeId): void {
     this.#told.delete(nodeId);
     this.#tell();
   }
 
-  /** Tells the nodes that have joined, and forgets those that were removed. */
+  /** Sends the holds to nodes that have joined, and forgets nodes that were removed. */
   nodesChanged(): void {
     for (const id of this.#told.keys()) if (!this.#parts.routing.has(id)) this.#told.delete(id);
     if (this.#serial > 0) this.#tell();
@@ -133,7 +153,10 @@ export class Holds {
     for (const listener of reader.listeners) listener[Symbol.dispose]();
   };
 
-  /** `fresh` is a revision that new readers may need. */
+  /**
+   * Builds the frame body for the current readers and watches, and updates `#keptFrom`. `fresh` is
+   * an additional revision that a new reader may need.
+   */
   #wanted(fresh: number = none): Buffer {
     let lowerBound = Math.min(fresh, this.#parts.watched());
     const exact = new Set<number>();
@@ -143,7 +166,8 @@ export class Holds {
     }
     const { revisionsMax } = this.#parts;
     const revisions = [...exact].sort((a, b) => a - b);
-    // Only the lower bound is sure to stay: a node drops a revision that its history has passed.
+    // Only the lower bound is certain to stay in force: a node drops the hold on an exact revision
+    // once its history has moved past it.
     this.#keptFrom = Math.min(lowerBound, revisions[revisionsMax] ?? none);
     return holdBody(this.#keptFrom, revisions.slice(0, revisionsMax));
   }
@@ -156,6 +180,7 @@ export class Holds {
     this.#tell();
   }
 
+  /** Sends `#body` to every live node that is not certain to have it. */
   #tell(): void {
     const { actor, routing } = this.#parts;
     if (this.#isClosed) return;
@@ -183,7 +208,10 @@ export class Holds {
   };
 }
 
-/** Only the reader refers to it, so the garbage collector can tell when that was dropped. */
+/**
+ * The hold object given to a scan or transaction. Nothing else references it, so its garbage
+ * collection shows that the application has dropped the scan or transaction.
+ */
 class ReaderHold implements Hold {
   readonly #reader: Reader;
   readonly #keep: Keep;
@@ -206,7 +234,7 @@ function listen(signals: readonly AbortSignal[], reader: Reader): Disposable[] {
   return signals.map((signal) => onAbort(signal, () => reader[Symbol.dispose]()));
 }
 
-/** The body of a `hold`, without its serial. */
+/** Encodes the body of a `hold` frame. The first 8 bytes are left for the serial number. */
 export function holdBody(lowerBound: number, revisions: readonly number[]): Buffer {
   const body = Buffer.alloc(holdHeaderBytes + 8 * revisions.length);
   let at = body.writeDoubleLE(lowerBound, 8);

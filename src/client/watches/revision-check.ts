@@ -1,6 +1,8 @@
 /**
- * Finds out whether watches wait for revisions that the store has not reached. They would drop all
- * changes up to those in silence. No node can tell by itself, because it may only lag.
+ * Queries the cluster's current revision, so that the client can detect watches that are waiting
+ * for a revision that the store has not reached. Such a watch would silently skip every change up
+ * to that revision. The node that serves the watch cannot detect this on its own, because it might
+ * just be lagging.
  */
 import { op } from '../../protocol/command.js';
 import type { CommandAnswer, WholeRead } from '../batches/answers.js';
@@ -15,17 +17,18 @@ export interface CheckParts {
 
 export interface RevisionRequest {
   readonly isWanted: () => boolean;
-  /** Gets a revision that no change before the question exceeds. */
+  /** Called with a revision that is at least that of every change made before the query. */
   readonly onAnswer: (present: number) => void;
 }
 
 const againMs = 250;
 
 /**
- * Asks for the present revision, until there is an answer or nobody wants it.
+ * Requests the current revision, and retries until it gets a response or `isWanted` returns false.
  *
- * It first sends a write that changes nothing. That keeps its place before the next writes of this
- * client, whereas a read could count them. But a full disk refuses it, so reads follow.
+ * The first attempt is a write that changes nothing, because a write stays ordered before this
+ * client's later writes, whereas a read might already include them. A node with a full disk rejects
+ * writes, so the retries are reads.
  */
 export function askForRevision(parts: CheckParts, question: RevisionRequest): void {
   const { writes, reads, requests } = parts;

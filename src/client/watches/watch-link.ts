@@ -1,6 +1,12 @@
 /**
- * Tells one incarnation of a node which watches a table has, and finds out whether it answers.
- * `watch-table.ts` decides at which node they resume.
+ * The client's end of the watch protocol with one node. A `WatchLink` tells the node which watches
+ * were opened and closed, receives its _reports_ (messages with the matching changes), and detects
+ * when it stops responding. Messages travel over an `OrderedChannel`, which retransmits lost
+ * frames.
+ *
+ * A link belongs to one incarnation (run) of its node, and is replaced if the node restarts. A
+ * `WatchTable` (`watch-table.ts`) keeps links to all nodes, and chooses one of them to _serve_ the
+ * watches. The others are on standby.
  */
 
 import type { Frame } from '../../actor/mailbox/mailbox.js';
@@ -17,47 +23,64 @@ export interface LinkParts {
   readonly actor: ClientActor;
   readonly routing: Routing;
   readonly clock: Clock;
-  /** Every ring has room for a part of this length. */
+  /**
+   * A frame size that fits into every ring buffer. Longer messages are split into parts of this
+   * size.
+   */
   readonly partBytesMax: number;
   /** See `ClientBounds.watchRequestBytesMax`. */
   readonly requestBytesMax: number;
 }
 
-/** What a link asks its table. */
+/** The information that a link needs from its `WatchTable`. */
 export interface LinkOwner {
   readonly topic: number;
-  /** All watches have got their changes up to this revision. */
+  /**
+   * The revision up to which all watches have received their changes. Infinite if there are no
+   * watches.
+   */
   readonly floor: number;
   seenBy(watch: ClientWatch): number;
 }
 
-/** A node that has not answered is asked again after this time, and is silent after twice that. */
+/**
+ * A node that has not responded is probed again after this time, and counts as unresponsive after
+ * twice this time.
+ */
 export const repeatMs = 250;
-/** A node that serves is asked after so much silence, because a report may have been lost. */
+/**
+ * The serving node is probed after being quiet for this long, because a report may have been lost.
+ */
 export const calmMs = 5_000;
 
 export class WatchLink {
   readonly id: number;
   readonly nodeId: NodeId;
-  /** The node sends the changes. The other nodes only know the watches. */
+  /** Whether this node sends the changes. Standby nodes only know which watches exist. */
   isServing = false;
-  /** The last watch that the node was told of before it began to serve. */
+  /**
+   * The id of the last watch that was sent to the node before it started serving. Infinite until
+   * then.
+   */
   lastStandbyId: number = Number.POSITIVE_INFINITY;
-  /** Since when an answer of the node is awaited. */
+  /**
+   * When the client started waiting for a response from the node, or `undefined` if it is not
+   * waiting.
+   */
   askedAtMs: number | undefined;
   readonly #parts: LinkParts;
   readonly #owner: LinkOwner;
   readonly #actor: number;
   readonly #incarnation: number;
   readonly #channel: OrderedChannel;
-  /** What the node has not been told yet. */
+  /** This and the next three fields hold the updates that have not been sent to the node yet. */
   readonly #opened = new Set<ClientWatch>();
   #closed: number[] = [];
   #isFloorDue = false;
   #wantsReport = false;
   #lastId = 0;
   #isDetoured = false;
-  /** When the node was last asked or heard. */
+  /** When a request was last sent to the node, or a frame received from it. */
   #activeAtMs: number;
 
   constructor(parts: LinkParts, owner: LinkOwner, { id, nodeId }: { id: number; nodeId: NodeId }) {
@@ -72,10 +95,11 @@ export class WatchLink {
     this.#channel = new OrderedChannel({ send: this.#send, partBytesMax, topic: owner.topic });
   }
 
-  /** Whether the incarnation of the node that it was made for goes on. */
+  /** Whether the incarnation of the node that this link was created for is still running. */
   get isAlive(): boolean {
     const { routing } = this.#parts;
-    // The name of a node that never voted may be given to another one.
+    // Compare the actor too, because the id of a node that never voted may be reused for another
+    // node.
     if (routing.actorOf(this.nodeId) !== this.#actor) return false;
     return routing.isAlive(this.nodeId) && routing.incarnation(this.nodeId) === this.#incarnation;
   }
@@ -104,7 +128,10 @@ export class WatchLink {
     if (!this.#opened.delete(watch)) this.#closed.push(watch.id);
   }
 
-  /** The node should hear how far the watches have come. */
+  /**
+   * Schedules a request that tells the node up to which revision the watches have received their
+   * changes.
+   */
   tellFloor(): void {
     this.#isFloorDue = true;
   }
@@ -113,16 +140,17 @@ export class WatchLink {
     if (this.askedAtMs === undefined) this.#wantsReport = true;
   }
 
-  /** Returns the report that ends with this frame, if any. */
+  /** Handles a frame from the node, and returns the report that it completes, if any. */
   receive(frame: Frame): Buffer | undefined {
     this.askedAtMs = undefined;
     this.#activeAtMs = this.#parts.clock.nowMs();
     return this.#channel.receive(frame);
   }
 
-  /** Asks the node for an answer, if it has been quiet for too long. */
+  /** Probes the node if it has been quiet for too long. */
   check(): void {
-    // The client asks every node if it knows no leader. A follower then tells it who leads.
+    // While no leader is known, every node is probed, because a follower then reports who the
+    // leader is.
     const seeksLeader = this.#parts.routing.leaderId === undefined && this.#owner.floor < Infinity;
     if (!this.isInDoubt && !this.#expectsReports && !seeksLeader) return;
     const quietMs = this.#parts.clock.nowMs() - this.#activeAtMs;
@@ -147,6 +175,7 @@ export class WatchLink {
     return edits > 0 || mustBegin || this.#isFloorDue || this.#wantsReport;
   }
 
+  /** Queues one request with as many of the pending updates as fit into `requestBytesMax`. */
   #post(): void {
     const { requestBytesMax } = this.#parts;
     const closed = this.#closed.splice(-requestBytesMax / 32);
@@ -161,7 +190,8 @@ export class WatchLink {
       byteLength += rowBytes(watch);
       this.#lastId = id;
     }
-    // A node that served before it knew all watches would read its history again for each request.
+    // Start serving only once the node knows all watches, or it would rescan its history for each
+    // further request.
     const isServing = this.isServing && this.#opened.size === 0;
     if (isServing) this.lastStandbyId = Math.min(this.lastStandbyId, this.#lastId);
     const request = { isServing, wantsReport: this.#wantsReport, covered: this.#owner.floor };

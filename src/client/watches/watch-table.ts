@@ -1,12 +1,16 @@
 /**
- * The watches of a client that go the same way: to the leader, or to one node and to no other.
+ * Manages a client's watches (subscriptions to key changes) that share a destination: either the
+ * leader, or one specific node. `WatchTable` registers the watches with the nodes, distributes
+ * incoming changes to them, and fails over to another node when necessary.
  *
- * Every node on that way knows them, but only one serves them. If that one fails, they resume at
- * the next one. It can say which ranges were quiet, even if its history no longer reaches back so
- * far.
+ * Watches that follow the leader are registered with every node, through one `WatchLink` each, but
+ * only one node _serves_ them by sending changes. If that node fails, the watches resume at
+ * another. Because that node already knew the watches, it can tell which key ranges had no changes,
+ * even if its history no longer reaches back far enough.
  *
- * A report says up to which revision all watches are served. So a change costs nothing here for the
- * watches that it does not concern.
+ * The serving node sends _reports_. Each contains changes, and the revision up to which all watches
+ * are _covered_ (have received everything). A change therefore costs nothing here for the watches
+ * that it does not affect.
  */
 
 import type { Frame } from '../../actor/mailbox/mailbox.js';
@@ -22,20 +26,25 @@ import { calmMs, type LinkOwner, type LinkParts, repeatMs, WatchLink } from './w
 export interface TableParts extends LinkParts {
   readonly holds: Holds;
   readonly whenTickEnds: (callback: () => void) => void;
-  /** A number for a new link, higher than all before it. */
+  /** Returns an id for a new link, higher than all previous ones. */
   readonly nextLinkId: () => number;
-  /** A call of `next` has begun to wait. */
+  /** Called when a watch's `next` starts waiting for changes. */
   readonly onWaiting: (table: WatchTable) => void;
-  /** A report has been handed out. */
+  /** Called after a report has been distributed to the watches. */
   readonly onReport: (head: ReportHead, hasChanges: boolean) => void;
-  /** The node has nothing more to report, but is behind a revision that a watch has seen. */
+  /**
+   * Called when the serving node has nothing more to report, but is behind a revision that a watch
+   * has already seen.
+   */
   readonly onBehind: () => void;
   readonly onForget: (watch: ClientWatch) => void;
-  /** Why no node on the way will ever answer; `undefined` if one may. */
+  /** Returns the error if no eligible node will ever respond, or `undefined` if one still may. */
   readonly failureOf: (pin: NodeId | undefined) => unknown;
 }
 
-/** Nodes that stand by hear of a watch after this time. Many watches have ended by then. */
+/**
+ * The delay before standby nodes are told about a watch. Many watches have already closed by then.
+ */
 const standbyMs = 20;
 
 const none = Number.POSITIVE_INFINITY;
@@ -47,17 +56,23 @@ export class WatchTable implements WatchOwner, LinkOwner {
   readonly #watches = new Map<number, ClientWatch>();
   readonly #links = new Map<NodeId, WatchLink>();
   #serving: WatchLink | undefined;
-  /** All watches but the new ones have got their changes up to this revision. */
+  /** All watches except those in `#new` have received their changes up to this revision. */
   #covered = 0;
-  /** Links with a higher id were opened since the watches were last up to date. */
+  /**
+   * Links with a higher id were opened after the watches were last up to date, so their nodes may
+   * not know what the watches missed.
+   */
   #lastTrustedId = 0;
   #lastLinkId = 0;
-  /** Watches that no report has covered yet, and a revision that all of them have seen. */
+  /**
+   * The watches that no report has covered yet. `#newFloor` is a revision that all of them have
+   * seen.
+   */
   readonly #new = new Set<ClientWatch>();
   #newFloor = none;
-  /** Watches that have a part of a revision. */
+  /** The watches that have received only part of a revision. */
   readonly #unfinished = new Set<ClientWatch>();
-  /** Watches for which a call of `next` waits. */
+  /** The number of watches with a pending `next` call. */
   #waiting = 0;
   #isFlushDue = false;
   #timer: { readonly timer: Timer; readonly delayMs: number } | undefined;
@@ -68,24 +83,30 @@ export class WatchTable implements WatchOwner, LinkOwner {
     this.topic = pin === undefined ? 0 : 1;
   }
 
+  /**
+   * The revision up to which all watches have received their changes. Infinite if there are no
+   * watches.
+   */
   get floor(): number {
     const hasOld = this.#watches.size > this.#new.size;
     return Math.min(hasOld ? this.#covered : none, this.#new.size > 0 ? this.#newFloor : none);
   }
 
+  /** Returns the revision up to which this watch has received its changes. */
   seenBy(watch: ClientWatch): number {
     return this.#new.has(watch) ? watch.seen : Math.max(watch.seen, this.#covered);
   }
 
   add(watch: ClientWatch): void {
-    // The death of a node must not end a watch that begins after it.
+    // Process an earlier node death first, so that it does not fail a watch that starts after it.
     if (this.#serving?.isAlive === false) this.review();
     this.#watches.set(watch.id, watch);
     this.#newFloor = Math.min(this.#new.size > 0 ? this.#newFloor : none, watch.seen);
     this.#new.add(watch);
     this.#parts.holds.need(watch.seen);
     for (const link of this.#links.values()) link.open(watch);
-    // The first one goes at once, because the thread may block before its tick ends.
+    // The first watch of a tick is sent immediately, because the thread may block before the tick
+    // ends.
     if (this.#isFlushDue) return;
     this.review();
     this.#serving?.flush();
@@ -93,7 +114,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
   }
 
   remove(watch: ClientWatch): void {
-    // It may end before it was added.
+    // A watch may be closed before it was added.
     if (!this.#watches.delete(watch.id)) return;
     this.#new.delete(watch);
     this.#unfinished.delete(watch);
@@ -111,7 +132,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
     if (change > 0) this.#parts.onWaiting(this);
   }
 
-  /** Whether a call of `next` waits, and changes up to this revision may still be on their way. */
+  /** Whether a `next` call is waiting, and changes up to this revision may still be in transit. */
   isBehind(revision: number): boolean {
     return this.#waiting > 0 && (this.#new.size > 0 || this.#covered < revision || !this.#serving);
   }
@@ -127,7 +148,8 @@ export class WatchTable implements WatchOwner, LinkOwner {
     if (link?.id !== frame.correlationId) return;
     const bytes = link.receive(frame);
     if (link !== this.#serving) link.flush();
-    // The leader may have been silent until now.
+    // A frame from a standby node may mean that the leader is responsive again, so review which
+    // node should serve.
     if (link.hasWork || !link.isServing) this.#flushSoon();
     if (bytes === undefined) return;
     const head = readReportHead(bytes);
@@ -135,13 +157,16 @@ export class WatchTable implements WatchOwner, LinkOwner {
     else if (link === this.#serving) this.#handOut({ bytes, users: 0 }, head, link);
   }
 
-  /** Makes up for nodes that have died or come back, and lets the right one serve. */
+  /**
+   * Drops the links to dead nodes, opens links to new or restarted ones, and chooses the serving
+   * node.
+   */
   review(): void {
     const { routing } = this.#parts;
     for (const link of this.#links.values()) {
       if (link.isAlive) continue;
       this.#drop(link);
-      // A watch at one node ends with that incarnation of the node.
+      // A watch that is pinned to a node fails when that incarnation (run) of the node exits.
       if (this.#pin !== undefined) this.#failAll();
     }
     if (this.#watches.size === 0) return;
@@ -149,31 +174,35 @@ export class WatchTable implements WatchOwner, LinkOwner {
     for (const nodeId of ids)
       if (!this.#links.has(nodeId) && routing.isAlive(nodeId)) this.#open(nodeId);
     this.#resumeAtBestNode();
-    // The link to a new node may still be on its way.
+    // The link to a new node may not have arrived yet.
     const mayCome = this.#pin !== undefined && routing.incarnation(this.#pin) !== 0;
     if (this.#serving === undefined && !mayCome) this.#failAll();
     this.#setTimer();
   }
 
-  /** The client has stopped. */
+  /** Drops all links and stops the timer. */
   close(): void {
     this.#links.clear();
     this.#serving = undefined;
     this.#timer?.timer[Symbol.dispose]();
   }
 
-  /** Ends all watches, unless a node may still come back for them. */
+  /** Fails all watches, unless a node may still come back to serve them. */
   #failAll(): void {
     const failure = this.#parts.failureOf(this.#pin);
     if (failure !== undefined) for (const watch of this.#watches.values()) watch.fail(failure);
   }
 
+  /**
+   * Distributes the changes in a report to the watches' backlogs, and wakes their pending `next`
+   * calls.
+   */
   #handOut(report: SharedReport, head: ReportHead, link: WatchLink): void {
     let change: ReportedChange | undefined;
     readRecords(report.bytes, {
       changed: (id, { revision }, at) => {
         const watch = this.#watches.get(id);
-        // Another node has reported it already.
+        // Skip the change if the watch is closed, or if another node has already reported it.
         if (watch === undefined || revision <= this.seenBy(watch)) return;
         if (change?.at !== at) change = { report, at, revision };
         watch.backlog.add(change);
@@ -195,6 +224,10 @@ export class WatchTable implements WatchOwner, LinkOwner {
     this.#parts.onReport(head, change !== undefined);
   }
 
+  /**
+   * Advances `#covered` to a report's revision, and removes the watches that the report covers from
+   * `#new`.
+   */
   #cover({ covered, lastId, isAtEnd }: ReportHead): void {
     if (isAtEnd && this.#lastTrustedId < this.#lastLinkId) {
       this.#lastTrustedId = this.#lastLinkId;
@@ -212,7 +245,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
     }
   }
 
-  /** The nodes need not keep what all watches have got. */
+  /** Lets the nodes discard the history that all watches have received. */
   #letGo(): void {
     this.#parts.holds.release();
     for (const link of this.#links.values()) if (!link.isServing) link.tellFloor();
@@ -220,10 +253,11 @@ export class WatchTable implements WatchOwner, LinkOwner {
   }
 
   /**
-   * Chooses the node that serves the watches: after a change of leader, they resume here.
+   * Chooses the node that serves the watches. This is where they resume after a leader change.
    *
-   * Only the leader is known to hear of all changes: any other node may be cut off. But a node that
-   * has just learnt of the watches cannot say what they have missed, so another one is first.
+   * The leader is preferred, because only the leader is known to see all changes; any other node
+   * may be partitioned. However, a node that has only just learned of the watches cannot tell what
+   * they missed, so a _trusted_ node (see `#lastTrustedId`) takes precedence over it.
    */
   #resumeAtBestNode(): void {
     const old = this.#serving;
@@ -234,7 +268,8 @@ export class WatchTable implements WatchOwner, LinkOwner {
     const hasOld = this.#watches.size > this.#new.size;
     const trusted = hasOld ? answering.find(({ id }) => id <= this.#lastTrustedId) : undefined;
     const link = trusted ?? answering[0] ?? old ?? all[0];
-    // Only a report makes the leader trusted, and a node that is cut off has no reason for one.
+    // Only a report can make the leader's link trusted, and a partitioned serving node has no
+    // reason to send one, so request it.
     if (link === old && link !== leader && leader?.isSilent === false) link?.askForReport();
     if (link === old || link === undefined) return;
     if (old !== undefined) {
@@ -250,7 +285,8 @@ export class WatchTable implements WatchOwner, LinkOwner {
     this.#lastLinkId = this.#parts.nextLinkId();
     const link = new WatchLink(this.#parts, this, { id: this.#lastLinkId, nodeId });
     for (const watch of this.#watches.values()) link.open(watch);
-    // The node must hear of it even if the watches end first, or it would keep the link before it.
+    // The node must learn of the new link even if the watches close first, or it would keep the
+    // previous link.
     link.tellFloor();
     this.#links.set(nodeId, link);
     return link;
@@ -271,7 +307,10 @@ export class WatchTable implements WatchOwner, LinkOwner {
     this.#unfinished.clear();
   }
 
-  /** A confirmation waits for the end of the tick, so that the program can read in between. */
+  /**
+   * Flushes at the end of the tick. This delays acknowledging a report until the application has
+   * had a chance to read its changes.
+   */
   #flushSoon(): void {
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;

@@ -1,9 +1,13 @@
 /**
- * One watch, as the program sees it: its changes wait in a backlog until `next` takes them.
+ * A single watch: a subscription to the changes in a key range, which the application consumes as
+ * an async iterator. `WatchIterator` is the object that `store.watch()` returns, and `ClientWatch`
+ * holds the state behind it. The client's `WatchTable` receives changes from the nodes and adds
+ * them to the watch's backlog, where they wait until `next` takes them, one revision at a time.
  *
- *     watch() ──> table of the client ──> reports ──> backlog ──> next()
+ *     watch() ──> WatchTable ──> reports from a node ──> backlog ──> next()
  *
- * It ends by `return`, by a signal, by an error, or when the program has dropped its iterator.
+ * A watch finishes on `return`, on an abort signal, on an error, or when its iterator is
+ * garbage-collected.
  */
 
 import type { Codec } from '../../api/codec.js';
@@ -14,19 +18,22 @@ import type { Backlog } from './backlog.js';
 
 type Result = IteratorResult<RevisionChanges, undefined>;
 
-/** One call of `next`. */
+/** A pending call of `next`. */
 interface Call {
   readonly resolve: (result: Result) => void;
   readonly reject: (reason: unknown) => void;
 }
 
-/** The table that a watch is in. */
+/** The callbacks through which a watch notifies its `WatchTable`. */
 export interface WatchOwner {
-  /** A call of `next` has begun to wait, or no call waits any longer. */
+  /**
+   * Called with 1 when the first `next` call starts waiting, and with -1 when none is waiting any
+   * more.
+   */
   countWaiting(change: 1 | -1): void;
-  /** The watch wants no further changes. */
+  /** Called when the watch needs no further changes. */
   remove(watch: ClientWatch): void;
-  /** The watch has ended, and its backlog is empty. */
+  /** Called when the watch has finished and its backlog is empty. */
   forget(watch: ClientWatch): void;
 }
 
@@ -41,21 +48,21 @@ export interface WatchParts {
 }
 
 export class ClientWatch implements Disposable {
-  /** It has its id from the moment at which it joins its table. */
+  /** Assigned when the watch is added to its table. */
   id: number;
   readonly start: KeyString;
   readonly end: KeyString | undefined;
   readonly backlog: Backlog;
-  /** It has got all changes up to this revision. Its table may know a later one. */
+  /** The watch has received all changes up to this revision. Its table may know of a later one. */
   seen: number;
   readonly #codec: Codec;
   readonly #owner: WatchOwner;
   #listeners: readonly Disposable[] = [];
-  /** In their order. There are none while the backlog has a revision. */
+  /** The pending `next` calls, in order. Empty whenever the backlog has a complete revision. */
   readonly #calls: Call[] = [];
   #isOver = false;
   #isDropped = false;
-  /** Why the watch has ended, if nobody has been told yet. */
+  /** The error that finished the watch, until a `next` call has rejected with it. */
   #untold: { readonly reason: unknown } | undefined;
 
   constructor({ id, since, start, end, codec, backlog, owner }: WatchParts) {
@@ -72,7 +79,10 @@ export class ClientWatch implements Disposable {
     return this.#isOver;
   }
 
-  /** The signals end the watch with their reason. None of them may be aborted yet. */
+  /**
+   * Aborts the watch, with the signal's reason, when any of the signals fires. None of them may be
+   * aborted yet.
+   */
   listen(signals: readonly AbortSignal[]): void {
     this.#listeners = signals.map((signal) => onAbort(signal, () => this.abort(signal.reason)));
   }
@@ -85,7 +95,7 @@ export class ClientWatch implements Disposable {
     });
   }
 
-  /** Answers the calls that wait, as far as that is possible now. */
+  /** Settles as many pending `next` calls as possible. */
   serve(): void {
     while (this.#calls.length > 0 && (this.backlog.hasRevision || this.#isOver)) {
       const call = this.#calls.shift() as Call;
@@ -95,7 +105,10 @@ export class ClientWatch implements Disposable {
     if (this.#isDropped && this.#calls.length === 0) this.close();
   }
 
-  /** No further changes come. The program gets those that have come, and then the error. */
+  /**
+   * Stops receiving changes. The application still gets the changes in the backlog, and then the
+   * error.
+   */
   fail(reason: unknown): void {
     if (this.#isOver) return;
     this.#untold = { reason };
@@ -103,19 +116,22 @@ export class ClientWatch implements Disposable {
     this.serve();
   }
 
-  /** Ends at once, with an error. */
+  /** Finishes the watch immediately with an error, discarding the backlog. */
   abort(reason: unknown): void {
     this.#untold = { reason };
     this.#clear();
   }
 
-  /** Ends at once, without an error. */
+  /** Finishes the watch immediately without an error, discarding the backlog. */
   close(): void {
     this.#untold = undefined;
     this.#clear();
   }
 
-  /** The program has dropped the iterator. It may still wait for calls that it has made. */
+  /**
+   * Called when the iterator was garbage-collected. The application may still be awaiting earlier
+   * `next` calls, so the watch closes only after those are settled.
+   */
   [Symbol.dispose](): void {
     this.#isDropped = true;
     this.serve();
@@ -156,16 +172,20 @@ export class ClientWatch implements Disposable {
 }
 
 /**
- * What the program holds. The client has no reference to it, so the garbage collector can tell when
- * it was dropped. It is no async generator, because a hundred watches may wait for the same change,
- * and a generator needs several turns of the microtask queue for each.
+ * The iterator that the application holds. The client keeps no reference to it, so garbage
+ * collection reveals when the application has dropped it. It is not an async generator, because a
+ * hundred watches may be waiting for the same change, and a generator needs several microtasks for
+ * each.
  */
 export class WatchIterator implements AsyncIterableIterator<RevisionChanges, undefined> {
   readonly #watch: ClientWatch | undefined;
-  /** Why there is no watch, until `next` has said so. */
+  /** The error that prevented the watch from opening, until a `next` call has rejected with it. */
   #untold: { readonly reason: unknown } | undefined;
 
-  /** `open` throws if the caller's arguments are wrong. The first `next` passes this on. */
+  /**
+   * `open` throws if the caller's arguments are invalid. The first `next` call rejects with that
+   * error.
+   */
   constructor(open: (iterator: object) => ClientWatch) {
     try {
       this.#watch = open(this);

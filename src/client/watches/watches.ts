@@ -1,4 +1,14 @@
-/** The watches of a client, and the history that its readers hold at the nodes. */
+/**
+ * Coordinates all watches (subscriptions to key changes) of one store client. `ClientWatches` opens
+ * each watch and assigns it to a `WatchTable`, which talks to the nodes. There is one table for the
+ * leader, and one for each node that a watch is pinned to. Incoming changes wait in each watch's
+ * `Backlog` until the application reads them.
+ *
+ * This class also limits the memory of all backlogs by aborting the watches that lag furthest
+ * behind, and detects watches that wait for a revision that the store has not reached. It owns the
+ * client's `Holds`, which ask the nodes to keep the old revisions that watches, scans and
+ * transactions need.
+ */
 
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { tooManyWatches } from '../../api/client-limits.js';
@@ -27,11 +37,14 @@ import { type TableParts, WatchTable } from './watch-table.js';
 
 export interface WatchTarget {
   readonly span: KeySpan;
-  /** Default: changes that begin after this call. */
+  /**
+   * The watch receives the changes after this revision. Default: changes that begin after this
+   * call.
+   */
   readonly since: number | undefined;
-  /** The only node to ask. */
+  /** The only node to use, or `undefined` to follow the leader. */
   readonly pin: NodeId | undefined;
-  /** They end the watch with their reason. */
+  /** Signals that abort the watch with their reason. */
   readonly signals: readonly AbortSignal[];
 }
 
@@ -39,27 +52,33 @@ export interface WatchesParts extends CheckParts {
   readonly setup: ClientSetup;
   readonly requests: Requests;
   readonly reader: StoreReader | undefined;
-  /** The options of a read. A watch fails in the same words. */
+  /**
+   * The batch options of a read, used to give a failed watch the same error message as a failed
+   * read.
+   */
   readonly readOptions: BatchOptions;
 }
 
-/** The time between two questions to a node that is behind. */
+/** The minimum interval between report requests to a node that is behind. */
 const askAgainMs = 20;
 
 export class ClientWatches implements Background {
   readonly holds: Holds;
   readonly #parts: WatchesParts;
   readonly #tableParts: TableParts;
-  /** By the only node that they ask; `undefined` stands for the leader. */
+  /**
+   * The tables, by the node that they are pinned to. The key `undefined` is the table that follows
+   * the leader.
+   */
   readonly #tables = new Map<NodeId | undefined, WatchTable>();
-  /** Those that are in a table, and those that have ended with changes left to read. */
+  /** The active watches, and the finished ones that still have unread changes. */
   readonly #watches = new Set<ClientWatch>();
   readonly #memory: BacklogMemory = { byteLength: 0, reader: new EntryReader() };
   readonly #collector: FinalizationRegistry<Disposable> | undefined;
   #lagBytesMax = 0;
   #lastId = 0;
   #lastLinkId = 0;
-  /** The newest revision of the store when `next` last had to wait. */
+  /** The newest revision of the store when a `next` call last had to wait. */
   #awaitedRevision = 0;
   #askedAtMs = Number.NEGATIVE_INFINITY;
   #isCheckingStore = false;
@@ -69,7 +88,8 @@ export class ClientWatches implements Background {
     const { actor, whenTickEnds = nextTick } = setup;
     const { routing, clock, limits, bounds } = requests;
     this.#parts = parts;
-    // A caller with its own ticks wants a run that can be repeated.
+    // A caller that supplies its own tick scheduler, such as the simulator, needs a reproducible
+    // run, which garbage collection must not influence.
     if (setup.whenTickEnds === undefined) this.#collector = new FinalizationRegistry(dispose);
     this.holds = new Holds({
       actor,
@@ -100,12 +120,12 @@ export class ClientWatches implements Background {
     };
   }
 
-  /** Watches, scans and transactions that have not ended. */
+  /** The number of open watches, scans and transactions. */
   get size(): number {
     return this.#watches.size + this.holds.size;
   }
 
-  /** Begins a watch. It ends by itself when `iterator` is garbage. */
+  /** Opens a watch. The watch closes automatically when `iterator` is garbage-collected. */
   open({ span, since, pin, signals }: WatchTarget, iterator: object): ClientWatch {
     for (const signal of signals) signal.throwIfAborted();
     const { watchesMax } = this.#parts.requests.limits;
@@ -131,7 +151,10 @@ export class ClientWatches implements Background {
     return watch;
   }
 
-  /** This client has not heard of the revision, so the store may not have reached it. */
+  /**
+   * Aborts the watch if the store has not reached `since`. Called when that revision is newer than
+   * any that this client has seen.
+   */
   #checkStart(watch: ClientWatch, since: number): void {
     askForRevision(this.#parts, {
       isWanted: () => !watch.isOver,
@@ -141,7 +164,11 @@ export class ClientWatches implements Background {
     });
   }
 
-  /** A peer outlives its hosts, and the next one may have opened an older copy of the files. */
+  /**
+   * Aborts all watches if the store's revision has gone backwards. This can happen to a client of a
+   * shared store, because it outlives the process that runs the nodes, and the next such process
+   * may have opened an older copy of the files.
+   */
   #checkStore(): void {
     const { setup, requests } = this.#parts;
     if (setup.peer === undefined || this.#isCheckingStore) return;
@@ -168,7 +195,10 @@ export class ClientWatches implements Background {
     table.add(watch);
   }
 
-  /** Only the process of the nodes knows the present revision. */
+  /**
+   * Adds a watch once the host has reported the current revision, which only the process that runs
+   * the nodes knows.
+   */
   #addAtPresent(watch: ClientWatch, table: WatchTable, { findRevision }: PeerSetup): void {
     const hold = this.holds.take(0);
     findRevision((revision) => {
@@ -191,7 +221,7 @@ export class ClientWatches implements Background {
     this.holds.nodesChanged();
     for (const [pin, table] of this.#tables) {
       if (pin === undefined || this.#parts.requests.routing.has(pin)) continue;
-      // This ends its watches.
+      // The node was removed, so the review fails the table's watches.
       table.review();
       table.close();
       this.#tables.delete(pin);
@@ -219,14 +249,17 @@ export class ClientWatches implements Background {
     this.#tables.clear();
   }
 
-  /** Every change that begins later has a higher revision. */
+  /** A revision that precedes every change that begins from now on. */
   get #newestRevision(): number {
     const { reader, requests, setup } = this.#parts;
     if (reader?.isOpen) return reader.newestRevision;
     return setup.newestRevision?.() ?? requests.newestRevision;
   }
 
-  /** The process must live until the changes that have happened are read. */
+  /**
+   * Called when a `next` call starts waiting. Keeps the process alive until the changes that have
+   * already happened are delivered.
+   */
   #wait(table: WatchTable): void {
     const { requests } = this.#parts;
     this.#awaitedRevision = this.#newestRevision;
@@ -238,13 +271,17 @@ export class ClientWatches implements Background {
     requests.newestRevision = Math.max(requests.newestRevision, head.covered);
     if (hasChanges) traceReport();
     const { arrivalBytesMax } = requests.bounds;
-    // The node may have forgotten a huge revision that a backlog still has.
+    // Do not lower the lag limit while the backlogs are large: the node may have discarded a huge
+    // revision that a backlog still contains.
     const isLong = this.#memory.byteLength > arrivalBytesMax;
     this.#lagBytesMax = Math.max(head.lagBytesMax, isLong ? this.#lagBytesMax : 0);
     if (this.#memory.byteLength > this.#lagBytesMax + arrivalBytesMax) this.#shed(head);
   }
 
-  /** Ends the watches that lag most. It makes some room, so that it is not needed again at once. */
+  /**
+   * Aborts the watches with the largest backlogs. It frees somewhat more than necessary, so that it
+   * does not have to run again immediately.
+   */
   #shed({ oldest }: ReportHead): void {
     const { arrivalBytesMax } = this.#parts.requests.bounds;
     const lagging = [...this.#watches].filter(({ backlog }) => backlog.hasRevision);

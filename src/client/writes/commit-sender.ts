@@ -1,10 +1,14 @@
 /**
- * The way of every write of the embedded engine: its guards and operations become commands, which
- * share a batch with other calls. The state machine decides them together (`state-machine/commands/commit.ts`).
+ * Encodes and sends the embedded store client's _commits_. A commit is any write of keys other than
+ * a `set` without options. It consists of _guards_ (conditions, such as "this key has that
+ * revision") and _operations_ (set, delete, increment and so on). Each becomes one command, in a
+ * batch shared with other calls, and the state machine applies either all of them or none
+ * (`state-machine/commands/commit.ts`). The commands are laid out in this order:
  *
- *     op.atomic | locks | other guards | operations | op.once or op.move
+ *     op.atomic | lock guards | other guards | operations | op.once or op.move
  *
- * A commit of one operation is that command alone, with its guard among its arguments.
+ * A commit with a single operation is sent as just that command, with its guard among its
+ * arguments.
  */
 import { hasExpiry, type Reserve, type WriteCall } from '../../api/call-options.js';
 import { codecs } from '../../api/codec.js';
@@ -30,13 +34,13 @@ import type { CommandEncoder } from '../command-encoder.js';
 import type { ClientCore } from '../core.js';
 import { SentCommit } from './sent-commit.js';
 
-/** No command has more bytes beside its key, its value and its expected value. */
+/** The maximum size of a command, excluding its key, its value and its expected value. */
 const commandBytesMax = 48;
 
 export interface SendingClient {
-  /** Throws if the client is closed. */
+  /** Returns the batch options for a call. Throws if the client is closed. */
   readonly optionsOf: (call: CommitCall) => BatchOptions;
-  /** Where log and store are. */
+  /** Reads the current log index and store revision, which are the result of an empty commit. */
   readonly now: (call: CommitCall) => Promise<{ index: number; revision: number }>;
 }
 
@@ -51,6 +55,11 @@ export class CommitSender implements Decider {
     this.#client = client;
   }
 
+  /**
+   * Whether the nodes can evaluate this write in one request. Nodes of release 0.3.0 or earlier
+   * support only basic operations, so the caller must emulate the others with a plan
+   * (`api/writes/plans.ts`).
+   */
   decides(write: CalledWrite): boolean {
     if (!this.#core.hasOldHost()) return true;
     if (write.use) return false;
@@ -72,7 +81,10 @@ export class CommitSender implements Decider {
     return this.send({ ...write, operations: [...fencesOf(call), ...write.operations] }, own);
   }
 
-  /** Sends guards and operations as they are. */
+  /**
+   * Sends a commit in the general, multi-command form, with exactly the given guards and
+   * operations.
+   */
   send(write: Omit<CalledWrite, 'call'>, call: CommitCall): Promise<Outcome> {
     const { method, operations, use } = write;
     if (operations.length === 0 && !use) {
@@ -92,13 +104,16 @@ export class CommitSender implements Decider {
       if (one.kind === 'check' || one.kind === 'value' || one.kind === 'expire') values += 1;
       if (one.kind === 'move') values += Math.ceil(moveBytesMax / engine.valueBytesMax);
     }
-    // A later release replays the log of an old host, and would then find a meaning in the reserve.
+    // Nodes of release 0.3.0 or earlier do not get `reserveBytes`, because a later release may
+    // replay their log and would then interpret it.
     const reserveBytes = hasOldHost() ? undefined : call.reserveBytes;
     const isAlone = hasOldHost() || byteLength > engine.writeBytesMax;
-    // A commit that is alone needs no count, and the largest ones have no room for it.
+    // A commit that is alone in its batch needs no command count, and the largest commits have no
+    // space for one.
     const count = isAlone ? undefined : [parts];
     const numbers = reserveBytes === undefined ? count : [parts, reserveBytes];
-    // A span has its key twice, and counts what it deletes. An atomic write needs neither.
+    // A range delete encodes the key twice and counts the keys that it deletes. An `atomic` write
+    // of a single key needs neither.
     const add = (writer: BatchWriter, one: StoreOperation): boolean =>
       one.kind === 'delete' && method === 'atomic' && isOneKey(one.span)
         ? writer.add(op.delete, one.span.start)
@@ -145,7 +160,10 @@ export class CommitSender implements Decider {
     });
   }
 
-  /** `byteLength` is that of the whole commit, at most. `ifRevision` is only for a `set`. */
+  /**
+   * Encodes one guard or operation, and returns false if it does not fit. `byteLength` is an upper
+   * limit on the size of the whole commit. `ifRevision` applies only to a `set`.
+   */
   #add(writer: BatchWriter, one: StoreOperation, byteLength: number, ifRevision?: number): boolean {
     const encoder = this.#encoder;
     switch (one.kind) {
@@ -185,7 +203,10 @@ export class CommitSender implements Decider {
     }
   }
 
-  /** Without arguments, more commands fit into an entry. */
+  /**
+   * Returns the arguments of a `set` command, or `undefined` if all are defaults, so that more
+   * commands fit into a log entry.
+   */
   #setArguments({ leaseId, ttlMs }: OperationOf<'set'>, ifRevision?: number): number[] | undefined {
     if (ifRevision === undefined && leaseId === undefined && ttlMs === undefined) return undefined;
     const lease = leaseId === undefined ? 0 : Number.parseInt(leaseId, 16);
@@ -224,14 +245,18 @@ export class CommitSender implements Decider {
 type OperationOf<Kind> = Extract<StoreOperation, { readonly kind: Kind }>;
 type Keyed = Extract<StoreOperation, { readonly key: Uint8Array }>;
 
-/** Its key is among the commands. `once` would name a session. */
+/**
+ * Returns the call's options without `once`. An idempotency key is sent as a command, whereas
+ * `once` in these options would select a named session.
+ */
 function withoutOnce({ timeoutMs, signal, node, reserveBytes }: WriteCall & Reserve): CommitCall {
   return { timeoutMs, signal, node, reserveBytes };
 }
 
 /**
- * The command that is the whole of a write, if there is one. A repeat in a named session must have
- * as many commands as the first call, so this stays as it is for the writes of earlier releases.
+ * Returns the `op` code if the whole write can be sent as a single command. A retry in a named
+ * session must have as many commands as the original call, so this mapping must not change for
+ * writes that earlier releases support.
  */
 function codeOfOne({ method, operations, call, use }: CalledWrite): number | undefined {
   const last = operations.at(-1);
@@ -254,7 +279,7 @@ function codeOfOne({ method, operations, call, use }: CalledWrite): number | und
   }
 }
 
-/** Of its keys and its value. */
+/** Returns the size of an operation's keys and value, in bytes. */
 function bytesOf(one: StoreOperation): number {
   if (one.kind === 'move') return one.from.length + one.to.length;
   if (one.kind === 'lock') return 3 * one.lock.name.length;

@@ -1,4 +1,10 @@
-/** A command of a custom machine with an idempotency key (`state-machine/commands/machine-command.ts`). */
+/**
+ * Encodes a `submit` to a user-defined state machine that has an idempotency key (the `once`
+ * option), and interprets the response. The call is sent as one atomic group of three commands:
+ * `op.atomic`, the application's command, and `op.once`, which records the result under the key. If
+ * the key was already used, the nodes skip the command and return the recorded result
+ * (`state-machine/commands/machine-command.ts`).
+ */
 import type { Codec } from '../../api/codec.js';
 import type { WriteResult } from '../../api/store.js';
 import type { OnceUse } from '../../api/writes/once.js';
@@ -20,7 +26,10 @@ import type { Answer, CommitCallState } from '../batches/batch.js';
 import type { CommitToSend } from '../batches/batcher.js';
 import type { ClientCore } from '../core.js';
 
-/** Its call resolves to the `Answer` of the first command with this key. */
+/**
+ * Builds the commit to pass to `Batcher.addCommit`. The call resolves to the `Answer` of the first
+ * command that was submitted with this key.
+ */
 export function keyedCommand(
   core: ClientCore,
   machine: string,
@@ -66,7 +75,10 @@ class SentCommand implements CommitCallState {
     return { succeeded: true, revision, index, outcome: code, bytes };
   }
 
-  /** Only a repeat and an error of the machine come here. All other outcomes are errors of any call. */
+  /**
+   * Handles a duplicate submission, or a command that made the state machine throw. All other
+   * failures are generic errors, which are handled before this is called.
+   */
   resultOf(answers: readonly Answer[]): Answer & WriteResult {
     const [whole, command, once] = answers as [Answer, Answer, Answer];
     if (whole.outcome === outcome.recorded) return { ...command, succeeded: false };

@@ -1,7 +1,11 @@
 /**
- * Lets a burst of writes to one key count as one call against `outstandingMax`, if it begins with
- * `once`, `lock`, `keepTtl`, `ifPresent`, `expire`, `persist`, or a `cas` with a TTL. Programs of
- * release 0.3.0 rely on that: it sent such writes one after the other. Here they travel together.
+ * A compatibility rule for the store client's limit on calls in flight (`outstandingMax`). A burst
+ * of writes to the same key counts as a single call if its first write uses `once`, `lock`,
+ * `keepTtl`, `ifPresent`, `expire`, `persist`, or `cas` with a TTL.
+ *
+ * Release 0.3.0 sent such writes one after the other, so they never exceeded the limit, and
+ * applications written for it rely on that. This client sends them concurrently, and exempts all
+ * but the first from the count.
  */
 import { hasExpiry } from '../../api/call-options.js';
 import { overloaded } from '../../api/client-limits.js';
@@ -9,26 +13,37 @@ import type { CalledWrite } from '../../api/writes/commits.js';
 import { footprintOf, type Outcome } from '../../api/writes/write.js';
 import { bufferOf } from '../../protocol/bytes.js';
 
-/** Far from `outstandingMax` nothing is tracked, so usual writes pay nothing for this. */
+/**
+ * Tracking starts only when the client is within this many calls of `outstandingMax`, so ordinary
+ * writes pay nothing for it.
+ */
 const nearCalls = 4_096;
 const uncountedMax = 2 ** 18;
 
 export class SameKeyWrites {
-  /** The calls in flight that do not count, because an earlier one has their key. */
+  /**
+   * The number of in-flight calls that are exempt from the limit, because an earlier call has the
+   * same key.
+   */
   uncounted = 0;
-  /** How many tracked writes in flight have each key. */
+  /** The number of tracked in-flight writes for each key. */
   readonly #counts = new Map<string, number>();
 
   get isEmpty(): boolean {
     return this.#counts.size === 0;
   }
 
-  /** `freeCalls`: how many more calls the client accepts. */
+  /**
+   * Whether a write must go through `send`. `freeCalls` is the number of further calls that the
+   * client can accept.
+   */
   tracks(write: CalledWrite, freeCalls: number): boolean {
     return !this.isEmpty || (freeCalls <= nearCalls && beginsBurst(write));
   }
 
-  /** Calls `send`, and keeps the keys of the write until it has settled. Throws what that throws. */
+  /**
+   * Calls `send`, and tracks the write's keys until it settles. Rethrows whatever `send` throws.
+   */
   send(write: CalledWrite, send: () => Promise<Outcome>): Promise<Outcome> {
     const { keys, range } = footprintOf(write);
     const names = (range ? [...keys, range.start] : keys).map((key) =>

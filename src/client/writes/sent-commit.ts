@@ -1,4 +1,9 @@
-/** A commit that waits for its answer, and what the answer means. It keeps none of the values. */
+/**
+ * Interprets the nodes' response to a _commit_, a write made up of conditions and operations that
+ * are applied atomically (`commit-sender.ts`). The store client keeps a `SentCommit` while the
+ * write is in flight, and uses it to turn the outcomes of the commit's commands into the call's
+ * result or error. It keeps none of the written values, so that they can be garbage-collected.
+ */
 import { type Codec, codecs } from '../../api/codec.js';
 import { keyText, keyTooLong } from '../../api/key-range.js';
 import type { StoreOperation } from '../../api/operation.js';
@@ -25,7 +30,10 @@ export class SentCommit implements CommitCallState {
   readonly #use: OnceUse | undefined;
   readonly #codec: Codec;
   readonly #keyBytesMax: number;
-  /** By operation: its error, if it is the one that the store refuses. */
+  /**
+   * For each operation, a function that creates the error to throw if that operation is the one
+   * that the store rejects.
+   */
   #refusals: (Refusal | undefined)[] | undefined;
 
   constructor(
@@ -56,7 +64,8 @@ export class SentCommit implements CommitCallState {
     for (let left = Math.max(1, this.commands - 1); left > 0; left -= 1) {
       if (this.commands > 1) reader.next();
       const { bytes, valueStart, valueEnd } = reader;
-      // Only the increment itself has a result, and a span, which says how many keys it had.
+      // Only two commands return a value: an increment (the new total), and a range delete (the
+      // number of keys deleted).
       if (!reader.hasValue) deleted += Number(reader.outcome === outcome.ok);
       else if (method === 'increment') total = numberAt(bytes, valueStart, valueEnd) ?? 0;
       else if (isDeletion(method)) deleted += reader.number();
@@ -72,14 +81,14 @@ export class SentCommit implements CommitCallState {
     const index = this.#use ? revision : whole.index;
     const parts = this.commands === 1 ? answers : answers.slice(1);
     const method = this.#method;
-    // A delete of one key says so if there is none.
+    // A delete of a single key reports `absent` if the key does not exist, which counts as success.
     if (
       code === outcome.ok ||
       code === outcome.done ||
       (code === outcome.absent && method === 'delete')
     ) {
       if (this.hasMove) return this.#moved(whole, parts.at(-1) as CommandAnswer);
-      // It has changed nothing.
+      // The commit succeeded without changing anything.
       if (isDeletion(method)) return { succeeded: true, revision, index, deleted: 0 };
       return { succeeded: true, revision, index };
     }
@@ -97,7 +106,8 @@ export class SentCommit implements CommitCallState {
       throw keyTooLong((parts.at(-1) as CommandAnswer).bytes.readDoubleLE(), this.#keyBytesMax);
     }
     const checks = parts.filter((part) => part.outcome === outcome.mismatch);
-    // The many entries of an atomic write may lack their values.
+    // An `atomic` write can have many failed conditions, so its entries are allowed to lack their
+    // values.
     const entries = checks.map((check) =>
       method === 'atomic' ? entriesOf(check.bytes, this.#codec)[0] : entryThere(check, this.#codec),
     );
@@ -111,7 +121,10 @@ export class SentCommit implements CommitCallState {
   }
 }
 
-/** Only a value that cannot be decoded takes the slow way. */
+/**
+ * Decodes the entries that a `move` returned. The slower, per-entry path is taken only if a value
+ * cannot be decoded.
+ */
 function movedIn(bytes: Buffer, codec: Codec): StoreEntry[] {
   return (
     orNothing(() => entriesOf(bytes, codec, 8)) ??
