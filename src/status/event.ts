@@ -1,60 +1,64 @@
-/** The events of a cluster: past-tense facts, plain data, `at` in ms of its clock. */
+/**
+ * The events that a cluster emits, such as a node starting or a leader being elected, and their
+ * publication to diagnostic tools. Events have past-tense names and are plain data, so they can be
+ * sent between threads. `at` is the time of the event, in ms on the cluster's clock.
+ */
 import { channel } from 'node:diagnostics_channel';
 import { debuglog } from 'node:util';
 import type { DownReason } from '../actor/down-notice.js';
 import type { Configuration, NodeId } from '../raft/index.js';
 import type { UsageWarning } from '../replica/usage-warning.js';
 
-/** Why a node's thread ended; see `actor/supervisor/supervisor-event.ts`. */
+/** Why a node's thread exited; see `actor/supervisor/supervisor-event.ts`. */
 export type { DownReason };
 
 interface At {
-  /** Monotonic ms. Only differences have a meaning. */
+  /** The time of the event in monotonic ms. Only differences between times are meaningful. */
   readonly at: number;
 }
 
-/** Something that has happened in a cluster. `kind` is one of the words below. */
+/** An event in a cluster. `kind` identifies the type of event. */
 export type ClusterEvent = At &
   /** A node is ready, after its first start or a restart. `incarnation` counts its starts. */
   (
     | { readonly kind: 'node-started'; readonly nodeId: NodeId; readonly incarnation: number }
-    /** A node has ended. It may be restarted. */
+    /** A node's thread exited. The node may be restarted. */
     | { readonly kind: 'node-down'; readonly nodeId: NodeId; readonly reason: DownReason }
-    /** `Cluster.pause` has stopped a node. */
+    /** `Cluster.pause` paused a node. */
     | { readonly kind: 'node-paused'; readonly nodeId: NodeId }
-    /** `Cluster.resume` has resumed a node. */
+    /** `Cluster.resume` resumed a node. */
     | { readonly kind: 'node-resumed'; readonly nodeId: NodeId }
-    /** A node died more often than the restart intensity allows: it stays down. */
+    /** A node crashed more often than the restart limit allows, and stays down. */
     | { readonly kind: 'node-given-up'; readonly nodeId: NodeId }
-    /** The disk or directory of a node has failed: it stays down until it is restarted. */
+    /** A node's disk or data directory failed. The node stays down until it is restarted. */
     | {
         readonly kind: 'storage-failed';
         readonly nodeId: NodeId;
-        /** `RAFT_STORAGE_FAILED`, or another code about the storage. */
+        /** `RAFT_STORAGE_FAILED`, or another storage error code. */
         readonly code: string;
         readonly message: string;
       }
-    /** The corruption check has found that the state of a node differs from that of others. */
+    /** The corruption check found that a node's state differs from that of other nodes. */
     | {
         readonly kind: 'node-diverged';
         readonly nodeId: NodeId;
         /** The log index at which the states were compared. */
         readonly index: number;
         /**
-         * True if a majority agrees on another state: the node stays down. False if no state has a
-         * majority.
+         * True if a majority agrees on a different state, in which case the node stays down. False
+         * if no state has a majority.
          */
         readonly isStopped: boolean;
       }
-    /** A resource is 80 % full. It warns again only after it was below 70 %. */
+    /** A resource is 80% full. The event is repeated only after usage has dropped below 70%. */
     | ({ readonly kind: 'store-nearly-full'; readonly nodeId: NodeId } & UsageWarning)
-    /** A new node exists. It is a learner. */
+    /** A new node was added as a learner. */
     | { readonly kind: 'node-added'; readonly nodeId: NodeId }
-    /** A learner has become a voter, and that is committed. */
+    /** A learner became a voter, and the change is committed. */
     | { readonly kind: 'node-promoted'; readonly nodeId: NodeId }
-    /** A node is gone permanently: it was removed, or the change that added it has failed. */
+    /** A node is gone permanently: it was removed, or the change that added it failed. */
     | { readonly kind: 'node-removed'; readonly nodeId: NodeId }
-    /** A leader uses a new membership. A later leader may roll it back. */
+    /** A leader started using a new membership configuration. A later leader may roll it back. */
     | { readonly kind: 'configuration-changed'; readonly configuration: Configuration }
     /** A node won an election. */
     | { readonly kind: 'leader-elected'; readonly nodeId: NodeId; readonly term: number }
@@ -62,9 +66,9 @@ export type ClusterEvent = At &
     | { readonly kind: 'leader-stepped-down'; readonly nodeId: NodeId; readonly term: number }
     /** A node became a candidate in this term. A pre-vote does not count. */
     | { readonly kind: 'campaign-started'; readonly nodeId: NodeId; readonly term: number }
-    /** Rules or a partition were installed. */
+    /** Network fault rules or a partition were installed. */
     | { readonly kind: 'fault-installed'; readonly name: string }
-    /** Rules or a partition were taken away. */
+    /** Network fault rules or a partition were removed. */
     | { readonly kind: 'fault-healed'; readonly name: string }
     /** The cluster has closed. No event follows. */
     | { readonly kind: 'closed' }
@@ -91,13 +95,16 @@ const kinds: { readonly [Kind in ClusterEvent['kind']]: true } = {
   closed: true,
 };
 
-/** Everything that can be listened for. */
+/** All event kinds that an application can listen for. */
 export const eventKinds = Object.keys(kinds) as readonly ClusterEvent['kind'][];
 
 const events = channel('balsa:event');
 const log = debuglog('balsa');
 
-/** For programs that subscribe to the channel `balsa:event`, and for `NODE_DEBUG=balsa`. */
+/**
+ * Publishes an event on the diagnostics channel `balsa:event`, and logs it if `NODE_DEBUG=balsa` is
+ * set. `cluster` is the name of the cluster.
+ */
 export function publishEvent(cluster: string | undefined, event: ClusterEvent): void {
   if (events.hasSubscribers) events.publish({ cluster, event });
   if (!log.enabled) return;

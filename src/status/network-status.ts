@@ -1,11 +1,17 @@
-/** What can be seen of the network of a cluster: its faults, and the messages that they meet. */
+/**
+ * Public types for observing fault injection in the network between a cluster's nodes: what each
+ * installed fault does, and the messages that faults hold back or otherwise affect.
+ */
 import type { PartitionMode } from '../network/installed.js';
 import type { Link } from '../network/link.js';
 import type { LinkOptions, Rule } from '../network/rule.js';
 import type { NodeId } from '../raft/index.js';
 import type { MessageRecord } from '../replica/records/message-record.js';
 
-/** What a fault does, in the words of the method that installed it. Roles are replaced by nodes. */
+/**
+ * What a fault does, in terms of the method that installed it. Roles such as the leader are
+ * resolved to node ids.
+ */
 export type FaultEffect =
   | { readonly kind: 'partition'; readonly links: readonly Link[]; readonly mode: PartitionMode }
   | { readonly kind: 'link'; readonly options: LinkOptions }
@@ -13,22 +19,25 @@ export type FaultEffect =
 
 /** A message between two nodes that a partition or a rule holds back. */
 export interface HeldMessage {
-  /** The node that sent it. */
+  /** The node that sent the message. */
   readonly source: NodeId;
-  /** The node that it is for. */
+  /** The node that the message is addressed to. */
   readonly destination: NodeId;
-  /** The content of the message, decoded at each access. */
+  /** The content of the message, decoded on each access. */
   readonly record: MessageRecord;
 }
 
 /** A message between two nodes whose link has a fault or is in slow motion. */
 export interface SeenMessage extends HeldMessage {
-  /** What rules call it: `append-entries`. */
+  /** The message type as rules name it, such as `append-entries`. */
   readonly kind: string;
-  /** Its size in bytes. */
+  /** The size of the message in bytes. */
   readonly byteLength: number;
-  /** When it was sent, in monotonic ms. */
+  /** When the message was sent, in monotonic ms. */
   readonly at: number;
-  /** When it arrives if no fault begins or ends meanwhile. Absent: it is lost or held. */
+  /**
+   * When the message will arrive, unless a fault is installed or healed meanwhile. Absent if the
+   * message is dropped or held.
+   */
   readonly arrivesAt: number | undefined;
 }

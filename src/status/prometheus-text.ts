@@ -1,12 +1,22 @@
-/** The text format of Prometheus. */
+/**
+ * Formats metrics in the Prometheus text exposition format. The metrics of the cluster and of the
+ * job queue both use it.
+ */
 
-/** Name, help and value. A name that ends in `_total` is a counter, any other one a gauge. */
+/**
+ * Defines one metric: its name, its help text, and a function that reads its value from a subject
+ * such as a node. A name that ends in `_total` is a counter, and any other is a gauge.
+ */
 export type Figure<Subject> = readonly [
   name: string,
   help: string,
   of: (subject: Subject) => number | undefined,
 ];
 
+/**
+ * Formats one metric family: its `HELP` and `TYPE` lines, and one sample for each subject that has
+ * a value.
+ */
 export function familyOf<Subject>(
   prefix: string,
   [name, help, of]: Figure<Subject>,
@@ -22,6 +32,7 @@ export function familyOf<Subject>(
   return [`# HELP ${full} ${help}`, `# TYPE ${full} ${type}`, ...samples, ''].join('\n');
 }
 
+/** Quotes and escapes a label value. */
 export function quoted(label: string): string {
   return `"${label.replace(/["\\]/g, '\\$&').replaceAll('\n', '\\n')}"`;
 }

@@ -1,4 +1,8 @@
-/** The metrics of a cluster in the text format of Prometheus. */
+/**
+ * Defines a cluster's Prometheus metrics, and renders them from its status and counters.
+ * Cluster-wide metrics have the prefix `balsa_`. Per-node metrics have the prefix `balsa_node_` and
+ * a `node` label.
+ */
 import { type Figure, familyOf, quoted } from './prometheus-text.js';
 import type { ClusterMetrics, ClusterStatus, NodeMetrics, NodeStatus } from './status.js';
 
@@ -43,7 +47,10 @@ const clusterFigures: readonly Figure<ClusterMetrics & Omit<ClusterStatus, 'node
   ['restarts_total', 'Nodes that were started again.', ({ restarts }) => restarts],
 ];
 
-/** `name`: the name of the cluster, for the label `cluster`. */
+/**
+ * Renders all metrics in the Prometheus text format. If the cluster has a `name`, every sample gets
+ * it as the label `cluster`.
+ */
 export function prometheusText(
   name: string | undefined,
   status: ClusterStatus,

@@ -1,9 +1,13 @@
-/** Makes the status of a cluster from its shared memory, for the supervisor and for the gateway. */
+/**
+ * Assembles the public `NodeStatus` and `ClusterStatus` objects from the _gauges_ that each node
+ * publishes in shared memory (role, term, commit index and so on). Both the cluster's supervisor
+ * and the gateway, which serves other processes, report status this way.
+ */
 import type { Configuration } from '../raft/index.js';
 import type { Gauges } from '../replica/gauges.js';
 import type { ClusterStatus, NodeStatus } from './status.js';
 
-/** What is known of a node beside its gauges. */
+/** The parts of a node's status that do not come from its gauges. */
 export interface NodeFacts extends Pick<NodeStatus, 'id' | 'state' | 'incarnation'> {
   readonly isDiverged: boolean;
   readonly failure: NodeStatus['failure'];
@@ -27,7 +31,10 @@ export function nodeStatusOf(
   };
 }
 
-/** The program may change what it gets, so the configuration is copied. */
+/**
+ * Combines the status of all nodes into that of the cluster. The configuration is copied, because
+ * the application may modify the result.
+ */
 export function clusterStatusOf(
   nodes: readonly NodeStatus[],
   { voters, outgoing, learners }: Configuration,

@@ -1,21 +1,25 @@
-/** The events of a shared store: those of its cluster, and what this process sees of the host. */
+/**
+ * The events of a shared store, which several processes use while one of them, the _host_, runs the
+ * nodes. They comprise the cluster's own events, and events about this process's connection to the
+ * host.
+ */
 import { type ClusterEvent, eventKinds } from './event.js';
 
-/** What one process sees of the host of its shared store. */
+/** An event about the host of a shared store, as seen by this process. */
 export type HostEvent = {
-  /** Monotonic ms. Only differences have a meaning. */
+  /** The time of the event in monotonic ms. Only differences between times are meaningful. */
   readonly at: number;
 } & /** This process has reached a host again, or has become the host. */ (
   | { readonly kind: 'host-found'; readonly isHost: boolean; readonly hostPid: number | undefined }
-  /** The connection to the host has ended. Calls wait for the next host. */
+  /** The connection to the host was lost. Calls wait for the next host. */
   | { readonly kind: 'host-lost' }
-  /** This process stops hosting, because its nodes keep failing for this reason. */
+  /** This process stopped hosting, because its nodes keep failing with this error. */
   | { readonly kind: 'host-stepped-down'; readonly code: string; readonly message: string }
-  /** This process could neither reach a host nor become one. It tries again. */
+  /** This process could neither reach a host nor become one. It will try again. */
   | { readonly kind: 'takeover-failed'; readonly code: string; readonly message: string }
 );
 
-/** Something that has happened to a shared store. `closed` means the store of this process. */
+/** An event in a shared store. `closed` refers to this process's store only. */
 export type SharedEvent = ClusterEvent | HostEvent;
 
 export const sharedEventKinds: readonly SharedEvent['kind'][] = [

@@ -1,4 +1,13 @@
-/** The state of a cluster at one moment. */
+/**
+ * The public types that describe a cluster at one point in time, and the entry file of
+ * `src/status/`. `ClusterStatus` and `NodeStatus` give roles, terms and membership, and
+ * `ClusterMetrics` and `NodeMetrics` give counters.
+ *
+ * Each node publishes its current values (`Gauges`) in shared memory. `reading.ts` assembles them
+ * into a status, and `prometheus.ts` renders status and metrics for Prometheus. `event.ts` and
+ * `shared-event.ts` define the events that report changes, and `network-status.ts` describes
+ * injected network faults.
+ */
 import type { MailboxCounters } from '../actor/mailbox/mailbox.js';
 import type { Link } from '../network/link.js';
 import type { Configuration, NodeId } from '../raft/index.js';
@@ -9,50 +18,59 @@ export type { LogTail } from '../replica/log-tail.js';
 export type { ReportQuery, Reports } from '../replica/node/node-reports.js';
 export type { TurnReport } from '../replica/node/turn-meter.js';
 
-/** `starting` includes the wait for a restart. A node that is `down` stays so until `restart`. */
+/**
+ * The lifecycle state of a node. `starting` includes waiting for an automatic restart. A node that
+ * is `down` stays down until `restart` is called.
+ */
 export type NodeState = 'starting' | 'running' | 'paused' | 'down';
 
-/** The state of one node, read from shared memory, even if it is paused or down. */
+/**
+ * The status of one node. It is read from shared memory, so it is available even if the node is
+ * paused or down.
+ */
 export interface NodeStatus extends Gauges {
   /** The name of the node. */
   readonly id: NodeId;
-  /** Whether it runs. */
+  /** Whether the node is starting, running, paused or down. */
   readonly state: NodeState;
-  /** Whether it only gets the log, and has no vote. */
+  /** Whether the node is a learner, which receives the log but does not vote. */
   readonly isLearner: boolean;
-  /** How often this node was started. 0 while it is down. */
+  /** How many times this node was started. 0 while it is down. */
   readonly incarnation: number;
-  /** Why the node's storage keeps it down, if it does. */
+  /** The storage error that keeps the node down, if any. */
   readonly failure?: { readonly code: string; readonly message: string };
-  /** Present if the corruption check has found that its state differs from that of others. */
+  /** Present if the corruption check found that the node's state differs from the others. */
   readonly isDiverged?: true;
-  /** How its disk was told to fail, until the node starts again. Absent for a sound disk. */
+  /** The disk faults that are injected until the node next starts. Absent if there are none. */
   readonly diskFaults?: DiskFaults;
 }
 
-/** The state of all nodes at one moment. */
+/** The status of all nodes at one point in time. */
 export interface ClusterStatus {
   /** The running leader of the newest term, if there is one. */
   readonly leaderId: NodeId | undefined;
   /** The newest term that any node knows. */
   readonly currentTerm: number;
-  /** The voters and the learners. In the joint phase of a change, `outgoing` has the old voters. */
+  /** The voters and the learners. During joint consensus, `outgoing` lists the old voters. */
   readonly configuration: Configuration;
-  /** Each node, whether it runs or not. */
+  /** All nodes, whether or not they are running. */
   readonly nodes: readonly NodeStatus[];
 }
 
-/** What a link between two nodes has carried since the cluster began. */
+/** The traffic on a link between two nodes since the cluster was created. */
 export interface LinkTraffic extends Link {
   /** How many messages were sent. */
   readonly messages: number;
-  /** Their size, as `bytesPerSecond` of a link counts it. `cluster.traffic()` always gives it. */
+  /**
+   * The total size of the messages, as a link's `bytesPerSecond` counts it. `cluster.traffic()`
+   * always includes it.
+   */
   readonly bytes?: number;
 }
 
-/** What `inspect` resolves to: the state of a node at one moment. */
+/** The result of `inspect`: a summary of one node's replicated state. */
 export interface Inspection {
-  /** The index of the last entry that it has applied. */
+  /** The index of the last log entry that the node has applied. */
   readonly lastApplied: number;
   /** A hash of the state, equal on all nodes that have applied the same entries. */
   readonly digest: string;
@@ -60,23 +78,26 @@ export interface Inspection {
   readonly keys: number;
 }
 
-/** Counters since the cluster began, or since the last start of a node where a field says so. */
+/**
+ * Counters since the cluster was created. Some fields count since a node's last start instead, and
+ * say so.
+ */
 export interface ClusterMetrics {
   /** The time since the cluster was created. */
   readonly uptimeMs: number;
-  /** Elections won, over all nodes and restarts. */
+  /** Elections won, across all nodes and restarts. */
   readonly elections: number;
-  /** Starts of nodes after their first one. */
+  /** Node restarts, not counting each node's first start. */
   readonly restarts: number;
-  /** How often the states of the nodes were compared. */
+  /** How many times the states of the nodes were compared. */
   readonly corruptionChecks: number;
-  /** Nodes whose state differs from that of others. */
+  /** The number of nodes whose state differs from the others. */
   readonly divergedNodes: number;
-  /** Nodes that vote now, in a joint phase the old ones and the new ones. */
+  /** The current number of voters, both old and new during joint consensus. */
   readonly voters: number;
-  /** Nodes that get the log now, and have no vote. */
+  /** The current number of learners, which receive the log but do not vote. */
   readonly learners: number;
-  /** The counters of each node, by its name. */
+  /** The counters of each node, by node id. */
   readonly nodes: Readonly<Record<NodeId, NodeMetrics>>;
   /** Counters of what injected faults did to messages. */
   readonly network: Readonly<Record<string, number>>;
@@ -86,10 +107,10 @@ export interface ClusterMetrics {
 
 /** The counters of one node. */
 export interface NodeMetrics extends Gauges {
-  /** How often this node was started. */
+  /** How many times this node was started. */
   readonly incarnation: number;
-  /** Absent while the node cannot answer. */
+  /** The counters of the node's mailbox. Absent while the node cannot respond. */
   readonly mailbox?: MailboxCounters;
-  /** Messages refused by a full ring buffer, over all links of the node. */
+  /** Messages rejected because a ring buffer was full, across all links of the node. */
   readonly refusedFull: number;
 }
