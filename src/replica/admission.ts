@@ -1,11 +1,17 @@
 /**
- * What a leader lets into its log. Commands that add no data come in as long as there is any room,
- * so a full store can always be emptied.
+ * Admission control for writes: the leader checks each client batch against the free disk, memory
+ * and log space before proposing it. Commands that add no data, such as deletes, are admitted as
+ * long as there is any space, so a full store can always be emptied.
  *
- *     the store is at its limit     the state machine refuses, by the limit in the log (`quota.ts`)
- *     a disk or a memory is full    the leader refuses: there is no room for the command itself
- *     a disk, and `reserveBytes`    the leader marks the commit, and the state machine judges it
- *     a snapshot is making room     the client tries again
+ * Each kind of shortage is handled differently:
+ *
+ * - The store is at its size limit. The leader writes that limit to the log (`takeLimit`), and the
+ *   state machine enforces it (`quota.ts`).
+ * - A disk or a node's memory is full. The leader rejects commands that add data, because there is
+ *   no space even for the command itself.
+ * - A disk is full, but the commit (an atomic group of commands) has `reserveBytes`, which lets it
+ *   use reserved space. The leader flags the commit, and the state machine decides.
+ * - A snapshot is about to free space. The leader responds with `log-full`, and the client retries.
  */
 
 import { isOneBatch } from '../protocol/batch-check.js';
@@ -29,10 +35,16 @@ import type { LogSpace } from './snapshots/log-space.js';
 import { type Shortage, shortage, type UsageMonitor } from './usage-monitor.js';
 
 const usualQuota: Quota = { bytesMax: storeBytesDefault, keyBytes: 0, bytesMin: storeBytesDefault };
-/** Ticks between two attempts to hand the leadership to a node with room. */
+/**
+ * The minimum number of ticks between two attempts to transfer leadership to a node with disk
+ * space.
+ */
 const handoverTicks = 100;
 
-/** The end of the log is for these. One of them can empty the store, and it needs a session. */
+/**
+ * The commands that may use the last free space in the log. A range delete can empty the store, and
+ * the client has to register a session before it can send one.
+ */
 const lastResorts: readonly number[] = [op.deleteSpan, op.register];
 
 export class Admission {
@@ -40,7 +52,7 @@ export class Admission {
   readonly #usage: UsageMonitor;
   readonly #space: LogSpace;
   readonly #reader = new BatchReader();
-  /** The limit that holds at the end of the log. */
+  /** The store size limit that is in effect at the end of the log. */
   #logged: Quota = usualQuota;
   #handoverTick = 0;
 
@@ -51,8 +63,10 @@ export class Admission {
   }
 
   /**
-   * What the log gets for the batch of a client, or why it gets nothing. `unstoredBytes` are
-   * gathered, and not in the log yet.
+   * Returns the bytes to append for a client batch, or the reason for rejecting it. If space is
+   * short, the result may be a copy in which the commands that add data are replaced by `op.full`.
+   *
+   * `unstoredBytes` is the size of the batches that were accepted but are not in the log yet.
    */
   admit(batch: ByteRange, unstoredBytes: number): ByteRange | RefusalReason {
     this.#usage.look();
@@ -62,7 +76,10 @@ export class Admission {
     return this.#sift(batch, lack, unstoredBytes);
   }
 
-  /** A batch with a new limit, which must come before the admitted one; mostly `undefined`. */
+  /**
+   * Returns a batch with an `op.limit` command if the store size limit has changed since it was
+   * last logged, which is rare. The caller must append it before the admitted batch.
+   */
   takeLimit(): ByteRange | undefined {
     const { quota } = this.#usage.limit;
     const { bytesMax, keyBytes, bytesMin, isOverdrawn } = quota;
@@ -78,14 +95,20 @@ export class Admission {
     return { bytes, start: 0, end };
   }
 
-  /** The log gets a `clock` command, which ends the limit. */
+  /**
+   * Records that the leader is logging an `op.clock` command, which resets the store size limit.
+   */
   forgetLimit(): void {
     this.#logged = usualQuota;
   }
 
   /**
-   * What keeps the cluster from taking new data. It does without a minority whose disks are full,
-   * as without one that is down. But every node that runs must apply what is committed.
+   * Returns the shortage, if any, that prevents the cluster from accepting new data. If only a
+   * minority lacks disk space and the leader is part of it, this also starts a leadership transfer.
+   *
+   * The cluster tolerates a minority with full disks, just as it tolerates one that is down. But
+   * one node that is out of memory is enough, because every running node must apply committed
+   * entries.
    */
   #lack(): Shortage {
     const { raft, self } = this.#options;
@@ -111,9 +134,9 @@ export class Admission {
     raft.transferLeadership(successor);
   }
 
-  /** Lets those commands pass that add no data. */
+  /** Admits only those commands of a batch that add no data or may use reserved space. */
   #sift(original: ByteRange, lack: Shortage, unstoredBytes: number): ByteRange | RefusalReason {
-    // The sender could still change what is in the ring.
+    // Work on a copy, because the sender could still modify the original in the shared ring buffer.
     const bytes = Buffer.from(copyOf(original));
     if (!isOneBatch(viewOf(bytes), 0, bytes.length)) return 'malformed';
     const batch = { bytes, start: 0, end: bytes.length };
@@ -134,8 +157,9 @@ export class Admission {
 }
 
 /**
- * Whether commits with `reserveBytes` come in. The reserve of the log bounds what they can add to
- * a disk. Nothing would bound what they add to a memory.
+ * Options for filtering a batch. `hasReserves` says whether commits with `reserveBytes` are
+ * admitted. That applies only to a full disk: the log's reserved space limits what they can add to
+ * a disk, but nothing would limit what they add to memory.
  */
 interface Sieve {
   readonly hasReserves: boolean;
@@ -145,14 +169,18 @@ function usesReserve(call: BatchReader, { hasReserves }: Sieve): boolean {
   return hasReserves && call.op === op.atomic && call.reserveBytes !== undefined;
 }
 
-/** A short command may empty its machine, so the record that follows it comes in by the reserve. */
+/**
+ * Whether this is a short command for a custom state machine, followed by its idempotency record
+ * (`op.once`). The command may free space, so its record is allowed to use reserved space.
+ */
 function bringsRecord(command: BatchReader, { hasReserves }: Sieve): boolean {
   return hasReserves && command.op === op.command && command.nextOp === op.once && !mayAdd(command);
 }
 
 /**
- * How many calls the batch at the reader has, and how many of them may add data. It marks those
- * that come in by their reserve.
+ * Counts the calls in the reader's batch (a commit is one call), and those among them that may add
+ * data. As a side effect, sets `commandFlag.isFull` on commits that are admitted into reserved
+ * space.
  */
 function surveyOf(
   reader: BatchReader,
@@ -176,7 +204,10 @@ function surveyOf(
   return survey;
 }
 
-/** A copy of the batch at the reader, with `op.full` in the place of each command that may add. */
+/**
+ * Returns a copy of the reader's batch in which each command that may add data is replaced by
+ * `op.full`, a placeholder that fails when applied. Commands that may use reserved space are kept.
+ */
 function withoutAdditions(reader: BatchReader, sieve: Sieve): ByteRange {
   const bytes = Buffer.alloc(reader.batchEnd);
   let from = reader.bytes.copy(bytes, 0, 0, batchHeaderBytes);
@@ -191,7 +222,8 @@ function withoutAdditions(reader: BatchReader, sieve: Sieve): ByteRange {
     from = next;
     reservedLeft -= 1;
   }
-  // This flag is about the whole batch.
+  // This flag is stored in the first command but applies to the whole batch, so it must survive
+  // even if that command was replaced.
   const mayDefer = reader.bytes.readUInt8(firstFlagsOffset) & commandFlag.mayDefer;
   bytes.writeUInt8(bytes.readUInt8(firstFlagsOffset) | mayDefer, firstFlagsOffset);
   const end = roundUp(at, 8);

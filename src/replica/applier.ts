@@ -1,6 +1,12 @@
 /**
- * From committed to applied: entries go to the state machine in order, and outcomes to who asked. A
- * node that lags behind the leader's log gets its state in the parts of a snapshot instead (§7).
+ * Applies a node's committed log entries to its state machine, in order, and sends the results to
+ * the clients that are waiting for them. A follower that has fallen behind the leader's log instead
+ * receives a snapshot in parts, which is installed here (§7).
+ *
+ * Each `apply` call does a limited amount of work so that the node stays responsive. A long entry
+ * can pause (`StateMachine.isBusy`) and resume in the next call. Applied entries also drive
+ * snapshots (`Checkpoint`), the corruption check (`DigestCheck`) and the budget for background work
+ * (`Pace`).
  */
 
 import type { SnapshotReader } from '../protocol/snapshot-format.js';
@@ -16,18 +22,28 @@ import type { Checkpoint } from './snapshots/checkpoint.js';
 import { costOf, type Pace } from './snapshots/pace.js';
 import { replaceState } from './snapshots/snapshot-reader.js';
 
-/** So many bytes of a snapshot are loaded in the time of a step. */
+/**
+ * The number of snapshot bytes that take as long to load as one apply step (about one key change).
+ */
 const loadedPerStep = 128;
-/** A start copies so many bytes of values in the time in which it replays one of the log. */
+/**
+ * During replay, copying this many bytes of values takes as long as replaying one byte of the log.
+ */
 const copiesPerLogByte = 16;
-/** After a start, a leader may replay alone for so long, if the log has this length. */
+/**
+ * For this many ticks after a start, followers postpone their replay in favor of a new leader. This
+ * applies only if the log after the snapshot reaches either threshold in `longReplay`.
+ */
 const headStartTicks = 40;
 const longReplay = { entries: 256, bytes: 2 ** 18 } as const;
 
-/** A snapshot that is coming in: it is stored, and becomes the state. */
+/** A snapshot that is being received from the leader. Its parts are written to `sink`. */
 interface Coming {
   readonly sink: SnapshotSink;
-  /** Absent: the state is made of it when all of it is stored. */
+  /**
+   * Loads each part into the state machine on arrival. If absent, the snapshot is loaded after all
+   * of it has been stored.
+   */
   readonly reader: SnapshotReader | undefined;
   readonly sinceTick: number;
   readonly index: number;
@@ -51,21 +67,28 @@ export class Applier {
   readonly #pace: Pace;
   readonly #check: DigestCheck;
   #coming: Coming | undefined;
-  /** A snapshot that has come is becoming the state. */
+  /** The remaining work of loading a fully received snapshot into the state machine. */
   #loading: Work | undefined;
   #lastApplied: number;
-  /** The end of the log at the last `readAhead`. */
+  /** The last log entry that `#readAhead` has scanned. */
   #readTo = { index: 0, term: 0 };
-  /** The length of the entry that is being applied. */
+  /** The payload size of the entry that is being applied. */
   #entryBytes = 0;
-  /** Since this incarnation of the node began. */
+  /** The number of commands applied since the node last started. */
   commandsApplied = 0;
-  /** The writes that clients have waited for at this node. A commit is one, and a replay none. */
+  /**
+   * The number of applied writes that a client was waiting for at this node. An atomic commit
+   * counts as one write, and replayed entries do not count.
+   */
   writesServed = 0;
+  /** Whether this node proposed the entry that is being applied, and so has to respond to it. */
   #isAwaited = false;
-  /** A learner catches up within the budget until this tick. 0: it has caught up. */
+  /** The tick until which a learner's catch-up is throttled by the budget, or 0 if it is not. */
   #pacedUntil = 0;
-  /** The term in which this node started with a long log, until its replay may begin. */
+  /**
+   * The term in which this node started with a long log. Cleared when its replay need no longer
+   * wait.
+   */
   #replayTerm: number | undefined;
 
   constructor(parts: ApplierParts) {
@@ -86,14 +109,15 @@ export class Applier {
     return this.#lastApplied;
   }
 
-  /** Whether it has work that waits for the budget. */
+  /** Whether the applier has throttled work, and so needs the node to keep ticking. */
   get isPaced(): boolean {
     return this.#check.isRunning || this.#isCatchingUp || this.#givesWay;
   }
 
   /**
-   * Whether this follower leaves the cores to a new leader. After a crash of the process, all nodes
-   * replay the same log with cold code, and the clients wait only for the leader.
+   * Whether this follower postpones its replay to leave the CPU to a new leader. After a process
+   * crash, all nodes replay the same log before the JIT has warmed up, but clients wait only for
+   * the leader.
    */
   get #givesWay(): boolean {
     if (this.#replayTerm === undefined) return false;
@@ -103,9 +127,10 @@ export class Applier {
   }
 
   /**
-   * Whether this is a learner that applies what was written while its snapshot came. A new thread
-   * runs cold code, so at full speed it takes one core and its compiler another. Nobody depends on
-   * it yet. So it keeps to the budget, for at most as long as the snapshot took.
+   * Whether this node is a learner that is applying the entries written during its snapshot
+   * transfer. A new thread runs unoptimized code, so at full speed it would occupy one core, and
+   * the JIT compiler another. Nobody depends on the learner yet, so it stays within the budget, for
+   * at most as long as the transfer took.
    */
   get #isCatchingUp(): boolean {
     const { raft, self } = this.#parts;
@@ -116,8 +141,8 @@ export class Applier {
   }
 
   /**
-   * Applies what is committed, as much as fits into one flush, and then frees old history. True
-   * when there is more.
+   * Applies as many committed entries as the limits for one flush allow, and then frees old history
+   * (superseded versions of keys). Returns true if more work is ready.
    */
   apply(): boolean {
     if (this.#loading !== undefined) {
@@ -127,7 +152,8 @@ export class Applier {
     const { raft, machine, limits, bounds } = this.#parts;
     const before = this.#lastApplied;
     const coming = this.#coming;
-    // Its other parts will not come: the leader has a successor, or the log has brought the entries.
+    // The rest of the snapshot will not arrive if the leader has changed, or if normal replication
+    // has already delivered its entries.
     if (coming && ((raft.leaderId ?? coming.from) !== coming.from || before >= coming.index)) {
       this.#dropParts();
     }
@@ -135,7 +161,8 @@ export class Applier {
     const isPaced = this.#pacedUntil > 0 && this.#isCatchingUp;
     const bytesMax = isPaced ? this.#pace.turnBytes / costOf.coldApply : limits.applyBytesMax;
     machine.budget.left = bounds.applyStepsMax;
-    // Reads and snapshots have waited for a long entry, so they come before the next one.
+    // After resuming a long entry, do not start the next one in the same call. Reads and snapshots
+    // had to wait for the long entry, so they go first.
     if (machine.isBusy) this.#note(machine.resume());
     else if (!this.#checkpoint.isBehind && !this.#check.isBehind)
       this.#applyEntries(last, bytesMax);
@@ -173,7 +200,10 @@ export class Applier {
     }
   }
 
-  /** Finds the `DeferralNotes` that a stand-in needs. */
+  /**
+   * Scans ahead in the log for deferral markers (`DeferralNotes`). A node that runs a placeholder
+   * for a custom state machine needs them to know how much of a batch was applied.
+   */
   #readAhead(): void {
     const {
       storage: { log },
@@ -188,7 +218,10 @@ export class Applier {
     this.#readTo = { index: log.lastIndex, term: log.termAt(log.lastIndex) ?? 0 };
   }
 
-  /** Whether the entry is a configuration. It goes into the state, and so into every snapshot. */
+  /**
+   * Applies the entry if it is a configuration, and returns whether it was. The membership becomes
+   * part of the state, and therefore of every snapshot.
+   */
   #takeConfiguration(index: number): boolean {
     const { raft, machine } = this.#parts;
     const membership = index <= raft.membership.index ? raft.configurationAt(index) : undefined;
@@ -198,7 +231,9 @@ export class Applier {
     return true;
   }
 
-  /** Counts the entry at hand as applied, unless it has paused. */
+  /**
+   * Advances `lastApplied` and the counters for the current entry, unless that entry has paused.
+   */
   #note(commands: number): void {
     if (this.#parts.machine.isBusy) return;
     this.commandsApplied += commands;
@@ -212,11 +247,12 @@ export class Applier {
   }
 
   /**
-   * Stores a part of the leader's snapshot; the last one makes it the state of this node.
+   * Stores one part of the leader's snapshot. With the last part, the snapshot replaces the node's
+   * state.
    *
-   * A node without keys makes its state of each part as it comes. Any other keeps its state until
-   * the last part, because the transfer may fail. Then it loads the snapshot into the same memory,
-   * a piece in each turn. So no node ever holds its keys twice.
+   * A node without keys loads each part as it arrives. Any other node keeps its state until the
+   * last part, because the transfer may fail. It then loads the snapshot into the same memory, one
+   * piece per loop iteration, so that it never holds two copies of its keys.
    */
   install(part: SnapshotPart): void {
     const { snapshotIndex: index, snapshotTerm: term, offset, bytes, isLast } = part;
@@ -257,7 +293,7 @@ export class Applier {
     this.#parts.raft.installRefused();
   }
 
-  /** Gives back the disk and the memory of a snapshot that has not come in full. */
+  /** Frees the disk space and memory of a partly received snapshot. */
   #dropParts(): void {
     this.#coming?.sink.abandon();
     if (this.#coming?.reader !== undefined) this.#parts.machine.abandonRestore();

@@ -1,6 +1,11 @@
 /**
- * Boot: makes a running replica from what the storage of a node holds. It is the same on a thread,
- * in the simulator and in tests.
+ * Starts a node: `bootReplica` rebuilds the state machine and the Raft core from the node's
+ * storage, and connects them in a `Replica`. Worker threads, the simulator and tests all use this
+ * code.
+ *
+ * Its input has two parts. `ReplicaRecord` is the node's configuration, which survives restarts.
+ * `Incarnation` holds the resources and callbacks of one incarnation: one lifetime of the node,
+ * from a start until it stops or crashes. A "run" is one lifetime of the whole cluster.
  */
 
 import type { ActorId } from '../actor/space.js';
@@ -20,65 +25,84 @@ import { Replica } from './replica.js';
 import { completeSnapshot, restoreSnapshot } from './snapshots/snapshot-reader.js';
 import type { UsageOptions } from './usage-warning.js';
 
-/** The limits that a node logs when it leads, and those of its own history. */
+/**
+ * The store limits that a node writes to the log when it leads, and the limits of its own history.
+ */
 export type StoreOptions = Partial<StoreLimits & HistoryLimits>;
 
-/** What stays the same in all incarnations of a node. Structured-cloneable. */
+/** The configuration that all incarnations of a node share. Structured-cloneable. */
 export interface ReplicaRecord {
   readonly self: Member;
   /**
-   * The voters that the cluster began with, also for a node that joins later. Default: those in the
-   * table of members, which must never change then.
+   * The cluster's initial voters, even if this node joined later. Default: those in the member
+   * table, which must then never change.
    */
   readonly founders?: readonly NodeId[];
   readonly seed: number | string;
   readonly raft: Omit<RaftOptions, 'id' | 'configuration' | 'drawElectionTicks'>;
   readonly store: StoreOptions;
-  /** See `Identity.initialLimits`. Default: the log has settings from its first command on. */
+  /**
+   * The limits that apply until the log contains settings (see `Identity.initialLimits`). Default:
+   * the log has settings from its first command on.
+   */
   readonly initialLimits?: Partial<StoreLimits> | undefined;
-  /** See `Identity.replayFormat`. */
+  /** The data format whose rules apply when replaying an older log. See `Identity.replayFormat`. */
   readonly replayFormat?: number | undefined;
   readonly limits: ReplicaLimits;
-  /** The same for all nodes of a cluster, and for a playback. Default: `nodeBounds`. */
+  /**
+   * Internal limits. They must be the same on all nodes of a cluster, and when an input log is
+   * played back. Default: `nodeBounds`.
+   */
   readonly bounds?: NodeBounds | undefined;
   readonly shortages?: UsageOptions['shortages'];
-  /** The unit of the core's timers, in ms. */
+  /** The length of a tick, the unit of the Raft core's timers, in ms. */
   readonly tickMs: number;
   /** When this incarnation began, on the monotonic clock that all nodes of the run share. */
   readonly startedAtMs: number;
-  /** The calendar minus that clock when the run began. Default 0. */
+  /** The wall clock minus the monotonic clock at the start of the run. Default 0. */
   readonly calendarOffsetMs?: number;
-  /** Names this run of the cluster. Threads of other runs are gone. */
+  /** Identifies this run of the cluster. Client threads of other runs no longer exist. */
   readonly run: string;
-  /** All nodes live in this process, and no earlier process has them any longer. */
+  /** True if all nodes run in this process, and no earlier process is still running any of them. */
   readonly isOneProcess?: boolean;
   /**
-   * `hasPeers`: clients of the last run may be waiting, with their watches. Default: no gateway.
+   * The gateway, the actor that serves clients in other processes. `hasPeers` is true if clients
+   * from the previous run may be waiting to resume their watches. Default: no gateway.
    */
   readonly gateway?: { readonly actor: ActorId; readonly hasPeers: boolean };
 }
 
-/** What belongs to one incarnation. */
+/** The resources and callbacks that belong to one incarnation of a node. */
 export interface Incarnation
   extends Pick<
     ReplicaOptions,
     'onLeadership' | 'onDurable' | 'onMembership' | 'onDigest' | 'onSpaceFreed'
   > {
   readonly onWarning?: UsageOptions['onWarning'];
-  /** Hears of a machine with a version that will replay commands without one. */
+  /**
+   * Called for each versioned custom state machine that will replay commands logged without a
+   * version.
+   */
   readonly onUnversioned?: (slot: string) => void;
-  /** From 1. */
+  /** Counts the starts of this node, from 1. */
   readonly incarnation: number;
-  /** Reads that clock. If it is given, the incarnation begins when the state has been restored. */
+  /**
+   * Reads the shared monotonic clock. If given, the incarnation's start time is taken after the
+   * state has been restored, and replaces `ReplicaRecord.startedAtMs`.
+   */
   readonly nowMs?: () => number;
   readonly members: MemberTable;
   readonly storage: Storage;
   readonly exchange: Exchange;
-  /** Actors that are connected already, with their incarnations; nodes among them are left out. */
+  /**
+   * The actors that are already connected, with their incarnations. Nodes in this list are ignored.
+   */
   readonly clients: Iterable<readonly [actor: ActorId, incarnation: number]>;
   /** The custom state machines. Default: none. */
   readonly machines?: StoreParts['machines'];
-  /** Where the store keeps its keys, so that other threads can read them. Default: new memory. */
+  /**
+   * The shared memory for the store's keys, which other threads read directly. Default: new memory.
+   */
   readonly memory?: StoreParts['memory'];
 }
 
@@ -86,16 +110,19 @@ export interface BootedReplica {
   readonly raft: Raft;
   readonly machine: StateMachine;
   readonly replica: Replica;
-  /** The ticks of the replica count from here. */
+  /** The time from which the replica counts its ticks. */
   readonly startedAtMs: number;
 }
 
-/** Restores the state machine and the core from storage, and joins them. */
+/**
+ * Restores the state machine and the Raft core from storage, and creates the `Replica` for them.
+ */
 export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedReplica {
   const { self, limits, gateway, initialLimits, replayFormat, bounds = nodeBounds } = record;
   const { members, storage, exchange, onLeadership, onDurable } = own;
   const { machines = new Map(), memory } = own;
-  // A new machine writes over the keys that the last one has left.
+  // A partial snapshot refers to the keys that the previous incarnation left in memory. Complete it
+  // first, because the new state machine overwrites that memory.
   completeSnapshot(storage, memory);
   const history = historyLimitsOf(record.store);
   const parts = { memory, machines, history, replayFormat, bounds };
@@ -125,14 +152,15 @@ export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedRepl
     onDigest: own.onDigest,
     onSpaceFreed: own.onSpaceFreed,
   });
-  // Clients may have begun to read before this node restarted or joined.
+  // Clients may have begun to read before this node restarted or joined, so the node has to ask
+  // them which old revisions they still need.
   const isLate = own.incarnation > 1 || record.founders?.includes(self.id) === false;
   for (const [actor, incarnation] of own.clients) {
     replica.attachClient(actor, incarnation);
     const isClient = members.withActor(actor) === undefined;
     if (isClient && isLate) replica.watches.askForHolds(actor);
   }
-  // Its peers wait even while it is down.
+  // Clients in other processes keep waiting even while the gateway is down.
   if (gateway?.hasPeers) replica.watches.askForHolds(gateway.actor);
   return { raft, machine, replica, startedAtMs };
 }
@@ -142,7 +170,7 @@ function createCore(
   { members, storage, incarnation }: Incarnation,
   membership: RaftMembership | undefined,
 ): Raft {
-  // Every incarnation draws anew, or a node that restarts would repeat its timeouts (§5.2).
+  // Seed by incarnation. Otherwise a restarted node would repeat the same election timeouts (§5.2).
   const prng = new Prng(seed).fork(`election ${self.id} ${incarnation}`);
   const { log } = storage;
   const entries = log.headers().map((header) => {
@@ -164,8 +192,8 @@ function createCore(
       ...(membership && { membership }),
     },
     incarnation,
-    // Before its first incarnation here the node may have promised a leader something. That one is
-    // gone.
+    // In an earlier process, the node may have promised a leader not to vote for anyone else during
+    // its lease. That leader is gone, so the node can vote immediately.
     ...(isOneProcess && incarnation === 1 ? { mayHavePromised: false } : {}),
     drawElectionTicks: (min, max) => prng.int(min, max),
   });

@@ -1,58 +1,106 @@
-/** The internal bounds of a node. No option changes them, and the simulator makes them tiny. */
+/**
+ * The internal limits of a node: batch sizes, windows, and how much work one iteration of its loop
+ * may do. No user option changes them. They are collected in one object so that the simulator can
+ * substitute tiny values and reach the edge cases.
+ */
 import { type StoreBounds, storeBounds } from '../state-machine/bounds.js';
 import { pieceBounds } from '../state-machine/snapshot/contents-snapshot.js';
 
 export interface NodeBounds extends StoreBounds {
-  /** Keys that one flush may change, even within an entry (`state-machine/work.ts`). They take 1 to 4 ms. */
+  /**
+   * The number of keys that one flush may change before it pauses, even within an entry
+   * (`state-machine/work.ts`). This takes 1 to 4 ms.
+   */
   readonly applyStepsMax: number;
-  /** An entry of this size gets no further batch. The records that it changes must fit into a cache. */
+  /**
+   * No further batch is added to an entry that has reached this size. The records that an entry
+   * changes must fit into a CPU cache.
+   */
   readonly entryBytesWanted: number;
-  /** How far a request may be behind the newest of its sender, in ids. A power of two, from 32. */
+  /**
+   * The size of the duplicate filter's window: how many ids a request may be behind its sender's
+   * newest one. Must be a power of two, at least 32.
+   */
   readonly windowIds: number;
-  /** Clients whose last batch the leader remembers (`write-order.ts`). */
+  /** The number of clients whose last batch the leader remembers (`write-order.ts`). */
   readonly orderedClientsMax: number;
-  /** An answer to reads of this length takes a few ms. */
+  /** The target size of the response to one batch of reads. Building it takes a few ms. */
   readonly readBytesWanted: number;
-  /** Bytes of answers after which further reads wait for the next turn. */
+  /** After this many bytes of read responses, further reads wait for the next loop iteration. */
   readonly turnReadBytesMax: number;
-  /** Of a part of an answer or a report. A longer one would keep other frames waiting. */
+  /**
+   * The maximum size of one part of a response or watch report. A larger part would delay other
+   * frames.
+   */
   readonly answerPartBytesMax: number;
-  /** Well below the largest frame of a control ring, which is half of 64 KiB. */
+  /**
+   * The largest write response that is sent on the control lane. This is well below the maximum
+   * frame size of a control ring buffer, which is half of 64 KiB.
+   */
   readonly controlAnswerBytesMax: number;
-  /** Changes, ranges and watches that one turn looks at. */
+  /**
+   * The number of changes, ranges and watches that one loop iteration examines to serve watches.
+   */
   readonly watchLooksMax: number;
-  /** Watches of ended feeds that one turn removes. */
+  /** The number of watches of closed feeds that one loop iteration removes. */
   readonly watchRemovalsMax: number;
-  /** A report of changes that has so many bytes is full. */
+  /** A watch report (a message with changes) is sent once it has reached this size. */
   readonly reportBytesWanted: number;
-  /** Bytes of reports that may be unconfirmed. Every ring has room for them. */
+  /**
+   * The bytes of watch reports that a client may leave unacknowledged. Every ring buffer can hold
+   * this much.
+   */
   readonly reportWindowBytes: number;
-  /** With more unconfirmed bytes, a report asks for a confirmation. Less than the window. */
+  /**
+   * Above this many unacknowledged bytes, a watch report requests an acknowledgement. Must be less
+   * than `reportWindowBytes`.
+   */
   readonly confirmBytes: number;
-  /** After changes of so many bytes, the client hears how far its watches have come. */
+  /**
+   * After this many bytes of changes, a client is notified of how far its watches have progressed.
+   */
   readonly milestoneBytes: number;
-  /** Updates in one frame. They fit into the smallest entry, and so into every ring. */
+  /**
+   * The number of lock updates in one frame. They fit into the smallest allowed entry size, and
+   * therefore into every ring buffer.
+   */
   readonly lockUpdatesMax: number;
-  /** Threads, or single leases, that one batch ends. It fits into the smallest entry. */
+  /**
+   * The number of exited threads, or single leases, that one batch releases. The batch fits into
+   * the smallest allowed entry size.
+   */
   readonly endedOwnersMax: number;
-  /** Batches for silent clients that one turn gathers. */
+  /**
+   * The number of batches per loop iteration that release the leases of clients cut off by a fault.
+   */
   readonly silentBatchesMax: number;
-  /** Leases that one search finds. The next search follows when they are proposed. */
+  /**
+   * The number of such leases that one search collects. The next search runs once they are
+   * proposed.
+   */
   readonly silentLeasesMax: number;
-  /** From so many peers on, those that have ended are forgotten. The gateway can be asked again. */
+  /**
+   * When a node tracks this many lease owners in other processes, it forgets those that are dead or
+   * lost. It can query the gateway for them again.
+   */
   readonly knownOwnersMax: number;
-  /** Of the pieces in which a checkpoint is written. */
+  /** The size of the pieces in which a snapshot is written. */
   readonly pieceBytes: number;
   readonly pieceLooksMax: number;
-  /** A shorter part of a snapshot would not be worth the answer of its follower. */
+  /**
+   * The minimum size of an InstallSnapshot part. A smaller one would not be worth the round trip.
+   */
   readonly snapshotPartBytesMin: number;
-  /** Bytes of a snapshot that a start reads at once. */
+  /** The number of snapshot bytes that a starting node reads at a time. */
   readonly restoreBytes: number;
-  /** A new leader reads the first piece before it answers a write, with code that is still cold. */
+  /**
+   * The size of the pieces that the corruption check reads. A new leader reads the first piece
+   * before it responds to any write, while its code is still unoptimized.
+   */
   readonly digestPieceBytes: number;
-  /** The most work in the background that one turn does. It takes several ms. */
+  /** The most background work that one loop iteration does, in bytes. This takes several ms. */
   readonly turnBytesMax: number;
-  /** The same while clients write. It takes less time than a sync. */
+  /** The corresponding limit while clients are writing. This takes less time than a disk sync. */
   readonly busyTurnBytes: number;
 }
 

@@ -1,20 +1,29 @@
 /**
- * How a replica writes to another actor: it begins a frame, fills it in place and ends it.
+ * The interfaces through which a node sends frames (binary messages) to other actors, such as nodes
+ * and clients. To avoid a copy, a frame is written in place: call `begin`, write the body into
+ * `bytes` at `offset`, and call `end`.
  *
- * `LinkWriter` of the actor runtime is one; the simulator brings its own.
+ * On real threads, a `Channel` is a `LinkWriter`, which writes to a ring buffer in shared memory.
+ * The simulator has its own implementation. Each link has two lanes, so that small control messages
+ * never wait behind bulk data.
  */
 import type { Lane, Refusal } from '../actor/mailbox/link.js';
 import type { ActorId } from '../actor/space.js';
 
+/** The sending end of the link to one other actor. */
 export interface Channel {
-  /** After `begin`: the memory to write to, and where the body starts (8-aligned). */
+  /**
+   * The memory to write to, and the 8-byte aligned offset of the body. Both are valid after
+   * `begin`.
+   */
   readonly bytes: Buffer;
   readonly offset: number;
-  /** After a refused `begin`: why. */
+  /** Why the last `begin` returned false. */
   readonly refusal: Refusal;
   /**
-   * False when there is no room or nobody at the other end; then nothing was begun. With
-   * `incarnation` the frame is only for that incarnation of the receiver.
+   * Reserves space for a frame. Returns false, and reserves nothing, if there is no space or no
+   * receiver. If `incarnation` is given, the frame is delivered only to that incarnation (lifetime)
+   * of the receiver.
    */
   begin(
     lane: Lane,
@@ -23,19 +32,24 @@ export interface Channel {
     correlationId?: number,
     incarnation?: number,
   ): boolean;
+  /** Sends the frame. `bodyBytes` is the actual length of its body. */
   end(bodyBytes: number): void;
-  /** Set before `begin`: the receiver is not woken for this frame. */
+  /** Set this before `begin` to send the frame without waking the receiver's thread. */
   isQuiet?: boolean;
 }
 
-/** What a replica needs of its actor: the links to others, and a way to slow them down. */
+/**
+ * What a replica needs from its actor: links to other actors, and backpressure on their requests.
+ */
 export interface Exchange {
   channel(to: ActorId): Channel | undefined;
-  /** Leaves the bulk frames of one source unread, so that it has to wait. */
+  /** Stops reading bulk frames from `source` until `unhold`, which applies backpressure to it. */
   hold(source: ActorId): void;
   unhold(source: ActorId): void;
-  /** Wakes whoever got a quiet frame. Without it, no frame is quiet. */
+  /**
+   * Wakes an actor that was sent a quiet frame. If this method is absent, no frame is sent quietly.
+   */
   wake?(to: ActorId): void;
-  /** Whether a network fault is installed. No frame is quiet then. */
+  /** Whether a network fault has been injected. If so, no frame is sent quietly. */
   hasFaults?(): boolean;
 }

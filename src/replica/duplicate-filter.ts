@@ -1,22 +1,27 @@
 /**
- * A network may double a request, and a node accepts only the first copy.
+ * Filters out write requests that the network has duplicated, so that a node handles only the first
+ * copy.
  *
- * A refusal promises that a write was not done. If two copies were accepted, one could be refused
- * while the other becomes part of the log. Ids ascend in each incarnation of a sender, and a
- * sliding window remembers which have arrived, as in RFC 4303 (§3.4.3). A request older than the
- * window is ignored, too: its sender gets no answer, and so knows that the outcome is open.
+ * A rejection guarantees that the write was not applied. If a node handled two copies, it could
+ * reject one while the other enters the log.
+ *
+ * Request ids increase within each incarnation (lifetime) of a sender, and a sliding window records
+ * which ones have arrived, as in RFC 4303 (§3.4.3). A request that is older than the window is
+ * dropped too. Its sender gets no response, and so treats the outcome as unknown.
  */
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import type { ActorId } from '../actor/space.js';
 import { nodeBounds } from './bounds.js';
 
-/** Ids go from 1 to here, and begin again. */
+/** Request ids run from 1 to just below this value, and then wrap around. */
 const idsEnd = 2 ** 31;
 
 interface Window {
   readonly incarnation: number;
   newest: number;
-  /** A bit for each of the last `windowIds` ids. */
+  /**
+   * A circular bitmap of the last `windowIds` ids. A set bit means that the request has arrived.
+   */
   readonly bits: Int32Array;
 }
 
@@ -28,7 +33,10 @@ export class DuplicateFilter {
     this.#windowIds = windowIds;
   }
 
-  /** Whether no copy of this request was here before. Id 0 names none: it is always new. */
+  /**
+   * Records the request, and returns whether it is the first copy. A frame with id 0 has no request
+   * id and is always accepted.
+   */
   isFirst({ source, sourceIncarnation, correlationId: id }: Frame): boolean {
     if (id === 0) return true;
     const windowIds = this.#windowIds;
@@ -47,19 +55,19 @@ export class DuplicateFilter {
     return (word & bit) === 0;
   }
 
-  /** The sender is gone for good. */
+  /** Discards the window of a sender that has disconnected permanently. */
   forget(source: ActorId): void {
     this.#windows.delete(source);
   }
 }
 
-/** How far `id` is ahead of `newest`; negative if it is behind. */
+/** Returns how far `id` is ahead of `newest`, allowing for wraparound. Negative if it is behind. */
 function distance(newest: number, id: number): number {
   const ahead = (id - newest) & (idsEnd - 1);
   return ahead < idsEnd / 2 ? ahead : ahead - idsEnd;
 }
 
-/** Moves the window on to `id`. The ids in between have not arrived yet. */
+/** Slides the window forward to `id`, and marks the ids in between as not yet received. */
 function advance(window: Window, ahead: number, id: number): void {
   const windowIds = window.bits.length << 5;
   if (ahead >= windowIds) window.bits.fill(0);

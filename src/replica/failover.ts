@@ -1,4 +1,7 @@
-/** Failover: who campaigns at once when the thread of the leader has ended. */
+/**
+ * Chooses the node that starts an election immediately after the leader's thread has exited. The
+ * cluster's supervisor sees the exit, so failover does not have to wait for an election timeout.
+ */
 import type { NodeId } from '../raft/index.js';
 
 interface Candidate {
@@ -7,7 +10,7 @@ interface Candidate {
   readonly lastLogTerm: number;
 }
 
-/** The node whose log is most up to date (§5.4.1), because it is the most likely to win. */
+/** Returns the node with the most up-to-date log (§5.4.1), because it is the most likely to win. */
 export function failoverCandidate(nodes: readonly Candidate[]): NodeId | undefined {
   const [best] = nodes.toSorted((a, b) => {
     return b.lastLogTerm - a.lastLogTerm || b.lastLogIndex - a.lastLogIndex;

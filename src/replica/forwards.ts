@@ -1,8 +1,10 @@
 /**
- * Client batches that a follower passes on to the leader (the course project's `redirectSet`).
+ * Forwards client write batches from a follower to the leader, and relays the responses back. (The
+ * chistributed course project calls this message `redirectSet`.)
  *
- * The follower that received a request answers it: with the leader's answer when that comes, and
- * with "in doubt" when it can no longer come.
+ * The follower that received a request is responsible for responding to it. It passes on the
+ * leader's response, or responds with `in-doubt` (outcome unknown) if the leader changes or the
+ * request times out.
  */
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import type { ActorId } from '../actor/space.js';
@@ -19,15 +21,16 @@ interface Forward extends Origin {
 export interface ForwardsOptions {
   readonly exchange: Exchange;
   readonly replies: Replies;
-  /** Batches that may be on their way. */
+  /** The maximum number of forwarded batches in flight. */
   readonly forwardsMax: number;
 }
 
+/** Tracks the forwarded batches that are still waiting for the leader's response. */
 export class Forwards {
   readonly #options: ForwardsOptions;
   readonly #pending = new Map<number, Forward>();
   #nextId = 1;
-  /** Batches that were passed on. */
+  /** The total number of batches forwarded. */
   count = 0;
 
   constructor(options: ForwardsOptions) {
@@ -38,7 +41,10 @@ export class Forwards {
     return this.#pending.size;
   }
 
-  /** Passes a batch on. */
+  /**
+   * Forwards a batch. Rejects it as `overloaded` if too many are in flight or the link cannot take
+   * it.
+   */
   send({ bytes, start, end }: Frame, forward: Forward): void {
     const { exchange, replies, forwardsMax } = this.#options;
     const id = this.#nextId;
@@ -54,7 +60,10 @@ export class Forwards {
     this.count += 1;
   }
 
-  /** The leader has answered: so do we. What was given up before is passed over. */
+  /**
+   * Relays the leader's response, or one part of it, to the client. A response to a request that is
+   * no longer pending is ignored.
+   */
   answer({ correlationId, source, kind, bytes, start, end }: Frame): void {
     const forward = this.#pending.get(correlationId);
     if (forward?.leader !== source) return;
@@ -73,12 +82,15 @@ export class Forwards {
     this.#options.replies.notify(forward, kind);
   }
 
-  /** Gives up what went to somebody else than the leader of now. */
+  /** Responds with `in-doubt` to all batches that were forwarded to a node other than `leader`. */
   giveUpOthers(leader: ActorId | undefined): void {
     this.#giveUp((forward) => forward.leader !== leader);
   }
 
-  /** Gives up what has waited since before `tick`: the question or its answer was lost. */
+  /**
+   * Responds with `in-doubt` to batches waiting since before `tick`, whose request or response is
+   * presumed lost.
+   */
   giveUpOlderThan(tick: number): void {
     this.#giveUp((forward) => forward.sinceTick < tick);
   }

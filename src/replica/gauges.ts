@@ -1,10 +1,11 @@
 /**
- * What a replica shows of itself in shared memory, so that anybody may look at any time: also
- * when the replica's thread is paused, busy or dead.
+ * Publishes a node's status (role, term, indexes and counters) in shared memory. Any thread can
+ * read these gauges at any time, even while the node's thread is paused, busy or dead.
  *
- * One thread writes, and any may read. There are two copies, and a sequence word says which one is
- * whole. The writer fills the other, and then moves the word. So a writer that stalls or dies hides
- * nothing. A reader that saw the word move reads again, so it never sees half of an update.
+ * Only the node writes. The memory holds two copies of the gauges, and a sequence number selects
+ * the complete one. The writer fills the other copy and then increments the number, so a writer
+ * that stalls or dies never blocks readers. A reader retries if the number changed while it was
+ * reading, so it never sees a partial update.
  */
 import { advanceSequence, isSequenceKept } from '../base/memory/fences.js';
 import type { MemberTable } from '../base/memory/member-table.js';
@@ -12,62 +13,67 @@ import type { NodeId, Role } from '../raft/index.js';
 
 const roles: readonly Role[] = ['follower', 'pre-candidate', 'candidate', 'leader'];
 
-/** Counts and indexes of one replica, as they stand before its first turn. */
+/**
+ * The numeric gauges with their initial values. Their order here is their order in shared memory.
+ */
 const counts = {
   /** The latest term that the node has seen. */
   currentTerm: 0,
-  /** The highest index that it knows to be committed. */
+  /** The highest log index that the node knows to be committed. */
   commitIndex: 0,
-  /** The index of the last entry that it has applied. */
+  /** The index of the last entry that the node has applied. */
   lastApplied: 0,
-  /** The index of the last entry in its log. */
+  /** The index of the last entry in the node's log. */
   lastLogIndex: 0,
-  /** The term of that entry. */
+  /** The term of the last entry in the node's log. */
   lastLogTerm: 0,
-  /** The first index that its log still holds. */
+  /** The index of the oldest entry that is still in the node's log. */
   firstLogIndex: 0,
-  /** Every node has stored the log up to here. */
+  /** The index up to which every node has stored the log. */
   replicatedByAll: 0,
-  /** The size of its log. */
+  /** The size of the node's log in bytes. */
   logBytes: 0,
   /** Commands applied since the node last started. */
   commandsApplied: 0,
-  /** Entries proposed as leader since that start. */
+  /** Entries proposed as leader since the node last started. */
   entriesProposed: 0,
-  /** Reads answered since that start, except those from shared memory. */
+  /** Reads served since the node last started, excluding reads from shared memory. */
   readsServed: 0,
-  /** Election campaigns since that start. */
+  /** Election campaigns since the node last started. */
   campaigns: 0,
-  /** Elections won since that start. */
+  /** Elections won since the node last started. */
   electionsWon: 0,
-  /** Client batches that were passed on to the leader. */
+  /** Client batches that the node has forwarded to the leader. */
   forwarded: 0,
-  /** Messages that a full or dead link refused; the core treats them as lost. */
+  /** Raft messages not sent because a link was full or dead. Raft treats them as lost. */
   messagesRefused: 0,
-  /** Requests of clients that have not been answered yet. */
+  /** Client requests that are still waiting for a response. */
   pending: 0,
   /** Bytes of the store that count against `storeBytesMax`. */
   storeBytes: 0,
-  /** The highest usage of bytes, keys, memory and disk, as a ratio. At 1, new data is refused. */
+  /** The highest usage ratio among bytes, keys, memory and disk. At 1, new data is rejected. */
   usedRatio: 0,
 };
 
 export interface Gauges extends Readonly<typeof counts> {
-  /** Its Raft role. */
+  /** The node's Raft role. */
   readonly role: Role;
-  /** `undefined` while this replica knows of no leader. */
+  /** The current leader, or `undefined` if the node knows of none. */
   readonly leaderId: NodeId | undefined;
-  /** Whom it has voted for in its term. */
+  /** The candidate that the node voted for in its current term. */
   readonly votedFor: NodeId | undefined;
   /**
-   * The number of idempotency records (`once`). Absent if the host is of release 0.3.0 or earlier.
+   * The number of idempotency records (`once`). Absent if the host runs release 0.3.0 or earlier.
    */
   readonly onceRecords?: number;
-  /** Their part of `storeBytes`. Absent as `onceRecords` is. */
+  /** The part of `storeBytes` that idempotency records use. Absent whenever `onceRecords` is. */
   readonly onceBytes?: number;
-  /** Writes that this incarnation has answered; a transaction is one. Absent as `onceRecords` is. */
+  /**
+   * Writes that the node has responded to since it last started. A transaction counts as one.
+   * Absent whenever `onceRecords` is.
+   */
   readonly writesServed?: number;
-  /** How far `storeBytes` may still grow. Absent if the host is of release 0.4.0 or earlier. */
+  /** How much `storeBytes` can still grow. Absent if the host runs release 0.4.0 or earlier. */
   readonly storeFreeBytes?: number;
 }
 
@@ -87,7 +93,7 @@ export function allocateGauges(): SharedArrayBuffer {
   return new SharedArrayBuffer(sequenceBytes + 2 * copyLength * f64);
 }
 
-/** Both ends of one replica's gauges. */
+/** Reads and writes one node's gauges in the memory from `allocateGauges`. */
 export class GaugeBoard {
   readonly #sequence: Int32Array;
   readonly #even: Float64Array;
@@ -101,7 +107,10 @@ export class GaugeBoard {
     this.#members = members;
   }
 
-  /** The verdict of the corruption check, after the sequence word. The supervisor sets it. */
+  /**
+   * Whether the corruption check found that this node's state has diverged. The supervisor sets
+   * this flag, which is stored in the word after the sequence number.
+   */
   get isDiverged(): boolean {
     return Atomics.load(this.#sequence, 1) === 1;
   }
@@ -112,7 +121,8 @@ export class GaugeBoard {
 
   write(gauges: Gauges): void {
     const values = this.#valuesAt(Atomics.load(this.#sequence, 0) + 1);
-    // In the order of `counts`. Every turn writes them, and a loop over the names is slow.
+    // The order must match `counts`. This runs in every loop iteration, and a loop over the field
+    // names is slow.
     values[0] = gauges.currentTerm;
     values[1] = gauges.commitIndex;
     values[2] = gauges.lastApplied;
@@ -143,7 +153,10 @@ export class GaugeBoard {
     advanceSequence(this.#sequence, 0);
   }
 
-  /** `undefined` if the writer has overtaken every attempt to read. */
+  /**
+   * Returns a consistent copy of the gauges, or `undefined` if a write interfered with every
+   * attempt.
+   */
   read(): Gauges | undefined {
     const triesMax = 64;
     for (let tries = 0; tries < triesMax; tries += 1) {
@@ -173,7 +186,10 @@ export class GaugeBoard {
     };
   }
 
-  /** The slot plus 1. So memory that nobody has written to names nobody. */
+  /**
+   * Encodes a node id as its slot in the member table plus 1, so that zeroed memory means "no
+   * node".
+   */
   #numberOf(member: NodeId | undefined): number {
     return member === undefined ? 0 : this.#members.slotOf(member) + 1;
   }

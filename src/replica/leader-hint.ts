@@ -1,4 +1,7 @@
-/** Tells the clients of a node who leads. */
+/**
+ * Notifies a node's clients of the current leader and term, so that they can send their requests to
+ * the leader directly. A client gets such a hint when it connects and whenever the leader changes.
+ */
 import type { ActorId } from '../actor/space.js';
 import { clientFrame, leaderHintBytes, noActor } from '../protocol/frames.js';
 import type { Replies } from './replies.js';
@@ -6,17 +9,17 @@ import type { Replies } from './replies.js';
 export interface Leadership {
   readonly leader: ActorId | undefined;
   readonly term: number;
-  /** The clock of the node. */
+  /** The node's current time in ticks. */
   readonly ticks: number;
 }
 
-/** A client is reminded no more often than this. */
+/** The minimum number of ticks between a hint and a reminder to the same client. */
 const reminderTicks = 50;
 
 export class LeaderHints {
   readonly #replies: Replies;
   readonly #leadership: () => Leadership;
-  /** Each client, with the tick of its last hint. */
+  /** The connected clients, each with the tick at which it was last sent a hint. */
   readonly #toldAt = new Map<ActorId, number>();
 
   constructor(replies: Replies, leadership: () => Leadership) {
@@ -24,7 +27,7 @@ export class LeaderHints {
     this.#leadership = leadership;
   }
 
-  /** From now on, the client hears of each change. */
+  /** Sends the client a hint, and subscribes it to future leader changes. */
   tell(client: ActorId): void {
     const { leader, term, ticks } = this.#leadership();
     const body = Buffer.alloc(leaderHintBytes);
@@ -40,8 +43,11 @@ export class LeaderHints {
   }
 
   /**
-   * A fault can lose a hint. A request then gets a refusal, or is forwarded. But a watch would wait
-   * at the old leader for ever, so a node that does not lead reminds the clients that watch.
+   * Sends the hint again, unless the client got one recently.
+   *
+   * A network fault can drop a hint. Ordinary requests recover because they are rejected or
+   * forwarded, but a watch would wait at the old leader forever. Nodes other than the leader
+   * therefore remind the clients that have watches.
    */
   remind(client: ActorId): void {
     const toldAt = this.#toldAt.get(client) ?? Number.POSITIVE_INFINITY;

@@ -1,4 +1,8 @@
-/** The end of a log, for people: what each entry does, in a few words. */
+/**
+ * Summarizes the last entries of a node's Raft log for display, with a few words for each entry,
+ * such as `set seats/12`. An entry contains batches of client commands, so one entry may read
+ * `3 commands`.
+ */
 import { BatchReader, op, opName } from '../protocol/command.js';
 import {
   configurationText,
@@ -7,27 +11,27 @@ import {
 } from '../protocol/configuration-entry.js';
 import type { StoredLog, StoredPayload } from '../storage/storage.js';
 
-/** The last entries of a log. Structured-cloneable. */
+/** A readable summary of the last entries of a node's log. Structured-cloneable. */
 export interface LogTail {
-  /** The index of the first of these entries. */
+  /** The log index of the first item in `entries`. */
   readonly first: number;
-  /** Each entry in a few words, oldest first. */
+  /** A short description of each entry, oldest first. */
   readonly entries: readonly {
-    /** The term of the leader that created it. */
+    /** The term of the leader that created the entry. */
     readonly term: number;
-    /** `set seats/12`, `3 commands`, `voters n1 n2 n3`. */
+    /** What the entry does, such as `set seats/12`, `3 commands` or `voters n1 n2 n3`. */
     readonly text: string;
   }[];
 }
 
-/** Keys are cut after so many characters. */
+/** The text of a command, including its key, is truncated to this many characters. */
 const keyLengthMax = 40;
-/** Commands are counted in this many batches of an entry, so that a node loses no time. */
+/** Only this many batches of an entry are counted, so that a summary does not stall the node. */
 const batchesMax = 1_000;
-/** The commands of a longer batch are counted without a look at each. */
+/** For a batch with more commands than this, the count is taken from its header. */
 const shortBatchMax = 16;
 
-/** Works on every storage. Entries that were trimmed are left out. */
+/** Summarizes up to `entriesMax` entries from the end of the log. Trimmed entries are left out. */
 export function tailOf(log: StoredLog, entriesMax: number): LogTail {
   const first = Math.max(log.firstIndex, log.lastIndex - entriesMax + 1);
   const reader = new BatchReader();
@@ -39,7 +43,7 @@ export function tailOf(log: StoredLog, entriesMax: number): LogTail {
 }
 
 function entryText(payload: StoredPayload, reader: BatchReader): string {
-  // §8: a new leader begins its term with an entry that does nothing.
+  // §8: a new leader begins its term with a no-op entry.
   if (payload.start === payload.end) return 'new term';
   if (isConfiguration(payload)) return configurationText(decodeConfiguration(payload));
   let commands = 0;
@@ -49,13 +53,13 @@ function entryText(payload: StoredPayload, reader: BatchReader): string {
     if (batches === batchesMax) return `more than ${commands} commands`;
     if (reader.count > shortBatchMax) commands += reader.count - Number(beginsCommit(reader));
     while (reader.count <= shortBatchMax && reader.nextCommand()) {
-      // These only say that the others belong together, and that they are done once.
+      // These two only mark the other commands as atomic or idempotent, so they are not counted.
       if (reader.op === op.atomic || reader.op === op.once) continue;
       commands += 1;
       if (commands === 1) only = commandText(reader);
     }
   }
-  // The leader writes its time, so that leases end.
+  // A batch without commands only carries the leader's time, so that leases can expire.
   if (commands === 0) return 'time';
   return commands === 1 ? only : `${commands} commands`;
 }
@@ -67,7 +71,7 @@ function beginsCommit(reader: BatchReader): boolean {
 function commandText(reader: BatchReader): string {
   if (reader.op === op.register) return 'new client';
   const key = reader.keyEnd > reader.keyStart ? ` ${reader.key()}` : '';
-  // The name of a cache means something to its user, and its own keys do not.
+  // Show only the name of a cache, because its internal keys mean nothing to the user.
   const text = opName(reader.op) + key.replace(/^( balsa-cache\/v1\/[^/]+\/).+/s, '$1…');
   return text.length <= keyLengthMax ? text : `${text.slice(0, keyLengthMax - 1)}…`;
 }

@@ -1,18 +1,21 @@
 /**
- * The monotonic clock that all nodes of a run share, as one node has last read it. The core counts
- * whole ticks. Deadlines need the rest of the tick too.
+ * A node's latest reading of the monotonic clock that all nodes of a cluster share.
+ *
+ * The Raft core counts only whole ticks, but expiry times need more precision. `NodeClock`
+ * therefore adds the time since the last tick. It never reads a real clock: the code that drives
+ * the replica sets that remainder.
  */
 
 export interface NodeClockOptions {
-  /** When this incarnation of the node began. Its ticks count from here. */
+  /** When the node last started. Its ticks are counted from this time. */
   readonly startedAtMs: number;
   readonly tickMs: number;
 }
 
 export class NodeClock {
   /**
-   * The time since the last whole tick. The caller of a replica sets it before each turn and each
-   * frame.
+   * The time since the last whole tick. The replica's caller sets it before each loop iteration and
+   * before each frame.
    */
   restMs = 0;
   readonly #options: NodeClockOptions;
@@ -23,7 +26,7 @@ export class NodeClock {
     this.#core = core;
   }
 
-  /** When the last whole tick ended. */
+  /** The time of the last whole tick. */
   get tickedMs(): number {
     return this.#options.startedAtMs + this.#core.ticks * this.#options.tickMs;
   }

@@ -1,4 +1,10 @@
-/** The settings that a node logs when it leads, and whether its code fits the log that it has. */
+/**
+ * Builds the settings that a node writes to the log when it becomes leader: the store's limits, and
+ * the names and versions of its custom (user-defined) state machines. Logging them ensures that
+ * every replica applies an entry by the same rules, whatever its own options are.
+ *
+ * Also checks at startup that the node's state machine versions are able to replay its stored log.
+ */
 import { invalidOption } from '../base/options/options.js';
 import { BatchReader, op } from '../protocol/command.js';
 import { valueByteLength } from '../protocol/value.js';
@@ -15,10 +21,13 @@ import {
 import type { StateMachine } from '../state-machine/state-machine.js';
 import type { Storage, StoredLog } from '../storage/storage.js';
 
-/** Room in an entry for the rest of the batch that has the settings. */
+/** The space that an entry needs for the rest of the batch that contains the settings. */
 const headBytes = 256;
 
-/** Throws `RAFT_INVALID_OPTION` if they do not fit into an entry. */
+/**
+ * Returns the settings for this node to log. Throws `RAFT_INVALID_OPTION` if they do not fit into
+ * one entry.
+ */
 export function ownSettings(
   limits: Partial<StoreLimits>,
   hosts: Machines,
@@ -36,10 +45,12 @@ export function ownSettings(
 }
 
 /**
- * Throws `RAFT_WRONG_MACHINE` if the log after the snapshot has a command that this code may not
- * replay. Applying it would throw, too, but only after the cluster has opened.
+ * Throws `RAFT_WRONG_MACHINE` if the log after the snapshot contains a command that the loaded
+ * state machines are not allowed to replay. Applying it would throw too, but only after the cluster
+ * has opened.
  *
- * Returns the slots of machines that have a version, and will replay commands that have none.
+ * Returns the slots (registration keys) of versioned state machines that will replay commands
+ * logged without a version.
  */
 export function checkReplay(log: StoredLog, machine: StateMachine): string[] {
   const { machines } = machine;
@@ -51,7 +62,8 @@ export function checkReplay(log: StoredLog, machine: StateMachine): string[] {
     const logged = loggedMachine({ settings, machines }, slot, index);
     if (logged?.version === '' && logged.host.version !== '') unversioned.add(slot);
   };
-  // A term has one leader, and so the settings of its first entry.
+  // A term has one leader, so its settings are those of its first entry. Once they match the loaded
+  // versions, the rest of the term can be skipped.
   let ownTerm = 0;
   for (const { index, term, kind } of log.headers()) {
     if (index <= log.snapshotIndex || kind !== 'command' || term === ownTerm) continue;
@@ -76,8 +88,8 @@ function hasVersionsOf({ machines: stamps = [] }: StoreSettings, machines: Machi
 }
 
 /**
- * The entries before the snapshot may be for another version of a machine. Without them, a node
- * that lags or joins gets the snapshot.
+ * Trims the entries that the snapshot covers if any custom state machine is versioned, because they
+ * may be meant for another version. A node that lags or joins then receives the snapshot instead.
  */
 export function trimEarlierVersions(storage: Storage, machines: Machines): void {
   const hasVersions = [...machines.values()].some((host) => host.version || host.restoredVersion);

@@ -1,4 +1,8 @@
-/** What a replica is made of, and its limits. */
+/**
+ * The types that describe what a `Replica` (one node of the cluster) is built from: its Raft core,
+ * storage and state machine, its configurable limits, and its callbacks. `boot.ts` assembles these,
+ * and the replica passes them on to its components.
+ */
 
 import type { ActorId } from '../actor/space.js';
 import type { Member, MemberTable } from '../base/memory/member-table.js';
@@ -13,33 +17,52 @@ import type { LeaseExpiryOptions } from './leases/lease-expiry.js';
 import type { NodeClockOptions } from './node-clock.js';
 import type { UsageOptions } from './usage-warning.js';
 
+/** The limits that follow from the cluster's options. Fixed internal limits are in `NodeBounds`. */
 export interface ReplicaLimits {
-  /** The largest payload of an entry, in bytes: what one drain may gather. */
+  /**
+   * The maximum payload size of a log entry, and so the most that the leader buffers before storing
+   * it.
+   */
   readonly entryBytesMax: number;
-  /** Bytes of entries that one flush applies before it lets others have their turn. */
+  /** The bytes of entries that one flush applies before it yields to other work. */
   readonly applyBytesMax: number;
-  /** Log bytes after which the state is saved and the log may be trimmed. */
+  /** The number of log bytes after which a snapshot is saved and the log may be trimmed. */
   readonly checkpointBytes: number;
-  /** Whether a small state is saved sooner, and a new leader replays first. Default: false. */
+  /**
+   * Whether to shorten replay at startup: a small state is saved sooner, and a new leader replays
+   * before its followers do. Default: false.
+   */
   readonly boundsReplay?: boolean;
   /**
-   * From so many bytes of keys on, checkpoints are partial snapshots. Default: never. The memory of
-   * the store must outlive the node as its storage does, and that must be durable at once.
+   * Once the keys take this many bytes, checkpoints are partial snapshots, which leave the keys in
+   * the store's memory. That memory must outlive the node as its storage does, and writes to the
+   * storage must be durable immediately. Default: never.
    */
   readonly partialBytesMin?: number;
-  /** Bytes above which the store takes no new data. Default: 1.75 GiB. */
+  /** The size above which the store accepts no new data. Default: 1.75 GiB. */
   readonly storeBytesMax?: number;
-  /** Replaces that limit, because the nodes share one memory: with one node, with two, and so on. */
+  /**
+   * Replaces `storeBytesMax` when the nodes share the process's memory limit. The first item is the
+   * limit for a cluster of one node, the second for two nodes, and so on.
+   */
   readonly storeBytesBySize?: readonly number[] | undefined;
-  /** With that, the store counts what its keys take in memory, but always takes so many bytes. */
+  /**
+   * The guaranteed capacity, indexed like `storeBytesBySize`. Under that limit, keys are charged
+   * for their memory overhead, but the store always accepts at least this many bytes.
+   */
   readonly leastBytesBySize?: readonly number[] | undefined;
-  /** The state lacks a custom machine, so it is never saved. Default: false. */
+  /**
+   * True if a custom state machine is missing, so the state must never be saved. Default: false.
+   */
   readonly isIncomplete?: boolean;
-  /** How often digests are compared, from which time of the nodes' clock on. Default: never. */
+  /**
+   * How often the nodes compare state digests, and when the first interval starts on their
+   * monotonic clock. Default: never.
+   */
   readonly corruptionCheck?: { readonly intervalMs: number; readonly sinceMs: number };
-  /** Client batches that may be on their way to the leader through this node. */
+  /** The maximum number of client batches that this node may be forwarding to the leader. */
   readonly forwardsMax: number;
-  /** Ticks after which a forwarded request or a read that got no word is given up. */
+  /** The number of ticks after which a forwarded write or a read times out without a response. */
   readonly patienceTicks: number;
 }
 
@@ -53,23 +76,28 @@ export interface ReplicaParts {
 
 export interface ReplicaOptions extends ReplicaParts {
   readonly self: Member;
-  /** What it logs when it leads. Its state machine gets them only from the log. */
+  /**
+   * The settings that the node logs when it leads. Its own state machine gets them only from the
+   * log.
+   */
   readonly settings: StoreSettings;
   readonly members: MemberTable;
   readonly exchange: Exchange;
-  /** The actor through which other processes come. Default: there is none. */
+  /** The actor through which clients in other processes connect. Default: there is none. */
   readonly gateway?: ActorId | undefined;
   readonly usage?: UsageOptions;
   readonly clock: Omit<LeaseExpiryOptions, 'machine' | 'bounds' | 'peers' | 'clock'> &
     NodeClockOptions;
-  /** Called when role, leader or term changed. */
+  /** Called when the role, the leader or the term has changed. */
   readonly onLeadership: (leadership: NonNullable<Ready['leadership']>) => void;
-  /** Called when this leader has made a change of members, or taken it a step further. */
+  /** Called when this node, as leader, has started a membership change or advanced it by a step. */
   readonly onMembership?: ((membership: RaftMembership) => void) | undefined;
   /** Called with each result of the corruption check. */
   readonly onDigest?: ((report: DigestReport) => void) | undefined;
   /** Called when a write has freed space in the store, before the write is acknowledged. */
   readonly onSpaceFreed?: (() => void) | undefined;
-  /** Called when durability came later than the call that asked for it: flush again. */
+  /**
+   * Called when a storage sync completes asynchronously. The caller must then call `flush` again.
+   */
   readonly onDurable: () => void;
 }

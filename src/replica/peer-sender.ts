@@ -1,4 +1,11 @@
-/** Sends the messages of the core to the other nodes, with their entries and snapshot parts. */
+/**
+ * Sends the Raft core's messages to the other nodes. The core only refers to entries and snapshots,
+ * so their bytes are read from storage here.
+ *
+ * A message that cannot be sent is dropped, and Raft recovers as it would from network loss.
+ * Snapshot parts are the exception: they are queued, and throttled by the node's budget for
+ * background work (`Pace`).
+ */
 import type { Entry, NodeId, OutboundMessage } from '../raft/index.js';
 import type { ReplicaOptions } from './parts.js';
 import { costOf, type Pace } from './snapshots/pace.js';
@@ -6,18 +13,21 @@ import type { Wakes } from './wakes.js';
 import { encodeMessage, type MessageSource, type Outbound } from './wire.js';
 
 export class PeerSender {
-  /** Messages that found no room, or whose bytes were gone. The core takes them for lost. */
+  /**
+   * The number of messages dropped because the link could not take them or their data no longer
+   * existed.
+   */
   refused = 0;
   /**
-   * Parts of snapshots that wait for the budget, for room on the link, or until the snapshot is
-   * whole. To the core they are on their way.
+   * The snapshot part queued for each follower. A part waits for budget, for space on the link, or
+   * for a partial snapshot to be replaced by a full one. The Raft core considers it in flight.
    */
   readonly waitingParts: Map<NodeId, Outbound<'install-snapshot'>> = new Map();
   readonly #options: ReplicaOptions;
   readonly #wakes: Wakes;
   readonly #pace: Pace;
   readonly #source: MessageSource;
-  /** The length of the part that was read last. */
+  /** The size of the snapshot part that was read last. */
   #partBytes = 0;
 
   constructor(options: ReplicaOptions, wakes: Wakes, pace: Pace) {
@@ -29,7 +39,8 @@ export class PeerSender {
       payload: (index) => storage.log.payload(index),
       termAt: (index) => storage.log.termAt(index),
       snapshotPart: ({ snapshotIndex: index, snapshotTerm: term, offset }) => {
-        // One part is under way at a time. The budget grows meanwhile, so a slow link gets long ones.
+        // Only one part is in flight at a time, and the budget grows meanwhile, so a slow link gets
+        // larger parts.
         const wanted = Math.max(bounds.snapshotPartBytesMin, pace.leftBytes);
         const bytesMax = Math.min(wanted, limits.entryBytesMax);
         const part = storage.snapshots.part({ index, term }, offset, bytesMax);
@@ -39,7 +50,9 @@ export class PeerSender {
     };
   }
 
-  /** `unstored` is the end of the log, which the storage does not have yet. */
+  /**
+   * Sends the messages. `unstored` contains the newest log entries, which are not in storage yet.
+   */
   send(messages: readonly OutboundMessage[], unstored?: readonly Entry[]): void {
     for (const message of messages) {
       if (message.kind === 'install-snapshot') this.waitingParts.set(message.to, message);
@@ -48,7 +61,7 @@ export class PeerSender {
     if (this.waitingParts.size > 0) this.sendParts();
   }
 
-  /** Sends the parts that the budget allows. Who has waited longest comes first. */
+  /** Sends as many queued snapshot parts as the budget allows, oldest first. */
   sendParts(): void {
     for (const [to, message] of this.waitingParts) {
       if (this.#pace.leftBytes <= 0) return;
@@ -62,8 +75,9 @@ export class PeerSender {
   }
 
   /**
-   * The core sends a lost part again only after an election timeout, and meanwhile the log outruns
-   * the snapshot. So the part waits, as long as its follower is heard and its bytes are not gone.
+   * Whether a part that could not be sent should stay queued: true while its follower is responsive
+   * and its data still exists. The Raft core would resend a dropped part only after an election
+   * timeout, during which the log could outrun the snapshot.
    */
   #mayWait({ snapshotIndex }: Outbound<'install-snapshot'>): boolean {
     const { raft, storage } = this.#options;
@@ -77,7 +91,7 @@ export class PeerSender {
     const channel = actor === undefined ? undefined : exchange.channel(actor);
     if (channel && actor !== undefined) channel.isQuiet = this.#wakes.mayWait(message, actor);
     const isSent = channel !== undefined && encodeMessage(channel, message, this.#source, unstored);
-    // The answer to a forwarded write uses the same channel, and must wake the follower.
+    // Responses to forwarded writes use the same channel, and they must wake the follower.
     if (channel) channel.isQuiet = false;
     return isSent;
   }
@@ -87,7 +101,8 @@ export class PeerSender {
     this.refused += 1;
     if (message.kind === 'append-entries') raft.reportUnreachable(message.to);
     if (message.kind === 'install-snapshot' && !this.#source.snapshotPart(message)) {
-      // While the transfer lasts, a checkpoint replaces a partial snapshot by a whole one.
+      // A partial snapshot does not count as gone, because a checkpoint will replace it with a full
+      // one while the transfer is active.
       if (storage.snapshots.partial === undefined) raft.snapshotGone(message.to);
     }
   }

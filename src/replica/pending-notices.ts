@@ -21,7 +21,9 @@ interface NoticeParts extends Pick<ReplicaOptions, 'raft'> {
 export class PendingNotices {
   readonly #parts: NoticeParts;
   #dueMs = Number.NEGATIVE_INFINITY;
-  /** The end of the log in the previous round. Newer entries have not waited long enough. */
+  /**
+   * The last log index at the previous round of notices. Newer entries have not waited long enough.
+   */
   #lastIndex = 0;
 
   constructor(parts: NoticeParts) {

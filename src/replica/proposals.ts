@@ -1,9 +1,14 @@
 /**
- * Proposals: gathers the client batches of one drain into a log entry, or into several if they are
- * large, and remembers who waits until the entries are committed.
+ * The leader's buffer for writes that are about to be proposed, and its record of who is waiting
+ * for them.
  *
- *     │ taken, not stored yet │ gathered │ room │
- *     0                    #start      #used
+ * The client batches from one loop iteration are concatenated into one log entry, or into several
+ * if they are large, so that they share the cost of consensus. Each batch has an `Origin`, the
+ * address for its response, which is kept until the entry is committed. The buffer is reused after
+ * `release`:
+ *
+ *     │ taken for entries, not stored yet │ next entry │ free │
+ *     0                                #start        #used
  */
 import { kindOfBatch } from '../protocol/batch-check.js';
 import { type ByteRange, bytesIn, copyBytes, viewOf } from '../protocol/bytes.js';
@@ -11,13 +16,16 @@ import { batchField } from '../protocol/command.js';
 import { nodeBounds } from './bounds.js';
 import type { Origin } from './replies.js';
 
-/** A proposed entry. Its origins stand in the order of their batches in the payload. */
+/**
+ * An entry that was proposed and is not applied yet. `origins` has one item per batch, in payload
+ * order.
+ */
 interface Proposed {
   readonly term: number;
   readonly origins: readonly Origin[];
 }
 
-/** A follower, and a leader with little to do, need no more memory. */
+/** The initial buffer size, which is enough for a follower or a lightly loaded leader. */
 const firstBytes = 2 ** 12;
 
 export class Proposals {
@@ -27,11 +35,14 @@ export class Proposals {
   #view: DataView;
   #start = 0;
   #used = 0;
-  /** Where the last batch ends that copies values. No memory is freed within an entry. */
+  /**
+   * The end offset of the last batch that copies existing values. Such a batch must be the last in
+   * its entry, because no memory is freed within an entry.
+   */
   #copyingEnd = 0;
   #origins: Origin[] = [];
   readonly #proposed = new Map<number, Proposed>();
-  /** The origins in `#proposed`. */
+  /** The total number of origins in `#proposed`. */
   #expected = 0;
 
   constructor(entryBytesMax: number, entryBytesWanted: number = nodeBounds.entryBytesWanted) {
@@ -45,17 +56,17 @@ export class Proposals {
     return this.#used === this.#start;
   }
 
-  /** Client batches that have not been answered yet. */
+  /** The number of batches that are still waiting for a response. */
   get pending(): number {
     return this.#origins.length + this.#expected;
   }
 
-  /** Whether what was gathered should become an entry now. */
+  /** Whether the buffered batches should be proposed as an entry before another one is added. */
   get isFull(): boolean {
     return this.#used - this.#start >= this.#entryBytesWanted || this.#copyingEnd > this.#start;
   }
 
-  /** Bytes that are not in the log yet. */
+  /** The number of buffered bytes that are not in the log yet. */
   get unstoredBytes(): number {
     return this.#used;
   }
@@ -65,10 +76,10 @@ export class Proposals {
   }
 
   /**
-   * Adds the batch of one origin; false, with nothing added, if it is not exactly one batch.
+   * Copies a batch into the next entry, and stamps it with the leader's time `timeMs`. Returns
+   * false, and adds nothing, unless the bytes are exactly one well-formed batch.
    *
-   * The copy is checked, not the original: the sender could still change what is in the ring.
-   * `timeMs` is the leader's time, which the batch has from now on.
+   * The copy is validated, not the original, because the sender could still modify the ring buffer.
    */
   add(batch: ByteRange, origin: Origin, timeMs: number): boolean {
     const end = this.#used + batch.end - batch.start;
@@ -83,7 +94,9 @@ export class Proposals {
     return true;
   }
 
-  /** Payloads that were taken stay valid, in the old memory. */
+  /**
+   * Switches to a full-size buffer. Payloads that were already taken remain valid in the old one.
+   */
   #grow(): void {
     const larger = Buffer.alloc(this.#entryBytesMax);
     this.#payload.copy(larger, this.#start, this.#start, this.#used);
@@ -92,8 +105,8 @@ export class Proposals {
   }
 
   /**
-   * The gathered batches as the payload of one entry; its bytes are good until `release`.
-   * `unstoredBytes` also counts the payloads that were taken since the last `release`.
+   * Takes the buffered batches as the payload of one entry. The bytes are valid until `release`.
+   * The returned `unstoredBytes` includes all payloads taken since the last `release`.
    */
   takePayload(): { payload: Uint8Array; origins: readonly Origin[]; unstoredBytes: number } {
     const payload = bytesIn({ bytes: this.#payload, start: this.#start, end: this.#used });
@@ -103,21 +116,26 @@ export class Proposals {
     return taken;
   }
 
-  /** All that was taken is stored. Nothing may have been gathered since. */
+  /**
+   * Makes the buffer reusable. All taken payloads must be stored, and no batch may have been added
+   * since the last one was taken.
+   */
   release(): void {
     this.#start = 0;
     this.#used = 0;
     this.#copyingEnd = 0;
   }
 
+  /** Records who is waiting for the entry that was proposed at `index` in `term`. */
   expect(index: number, term: number, origins: readonly Origin[]): void {
     this.#proposed.set(index, { term, origins });
     this.#expected += origins.length;
   }
 
   /**
-   * Who waits for the entry that was committed at `index`. If it has another term, the entry that
-   * was proposed here has been overwritten, and its origins come back as `lost`.
+   * Removes and returns the origins for the entry that was committed at `index`. If its term
+   * differs, the entry proposed here was overwritten by another leader, and the origins are
+   * returned as `lost`.
    */
   takeCommitted(
     index: number,
@@ -137,7 +155,10 @@ export class Proposals {
     );
   }
 
-  /** Everybody who waits. This node no longer leads, so it will not learn the outcomes. */
+  /**
+   * Removes and returns all waiting origins. Called when this node stops leading and so cannot
+   * report their outcomes.
+   */
   takeAll(): Origin[] {
     const all = [...this.#origins];
     for (const { origins } of this.#proposed.values()) all.push(...origins);

@@ -1,4 +1,14 @@
-/** The leader's side of writes: batches of clients and its own become entries of the log. */
+/**
+ * The leader's write path: turns batches of commands into Raft log entries.
+ *
+ * `gather` checks a client's batch for space (`Admission`) and order (`WriteOrder`), and buffers it
+ * in `Proposals`. `propose` passes the buffered batches to the Raft core as one entry. A batch that
+ * cannot be proposed is rejected with a reason.
+ *
+ * The leader also adds its own batches, whose origin is `nobody`: lease expiries, changes of the
+ * store size limit, and deferral markers. Its first batch in each term is a clock batch, which
+ * contains its time and settings, and lets replicas interpret the timestamps of later batches.
+ */
 
 import { isOneBatch } from '../protocol/batch-check.js';
 import { type ByteRange, viewOf } from '../protocol/bytes.js';
@@ -19,22 +29,30 @@ export interface ProposerParts extends ReplicaParts {
   readonly space: LogSpace;
   readonly expiry: LeaseExpiry;
   readonly admission: Admission;
-  /** Stores and sends what was proposed. */
+  /** Stores and sends the entries that have been proposed. */
   readonly pump: () => void;
 }
 
 export class Proposer {
-  /** Entries since this incarnation of the node began. */
+  /** The number of entries proposed since the node last started. */
   proposed = 0;
-  /** Whether a batch of the leader itself found no room in this term. */
+  /**
+   * Whether one of the leader's own batches was rejected in this term, typically for lack of space.
+   */
   wasRefused = false;
-  /** The tick since which the log has had no room for any entry; Infinity if it has room. */
+  /** The tick since which the log has had no space for any entry, or `Infinity` if it has space. */
   fullSinceTick: number = Number.POSITIVE_INFINITY;
-  /** The cluster closes. Clients of other processes repeat their writes at the next host. */
+  /**
+   * True while the cluster is closing. Writes are rejected, and clients in other processes retry
+   * them at the next host process.
+   */
   isSealed = false;
   readonly #parts: ProposerParts;
   readonly #order: WriteOrder;
-  /** Whether the time in the next batch will be understood (`LeaseExpiry.clockBatch`). */
+  /**
+   * Whether the clock batch (`LeaseExpiry.clockBatch`), which must precede all others, has been
+   * added.
+   */
   #hasClock = false;
 
   constructor(parts: ProposerParts) {
@@ -42,7 +60,10 @@ export class Proposer {
     this.#order = new WriteOrder(parts.bounds.orderedClientsMax);
   }
 
-  /** Another term has begun. */
+  /**
+   * Resets the per-term state. Called when leadership changes or one of the leader's own batches is
+   * rejected.
+   */
   reset(): void {
     this.#hasClock = false;
     this.wasRefused = false;
@@ -51,10 +72,11 @@ export class Proposer {
     this.#parts.machine.deferrals.putBack();
   }
 
-  /** The batch of a client becomes part of the next entry, if there is room for its data. */
+  /** Adds a client's batch to the next entry, or sends the client a rejection. */
   gather(batch: ByteRange, origin: Origin): void {
     const { proposals, replies, admission, limits } = this.#parts;
-    // What is no batch must not even bring the clock into the log.
+    // Validate early if the clock batch is still to come, so that malformed input adds nothing to
+    // the log.
     const isSound = this.#hasClock || isOneBatch(viewOf(batch.bytes), batch.start, batch.end);
     if (!isSound || batch.end - batch.start > limits.entryBytesMax) {
       replies.refuse(origin, 'malformed');
@@ -82,7 +104,7 @@ export class Proposer {
     }
   }
 
-  /** Gathers what the leader has to do for leases and deadlines. */
+  /** Adds the batches that are due to expire keys and to release leases. */
   expireLeases(): void {
     const { expiry, raft, bounds } = this.#parts;
     const batch = expiry.batch(raft.ticks);
@@ -91,12 +113,16 @@ export class Proposer {
       const releases = expiry.silentBatch();
       if (releases === undefined) return;
       this.#add(releases, nobody);
-      // After a refusal, the same leases would be found again at once.
+      // The clock batch is reset by a rejection. Stop then, or the same leases would be found again
+      // immediately.
       if (!this.#hasClock) return;
     }
   }
 
-  /** Logs the `DeferralNotes` that are due. False if they have to wait. */
+  /**
+   * Proposes the pending deferral markers (`DeferralNotes`), which record how much of a batch was
+   * applied. Returns false if they have to be retried later.
+   */
   noteDeferrals(): boolean {
     const { machine } = this.#parts;
     for (const batch of machine.deferrals.take()) this.#add(batch, nobody);
@@ -104,7 +130,10 @@ export class Proposer {
     return !machine.deferrals.areDue;
   }
 
-  /** What was gathered becomes an entry. Returns why not, if it does not. */
+  /**
+   * Proposes the buffered batches as one entry. On failure, rejects all of them and returns the
+   * reason.
+   */
   propose(): RefusalReason | undefined {
     const { proposals, space, raft } = this.#parts;
     if (proposals.isEmpty) return undefined;
@@ -124,7 +153,10 @@ export class Proposer {
     return undefined;
   }
 
-  /** Nothing is gathered at this point: the term is new, or the last entry was refused. */
+  /**
+   * Adds the clock batch. The buffer is empty at this point, because the term is new or the last
+   * entry was rejected.
+   */
   #addClock(): void {
     const { proposals, expiry, settings } = this.#parts;
     const batch = expiry.clockBatch(settings);
@@ -139,7 +171,7 @@ export class Proposer {
     return this.#flush();
   }
 
-  /** Proposes and stores what was gathered, so that its memory can be used again. */
+  /** Proposes and stores the buffered batches, so that the buffer can be reused. */
   #flush(): RefusalReason | undefined {
     const { proposals, pump } = this.#parts;
     const refusal = this.propose();
@@ -152,7 +184,7 @@ export class Proposer {
     this.#parts.replies.refuseAll(origins, reason);
     this.#order.forget();
     if (origins.includes(nobody)) {
-      // Nobody else repeats what the leader has asked for.
+      // No client will retry the leader's own batches, so reset the state that generates them.
       this.reset();
       this.wasRefused = true;
     }

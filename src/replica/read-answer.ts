@@ -1,6 +1,10 @@
 /**
- * Writes the answer to one batch of reads, in as many frames as it needs. If the values are large,
- * only the first reads are answered. The client asks again for the others.
+ * The last step of a node's read path: runs one batch of reads against the state machine and sends
+ * the response, split into as many frames as necessary. The caller (`reads.ts`) has already checked
+ * that the state is recent enough.
+ *
+ * If the values are large, the response covers only the first reads, and the client requests the
+ * rest again.
  */
 import { isRaftError } from '../base/errors.js';
 import type { ByteRange } from '../protocol/bytes.js';
@@ -10,23 +14,28 @@ import type { StateMachine } from '../state-machine/state-machine.js';
 import { type NodeBounds, nodeBounds } from './bounds.js';
 import type { Origin, Replies } from './replies.js';
 
-/** A get batch and who asked for it. */
+/** A batch of reads, and the client that requested it. */
 export interface ReadRequest extends Origin {
   readonly batch: ByteRange;
 }
 
 export interface ReadAnswerOptions {
-  /** The last entry that was applied to the state. */
+  /** The index of the last entry applied to the state. */
   readonly index: number;
-  /** The longest payload of an entry, for which every ring has room. */
+  /** The maximum payload size of an entry. Every ring buffer can hold a frame of this size. */
   readonly entryBytesMax: number;
-  /** See `StateMachine.query`. */
+  /**
+   * The current time and the read's arrival time, for keys with a TTL. See `StateMachine.query`.
+   */
   readonly clock?: ReadTime | undefined;
   /** Default: `nodeBounds`. */
   readonly bounds?: NodeBounds;
 }
 
-/** Reads from the state and sends the values, or refuses the request. Returns the bytes sent. */
+/**
+ * Executes the reads, and sends the results or a rejection. Returns the size of the results in
+ * bytes.
+ */
 export function answerRead(
   machine: StateMachine,
   request: ReadRequest,
@@ -43,7 +52,10 @@ export function answerRead(
   return answer.end - answer.start;
 }
 
-/** The answer, or why there is none. A bad request of a client must not end a replica. */
+/**
+ * Runs a query and converts request errors to rejection reasons. A bad request must not crash the
+ * node.
+ */
 function query(ask: () => ByteRange): ByteRange | RefusalReason {
   try {
     return ask();

@@ -1,11 +1,13 @@
 /**
- * Whether a node may answer reads, and whether other threads may read its memory.
+ * Decides when a node may respond to reads, and when clients in other threads may read its keys
+ * directly from shared memory. A new leader passes through these stages:
  *
  *     following ──elected──> elected ──applies an entry of its term──> caught-up ──> readable
  *
- * A leader that has caught up has everything that was acknowledged before. After a start, it first
- * ends what was due while the store was closed, if its log has room. It also waits briefly for the
- * end of the leases of processes that have died.
+ * A leader that has caught up has every previously acknowledged write. After the cluster starts,
+ * the leader becomes readable only once it has expired the keys and leases whose time ran out while
+ * the store was closed, provided that its log has space for that. It also waits briefly for the
+ * leases of dead client processes to be released.
  */
 import type { LeaseExpiry } from './leases/lease-expiry.js';
 import type { ReplicaParts } from './parts.js';
@@ -16,14 +18,14 @@ export type ReadStage = 'following' | 'elected' | 'caught-up' | 'readable';
 interface GateParts extends ReplicaParts {
   readonly expiry: LeaseExpiry;
   readonly proposer: Pick<Proposer, 'wasRefused' | 'fullSinceTick'>;
-  /** Called just before other threads may read. */
+  /** Called just before the node's memory becomes readable to other threads. */
   readonly onReadable: () => void;
 }
 
 export class ReadGate {
   stage: ReadStage = 'following';
   readonly #parts: GateParts;
-  /** The tick until which reads wait for the first entry of a new leader. */
+  /** The tick at which reads stop waiting for a new leader's initial expiry of keys and leases. */
   #patientUntil = 0;
 
   constructor(parts: GateParts) {
@@ -35,27 +37,40 @@ export class ReadGate {
     return this.stage === 'readable' || this.stage === 'caught-up';
   }
 
-  /** Whether confirmed reads have to wait. */
+  /**
+   * Whether all reads must wait, even those that ReadIndex has confirmed, because an expiry is
+   * pending.
+   */
   get isHeld(): boolean {
     const { expiry } = this.#parts;
     if (this.stage === 'caught-up' || expiry.isLate) return true;
-    // A follower cannot know whether the leader has room to end what was due, so it waits briefly.
+    // A follower cannot know whether the leader has log space for the expiry, so it waits only
+    // briefly.
     const mayWait = this.stage === 'following' && this.#isPatient;
     return mayWait && (expiry.isBehind || expiry.hasDoubtfulPeers);
   }
 
-  /** Whether only a leader that has caught up can tell if this state may be read. */
+  /**
+   * Whether the state may contain data that expired while the store was closed, and this node is
+   * not a caught-up leader, which alone could decide whether to serve it.
+   */
   get isUnsure(): boolean {
     return !this.hasCaughtUp && this.#parts.expiry.isBehind;
   }
 
-  /** Whether a read may wait for the delete of a key. A log that stays full must not end reads. */
+  /**
+   * Whether a read may wait for an expired key to be deleted. False if the leader's log has been
+   * full for too long, because a full log must not block reads.
+   */
   get canExpire(): boolean {
     const { raft, proposer, limits } = this.#parts;
     return this.stage === 'following' || raft.ticks - proposer.fullSinceTick < limits.patienceTicks;
   }
 
-  /** Role, term or leader have changed. */
+  /**
+   * Returns to an initial stage and stops shared-memory reads. Called when the role, term or leader
+   * changes.
+   */
   reset({ leads, isNewLeader }: { readonly leads: boolean; readonly isNewLeader: boolean }): void {
     const { machine, raft, limits } = this.#parts;
     this.stage = leads ? 'elected' : 'following';
@@ -63,7 +78,10 @@ export class ReadGate {
     if (isNewLeader) this.#patientUntil = raft.ticks + limits.patienceTicks;
   }
 
-  /** Goes on to the next stages. True if the leader has just caught up, and has more to end. */
+  /**
+   * Advances through the stages as far as possible. Returns true if the leader has just caught up
+   * and still has keys or leases to expire.
+   */
   advance(lastApplied: number): boolean {
     const { raft, storage, machine, expiry, proposer, onReadable } = this.#parts;
     const isNew = this.stage === 'elected' && storage.log.termAt(lastApplied) === raft.currentTerm;

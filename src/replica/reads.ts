@@ -1,11 +1,16 @@
 /**
- * Reads on their way to an answer. Those of one drain ask the core together (ReadIndex,
- * dissertation §6.4).
+ * A node's queue of client read requests. Each read waits here until the state machine is recent
+ * enough for its consistency level.
  *
- *     asked ──> the leader is confirmed ──> that much is applied ──> answered
- *        └────────── lease, stale ──────────────┘
+ * Linearizable reads use ReadIndex (dissertation §6.4), and all reads from one loop iteration share
+ * one request. Lease reads skip that step while the leader's lease is valid, and stale reads always
+ * do:
  *
- * Unless it is stale, a read that touches a key whose time is over also waits for the delete.
+ *     received ──> leadership confirmed ──> read index applied ──> response sent
+ *         └────────── lease, stale ──────────────┘
+ *
+ * Unless it is stale, a read that touches an expired key also waits until that key has been
+ * deleted.
  */
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import { consistencyCode, readHeaderBytes } from '../protocol/frames.js';
@@ -19,9 +24,12 @@ import type { Origin, Replies } from './replies.js';
 interface Read extends ReadRequest {
   /** One of `consistencyCode`. */
   readonly consistency: number;
-  /** Whether its client may ask the leader instead. */
+  /**
+   * Whether the client may retry at the leader. False for stale reads and reads pinned to this
+   * node.
+   */
   readonly mayMove: boolean;
-  /** When it came, if the node knows the exact time. */
+  /** When the read arrived, on the node's monotonic clock. */
   readonly askedMs: number;
 }
 
@@ -29,15 +37,18 @@ export class Reads {
   readonly #parts: ReplicaOptions;
   readonly #replies: Replies;
   readonly #clock: NodeClock;
+  /** Reads that have arrived since the last call of `ask`. */
   #asked: Read[] = [];
-  /** Reads that wait for the leader to be confirmed, by the number that the core gave them. */
+  /**
+   * Reads that are waiting for ReadIndex confirmation, by the read id that the Raft core assigned.
+   */
   readonly #unconfirmed = new Map<
     number,
     { readonly reads: readonly Read[]; readonly sinceTick: number }
   >();
-  /** Each may be answered once its index is applied. */
+  /** Reads that can be served once their `index` has been applied. */
   readonly #confirmed: { readonly index: number; readonly read: Read }[] = [];
-  /** Read frames answered. */
+  /** The number of read requests (frames) served. */
   served = 0;
 
   constructor(parts: ReplicaOptions, replies: Replies, clock: NodeClock) {
@@ -71,7 +82,10 @@ export class Reads {
     this.#asked.push({ ...origin, consistency, mayMove, askedMs, batch });
   }
 
-  /** Asks the core about all reads of a drain that need it. */
+  /**
+   * Determines the read index of the newly received reads, with one ReadIndex request for all that
+   * need it.
+   */
   ask(tick: number): void {
     if (this.#asked.length === 0) return;
     const reads: Read[] = [];
@@ -87,7 +101,7 @@ export class Reads {
     else this.#replies.refuseAll(reads, result.reason === 'no-leader' ? 'no-leader' : 'overloaded');
   }
 
-  /** The core has confirmed the leader: the reads may see the state from `index` on. */
+  /** Handles a ReadIndex result: the reads can be served once `index` has been applied. */
   confirm(readId: number, index: number): void {
     for (const read of this.#take(readId)) this.#confirmed.push({ index, read });
   }
@@ -98,7 +112,7 @@ export class Reads {
     }
   }
 
-  /** Gives up what has waited since before `tick`: the question or its answer was lost. */
+  /** Aborts ReadIndex requests made before `tick`. The request or its response is presumed lost. */
   giveUpOlderThan(tick: number): void {
     for (const [readId, { sinceTick }] of this.#unconfirmed) {
       if (sinceTick < tick) this.abort([readId]);
@@ -106,14 +120,16 @@ export class Reads {
   }
 
   /**
-   * Answers reads whose index is applied, as many as fit into a turn. True if more are due.
+   * Serves the reads whose index has been applied, up to the limits for one loop iteration. Returns
+   * true if more are ready.
    */
   serve(lastApplied: number, gate: Pick<ReadGate, 'isUnsure' | 'canExpire'>): boolean {
     if (this.#confirmed.length === 0) return false;
     const { machine, limits, bounds, clock } = this.#parts;
     const { entryBytesMax, patienceTicks } = limits;
     const { nowMs } = this.#clock;
-    // The clock of another run says nothing about the time of the store.
+    // The node's clock is comparable to the store's time only after a leader of the current run
+    // (since the cluster was opened) has logged its clock.
     const hasClock = machine.time.run === clock.run;
     const lastLook = pageLooks() + bounds.pageLooksMax;
     let bytesLeft = bounds.turnReadBytesMax;
@@ -127,7 +143,8 @@ export class Reads {
       } else if (gate.isUnsure && read.mayMove) {
         this.#replies.refuse(read, 'read-aborted');
       } else if (askedMs !== undefined && this.#mustWait(read, askedMs)) {
-        // This node may be cut off, and another one may have the delete.
+        // Wait for the expired key to be deleted, but not forever. This node may be partitioned,
+        // and another node may already have applied the delete.
         if (nowMs - askedMs < patienceTicks * clock.tickMs) this.#confirmed.push(one);
         else this.#replies.refuse(read, 'read-aborted');
       } else {
@@ -140,7 +157,7 @@ export class Reads {
     return hasMore;
   }
 
-  /** The node is about to stop. */
+  /** Rejects all pending reads because the node is stopping. */
   close(): void {
     const reads = [
       ...this.#asked,
@@ -154,7 +171,10 @@ export class Reads {
     return consistency !== consistencyCode.stale && this.#parts.machine.mustWait(batch, askedMs);
   }
 
-  /** From where on such a read may see the state; undefined if the core has to be asked. */
+  /**
+   * Returns the index that must be applied before such a read, or `undefined` if it needs
+   * ReadIndex.
+   */
   #indexFor(consistency: number): number | undefined {
     if (consistency === consistencyCode.stale) return 0;
     if (consistency !== consistencyCode.lease) return undefined;

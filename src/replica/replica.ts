@@ -1,18 +1,34 @@
 /**
- * One node of the cluster: the core, its storage, the state machine and the frames, joined.
+ * One node of the cluster, and the central file of `src/replica/`. A `Replica` connects the pure
+ * Raft core to the node's storage, its state machine, and the frames (binary messages) that it
+ * exchanges with clients and other nodes. It contains no threads or timers, so the same code runs
+ * on a worker thread (`node/node.ts`) and in the simulator. `boot.ts` creates it.
  *
- * The caller (a worker's loop, or the simulator) hands in frames with `receive`, time with `tick`,
- * and calls `flush` after each drain, before the drained frames are released:
+ * The caller drives the replica in loop iterations. In each one, it reports elapsed time with
+ * `tick`, passes every frame in the mailbox to `receive`, and calls `flush` before it releases the
+ * memory of those frames:
  *
- *     drain ──receive──> core.step / proposals / reads
+ *     mailbox ──receive──> raft.step / proposals / reads
  *     flush: propose ─> ready ─┬─> send ─> storage.append ─> sync ─> send after durable
- *                              └─> apply committed ─> answer
+ *                              └─> apply committed ─> respond
  *
- * Most turns only bring writes, entries or acknowledgements. Such a turn does no chores: leases,
- * reads and the upkeep of the storage get a look after any other frame, and at each tick.
+ * The work is delegated to these components:
  *
- * Nothing here awaits. Between two calls every promise to a client stands in exactly one of four
- * places: `Proposals`, `Forwards`, `Reads` or `Replies`.
+ * - Writes: on the leader, `Admission` checks for space, `Proposer` packs client batches into log
+ *   entries, and `Proposals` tracks who is waiting for them. On other nodes, `Forwards` relays the
+ *   batches to the leader. `Applier` applies committed entries.
+ * - Reads: `Reads` serves ReadIndex, lease and stale reads when `ReadGate` allows it. `Watches`
+ *   streams changes to clients.
+ * - Output: `PeerSender` sends Raft messages, and `Replies` sends responses to clients.
+ * - Housekeeping: `LeaseExpiry` expires leases and TTLs, `Checkpoint` saves snapshots, `LogSpace`
+ *   trims the log, `UsageMonitor` tracks free space, and `Pace` throttles background work.
+ *
+ * Most iterations bring only writes, entries or acknowledgements, and these skip maintenance.
+ * Leases and reads are checked after any other frame and at each tick. Storage maintenance runs at
+ * each tick, or just before a follower becomes quiescent (idle, with its timers stopped).
+ *
+ * Nothing here awaits. Between two calls, every client request that is still owed a response is
+ * held in exactly one of four places: `Proposals`, `Forwards`, `Reads` or `Replies`.
  */
 
 import type { Frame } from '../actor/mailbox/mailbox.js';
@@ -54,7 +70,7 @@ import { Wakes } from './wakes.js';
 import { Watches } from './watches/watches.js';
 import { decodeMessage, messageCode } from './wire.js';
 
-/** The frames that a write causes. */
+/** The kinds of frames on the normal write path. Receiving them does not trigger maintenance. */
 const plainKinds: ReadonlySet<number> = new Set([
   clientFrame.write,
   messageCode['append-entries'],
@@ -91,16 +107,22 @@ export class Replica {
   readonly #lockNotifier: LockNotifier;
   readonly pace: Pace;
   readonly #sender: PeerSender;
-  /** Ticks that `receive` has given to the core. The next `tick` must not count them again. */
+  /**
+   * Ticks that `receive` has already passed to the Raft core. The next `tick` must not count them
+   * again.
+   */
   #lateTicks = 0;
-  /** Time has passed since the last flush. */
+  /** The options of the last `tick`, or `undefined` if there was no tick since the last `flush`. */
   #passed: TickOptions | undefined;
-  /** Whether this turn must do the chores. One that no frame has brought does them, too. */
+  /**
+   * Whether the next `flush` must do maintenance. An iteration without any frame does it
+   * regardless.
+   */
   #needsMaintenance = true;
   #hasMail = false;
   #leaderId: NodeId | undefined;
   #isLeader = false;
-  /** See `shrinkAtClose`. */
+  /** The index up to which all members have stored the log. Set by `shrinkAtClose`. */
   #storedByAll: number | undefined;
   readonly #counts = { campaigns: 0, electionsWon: 0 };
 
@@ -154,9 +176,12 @@ export class Replica {
   }
 
   /**
-   * Handles one frame, and keeps views of it until the next `flush` returns. `lateTicks` is the
-   * number of ticks since the last `tick`. Without it and `clock.restMs`, a stall could cause a
-   * stale lease read or expire a key early.
+   * Handles one incoming frame. The replica may keep views of the frame's memory until the next
+   * `flush` returns.
+   *
+   * `lateTicks` is the number of ticks that have elapsed since the last `tick` call. The caller
+   * must keep it and `clock.restMs` current, because a stalled thread could otherwise serve a stale
+   * lease read or expire a key early.
    */
   readonly receive = (frame: Frame, lateTicks = 0): void => {
     if (lateTicks > this.#lateTicks) {
@@ -170,18 +195,26 @@ export class Replica {
     else this.#receiveFromClient(frame);
   };
 
-  /** The links of a client are up: it is told who leads. `incarnation` is that of its actor. */
+  /**
+   * Registers a client that has connected, and sends it the current leader. `incarnation` counts
+   * the starts of the client's actor. Does nothing if the actor is a node.
+   */
   attachClient(actor: ActorId, incarnation: number): void {
     if (this.#members.withActor(actor) !== undefined) return;
     this.#leases.clientCame(actor, incarnation);
     this.#hints.tell(actor);
   }
 
+  /**
+   * Discards the state of a client that has disconnected, so that the leader can release its
+   * leases.
+   */
   detachClient(actor: ActorId): void {
     this.#hints.forget(actor);
     this.#replies.forget(actor);
     this.#requests.forget(actor);
-    // The processes behind the gateway outlive it, and its successor tells what they need.
+    // The gateway represents clients in other processes, which outlive it. Their history holds are
+    // kept until the restarted gateway reports which revisions they need.
     if (actor === this.#options.gateway) this.watches.endChannels(actor, 0);
     else this.watches.forget(actor);
     this.#leases.clientLeft(actor);
@@ -189,8 +222,8 @@ export class Replica {
   }
 
   /**
-   * Lets time pass. Call it before `receive` gets the frames that came in that time. The next
-   * `flush` does what is due.
+   * Advances time by `elapsedTicks`. Call it before passing `receive` the frames that arrived
+   * during that time. Timers that have become due run in the next `flush`.
    */
   tick(elapsedTicks = 1, options: TickOptions = {}): void {
     this.#raft.elapse(elapsedTicks - this.#lateTicks);
@@ -200,7 +233,10 @@ export class Replica {
     this.#needsMaintenance = true;
   }
 
-  /** After how many ticks this node needs a turn without a frame. Infinity: it is quiescent. */
+  /**
+   * The number of ticks after which the node needs a loop iteration even if no frame arrives.
+   * `Infinity` if it can sleep indefinitely.
+   */
   get dueTicks(): number {
     const waiting = this.#forwards.size + this.#reads.pending + this.#replies.size;
     const isPaced = this.#waitsForBudget;
@@ -210,12 +246,19 @@ export class Replica {
     return this.#isLeader ? Math.min(dueTicks, this.#leases.dueTicks(ticks)) : dueTicks;
   }
 
-  /** Whether the timers of the core stand still. */
+  /** Whether the Raft core's timers are stopped because the cluster is idle. */
   get isQuiescent(): boolean {
     return this.#raft.dueTicks === Number.POSITIVE_INFINITY;
   }
 
-  /** Does what is due after `tick` and the last drain. True if there is more to do at once. */
+  /**
+   * Completes a loop iteration: proposes the received writes, stores and sends the Raft core's
+   * output, applies committed entries, and sends responses. Returns true if work remains, in which
+   * case the caller should run another iteration immediately.
+   *
+   * `silences` lists the clients that an injected fault has cut off, whose leases may have to
+   * expire.
+   */
   flush(silences?: readonly ClientSilence[]): boolean {
     const { machine } = this.#options;
     const needsMaintenance = this.#needsMaintenance || !this.#hasMail || silences !== undefined;
@@ -248,7 +291,7 @@ export class Replica {
     return isUnfinished;
   }
 
-  /** Queues an export. The caller must make sure that `flush` runs soon. */
+  /** Queues an export of the state (a backup). The caller must make sure that `flush` runs soon. */
   queueExport(job: ExportStream): void {
     this.#checkpoint.queueExport(job);
   }
@@ -262,7 +305,10 @@ export class Replica {
     return this.#applier.lastApplied;
   }
 
-  /** The state between two entries. The node goes on with its turns while this work pauses. */
+  /**
+   * Computes the digest and the key count of the state between two entries. The generator yields
+   * regularly, so that the node can keep running its loop.
+   */
   *inspect(): Work<{ lastApplied: number; digest: string; keys: number }> {
     const { machine } = this.#options;
     for (; ; yield) {
@@ -273,7 +319,10 @@ export class Replica {
     }
   }
 
-  /** Whether the state is being saved, a piece in each turn, and how often that has begun. */
+  /**
+   * Whether a snapshot is being written (one piece per loop iteration), and how many have been
+   * started.
+   */
   get saves(): Readonly<Pick<Checkpoint, 'isSaving' | 'begun'>> {
     return this.#checkpoint;
   }
@@ -309,28 +358,39 @@ export class Replica {
     };
   }
 
-  /** See `Checkpoint.closingShare`. */
+  /**
+   * The progress of the snapshot that `prepareClose` writes, from 0 to 1, or `undefined` if none is
+   * needed.
+   */
   get closingShare(): number | undefined {
     return this.#checkpoint.closingShare;
   }
 
-  /** Takes no more writes of clients, and lets `prepareClose` save all that is applied. */
+  /**
+   * Rejects further client writes, and makes `prepareClose` save every applied entry in a snapshot.
+   */
   seal(): void {
     this.#proposer.isSealed = true;
     this.#checkpoint.isSealed = true;
   }
 
-  /** Does a piece of what makes the next start short. */
+  /** Writes the next piece of the final snapshot, which shortens log replay at the next start. */
   prepareClose(): void {
     if (!this.#options.machine.isBusy) this.#checkpoint.stepBeforeClose(this.#applier.lastApplied);
   }
 
-  /** All members have the log up to this index. So `close` may give back the room of old files. */
+  /**
+   * Records that all members have stored the log up to `index`, so that `close` can delete old
+   * files.
+   */
   shrinkAtClose(index: number): void {
     this.#storedByAll = index;
   }
 
-  /** Settles everybody who waits: this node is about to stop. */
+  /**
+   * Rejects all pending requests and closes the storage. Pending writes get `in-doubt`, which means
+   * that their outcome is unknown.
+   */
   close(): void {
     this.#replies.refuseAll(this.#proposals.takeAll(), 'in-doubt');
     this.#forwards.giveUpOthers(undefined);
@@ -345,6 +405,7 @@ export class Replica {
     }
   }
 
+  /** Whether any background work is waiting for the budget that `Pace` grants. */
   get #waitsForBudget(): boolean {
     const isSending = this.#sender.waitingParts.size > 0 || this.#raft.transfer !== undefined;
     const isFreeing = this.#storage.disk?.hasLeftovers === true;
@@ -357,7 +418,10 @@ export class Replica {
     if (this.#gate.hasCaughtUp && !this.#options.machine.isBusy) this.#proposer.expireLeases();
   }
 
-  /** Does what needs the state between two entries. True if there is more to do at once. */
+  /**
+   * Does the work that needs a consistent state, with no entry partly applied: snapshots, reads and
+   * lock notifications. Returns true if more work is ready immediately.
+   */
   #useState(needsMaintenance: boolean): boolean {
     const { lastApplied } = this.#applier;
     const gate = this.#gate;
@@ -368,6 +432,7 @@ export class Replica {
     return isSaving || hasReads || hasCaughtUp;
   }
 
+  /** Runs the Raft core's timers, times out old requests, and resumes throttled background work. */
   #keepTime(options: TickOptions): void {
     this.#raft.tick(0, options);
     const oldest = this.#raft.ticks - this.#options.limits.patienceTicks;
@@ -405,7 +470,7 @@ export class Replica {
   #step(frame: Frame, from: NodeId): void {
     const message = decodeMessage(frame, from, this.#options.self.id);
     if (message === undefined) return;
-    // What cannot be stored is not heard: the leader probes again later, when there is room.
+    // Drop entries that the log has no space for. The leader will probe this follower again later.
     const isAppend = message.kind === 'append-entries';
     if (isAppend && !this.#space.hasSpaceFor(frame.end - frame.start, 'store')) return;
     if (this.#isLeader && isResponse(message)) this.#wakes.answered(frame.source);
@@ -421,7 +486,8 @@ export class Replica {
     } else if (frame.kind === clientFrame.read) {
       this.#reads.receive(frame, origin);
     } else if (frame.kind === clientFrame.watch || frame.kind === clientFrame.hold) {
-      // What a client has sent before its end would be kept for ever.
+      // Ignore frames from a client that has already exited, because nothing would ever remove its
+      // watches and history holds.
       if (!this.#leases.hasLeft(frame.source, frame.sourceIncarnation)) this.watches.receive(frame);
       if (frame.kind === clientFrame.watch && !this.#isLeader) this.#hints.remind(frame.source);
     } else if (frame.source === this.#options.gateway) {
@@ -441,14 +507,17 @@ export class Replica {
     this.#leases.peersChanged();
   }
 
-  /** Any other node's side of a write: the leader is asked to do it. */
+  /** Forwards a client's write to the leader, or rejects it if no leader is known. */
   #forward(frame: Frame, origin: Origin): void {
     const leader = this.#leaderActor;
     if (leader === undefined) this.#replies.refuse(origin, 'no-leader');
     else this.#forwards.send(frame, { ...origin, leader, sinceTick: this.#raft.ticks });
   }
 
-  /** Carries out what the core has decided, until it has nothing more to say. */
+  /**
+   * Processes the Raft core's `Ready` batches (state to store, messages to send) until none is
+   * left.
+   */
   #pump(): void {
     while (this.#raft.hasReady()) {
       const ready = this.#raft.ready();
@@ -470,17 +539,23 @@ export class Replica {
   #sendAndStore({ hardState, entries, messages }: Ready): void {
     if (hardState || entries.length > 0) this.#storageMaintenance.isDue = true;
     if (hardState) {
-      // Before anybody hears of a vote: readers of the old leader's store must see that it may end.
+      // Publish the term before any vote is sent. Clients that read the old leader's shared memory
+      // must be able to see that it may have been deposed.
       this.#options.machine.promisedTerm = hardState.currentTerm;
       this.#storage.saveHardState(hardState);
     }
-    // The followers store the entries while the leader does (dissertation §10.2.1).
+    // Send before appending, so that the followers store the entries in parallel with the leader
+    // (dissertation §10.2.1).
     this.#sender.send(messages, entries);
     if (entries.length > 0 && this.#storage.append(entries) === 'full') {
       throw new Error('the log took no entry although there was room for it');
     }
   }
 
+  /**
+   * Syncs the storage, and then sends the messages that require durability. The storage may call
+   * back synchronously or later. In the latter case, `onDurable` requests another flush.
+   */
   #sync({ batch, messagesAfterDurable }: Ready): void {
     const { log } = this.#storage;
     const index = log.lastIndex;

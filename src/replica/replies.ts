@@ -1,6 +1,9 @@
 /**
- * Answers on their way to whoever asked. An answer that finds no room waits here, in order. As long
- * as a client does not read its answers, the node does not read its requests.
+ * Sends a node's responses and rejections to clients, and to followers that forwarded a write.
+ *
+ * A response that does not fit into the receiver's ring buffer is queued here, in order, and
+ * retried by `flush`. While a client has queued responses, the node stops reading its requests.
+ * This backpressure keeps a slow client from growing the queue without limit.
  */
 import type { Lane } from '../actor/mailbox/link.js';
 import type { Frame } from '../actor/mailbox/mailbox.js';
@@ -17,12 +20,13 @@ import {
 import { type NodeBounds, nodeBounds } from './bounds.js';
 import type { Exchange } from './channel.js';
 
-/** Who is to be answered, and under which id. */
+/** The return address of a request: the actor that sent it, and its request id. */
 export interface Origin {
   readonly actor: ActorId;
   /**
-   * The incarnation of the actor that asked; 0 for any. Each incarnation numbers its requests from
-   * 1, so an answer to an earlier incarnation could be taken for the answer to another request.
+   * The incarnation (lifetime) of the actor that sent the request, or 0 for any. Each incarnation
+   * numbers its requests from 1, so a response meant for an earlier one could be matched to the
+   * wrong request.
    */
   readonly incarnation: number;
   readonly requestId: number;
@@ -35,10 +39,10 @@ interface Waiting {
   readonly body: Uint8Array;
 }
 
-/** Nobody waits for the answer: the leader has asked itself. */
+/** The origin of batches that the leader proposes itself. Responses to it are discarded. */
 export const nobody: Origin = { actor: -1, incarnation: 0, requestId: 0 };
 
-/** The sender of this frame, who waits for the answer. */
+/** Returns the address for the response to this frame. */
 export function originOf({ source, sourceIncarnation, correlationId }: Frame): Origin {
   return { actor: source, incarnation: sourceIncarnation, requestId: correlationId };
 }
@@ -48,13 +52,16 @@ const refusalBody = Buffer.alloc(refusalBytes);
 
 export class Replies {
   readonly #exchange: Exchange;
-  /** Whether a source may be left unread: a client may, a node must always be heard. */
+  /**
+   * Whether backpressure may be applied to an actor. True for clients; frames from nodes must
+   * always be read.
+   */
   readonly #mayHold: (actor: ActorId) => boolean;
   readonly #leader: () => ActorId | undefined;
   readonly #bounds: NodeBounds;
   readonly #waiting = new Map<ActorId, Waiting[]>();
 
-  /** `leader` is named in every refusal. */
+  /** `leader` returns the current leader, which every rejection includes as a hint. */
   constructor(
     exchange: Exchange,
     mayHold: (actor: ActorId) => boolean,
@@ -67,7 +74,7 @@ export class Replies {
     this.#leader = leader;
   }
 
-  /** Answers still waiting for room. */
+  /** The number of queued responses. */
   get size(): number {
     if (this.#waiting.size === 0) return 0;
     let size = 0;
@@ -75,7 +82,10 @@ export class Replies {
     return size;
   }
 
-  /** The lane for the answer to a write. The results of a custom state machine may make it long. */
+  /**
+   * Chooses the lane for a write response. Results of a custom state machine can make it too large
+   * for the control lane.
+   */
   laneOf(byteLength: number): Lane {
     return byteLength <= this.#bounds.controlAnswerBytesMax ? 'control' : 'bulk';
   }
@@ -85,15 +95,15 @@ export class Replies {
     if (origin === nobody) return;
     const queue = this.#waiting.get(actor);
     if (queue === undefined && this.#trySend({ lane, kind, origin, body })) return;
-    // The caller may use the memory of the body again, so a copy waits. The slice of a Buffer would
-    // be a view of the same memory.
+    // Queue a copy, because the caller may reuse the body's memory. `Buffer.slice` would only
+    // create a view.
     const waiting = { lane, kind, origin, body: new Uint8Array(body) };
     if (queue) queue.push(waiting);
     else this.#waiting.set(actor, [waiting]);
     if (this.#mayHold(actor)) this.#exchange.hold(actor);
   }
 
-  /** Sends an empty frame, or drops it if the link has no room. */
+  /** Sends an empty frame, or drops it if the link has no space. */
   notify(origin: Origin, kind: number): void {
     if (origin !== nobody) this.#trySend({ lane: 'control', kind, origin, body: emptyBody });
   }
@@ -107,8 +117,9 @@ export class Replies {
   }
 
   /**
-   * Sends the answers to the batches of an entry, in the order of their origins. Every ring has
-   * room for an answer of `entryBytesMax` bytes.
+   * Returns a callback to call with the response to each batch of an entry, in the order of
+   * `origins`. Responses of up to `entryBytesMax` bytes fit into every ring buffer. Larger ones are
+   * sent in parts.
    */
   forBatches(origins: readonly Origin[], entryBytesMax: number): (answer: Uint8Array) => void {
     let next = 0;
@@ -120,18 +131,22 @@ export class Replies {
         this.send(origin, this.laneOf(answer.length), clientFrame.writeReply, answer);
         return;
       }
-      // Many conditions have failed, and the answer has what is there instead.
+      // A response can be this large if many conditions failed, because it contains the actual
+      // values.
       const bytes = Buffer.concat([Buffer.alloc(partHeaderBytes), answer]);
       this.sendParts(origin, { bytes, start: partHeaderBytes, end: bytes.length }, entryBytesMax);
     };
   }
 
-  /** Sends an answer in as many frames as it needs. It has room for a header before it. */
+  /**
+   * Sends a response in as many frames as necessary. The buffer must have `partHeaderBytes` of free
+   * space before `start`, and its contents are overwritten.
+   */
   sendParts(origin: Origin, { bytes, start, end }: ByteRange, entryBytesMax: number): void {
     const total = end - start;
     const partBytesMax = Math.min(this.#bounds.answerPartBytesMax, entryBytesMax);
     for (let offset = 0; offset < total; offset += partBytesMax) {
-      // The header goes before its part: over bytes that have been sent already.
+      // Write the header directly before its part, over bytes that have already been sent.
       const at = start + offset - partHeaderBytes;
       bytes.writeUInt32LE(offset, at);
       bytes.writeUInt32LE(total, at + 4);
@@ -140,7 +155,10 @@ export class Replies {
     }
   }
 
-  /** Sends what has room by now. */
+  /**
+   * Sends the queued responses that now fit, and lifts the backpressure on clients whose queue is
+   * empty.
+   */
   flush(): void {
     for (const [actor, queue] of this.#waiting) {
       let sent = 0;
@@ -155,12 +173,18 @@ export class Replies {
     }
   }
 
-  /** The client is gone. The next one with its number must be heard. */
+  /**
+   * Drops the queue of a disconnected client. Also lifts its backpressure, because its actor id may
+   * be reused.
+   */
   forget(actor: ActorId): void {
     if (this.#waiting.delete(actor)) this.#exchange.unhold(actor);
   }
 
-  /** True when it was sent, or when nobody is there to receive it any more. */
+  /**
+   * Returns true if the frame was sent or its receiver is gone, and false if it must be retried
+   * later.
+   */
   #trySend({ lane, kind, origin, body }: Waiting): boolean {
     const { actor, incarnation, requestId } = origin;
     const channel = this.#exchange.channel(actor);
@@ -171,13 +195,14 @@ export class Replies {
       return true;
     }
     if (channel.refusal !== 'too-large') return channel.refusal !== 'full';
-    // Whoever asked still waits, so it is told why this answer does not come.
+    // The response is too large for the link. The requester is still waiting, so send a rejection
+    // instead.
     const reason = kind === clientFrame.partOfReply ? 'answer-too-large' : 'in-doubt';
     const refusal = { lane: 'control', kind: clientFrame.refusal, origin } as const;
     return this.#trySend({ ...refusal, body: this.#refusal(reason) });
   }
 
-  /** The body of a refusal, good until the next one. */
+  /** Encodes a rejection into a shared buffer, which is valid until the next call. */
   #refusal(reason: RefusalReason): Buffer {
     refusalBody.writeUInt32LE(refusalCode[reason], 0);
     refusalBody.writeUInt32LE(this.#leader() ?? noActor, 4);

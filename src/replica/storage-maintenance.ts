@@ -1,17 +1,18 @@
 /**
- * What a node does for its storage at a tick: it prepares the log, and measures how full it is.
+ * Runs a node's periodic storage work at each tick: the storage's own housekeeping
+ * (`Storage.maintain`), followed by a check of the free space.
  *
- * That comes last in the turn, so no acknowledgement or answer of the turn waits for it. It also
- * covers what the turn has written. So a follower that is only woken once a tick (`wakes.ts`) needs
- * no second turn, in which it would sync again.
+ * This is the last step of a loop iteration, so that no acknowledgement or response waits for it,
+ * and so that it covers the writes of that iteration. A follower that is woken only once per tick
+ * (`wakes.ts`) therefore needs no second iteration, in which it would sync again.
  */
 import type { ReplicaOptions } from './parts.js';
 import type { UsageMonitor } from './usage-monitor.js';
 
 export class StorageMaintenance {
-  /** Whether the node needs a turn at its next tick. */
+  /** Whether work remains, so that the node must wake up at its next tick. */
   isDue = true;
-  /** Whether the last run has left nothing to do. */
+  /** Whether the last run left nothing to do. */
   #wasDone = false;
   readonly #parts: Pick<ReplicaOptions, 'raft' | 'storage'>;
   readonly #usage: UsageMonitor;
@@ -21,7 +22,10 @@ export class StorageMaintenance {
     this.#usage = usage;
   }
 
-  /** A follower that falls asleep between two ticks does it at once, because no tick follows. */
+  /**
+   * Whether this is a follower that has become quiescent (stopped its timers) between two ticks. It
+   * must run maintenance immediately, because no tick will follow.
+   */
   get isLastChance(): boolean {
     const { raft } = this.#parts;
     return raft.role === 'follower' && raft.dueTicks === Number.POSITIVE_INFINITY;
@@ -30,14 +34,16 @@ export class StorageMaintenance {
   run(lastApplied: number): void {
     const { raft, storage } = this.#parts;
     const isCommitting = raft.role === 'leader' && lastApplied < raft.lastLogIndex;
-    // The first write after a pause would wait for it, and the next tick has to do it again anyway.
+    // Skip this run if the first write after an idle period is being committed. The write would
+    // have to wait for the run, and the next tick has to repeat it anyway.
     const mayWait = isCommitting && this.#wasDone;
     this.#wasDone = false;
     this.isDue = true;
     if (mayWait) return;
     const hasMore = storage.maintain();
     const mustLook = this.#usage.look();
-    // The mark in the log follows the sync, and a leader's warnings follow what it has applied.
+    // Another run is needed after a pending sync, to mark it in the log, and after a leader has
+    // applied its pending entries, because its usage warnings depend on them.
     const isSyncing = raft.stableIndex < raft.lastLogIndex;
     this.isDue = hasMore || mustLook || isSyncing || isCommitting;
     this.#wasDone = !this.isDue;

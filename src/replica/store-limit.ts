@@ -1,11 +1,15 @@
 /**
- * The limit on the bytes of a store, as a leader logs it (`state-machine/commands/quota.ts`). The state
- * machine counts keys and values. The leader takes all else off their limit.
+ * Computes the store size limit (`Quota`) that the leader writes to the log and the state machine
+ * enforces (`state-machine/commands/quota.ts`), and measures how much of it is used.
  *
- * The records of commands have some room of their own, so a keyed command can empty a full machine.
+ * The state machine counts only keys and values. Everything else, such as leases and custom state
+ * machines, is therefore subtracted from the limit here.
  *
- * If the limit follows the memory of the process, everything counts what it takes there. But the
- * store always takes `bytesMin`.
+ * The idempotency records (`once`) of custom state machine commands have a separate allowance, so
+ * that a command with an idempotency key can still empty a state machine when the store is full.
+ *
+ * If the limit is derived from the process's memory limit, all data is charged for the memory that
+ * it really takes, including overhead. Even then, the store always accepts `bytesMin` bytes.
  */
 import {
   commandCapacityOf,
@@ -18,26 +22,35 @@ import { memoryBytesMax, pageBytes } from '../state-machine/memory/memory.js';
 import { costOfRecords } from '../state-machine/once-sizing.js';
 import type { ReplicaOptions } from './parts.js';
 
-/** The limit in the log moves in steps of this share, so that it is rarely written. */
+/**
+ * The logged limit changes in steps of 1/`limitSteps` of the maximum, so that it rarely has to be
+ * logged.
+ */
 const limitSteps = 64;
-/** Leases and custom machines are on the heap. There they take about so many times their bytes. */
+/**
+ * Leases and custom state machines live on the heap, where they take about this many times their
+ * size.
+ */
 const heapFactor = 3;
 /**
- * With its gaps, the memory of a full store is at most so many times its bytes, beside the history.
- * Only long values of changing lengths need more. Then the limit falls, until the memory stops growing.
+ * Accounts for fragmentation. Excluding the history, a full store normally takes at most
+ * `usualFactor` times its size in memory. Only large values of varying sizes need more. Each excess
+ * byte then lowers the limit by `costFactor` bytes, until memory stops growing.
  */
 const gaps = { usualFactor: 1.25, costFactor: 3 } as const;
 
 export class StoreLimit {
-  /** What the state machine should go by, as of the last `measure`. */
+  /** The limit that the state machine should enforce, as of the last `measure`. */
   quota: Quota = { bytesMax: 0, keyBytes: 0, bytesMin: 0 };
-  /** The bytes at which the store is full, if only its custom machines grow. */
+  /** The size at which the store would be full if only its custom state machines grew. */
   fullBytes = 0;
-  /** The separate space for the records of commands. */
+  /** The size of the separate allowance for the idempotency records of commands. */
   commandCapacityBytes = 0;
-  /** The part of `byteLength` that is in `commandCapacityOf`, and does not count. */
+  /**
+   * The bytes of records that fit into that allowance, and so do not count toward the store's size.
+   */
   exemptBytes = 0;
-  /** What the last `measure` has returned. */
+  /** The fraction of the limit that is used, as of the last `measure`. */
   ratio = 0;
   /**
    * The factor by which the idempotency records can grow before the store is out of bytes, if their
@@ -45,14 +58,19 @@ export class StoreLimit {
    */
   onceGrowth = 0;
   readonly #options: Pick<ReplicaOptions, 'limits' | 'members' | 'machine'>;
-  /** The most that the keys have taken. A store may have been larger than its limit. */
+  /**
+   * The largest size that the keys have had. A store may once have been larger than its current
+   * limit.
+   */
   #peakBytes = 0;
 
   constructor(options: Pick<ReplicaOptions, 'limits' | 'members' | 'machine'>) {
     this.#options = options;
   }
 
-  /** Renews `quota`, and returns the share of the limit that is used. */
+  /**
+   * Recomputes `quota` and the other fields, and returns the fraction of the limit that is used.
+   */
   measure(): number {
     const { limits, members, machine } = this.#options;
     const { records } = machine;
@@ -94,18 +112,21 @@ export class StoreLimit {
     return this.ratio;
   }
 
-  /** `onceGrowth` under one limit, which charges `overheadBytes` for the records beyond their bytes. */
+  /**
+   * Computes `onceGrowth` for one limit, which charges the records `overheadBytes` on top of their
+   * size.
+   */
   #growthWithin(limit: { readonly freeBytes: number; readonly overheadBytes: number }): number {
     const { byteLength, commandBytes } = this.#options.machine.records.once;
     const totalBytes = byteLength + limit.overheadBytes;
     const availableBytes = Math.max(0, limit.freeBytes + totalBytes - this.exemptBytes);
     const growth = (availableBytes + this.commandCapacityBytes) / totalBytes;
-    // Only the bytes of commands can use the separate space.
+    // Only the records of commands can use the separate allowance.
     const otherBytes = totalBytes - commandBytes;
     return otherBytes === 0 ? growth : Math.min(growth, availableBytes / otherBytes);
   }
 
-  /** The memory beyond what a full store usually takes. */
+  /** Returns the memory lost to fragmentation, beyond what a full store normally takes. */
   #lostBytes(bytesMax: number): number {
     const { memory, history } = this.#options.machine.records;
     const usualBytes = gaps.usualFactor * Math.max(bytesMax, this.#peakBytes);
@@ -116,6 +137,7 @@ export class StoreLimit {
   }
 }
 
+/** Subtracts `takenBytes`, rounded down to a multiple of the step size, from `bytesMax`. */
 function lowered(bytesMax: number, takenBytes: number): number {
   const stepBytes = Math.ceil(bytesMax / limitSteps);
   return Math.max(0, bytesMax - stepBytes * Math.floor(takenBytes / stepBytes));

@@ -1,6 +1,11 @@
 /**
- * How full a node is: its store, its memory and its disk. It warns early, makes room on its disk,
- * and tells the other nodes when it is short of room. The leader acts on that (`admission.ts`).
+ * Measures how full a node is, for four resources: the store's bytes, its number of keys, memory
+ * and disk.
+ *
+ * `look` takes a measurement and acts on it. It warns when a resource reaches 80%, makes the node
+ * free disk space when necessary, and publishes any shortage of disk or memory to the other nodes
+ * through shared memory. The leader reads these shortages to decide which writes to accept
+ * (`admission.ts`).
  */
 
 import { isOnceShare } from '../protocol/once-keys.js';
@@ -11,38 +16,56 @@ import type { Checkpoint } from './snapshots/checkpoint.js';
 import { StoreLimit } from './store-limit.js';
 import type { Resource } from './usage-warning.js';
 
-/** What a node lacks. `relief`: room on its disk, which a snapshot may be about to make. */
+/**
+ * The resource that a node has run out of. `relief` means that its disk is short of space, but that
+ * a snapshot may be about to free some.
+ */
 export const shortage = { none: 0, relief: 1, disk: 2, memory: 3 } as const;
 export type Shortage = (typeof shortage)[keyof typeof shortage];
 
-/** A resource in its own unit. `ratio` also counts what is kept in reserve; at 1 it is full. */
+/**
+ * The usage of one resource, in its own unit. `ratio` includes reserved space, and is 1 when it is
+ * full.
+ */
 export interface ResourceUse {
   readonly used: number;
   readonly max: number;
   readonly ratio: number;
 }
 
-/** A node without a disk, or one that cannot tell its free space, has no `disk`. */
+/**
+ * The usage of each resource. `disk` is absent if the node has no disk or its free space is
+ * unknown.
+ */
 export type NodeUsage = Readonly<Partial<Record<Resource, ResourceUse>>>;
 
 const warningRatio = 0.8;
-/** A resource must fall below this before it warns again. */
+/** After a warning, usage must fall below this ratio before the same resource can warn again. */
 const calmRatio = 0.7;
 const mebi = 2 ** 20;
-/** What a node needs on its disk beside its next snapshot: a short segment, and a little more. */
+/**
+ * The disk space that a node needs in addition to its next snapshot: a short log segment plus a
+ * margin.
+ */
 const diskMarginBytes = 3 * mebi;
-/** With less than this beside the snapshot, long segments and an older snapshot cost too much. */
+/**
+ * If less than this would remain after the next snapshot, the storage saves space by using short
+ * log segments and not keeping an older snapshot.
+ */
 const diskComfortBytes = 64 * mebi;
-/** Ticks for which a disk must stay short, with no snapshot under way, until it counts as full. */
+/**
+ * The ticks for which a disk must stay short of space, with no snapshot in progress, to count as
+ * full.
+ */
 const reliefTicks = 20;
-/** The memory that the delete of a key takes until the history forgets it. */
+/** The memory that deleting a key takes until the change is dropped from the history. */
 const deleteBytes = 40;
 
 export class UsageMonitor {
-  /** The bytes of the store, and the highest ratio of all resources, at the last look. */
+  /** The store's size, and the highest usage ratio of any resource, as of the last measurement. */
   storeBytes = 0;
   usedRatio = 0;
-  /** The records of `once` at the same look. */
+  /** The number of idempotency records (`once`), as of the last measurement. */
   onceRecords = 0;
   onceBytes = 0;
   storeFreeBytes = 0;
@@ -52,7 +75,7 @@ export class UsageMonitor {
   readonly #shortages: Int32Array;
   readonly #slot: number;
   readonly #warned = new Set<Resource>();
-  /** The tick from which a disk that is still short counts as full. */
+  /** The tick from which the disk counts as full if it is still short of space. */
   #fullAtTick: number | undefined;
   #recoveredAtTick = 0;
   #diskShare = 0;
@@ -73,12 +96,15 @@ export class UsageMonitor {
     return slot < 0 ? shortage.none : (Atomics.load(this.#shortages, slot) as Shortage);
   }
 
-  /** Whether its disk was short a moment ago. The other nodes may be about to make room, too. */
+  /**
+   * Whether this node's disk was short of space a moment ago. Other nodes may be about to free
+   * space too.
+   */
   get hasJustRecovered(): boolean {
     return this.#fullAtTick === undefined && this.#options.raft.ticks < this.#recoveredAtTick;
   }
 
-  /** Whether no node lacks anything. */
+  /** Whether no node reports a shortage. */
   get isAmple(): boolean {
     const shortages = this.#shortages;
     const { slotCount } = this.#options.members;
@@ -88,7 +114,7 @@ export class UsageMonitor {
     return true;
   }
 
-  /** Each resource by itself. It changes nothing. */
+  /** The usage of each resource, for operators. Reading it has no side effects. */
   get report(): NodeUsage {
     const { machine, storage } = this.#options;
     const { byteLength, size, settings } = machine;
@@ -107,7 +133,10 @@ export class UsageMonitor {
     };
   }
 
-  /** Measures everything anew. True if the node must look again at its next tick. */
+  /**
+   * Measures all resources, publishes this node's shortage, and emits any warnings. Returns true if
+   * the node must measure again at its next tick.
+   */
   look(): boolean {
     const { machine, storage, raft } = this.#options;
     const memory = this.#memoryRatio();
@@ -122,7 +151,7 @@ export class UsageMonitor {
     if (this.usedRatio >= warningRatio || this.#warned.size > 0) {
       this.#warn('memory', memory);
       this.#warn('disk', disk);
-      // These are the same on all nodes, so one speaks for them.
+      // Bytes and keys are the same on all nodes, so only the leader warns about them.
       this.#warn('bytes', raft.role === 'leader' ? bytes : 0);
       this.#warn('keys', raft.role === 'leader' ? keys : 0);
     }
@@ -142,7 +171,8 @@ export class UsageMonitor {
     const { onceGrowth, exemptBytes, commandCapacityBytes } = this.limit;
     const byBytes = Math.floor(count * onceGrowth);
     const byKeys = machine.settings.keysMax - machine.size + count;
-    // A store that other data fills leaves little space for records, but they are not the cause.
+    // A store that is filled by other data leaves little space for records, but they are not the
+    // cause.
     const hasManyBytes =
       isOnceShare(this.onceBytes, this.storeBytes) || 2 * exemptBytes >= commandCapacityBytes;
     const isDue =
@@ -164,7 +194,7 @@ export class UsageMonitor {
     return hasShrunk;
   }
 
-  /** Updates the size gauges, and returns the share of the store's size limit that is used. */
+  /** Updates the size gauges, and returns the fraction of the store's size limit that is used. */
   #measureStore(): number {
     const { machine } = this.#options;
     this.onceRecords = machine.records.once.count;
@@ -175,15 +205,19 @@ export class UsageMonitor {
     return ratio;
   }
 
-  /** The bytes at which the store is full, if its keys stay of the same kind. */
+  /**
+   * Estimates the size at which the store will be full, assuming that it keeps the same mix of
+   * keys.
+   */
   #bytesMax(): number {
     const { ratio, fullBytes } = this.limit;
     return ratio > 0 ? this.storeBytes / ratio : fullBytes;
   }
 
   /**
-   * An eighth of the memory is kept for writes that are already in the log. Deletes need some, too.
-   * And the free memory must not consist of holes only.
+   * Returns the usage ratio of the store's memory. An eighth is reserved for writes that are
+   * already in the log, and each key reserves enough for its delete. Memory also counts as full if
+   * the free space is so fragmented that less than 1/16 of the total is in large blocks.
    */
   #memoryRatio(): number {
     const { memory, size } = this.#options.machine.records;
@@ -192,7 +226,10 @@ export class UsageMonitor {
     return memory.wideBytes < bytesMax / 16 ? Math.max(1, used) : used;
   }
 
-  /** A disk is full when the next snapshot would not fit, or the log is down to its reserve. */
+  /**
+   * Returns the usage ratio of the disk, and updates `disk.isScarce`. A disk is full when the next
+   * snapshot would not fit, or when the log has only its reserved space left.
+   */
   #diskRatio(disk: DiskUsage): number {
     const { snapshotBytes, savedBytes } = this.#checkpoint;
     disk.isScarce = disk.isExhausted || disk.freeBytes < snapshotBytes + diskComfortBytes;
@@ -200,7 +237,8 @@ export class UsageMonitor {
     const spaceBytes = savedBytes + disk.freeBytes;
     const isOut = spaceBytes <= snapshotBytes + diskMarginBytes || disk.isExhausted;
     if (isOut || !disk.reserveLog(disk.reserveBytes)) return 1;
-    // What the files hold beyond the state will be freed.
+    // File contents beyond the size of the state will be freed by the next snapshot, so they do not
+    // count.
     const needed = Math.min(replacedBytes, snapshotBytes) + snapshotBytes + diskMarginBytes;
     return needed / (replacedBytes + spaceBytes);
   }

@@ -1,17 +1,20 @@
-/** What a node says when it is nearly full (`usage-monitor.ts`). */
+/**
+ * The types of the warnings that a node sends to the cluster's supervisor when the store is nearly
+ * full. `usage-monitor.ts` produces them.
+ */
 import type { NodeId } from '../raft/index.js';
 
-/** What can be full: the bytes of the store, its keys, and the memory and the disk of a node. */
+/** A resource that can run out: the store's bytes or keys, or a node's memory or disk. */
 export type Resource = 'bytes' | 'keys' | 'memory' | 'disk';
 
-/** A resource has reached 80 %. */
+/** A warning that a resource is at least 80% full. */
 export interface UsageWarning {
   readonly resource: Resource;
-  /** How much of it is in use. At 1, new data is refused. */
+  /** The fraction of the resource that is in use. At 1, new data is rejected. */
   readonly usedRatio: number;
 }
 
-/** What a node tells its supervisor of it. */
+/** A `UsageWarning` in the form in which a node sends it to the supervisor. */
 export interface UsageNotice extends UsageWarning {
   readonly kind: 'store-nearly-full';
   readonly nodeId: NodeId;
@@ -28,7 +31,10 @@ export interface OnceNotice {
 }
 
 export interface UsageOptions {
-  /** One word for each slot, with its `Shortage`. Absent: a node knows only its own. */
+  /**
+   * Shared memory with one 32-bit `Shortage` code per node, indexed by its slot in the member
+   * table. If absent, a node knows only its own shortage.
+   */
   readonly shortages?: SharedArrayBuffer | undefined;
   readonly onWarning?: ((notice: UsageNotice | OnceNotice) => void) | undefined;
 }

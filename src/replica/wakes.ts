@@ -1,9 +1,14 @@
 /**
- * Which followers a leader wakes. To wake a thread costs more than a small message, and a majority
- * is enough. So a small message wakes only the followers that answer first, and the others find it
- * at the next tick. After a pause they are woken as soon as all is committed: a lone write does not
- * compete with them for the CPU, and leaves nothing for later. On a network with faults all are
- * woken, because the first answer may be an old one from far away.
+ * Decides which follower threads the leader wakes when it sends them a message.
+ *
+ * Waking a thread costs more than writing a small message to its mailbox, and a commit needs only a
+ * majority. A small message therefore wakes only the fastest followers that complete a majority.
+ * The others get the same message, but are not woken until the next tick.
+ *
+ * After an idle period, the others are woken as soon as everything is committed. A single write
+ * then does not compete with them for the CPU, and leaves no work for later. While a network fault
+ * is injected, all followers are woken, because the first response may be an old one from a distant
+ * node.
  */
 
 import type { ActorId } from '../actor/space.js';
@@ -12,7 +17,10 @@ import type { OutboundMessage, Raft } from '../raft/index.js';
 import { hasQuorum } from '../raft/quorum.js';
 import type { Exchange } from './channel.js';
 
-/** Bytes of entries. With more, the copy and not the wake-up is what costs. */
+/**
+ * The most entry bytes in a message that counts as small. Above this, copying costs more than
+ * waking.
+ */
 const smallBytes = 2 ** 16;
 
 interface WakeParts {
@@ -25,11 +33,11 @@ interface WakeParts {
 export class Wakes {
   readonly #wake: Exchange['wake'];
   readonly #parts: WakeParts;
-  /** The followers that answer first. */
+  /** The followers that responded first. They are always woken. */
   #quick: readonly ActorId[] = [];
-  /** Whether they make a majority, together with the leader. */
+  /** Whether the followers in `#quick` and the leader together form a majority. */
   #areEnough = false;
-  /** When the others are woken. */
+  /** When the remaining followers will be woken. */
   #due: 'next-tick' | 'commit' | 'this-turn' = 'next-tick';
   readonly #unwoken = new Set<ActorId>();
 
@@ -38,17 +46,21 @@ export class Wakes {
     this.#parts = parts;
   }
 
-  /** Whether somebody has a message and sleeps. */
+  /** Whether any follower has been sent a message without being woken. */
   get areDue(): boolean {
     return this.#unwoken.size > 0;
   }
 
+  /** Records a follower's response. Responders count as fast until they complete a majority. */
   answered(actor: ActorId): void {
     if (this.#areEnough || this.#quick.includes(actor)) return;
     this.#setQuick([...this.#quick, actor]);
   }
 
-  /** Whether a follower may find this message later. */
+  /**
+   * Whether this message can be sent without waking the follower. If so, a later wake-up is
+   * scheduled.
+   */
   mayWait(message: OutboundMessage, actor: ActorId): boolean {
     if (this.#wake === undefined || !this.#areEnough) return false;
     if (this.#quick.includes(actor) || !isSmall(message)) return false;
@@ -57,18 +69,26 @@ export class Wakes {
     return true;
   }
 
-  /** The members have changed, so other followers may make a majority. */
+  /**
+   * Resets the set of fast followers. Called when the membership, and so the majority, has changed.
+   */
   forgetQuick(): void {
     this.#setQuick([]);
   }
 
-  /** A tick has passed. If a majority has not answered yet, others may be quicker. */
+  /**
+   * Called at each tick. If entries are still uncommitted, other followers may be faster, so the
+   * set of fast followers is reset.
+   */
   beginTick(): void {
     this.#due = this.areDue ? 'this-turn' : 'commit';
     if (this.#isCommitting) this.#setQuick([]);
   }
 
-  /** The messages of a turn are sent. */
+  /**
+   * Wakes the remaining followers if that is due. Called after a loop iteration has sent its
+   * messages.
+   */
   endTurn(): void {
     if (this.#due === 'next-tick' || (this.#due === 'commit' && this.#isCommitting)) return;
     this.#due = 'next-tick';

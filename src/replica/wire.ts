@@ -1,17 +1,20 @@
 /**
- * The messages between nodes as frames. A body begins with the term and the fields of the message,
- * each an f64, in the order of `messageFields`. Two kinds carry more behind them:
+ * The wire format of Raft messages: encodes them into the frames that nodes exchange, and decodes
+ * them.
+ *
+ * A frame's body starts with the term, followed by the message's fields in the order of
+ * `messageFields`. Each is an f64. Two kinds of messages have more data after the fields:
  *
  *     append-entries    f64 count, then per entry: f64 term, u32 kind, u32 byteLength, payload
  *                       (padded to 8)
  *     install-snapshot  f64 isLast, f64 byteLength, then the bytes
  *
- * The members travel in the payload of a configuration entry, and in the bytes of a snapshot.
+ * All numbers are little-endian. The sender and receiver are in the frame's envelope and are not
+ * repeated in the body. The cluster membership travels in the payload of configuration entries and
+ * inside snapshots.
  *
- * All is little endian. Who sent it and to whom stands in the envelope, and is not repeated here.
- *
- * Appends and their acknowledgements are written and read by hand. They are most of the traffic of
- * a write, and a loop over the fields takes three times as long.
+ * AppendEntries and its acknowledgement have specialized encoders and decoders. They make up most
+ * write traffic, and a generic loop over the fields takes three times as long.
  */
 
 import type { Frame } from '../actor/mailbox/mailbox.js';
@@ -35,18 +38,20 @@ import type { Channel } from './channel.js';
 
 const kinds = Object.keys(messageFields) as readonly MessageKind[];
 
-/** The frame kind of each message; kinds from 64 on belong to clients (protocol/frames.ts). */
+/**
+ * The frame kind of each Raft message. Kinds from 64 up are client frames (`protocol/frames.ts`).
+ */
 export const messageCode: Readonly<Record<MessageKind, number>> = byKind(
   (_, position) => position + 1,
 );
 
-/** A field of a message that travels as a number. */
+/** A message field that is encoded as an f64. */
 interface Field {
   readonly name: string;
   readonly type: FieldType;
 }
 
-/** The fields of each message, in the order in which they travel. */
+/** The fields of each message, in wire order. */
 export const fieldsOf: Readonly<Record<MessageKind, readonly Field[]>> = byKind((kind) => {
   const fields: Readonly<Record<string, FieldType>> = messageFields[kind];
   return Object.entries(fields).map(([name, type]) => ({ name, type }));
@@ -64,7 +69,10 @@ const clientKinds = new Map<number, string>(
   ]),
 );
 
-/** The name of a frame, for rules, traces and people: that of its message, `write`, `read`, … */
+/**
+ * Returns the readable name of a frame kind, such as `append-entries` or `write`, for fault rules
+ * and traces.
+ */
 export function frameName(code: number): string {
   return kinds[code - 1] ?? clientKinds.get(code) ?? `kind-${code}`;
 }
@@ -72,23 +80,28 @@ export function frameName(code: number): string {
 const f64 = 8;
 const appendHeaderBytes = 6 * f64;
 const entryHeaderBytes = 2 * f64;
-/** Stands for a field that is not there. */
+/** The encoding of an optional field that is not set. */
 const absent = -1;
 
 export type Outbound<K extends MessageKind> = Extract<OutboundMessage, { readonly kind: K }>;
 
-/** Where the bytes come from that messages name. */
+/** Supplies the entry payloads and snapshot bytes that outgoing messages refer to. */
 export interface MessageSource extends Pick<StoredLog, 'payload' | 'termAt'> {
-  /** Bytes of a snapshot from an offset on; `undefined` when it is gone. */
+  /**
+   * Returns the snapshot's bytes from the message's offset on, or `undefined` if it no longer
+   * exists.
+   */
   snapshotPart(
     message: Outbound<'install-snapshot'>,
   ): { readonly bytes: Uint8Array; readonly isLast: boolean } | undefined;
 }
 
 /**
- * Writes a message to its destination. False when the channel refused, or when the log no longer
- * holds what the message speaks of: the core treats both as a lost message. `unstored` is the end
- * of the log, which the source does not have yet.
+ * Encodes a message into the channel and sends it. Returns false if the channel rejected the frame,
+ * or if the entries or snapshot that the message refers to no longer exist. The Raft core treats
+ * both as a lost message.
+ *
+ * `unstored` contains the newest log entries, which `source` does not have yet.
  */
 export function encodeMessage(
   channel: Channel,
@@ -104,12 +117,12 @@ export function encodeMessage(
   return true;
 }
 
-/** Bytes of the term and the fields. */
+/** Returns the encoded size of a message's term and fields. */
 function fieldBytes(kind: MessageKind): number {
   return (1 + fieldsOf[kind].length) * f64;
 }
 
-/** Writes the term and the fields; where they end. */
+/** Writes the term and the fields, and returns the offset after them. */
 function writeFields({ bytes, offset }: Channel, message: OutboundMessage): number {
   const values = message as unknown as Readonly<Record<string, number | boolean | undefined>>;
   let at = bytes.writeDoubleLE(message.term, offset);
@@ -195,8 +208,8 @@ function encodeAppendResponse(
 }
 
 /**
- * Reads a frame between nodes; `undefined` for a kind that is none. Payloads of entries are views
- * of the frame, valid as long as the frame is.
+ * Decodes a frame from another node. Returns `undefined` if it is not a Raft message. Entry
+ * payloads are views of the frame's memory, and are valid only as long as the frame is.
  */
 export function decodeMessage(frame: Frame, from: NodeId, to: NodeId): Message | undefined {
   const kind = kinds[frame.kind - 1];
@@ -238,7 +251,7 @@ function decodeAppend({ bytes, start }: Frame, view: DataView, from: NodeId, to:
   };
 }
 
-/** A success says nothing of a conflict. */
+/** Decodes a successful AppendEntries response, which has no conflict fields. */
 function decodeAcknowledgement(
   { start }: Frame,
   view: DataView,

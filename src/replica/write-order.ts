@@ -1,18 +1,20 @@
 /**
- * Keeps the batches of each client in their order, although several are under way at once.
+ * The leader's check that each client's write batches enter the log in order, even though several
+ * can be in flight at once and any of them can be lost or rejected.
  *
- * A batch names the last one before it that has no answer yet. The leader takes it only if it has
- * taken that one in this term. So in its log each batch follows a copy of all that are still open,
- * and whatever commits the batch commits those, too. The client repeats what is refused.
+ * A batch carries the serial number of the client's latest earlier batch that has no response yet.
+ * The leader accepts it only if it has accepted that predecessor in this term. Each batch in the
+ * log thus follows a copy of all earlier pending batches, and committing it commits those too. The
+ * client resends rejected batches.
  *
- * None of this is in the log, and forgetting it is always safe.
+ * This state is not replicated, and clearing it is always safe.
  */
 import type { ByteRange } from '../protocol/bytes.js';
 import { batchField, batchHeaderBytes } from '../protocol/command.js';
 import { nodeBounds } from './bounds.js';
 
 export class WriteOrder {
-  /** By client: the serial number of the last batch that was taken in its order. */
+  /** The serial number of the last batch that was accepted in order, by client id. */
   readonly #taken = new Map<number, number>();
   readonly #clientsMax: number;
 
@@ -20,8 +22,10 @@ export class WriteOrder {
     this.#clientsMax = clientsMax;
   }
 
-  /** Whether the batch may be the next one in the log. If so, it counts as taken. */
+  /** Returns whether the batch may be appended next, and if so, records it as accepted. */
   take({ bytes, start, end }: ByteRange): boolean {
+    // Until the leader stamps the batch, its time field holds the predecessor's serial number. 0
+    // means that the batch is not ordered.
     const follows =
       end - start < batchHeaderBytes ? 0 : bytes.readDoubleLE(start + batchField.timeMs);
     if (!follows) return true;
@@ -33,7 +37,7 @@ export class WriteOrder {
     return true;
   }
 
-  /** Something that was taken may never get into the log. */
+  /** Clears the state. Called when an accepted batch may never reach the log. */
   forget(): void {
     this.#taken.clear();
   }
