@@ -1,12 +1,16 @@
 /**
- * A node's side of the corruption check: it computes the digest of its state at certain entries, a
- * piece at a time. `digest-tally.ts` compares those of all nodes.
+ * A node's part of the corruption check, which detects replicas whose states have diverged. After
+ * applying certain entries, the node computes a digest of its state in the background, one piece at
+ * a time, and reports it through `onDigest`. `digest-tally.ts` compares the digests of all nodes.
  *
- * The log says which entries, so the nodes need no message to agree, and an idle one does nothing:
+ * Time is divided into intervals, and the log determines which entries are checked. The nodes
+ * therefore need no messages to agree on them, and an idle node does nothing. The checked entries
+ * are:
  *
- * - in the first interval, the no-op of each leader that the node follows. That finds a difference
- *   in stored data. One leader would not do: a slow node may never follow the first one;
- * - the first entry of each interval, by the time in its batches.
+ * - During the first interval, the no-op entry of each leader that the node follows. This finds
+ *   differences in stored data. The first leader alone is not enough, because a slow node may never
+ *   follow it.
+ * - The first entry of each interval, according to the timestamps in its batches.
  */
 import { pieceBytes } from '../../protocol/snapshot-format.js';
 import type { Work } from '../../state-machine/work.js';
@@ -14,13 +18,15 @@ import type { ReplicaOptions } from '../parts.js';
 import { costOf, type Pace } from '../snapshots/pace.js';
 
 /**
- * The interval doubles whenever the state does, from this size on. So the check takes a constant
- * share of the time, and nodes whose sizes differ still meet at the entries of the larger one.
+ * Above this state size, the interval doubles each time the state doubles. The check thus takes a
+ * constant fraction of the time, and nodes of different sizes still both check the entries that the
+ * larger one checks.
  */
 const smallStateBytes = 2 ** 21;
 /**
- * Until a check ends, the history keeps every version that is replaced. So the writes may add only
- * so many bytes to it, and a share of what the check has read.
+ * Limits how far writes may run ahead of a check. Until the check finishes, the history must keep
+ * every overwritten version of a key. Writes may add `bytes` to the history, plus the fraction
+ * `share` of what the check has read.
  */
 const lead = { bytes: 2 ** 22, share: 1 / 8 } as const;
 
@@ -32,13 +38,14 @@ const lead = { bytes: 2 ** 22, share: 1 / 8 } as const;
  */
 const spread = { ms: 500, bytes: 0.875 * lead.bytes } as const;
 
+/** A check in progress, which digests the state as of the entry at `index`. */
 interface Running {
   readonly index: number;
   readonly work: Work<string | undefined>;
   readonly pieceBytes: number;
-  /** It keeps up with the writes as long as `Pace.earnedBytes` is not above this. */
+  /** The check is keeping up with the writes as long as `Pace.earnedBytes` does not exceed this. */
   doneBytes: number;
-  /** The writes wait while `History.bytesWritten` is above this. */
+  /** No entries are applied while `History.bytesWritten` exceeds this. */
   writtenBytesMax: number;
   /** `Pace.nowMs`, `History.bytesWritten` and the size of the state when the check began. */
   readonly start: { readonly ms: number; readonly written: number; readonly stateBytes: number };
@@ -49,9 +56,9 @@ export class DigestCheck {
   readonly #options: ReplicaOptions;
   readonly #pace: Pace;
   #running: Running | undefined;
-  /** The interval of the entry that was applied last. */
+  /** The number of the interval that the last applied entry belongs to. */
   #interval: number;
-  /** The last term whose first entry it has applied while that term was the present one. */
+  /** The last term from which this node applied an entry while that term was still current. */
   #begunTerm = 0;
 
   constructor(options: ReplicaOptions, pace: Pace) {
@@ -64,13 +71,15 @@ export class DigestCheck {
     return this.#running !== undefined;
   }
 
-  /** Whether the writes have outrun the check. No entry is applied until it has caught up. */
+  /**
+   * Whether the writes have outrun the check. No entry is applied until the check has caught up.
+   */
   get isBehind(): boolean {
     const running = this.#running;
     return running !== undefined && this.#writtenBytes > running.writtenBytesMax;
   }
 
-  /** The state is that after this entry. */
+  /** Called after the entry at `index` was applied. Starts a check if that entry is due for one. */
   applied(index: number): void {
     const { machine, limits, bounds, members } = this.#options;
     if (limits.corruptionCheck === undefined) return;
@@ -81,10 +90,11 @@ export class DigestCheck {
     if (!isFirst && !this.#hasCrossed(before)) return;
     if ((this.isRunning && !isFirst) || index === 1 || members.all.length === 1) return;
     this.#running?.work.return(undefined);
-    // A custom machine gives pieces of the usual length.
+    // Custom state machines produce pieces of the standard snapshot piece size.
     const length = machine.machines.size > 0 ? pieceBytes : bounds.digestPieceBytes;
     const work = machine.digestingInBackground(length);
-    // The writes that have waited for a new leader do not hurry it.
+    // Start with one piece of credit, so that the writes that were waiting for a new leader do not
+    // rush the check.
     const doneBytes = this.#pace.earnedBytes + pieceBytes;
     const writtenBytesMax = this.#writtenBytes + lead.bytes;
     const start = {
@@ -104,7 +114,10 @@ export class DigestCheck {
     this.#read(this.#running);
   }
 
-  /** Reads what is due. True if more is due at once. A turn reads little, however much is due. */
+  /**
+   * Advances the running check. Each call reads only a little, however much is due. Returns true if
+   * more is due immediately.
+   */
   step(): boolean {
     const running = this.#running;
     if (running === undefined) return false;
@@ -119,9 +132,10 @@ export class DigestCheck {
     return this.isRunning && isDue();
   }
 
-  /** Whether the check has read more than its even share of the `spread`. */
+  /** Whether the check is ahead of the even schedule that `spread` defines. */
   #isAhead({ start, readBytes }: Running): boolean {
-    // A snapshot cancels the checksum of a custom machine, so that check has to end quickly.
+    // A snapshot cancels the checksum of a custom state machine, so such a check has to finish
+    // quickly.
     if (!this.#pace.isBusy || this.#options.machine.machines.size > 0) return false;
     const intervalMs = this.#options.limits.corruptionCheck?.intervalMs ?? 0;
     const progress = Math.max(
@@ -156,6 +170,10 @@ export class DigestCheck {
     return storage.log.termAt(index - 1) !== term;
   }
 
+  /**
+   * Whether a check boundary lies after interval `before`, up to the current one. For a large
+   * state, only every second, fourth, … interval starts with a check.
+   */
   #hasCrossed(before: number): boolean {
     if (this.#interval === before) return false;
     const doublings = Math.ceil(Math.log2(this.#options.machine.byteLength / smallStateBytes));
@@ -163,7 +181,10 @@ export class DigestCheck {
     return Math.floor(this.#interval / length) > Math.floor(before / length);
   }
 
-  /** Entries of earlier runs count as the first interval, so a replay checks nothing. */
+  /**
+   * Returns the number of the interval that the store's time is in. Entries from before the cluster
+   * was last opened count as interval 0, so replaying them starts no checks.
+   */
   #presentInterval(): number {
     const { machine, limits, clock } = this.#options;
     const { time } = machine;

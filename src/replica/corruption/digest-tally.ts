@@ -1,4 +1,9 @@
-/** Compares the digests that the nodes have computed at one index (`digest-check.ts`). */
+/**
+ * The comparing side of the corruption check. Each node reports a digest of its state at certain
+ * log indexes (`digest-check.ts`), and correct replicas must have the same digest at the same
+ * index. `DigestTally` collects these reports, and identifies the nodes that disagree with the
+ * majority.
+ */
 import type { Configuration, NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
 
@@ -7,21 +12,30 @@ export interface DigestReport {
   readonly digest: string;
 }
 
-/** What the digests of one index show so far. A node in none of the lists has not reported. */
+/**
+ * The result of comparing the digests reported so far for one index. A node that has not reported
+ * is in none of the lists, and all lists are empty while the digests agree but lack a majority.
+ */
 export interface Comparison {
-  /** The nodes that have the state of a majority of the voters, and those that have another. */
+  /**
+   * The nodes whose digest matches that of a majority of the voters. `outvoted` lists the others.
+   */
   readonly agreeing: readonly NodeId[];
   readonly outvoted: readonly NodeId[];
-  /** Nodes that differ from each other, while no state has a majority. */
+  /** All reporting nodes, if their digests differ and none has a majority. */
   readonly disputed: readonly NodeId[];
 }
 
-/** A node that lags by more checks than this is compared at a later one. */
+/**
+ * The number of indexes whose digests are kept. A node that lags further is compared at a later
+ * check.
+ */
 const indexesMax = 64;
 
 export class DigestTally {
   readonly #digests = new Map<number, Map<NodeId, string>>();
 
+  /** Records a node's digest, and compares all digests reported for that index. */
   add(nodeId: NodeId, { index, digest }: DigestReport, configuration: Configuration): Comparison {
     const digests = this.#digests.get(index) ?? new Map<NodeId, string>();
     this.#digests.set(index, digests.set(nodeId, digest));

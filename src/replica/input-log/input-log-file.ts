@@ -1,9 +1,10 @@
 /**
- * The input logs of a run in their directory: a file for each incarnation of each node, a line for
- * each record.
+ * The file format of input logs. An input log records everything that a node received, so that its
+ * execution can be played back (`input-log.ts`). A directory holds the logs of one cluster run,
+ * with one file for each incarnation (start) of each node.
  *
- * A line is JSON. Its last field is a checksum of the line and of all lines before it, so reading
- * finds a line that was altered, left out or moved.
+ * Each record is one line of JSON. Its last field is a checksum of that line and all earlier lines,
+ * so the reader detects lines that were changed, removed or reordered.
  */
 import { openSync, writeSync } from 'node:fs';
 import { access, constants, mkdir, readdir } from 'node:fs/promises';
@@ -14,20 +15,20 @@ import { type BeginRecord, type InputRecord, inputLogFormat } from './input-log.
 
 const suffix = '.tape';
 
-/** `n1.2.tape` is the input log of the second incarnation of n1. */
+/** Returns the file name of an input log: `n1.2.tape` is for the second incarnation of n1. */
 export function inputLogName(nodeId: string, incarnation: number): string {
   return `${encodeURIComponent(nodeId)}.${incarnation}${suffix}`;
 }
 
-/** The names of the input logs in a directory, sorted. Rejects as `readdir` does. */
+/** Lists the input logs in a directory, sorted by name. Errors from `readdir` are passed on. */
 export async function inputLogsIn(directory: string): Promise<string[]> {
   return (await readdir(directory)).filter((name) => name.endsWith(suffix)).sort();
 }
 
 /**
- * Makes a directory for the input logs of a run: a node that cannot write its input log would never
- * live. Rejects with `RAFT_INVALID_OPTION`, which names `option`, if it cannot be written or has
- * input logs.
+ * Creates and checks the directory for input logs in advance, because a node cannot start without
+ * writing its log. Rejects with `RAFT_INVALID_OPTION`, naming `option`, if the directory is not
+ * writable or already contains input logs.
  */
 export async function prepareInputLogs(directory: string, option: string): Promise<void> {
   const details = { option };
@@ -39,17 +40,18 @@ export async function prepareInputLogs(directory: string, option: string): Promi
       throw new RaftError('RAFT_INVALID_OPTION', text, { cause, details });
     });
   if (found.length === 0) return;
-  // Played back together, two runs would seem to be one that broke every promise.
+  // If logs of two runs were played back together, they would look like one run that violates every
+  // invariant.
   const text = `${option} is '${directory}', which has input logs; expected a directory without`;
   throw new RaftError('RAFT_INVALID_OPTION', text, { details });
 }
 
 /**
- * Opens a new file to write records to. Each record is written at once: a thread that is killed
- * loses only its last turn.
+ * Creates an input log file, and returns a function that appends a record. Records are written
+ * synchronously, so a thread that is killed loses only its last loop iteration.
  */
 export function openInputLogFile(directory: string, name: string): (record: InputRecord) => void {
-  // The thread closes it as it ends.
+  // The descriptor is closed when the thread exits.
   const file = openSync(join(directory, name), 'wx', 0o600);
   let check = 0;
   return (record) => {
@@ -61,8 +63,9 @@ export function openInputLogFile(directory: string, name: string): (record: Inpu
 }
 
 /**
- * Reads the text of an input log. What follows its last newline is passed over: a thread that was
- * killed may have left half a line. Throws `RAFT_INVALID_TAPE`; `name` is for the message.
+ * Parses and verifies an input log. Text after the last newline is ignored, because a killed thread
+ * may have left a partial line. Throws `RAFT_INVALID_TAPE`, with `name` in the message, if the log
+ * is invalid.
  */
 export function readInputLog(text: string, name: string): InputRecord[] {
   const lines = text.split('\n').slice(0, -1);
@@ -88,7 +91,7 @@ export function readInputLog(text: string, name: string): InputRecord[] {
   });
 }
 
-/** The error for an input log that cannot be played; `line` counts from 1. */
+/** Creates the error for an input log that cannot be played back. `line` starts at 1. */
 function invalid(name: string, line: number, problem: string): RaftError {
   const text = `line ${line} of ${name} ${problem}`;
   return new RaftError('RAFT_INVALID_TAPE', text, { details: { line } });

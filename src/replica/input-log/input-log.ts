@@ -1,16 +1,19 @@
 /**
- * The input log of a node: everything that it received in one incarnation, in order, and what it
- * became then. Played back, the input log makes the same node again, turn by turn.
+ * Records a node's inputs for deterministic playback. An input log contains everything that the
+ * node received during one incarnation (from a start until it stops or crashes), in order, along
+ * with its resulting state. The simulator can play the log back and reproduce the node's execution
+ * step by step.
  *
- *     begin   what it was started with, and what its storage held then
- *     turn    the frames of a drain, the ticks that passed, which frames found no space; and then
- *             what the node was: term, role, leader, commit and applied index, now and then the
- *             digest of its state
- *     call    something that was asked of it between two turns
- *     end     it was closed; an incarnation that was cut off has none
+ * There are four kinds of records:
  *
- * What the node draws follows from its seed, so it is not in the input log. input-log-file.ts has
- * the lines. The names of the fields of a record are a stored format.
+ *     begin   the node's configuration, and the contents of its storage at the start
+ *     turn    one loop iteration: the frames received, the elapsed ticks, which sends failed, and
+ *             the resulting state (term, role, leader, indexes, and periodically a digest)
+ *     call    a control call that the node handled between two iterations
+ *     end     a clean shutdown; missing if the node was killed
+ *
+ * Random choices follow from the node's seed, so they are not recorded. The field names of the
+ * records are part of the stored format. `input-log-file.ts` reads and writes the files.
  */
 
 import type { Lane } from '../../actor/mailbox/link.js';
@@ -23,7 +26,7 @@ import type { BootedReplica, ReplicaRecord } from '../boot.js';
 import type { Channel, Exchange } from '../channel.js';
 import type { TurnTime } from '../node/timekeeper.js';
 
-/** What a storage held. Bytes are base64. */
+/** A copy of a node's storage that can be serialized as JSON. Bytes are encoded as base64. */
 export interface StorageContents {
   readonly hardState: HardState;
   readonly firstIndex: number;
@@ -40,11 +43,11 @@ export interface LoggedFrame {
   readonly correlationId: number;
   readonly body: string;
   readonly lateTicks: number;
-  /** See `NodeClock.restMs`. */
+  /** The time since the last whole tick when the frame was received. See `NodeClock.restMs`. */
   readonly restMs: number;
 }
 
-/** What was asked of a node between two turns. */
+/** A control call that a node handled between two loop iterations. */
 export type LoggedCall =
   | { readonly kind: 'attach'; readonly peer: ActorId; readonly incarnation: number }
   | { readonly kind: 'detach'; readonly peer: ActorId }
@@ -56,14 +59,20 @@ export type LoggedCall =
       readonly committed?: number;
     };
 
-/** A letter for each attempt to send: `.` sent, `f` full, `d` dead, `t` too large, `u` unknown. */
+/**
+ * One character for each attempt to send a frame: `.` sent, `f` link full, `d` receiver dead, `t`
+ * frame too large, `u` receiver unknown.
+ */
 export type SendAttempts = string;
 
 export type InputRecord =
   | {
       readonly kind: 'begin';
       readonly format: typeof inputLogFormat;
-      /** Names the run of the cluster: input logs of two runs do not fit together. */
+      /**
+       * Identifies the run of the cluster. Input logs from different runs cannot be played back
+       * together.
+       */
       readonly run: string;
       readonly atMs: number;
       readonly record: ReplicaRecord & { readonly members: readonly Member[] };
@@ -81,17 +90,22 @@ export type InputRecord =
       readonly time: TurnTime;
       readonly attempts: SendAttempts;
       readonly state: string;
-      /** Of the state machine. */
+      /**
+       * A digest of the state machine, present in every `turnsPerDigest`-th record of this kind.
+       */
       readonly digest?: string;
     }
   | { readonly kind: 'end'; readonly atMs: number };
 
-/** Raise this when the records change, or what a node does with them. Other formats are rejected. */
+/**
+ * The format version. Increment it when the records change, or when a node would handle the same
+ * input differently. Logs in any other format are rejected.
+ */
 export const inputLogFormat = 10;
 
 export type BeginRecord = Extract<InputRecord, { kind: 'begin' }>;
 
-/** Limits of the storage that the input log was made on. */
+/** The limits of the storage that the node used during the recording. */
 export interface StorageLimits {
   readonly logBytesMax: number;
   readonly entryBytesMax: number;
@@ -99,12 +113,15 @@ export interface StorageLimits {
   readonly snapshotBytesMax: number;
 }
 
-/** Turns between two digests: a digest takes longer the larger the state is. */
+/**
+ * The number of recorded iterations between two digests, whose cost grows with the size of the
+ * state.
+ */
 const turnsPerDigest = 16;
 
 const letters = { full: 'f', dead: 'd', 'too-large': 't' } as const;
 
-/** What a node is, in one line. */
+/** Summarizes a node's state in one line, which playback compares with the recorded one. */
 export function stateOf({ raft, replica }: BootedReplica): string {
   const { currentTerm, role, leaderId = '-', commitIndex, lastLogIndex } = raft;
   return `${currentTerm} ${role} ${leaderId} ${commitIndex} ${lastLogIndex} ${replica.lastApplied}`;
@@ -124,7 +141,7 @@ export class InputLog {
     this.#nowMs = nowMs;
   }
 
-  /** The same exchange; the input log notes which frames found room. */
+  /** Wraps an `Exchange` so that the outcome of each attempt to send is recorded. */
   exchange(exchange: Exchange): Exchange {
     return {
       channel: (to) => {
@@ -138,26 +155,30 @@ export class InputLog {
     };
   }
 
-  /** The first record; `image` is what the storage held before the node was opened on it. */
+  /**
+   * Writes the first record. `image` is the contents of the storage before the node booted from it.
+   */
   begin(fields: Omit<BeginRecord, 'kind' | 'format' | 'atMs' | 'attempts'>): void {
     const atMs = this.#nowMs();
     const attempts = this.#takeAttempts();
     this.#write({ kind: 'begin', format: inputLogFormat, atMs, ...fields, attempts });
   }
 
-  /** A frame that the node is about to receive. */
+  /**
+   * Records a frame that the node is about to handle. It is written with the next `turn` record.
+   */
   frame(frame: Frame, time: Pick<LoggedFrame, 'lateTicks' | 'restMs'>): void {
     const { source, sourceIncarnation, kind, lane, correlationId, bytes, start, end } = frame;
     const body = bytes.toString('base64', start, end);
     this.#frames.push({ source, sourceIncarnation, kind, lane, correlationId, body, ...time });
   }
 
-  /** The node has done what it was asked to do between two turns. */
+  /** Records a control call after the node has handled it. */
   call(deed: LoggedCall): void {
     this.#write({ kind: 'call', deed, attempts: this.#takeAttempts() });
   }
 
-  /** A turn has ended. A turn in which nothing happened is left out. */
+  /** Records a finished loop iteration, unless nothing happened in it. */
   turn(time: TurnTime, node: BootedReplica): void {
     const frames = this.#frames;
     this.#frames = [];
@@ -172,7 +193,7 @@ export class InputLog {
     this.#write({ kind: 'turn', atMs: this.#nowMs(), frames, time, attempts, state, ...digest });
   }
 
-  /** The node is closed: nothing was cut off. */
+  /** Records a clean shutdown, which shows that the log is complete. */
   end(): void {
     this.#write({ kind: 'end', atMs: this.#nowMs() });
   }
@@ -205,7 +226,7 @@ export class InputLog {
   }
 }
 
-/** Copies out what a storage holds. */
+/** Returns a copy of a storage's hard state, log and snapshot. */
 export function contentsOf(storage: Storage): StorageContents {
   const snapshot = loadSnapshot(storage);
   const { log } = storage;
@@ -229,12 +250,13 @@ export function contentsOf(storage: Storage): StorageContents {
   };
 }
 
-/** Fills an empty storage with what another one held. */
+/** Fills an empty storage from a copy that `contentsOf` made. */
 export function restoreContents(storage: Storage, image: StorageContents): void {
   const { hardState, firstIndex, termBeforeFirst, entries, snapshot } = image;
   storage.saveHardState(hardState);
   if (firstIndex > 1) {
-    // A base to append to; the newest snapshot, which covers more, replaces it.
+    // A log that does not start at index 1 needs a snapshot to append to. If the real snapshot
+    // covers more entries, an empty one serves as the base and is replaced below.
     const base = { index: firstIndex - 1, term: termBeforeFirst };
     const isNewest = snapshot?.index === base.index;
     const bytes = isNewest ? Buffer.from(snapshot.bytes, 'base64') : new Uint8Array(0);

@@ -1,4 +1,8 @@
-/** Boots a replica whose input is logged, and writes the first record of that log. */
+/**
+ * Starts a node with input recording enabled (the `recordTo` option). The node writes everything
+ * that it receives to an input log (`input-log.ts`), from which the simulator can reproduce its
+ * execution.
+ */
 
 import { RaftError } from '../../base/errors.js';
 import { systemClock } from '../../base/time/clock.js';
@@ -8,16 +12,22 @@ import { inputLogName, openInputLogFile } from './input-log-file.js';
 
 export interface InputLogDestination {
   readonly directory: string;
-  /** What all input logs of one cluster have in common. */
+  /** Identifies the run of the cluster. It is the same in the input logs of all its nodes. */
   readonly run: string;
 }
 
 export interface LoggedReplica extends BootedReplica {
-  /** The node must tell it of each frame, turn and call. Absent: nothing is logged. */
+  /**
+   * The recorder, which must be given every frame, loop iteration and control call. Absent if
+   * recording is off.
+   */
   readonly inputLog?: InputLog;
 }
 
-/** As `bootReplica`. */
+/**
+ * Boots a replica like `bootReplica`, but also creates its input log and writes the first record,
+ * which contains the node's configuration and a copy of its storage.
+ */
 export function bootWithInputLog(
   record: ReplicaRecord,
   own: Incarnation,
@@ -55,7 +65,10 @@ export function bootWithInputLog(
   return { ...booted, inputLog };
 }
 
-/** Input logs do not record exports. An export can delay a checkpoint, so playback would differ. */
+/**
+ * Creates the error for an export while recording. Input logs do not record exports, and an export
+ * can delay a checkpoint, so playback would differ.
+ */
 export function notRecordable(): RaftError {
   return new RaftError('RAFT_INVALID_OPTION', 'a cluster with input logs exports no snapshots', {
     details: { option: 'recordTo' },

@@ -1,12 +1,18 @@
 /**
- * What a leader does for the time and the leases of its store. It writes its clock into every
- * batch, and so all nodes agree on when a lease or a key ends (`state-machine/store-time.ts`).
+ * Decides when the leader has to propose batches that expire keys and release leases. A lease ties
+ * keys or a lock to the lifetime of its owner, which is either a client thread in this process or a
+ * peer (a client in another process, which connects through the gateway actor).
  *
- *     it begins to lead                    its first batch has the run, the calendar and settings
- *     something ends while nobody writes   the leader proposes a batch without commands
- *     a thread has ended                   the leader ends its leases, locks and sessions
- *     a peer has ended                     the same, when the gateway says so
- *     a fault has made a client silent     the leader ends each of its leases after its `ttlMs`
+ * The state machine never reads a clock. The leader stamps every batch with its time instead, so
+ * all nodes agree on what has expired (`state-machine/store-time.ts`). This class builds the
+ * batches that no client would send:
+ *
+ * - When a node becomes leader: a clock batch with the id of the run (the cluster's current
+ *   lifetime), the wall clock offset and the settings.
+ * - When something expires while nobody is writing: an empty batch, which only advances the time.
+ * - When an owner thread has exited: `op.leave`, which releases its leases, locks and sessions.
+ * - When the gateway reports that a peer is gone: the same.
+ * - When an injected fault has cut a client off: `op.release` for each lease, after its `ttlMs`.
  */
 
 import type { ActorId } from '../../actor/space.js';
@@ -23,21 +29,26 @@ import type { NodeClock } from '../node-clock.js';
 import type { PeerOwners } from './peer-owners.js';
 import { SilentLeases } from './silent-leases.js';
 
-/** A leader may hear of a client so much later than it gets the client's first command. */
+/**
+ * How long after a client's first command the leader may still be notified that it has connected.
+ */
 const noticeDelayMs = 1_000;
-/** More than a command without its key needs, and than the header of its batch. */
+/** An upper bound on the size of a command without its key, and on the size of a batch header. */
 const commandBytes = 96;
 
 export interface LeaseExpiryOptions {
   readonly machine: StateMachine;
   readonly bounds: NodeBounds;
-  /** Names this run of the cluster. Threads of other runs are gone. */
+  /** Identifies this run of the cluster. Client threads of other runs no longer exist. */
   readonly run: string;
   readonly clock: Pick<NodeClock, 'nowMs' | 'tickedMs'>;
-  /** The calendar minus that clock when the run began. Default 0. */
+  /** The wall clock minus the monotonic clock at the start of the run. Default 0. */
   readonly calendarOffsetMs?: number;
   readonly tickMs: number;
-  /** Absent without a directory. Then the leases of peers have come with a backup. */
+  /**
+   * Tracks whether peers are alive. Absent without a data directory, in which case any leases of
+   * peers were restored from a backup.
+   */
   readonly peers?: Pick<PeerOwners, 'stateOf'> | undefined;
 }
 
@@ -45,24 +56,33 @@ export class LeaseExpiry {
   readonly silent: SilentLeases;
   readonly #options: LeaseExpiryOptions;
   readonly #writer = new BatchWriter();
-  /** The newest end for which a batch was proposed. */
+  /**
+   * The store time at which the last expiry batch was proposed. It covers all expiry times up to
+   * then.
+   */
   #calledMs = Number.NEGATIVE_INFINITY;
-  /** Reads wait until the store has this time. */
+  /** Reads wait until the store's time has reached this value. See `isLate`. */
   #awaitedMs = Number.NEGATIVE_INFINITY;
-  /** Whether a thread may have ended since the owners were looked at. */
+  /** Whether an owner may have exited since the owners were last checked. */
   #mayBeOrphaned = true;
   #ownersAdded = 0;
-  /** The newest incarnation of each client that this node has heard of. */
+  /** The latest known incarnation (lifetime) of each client actor, and whether it has exited. */
   readonly #clients = new Map<
     ActorId,
     { readonly incarnation: number; readonly isOver: boolean }
   >();
-  /** Threads that it has not heard of, and the tick at which each is given up. */
+  /**
+   * Owner threads that this node has not seen connect, with the tick at which each is presumed
+   * dead.
+   */
   #unknown = new Map<string, number>();
-  /** Threads whose end it has proposed. */
+  /** Owners for which `op.leave` has already been proposed. */
   #ended = new Set<string>();
   #nextLook = Number.POSITIVE_INFINITY;
-  /** A thread that takes one lock after the other is looked at for each. Its name is read once. */
+  /**
+   * Caches the last parsed owner name. A thread that takes many locks in a row is checked for each
+   * one.
+   */
   #lastOwner = { name: '', ...ownerOf('') };
 
   constructor(options: LeaseExpiryOptions) {
@@ -75,13 +95,16 @@ export class LeaseExpiry {
     return this.#options.clock.nowMs;
   }
 
-  /** The store has not counted the time in which it was closed, and something may have ended. */
+  /**
+   * Whether the store's time is still that of an earlier run, and something may have expired while
+   * the store was closed.
+   */
   get isBehind(): boolean {
     const { machine, run } = this.#options;
     return machine.time.run !== run && (machine.leases.size > 0 || machine.nextEndMs < Infinity);
   }
 
-  /** Whether a peer has leases although it has ended, or may have. */
+  /** Whether any lease belongs to a peer that is not known to be alive. */
   get hasDoubtfulPeers(): boolean {
     if (this.#options.peers === undefined) return false;
     for (const owner of this.#options.machine.leases.owners) {
@@ -90,12 +113,15 @@ export class LeaseExpiry {
     return false;
   }
 
-  /** This leader has proposed an end long after its time, such as after a freeze. Reads wait. */
+  /**
+   * Whether an expiry that was proposed long after it was due, such as after a process freeze, has
+   * yet to be applied. Reads wait until it is.
+   */
   get isLate(): boolean {
     return this.#options.machine.nowMs < this.#awaitedMs;
   }
 
-  /** What has to come before all other batches of a leader. */
+  /** Builds the `op.clock` batch, which must precede all other batches of a leader. */
   clockBatch(settings: StoreSettings): ByteRange {
     const { run, calendarOffsetMs: wallClockOffsetMs = 0 } = this.#options;
     const bytes = Buffer.alloc(commandBytes + Buffer.byteLength(run) + valueByteLength(settings));
@@ -114,12 +140,12 @@ export class LeaseExpiry {
     this.#mayBeOrphaned = true;
   }
 
-  /** The gateway has said something of a peer. */
+  /** Schedules a check of the owners, because the gateway has reported on a peer. */
   peersChanged(): void {
     this.#mayBeOrphaned = true;
   }
 
-  /** Whether this incarnation of a client is known to have ended. */
+  /** Whether this incarnation of a client is known to have exited. */
   hasLeft(actor: ActorId, incarnation: number): boolean {
     const client = this.#clients.get(actor);
     if (client === undefined) return false;
@@ -128,7 +154,10 @@ export class LeaseExpiry {
     );
   }
 
-  /** This node leads from now on, or a batch from here was refused. */
+  /**
+   * Forgets what has been proposed, so that everything is checked again. Called when leadership
+   * changes or one of the leader's own batches is rejected.
+   */
   look(): void {
     this.#mayBeOrphaned = true;
     this.#ended.clear();
@@ -137,7 +166,7 @@ export class LeaseExpiry {
     this.#calledMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** After how many ticks something is due. */
+  /** Returns the number of ticks until the next expiry or owner check is due, or `Infinity`. */
   dueTicks(ticks: number): number {
     if (this.#mustLook(ticks)) return 1;
     const silentTicks = Math.max(1, Math.ceil(this.silent.dueMs / this.#options.tickMs));
@@ -149,7 +178,11 @@ export class LeaseExpiry {
     return Math.max(1, Math.min(endTicks, lookTicks));
   }
 
-  /** A batch that is due now; `undefined` if there is none. The leader proposes it. */
+  /**
+   * Returns the batch that the leader should propose now, or `undefined` if none is due. The batch
+   * contains `op.leave` for each owner that is gone, and is empty if it only has to advance the
+   * time.
+   */
   batch(ticks: number): ByteRange | undefined {
     const { nextEndMs, time } = this.#options.machine;
     if (this.isBehind) {
@@ -168,7 +201,10 @@ export class LeaseExpiry {
     );
   }
 
-  /** A batch that ends leases of silent clients; `undefined` if none is due. */
+  /**
+   * Returns a batch that releases leases of clients cut off by a fault, or `undefined` if none is
+   * due.
+   */
   silentBatch(): ByteRange | undefined {
     const leases = this.silent.take(this.#options.bounds.endedOwnersMax);
     if (leases === undefined) return undefined;
@@ -176,7 +212,7 @@ export class LeaseExpiry {
     return this.#batchOf(op.release, owners, (_, at) => [leases[at]?.ticket ?? 0]);
   }
 
-  /** A batch with a command for each key. */
+  /** Builds a batch with one command of type `code` for each key. */
   #batchOf(
     code: number,
     keys: readonly string[],
@@ -201,11 +237,15 @@ export class LeaseExpiry {
     return this.#mayBeOrphaned || hasNew || ticks >= this.#nextLook;
   }
 
-  /** Threads that have ended, and still have leases or long answers. */
+  /**
+   * Returns the owners that are gone but still have leases or large cached responses, at most
+   * `endedOwnersMax` at a time.
+   */
   #orphans(ticks: number): string[] {
     const { machine } = this.#options;
     const [unknown, ended] = [this.#unknown, this.#ended];
-    // A late command may have given a lease to a thread whose end was applied.
+    // A delayed command may have given a new lease to a thread whose `op.leave` was already
+    // applied.
     if (machine.ownersAdded !== this.#ownersAdded) ended.clear();
     this.#unknown = new Map();
     this.#ended = new Set();
@@ -238,7 +278,8 @@ export class LeaseExpiry {
     if (client !== undefined && client.incarnation >= incarnation) {
       return client.isOver || client.incarnation !== incarnation;
     }
-    // The notice of a new client goes another way than its commands, and may be slower.
+    // The notification of a new client takes a different path than its commands, and may arrive
+    // later.
     const end = unknown.get(owner) ?? ticks + Math.ceil(noticeDelayMs / this.#options.tickMs);
     if (ticks >= end) return true;
     this.#unknown.set(owner, end);

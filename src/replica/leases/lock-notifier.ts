@@ -1,6 +1,9 @@
 /**
- * The leader tells a thread unasked when it gets a lock or loses one. A frame may be lost, so the
- * thread also asks now and then (`client/leases/local-leases.ts`).
+ * Pushes a notification from the leader to a client thread when that thread acquires or loses a
+ * lock. Updates are collected per owner while entries are applied, and sent afterwards. Those for
+ * clients in other processes go through the gateway actor.
+ *
+ * A notification can be lost, so the client also polls (`client/leases/local-leases.ts`).
  */
 import type { ActorId } from '../../actor/space.js';
 import { clientFrame, gatewayFrame, isPeerOwner, ownerOf } from '../../protocol/frames.js';
@@ -33,7 +36,10 @@ export class LockNotifier {
     this.#byOwner.set(owner, updates);
   }
 
-  /** Call it when readers see what the last holder has written. */
+  /**
+   * Sends the collected updates. Call it only once the previous holder's writes are visible to
+   * readers.
+   */
   send(): void {
     if (this.#byOwner.size === 0) return;
     for (const [owner, updates] of this.#byOwner) {

@@ -1,6 +1,11 @@
 /**
- * What a node knows of the owners of leases in other processes. Their leases outlive a run of the
- * cluster. The gateway sees whether they live (`sharing/gateway/owners.ts`), and the leader asks it.
+ * A node's cache of which peers are alive. A peer is a client in another process, not a Raft node.
+ * Its leases can outlive a restart of the cluster, so the leader has to find out when to release
+ * them.
+ *
+ * The gateway, the actor that serves other processes, monitors the peers
+ * (`sharing/gateway/owners.ts`). The leader queries it once for each lease owner, and is notified
+ * of changes from then on.
  */
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
@@ -20,7 +25,10 @@ export class PeerOwners {
     this.#gateway = gateway;
   }
 
-  /** The first call asks. From then on, the gateway tells of each change. */
+  /**
+   * Returns the cached state of an owner. The first call queries the gateway and returns
+   * `ownerState.asked`.
+   */
   stateOf(owner: string): OwnerState {
     const known = this.#known.get(owner);
     if (known !== undefined) return known;
@@ -30,7 +38,9 @@ export class PeerOwners {
     return ownerState.asked;
   }
 
-  /** Reads an `owner` frame of the gateway. */
+  /**
+   * Updates the cache from the gateway's `owner` frame, whose correlation id is the owner's state.
+   */
   hear({ bytes, start, end, correlationId }: Frame): void {
     const owner = bytes.toString('latin1', start, end);
     if (this.#known.size >= this.#knownMax) {
@@ -40,7 +50,7 @@ export class PeerOwners {
     this.#known.set(owner, correlationId as OwnerState);
   }
 
-  /** The gateway has started, and knows of no question. */
+  /** Clears the cache when the gateway has started, because it knows nothing of earlier queries. */
   forget(): void {
     this.#known.clear();
   }

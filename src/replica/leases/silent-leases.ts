@@ -1,26 +1,36 @@
-/** Finds the leases that a leader ends because of a fault of their client (`actor/silences.ts`). */
+/**
+ * Finds the leases that the leader must release because an injected fault has cut off their client.
+ *
+ * Clients do not renew leases, so a cut link alone would never expire one. Instead, the fault
+ * records how long the client has been "silent" (`actor/silences.ts`). A lease is due once the
+ * silence has lasted for its `ttlMs` plus a grace period, or immediately if the fault has revoked
+ * it.
+ */
 import type { ClientSilence } from '../../actor/silences.js';
 import { ownerName } from '../../protocol/frames.js';
 import type { LeaseRow } from '../../state-machine/leases/lease-row.js';
 import type { LeaseTable } from '../../state-machine/leases/lease-table.js';
 import { nodeBounds } from '../bounds.js';
 
-/** The leader waits so much longer than the holder, whose timer may be late. */
+/** The leader waits this much longer than the lease holder, whose own timer may fire late. */
 const graceMs = 50;
 
-/** What the last search among the leases of a client has left. */
+/** The result of the last search through one client's leases. */
 interface Search {
-  /** The newest lease and the revocation that it knew of. */
+  /**
+   * The client's newest lease, and its revocation limit, at the time. If either changes, the search
+   * is repeated.
+   */
   readonly leaseId: number;
   readonly revokedLocalLeaseId: number;
-  /** At this length of the silence, the next lease ends. */
+  /** The duration of silence at which the client's next lease expires. */
   readonly nextMs: number;
-  /** The leases that were found, and are still in the table. */
+  /** The ids of the leases that were already found to be due and are still in the lease table. */
   readonly found: ReadonlySet<number>;
 }
 
 export class SilentLeases {
-  /** Set before each turn. */
+  /** The clients that a fault affects. The replica sets this before it checks for due leases. */
   clients: readonly ClientSilence[] | undefined;
   readonly #machine: { readonly leases: LeaseTable };
   readonly #run: string;
@@ -38,7 +48,10 @@ export class SilentLeases {
     this.#run = run;
   }
 
-  /** In how many ms `take` has something; Infinity if time alone brings nothing. */
+  /**
+   * The time in ms until `take` will return a lease, or `Infinity` if waiting will not make one
+   * due.
+   */
   get dueMs(): number {
     if (this.#due.length > 0) return 0;
     let dueMs = Number.POSITIVE_INFINITY;
@@ -48,14 +61,19 @@ export class SilentLeases {
     return dueMs;
   }
 
-  /** At most so many leases that are to end. Each is given once, unless `forget` is called. */
+  /**
+   * Returns up to `countMax` due leases, or `undefined` if there are none. Each lease is returned
+   * only once, unless `forget` is called.
+   */
   take(countMax: number): LeaseRow[] | undefined {
     if (this.clients === undefined && this.#searches.size === 0) return undefined;
     if (this.#due.length === 0) this.#searchAll();
     return this.#due.length === 0 ? undefined : this.#due.splice(-countMax);
   }
 
-  /** What was proposed may be lost. */
+  /**
+   * Forgets which leases were returned, because the batches that release them may have been lost.
+   */
   forget(): void {
     this.#searches.clear();
     this.#due = [];

@@ -1,4 +1,11 @@
-/** The leader's side of a change of members: what a coordinator may ask and order. */
+/**
+ * The leader's side of a cluster membership change. A coordinator outside the nodes drives the
+ * change: it reads `view` to see the configuration and which members have caught up, and calls
+ * `propose` for each step.
+ *
+ * `publish` writes the configuration to shared memory, for clients that read the leader's keys
+ * directly and must check that it still has a majority.
+ */
 import { encodeConfiguration } from '../../protocol/configuration-entry.js';
 import { membersOf } from '../../raft/configuration.js';
 import type {
@@ -12,23 +19,31 @@ import { changeConfiguration } from '../../raft/membership/change.js';
 import type { ReplicaOptions } from '../parts.js';
 import type { LogSpace } from '../snapshots/log-space.js';
 
-/** The members as a leader sees them that has committed an entry of its term. */
+/** The membership as seen by a leader that has committed an entry in its term. */
 export interface LeaderView extends RaftMembership {
   readonly leaderId: NodeId;
   readonly term: number;
-  /** Whether the last change is complete. Then no other configuration is in any later log. */
+  /**
+   * Whether the last change is complete. If so, no later leader can have a competing configuration.
+   */
   readonly isStable: boolean;
-  /** The leader, and the members that answer it and lack almost nothing. */
+  /** The leader, and the members that are responding to it and have almost all of its log. */
   readonly caughtUp: readonly NodeId[];
 }
 
-/** A change that is made only by the leader of `term`, and only to the configuration it names. */
+/**
+ * The precondition of a change: the leader's term, and the log index of the configuration to be
+ * changed.
+ */
 export interface ChangeCondition {
   readonly term: number;
   readonly expectedIndex: number;
 }
 
-/** `log-full`: try again soon. `too-long`: the names do not fit into an entry. */
+/**
+ * The result of proposing a change. `log-full` means that it should be retried soon. `too-long`
+ * means that the node names do not fit into one entry.
+ */
 export type ChangeAnswer =
   | ProposeChangeResult
   | { readonly accepted: false; readonly reason: 'log-full' | 'too-long' };
@@ -42,7 +57,10 @@ export class LeaderChanges {
     this.#space = space;
   }
 
-  /** Undefined unless this node leads, and has committed an entry of its term. */
+  /**
+   * The current membership, or `undefined` unless this node leads and has committed an entry in its
+   * term.
+   */
   get view(): LeaderView | undefined {
     const { raft, self } = this.#options;
     const { role, currentTerm: term, commitIndex, membership, configuration } = raft;
@@ -56,7 +74,10 @@ export class LeaderChanges {
     };
   }
 
-  /** Call it between two turns, and make sure that `Replica.flush` runs soon. */
+  /**
+   * Proposes a membership change if the condition holds and the log has space. Call it between two
+   * loop iterations, and make sure that `Replica.flush` runs soon.
+   */
   propose(steps: readonly MemberChange[], { term, expectedIndex }: ChangeCondition): ChangeAnswer {
     const { raft, limits } = this.#options;
     if (raft.currentTerm !== term) return { accepted: false, reason: 'not-leader' };
@@ -64,7 +85,8 @@ export class LeaderChanges {
     if (next.accepted) {
       const { byteLength } = encodeConfiguration(next.configuration);
       if (byteLength > limits.entryBytesMax) return { accepted: false, reason: 'too-long' };
-      // The final entry follows by itself, so it needs its room now.
+      // The final configuration automatically follows the joint one, so check for space for both
+      // now.
       if (!this.#space.hasSpaceFor(2 * byteLength, 'propose')) {
         return { accepted: false, reason: 'log-full' };
       }
@@ -73,21 +95,25 @@ export class LeaderChanges {
   }
 
   /**
-   * Tells readers in other threads whose majority to count. A leader calls it before it publishes
-   * its term, and before any node can hear of another configuration.
+   * Publishes the configuration whose majority shared-memory readers must count. A leader calls
+   * this before it publishes its term, and before any other node can learn of a new configuration.
    */
   publish(): void {
     const { raft, machine, members, onMembership } = this.#options;
     if (raft.role !== 'leader') return;
     const slots = members.bySlots(raft.configuration);
-    // The learner of a change that has failed is ended before it is removed.
+    // After a failed change, the learner is stopped before it is removed, so it may no longer have
+    // a slot in the member table.
     const learners = slots.learners?.filter((slot) => slot >= 0) ?? [];
     machine.configuration = { ...slots, learners };
     if (raft.membership.index > 0) onMembership?.(raft.membership);
   }
 }
 
-/** A leader that is no voter is still handing over. */
+/**
+ * Whether the configuration is not joint and includes the leader. A leader that is not a voter
+ * still has to hand over leadership.
+ */
 function isFinal({ voters, outgoing }: Configuration, leaderId: NodeId): boolean {
   return outgoing === undefined && voters.includes(leaderId);
 }

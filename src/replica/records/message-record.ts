@@ -1,14 +1,18 @@
 /**
- * Frames between nodes as records that people read and that JSON carries: under the names of the
- * course project that scripts of chistributed come from, with the fields of the paper.
+ * Decodes the binary frames between nodes into readable JSON records. Fault injection and the
+ * simulator use them to show messages, and the chistributed adapter to exchange them.
+ * `record-frame.ts` converts in the other direction.
  *
- *     append-entries   appendEntries   with prevLogIndex
- *     heartbeat        appendEntries   without; roundTrip if it confirms a read
- *     read-index       redirectGet     a question for the index to read at
- *     redirect-write   redirectSet     a client batch on its way to the leader
+ * Fields are named as in the Raft paper. Types are named as in the course project for chistributed,
+ * a distributed systems simulator whose scripts balsa can run:
  *
- * All others have their own name in camel case, such as `requestVote`. Answers have the same names
- * and `Response` behind them. `record-frame.ts` is the way back.
+ *     append-entries   appendEntries   has prevLogIndex
+ *     heartbeat        appendEntries   has no prevLogIndex; roundTrip if it confirms a read
+ *     read-index       redirectGet     a follower's ReadIndex request
+ *     redirect-write   redirectSet     a client batch that is forwarded to the leader
+ *
+ * All other messages use their own name in camel case, such as `requestVote`. The type of a
+ * response is that of its request followed by `Response`.
  */
 
 import type { Frame } from '../../actor/mailbox/mailbox.js';
@@ -22,7 +26,7 @@ import { decodeValue } from '../../protocol/value.js';
 import type { Entry, Message, MessageKind } from '../../raft/message.js';
 import { decodeMessage, fieldsOf } from '../wire.js';
 
-/** What JSON can say. */
+/** Any JSON value. */
 export type RecordValue = null | boolean | number | string | readonly RecordValue[] | RecordFields;
 
 /** The fields of a message by name, as JSON values. */
@@ -30,7 +34,7 @@ export interface RecordFields {
   readonly [name: string]: RecordValue;
 }
 
-/** One message between nodes. */
+/** A message between nodes, as plain JSON data. */
 export interface MessageRecord {
   /** The type of the message, as a `record` of `Cluster.held` shows it. */
   readonly type: string;
@@ -38,7 +42,7 @@ export interface MessageRecord {
   readonly fields: RecordFields;
 }
 
-/** The type of the record of a message. */
+/** Returns the record type for a kind of Raft message. */
 export function recordType(kind: MessageKind): string {
   return kind
     .replace('heartbeat', 'round-trip')
@@ -46,14 +50,17 @@ export function recordType(kind: MessageKind): string {
     .replace(/-([a-z])/g, (_, letter: string) => letter.toUpperCase());
 }
 
-/** What a field of a message is called in its record. */
+/** Returns the name that a message field has in a record. */
 export function recordField(kind: MessageKind, name: string): string {
   if (name === 'granted') return 'voteGranted';
-  // A `redirectGet` has an id as a `redirectSet` has.
+  // `redirectGet` calls its request id `id`, as `redirectSet` does.
   return name === 'readId' && kind.startsWith('read-index') ? 'id' : name;
 }
 
-/** Reads a frame between nodes; `undefined` for any other. Nothing of the frame is kept. */
+/**
+ * Decodes a frame between nodes, or returns `undefined` for any other frame. The record does not
+ * refer to the frame's memory.
+ */
 export function recordOf(frame: Frame): MessageRecord | undefined {
   const { correlationId: id } = frame;
   switch (frame.kind) {
@@ -109,7 +116,7 @@ function entryRecord({ index, term, kind, payload, configuration }: Entry): Reco
   return { index, term, kind, commands: commandsOf({ bytes, start: 0, end: length }) };
 }
 
-/** The commands of a payload, over all of its batches. */
+/** Lists the commands in all batches of a payload. */
 function commandsOf({ bytes, start, end }: Pick<Frame, 'bytes' | 'start' | 'end'>): RecordFields[] {
   const commands: RecordFields[] = [];
   const reader = new BatchReader();
@@ -146,7 +153,10 @@ function shownExpected(reader: BatchReader): RecordValue {
   return { sha256: bytes.toString('hex', valueEnd, argumentsEnd) };
 }
 
-/** The bytes of a value. A store may have another codec than that of balsa. */
+/**
+ * Decodes a stored value for display. A store may use a custom codec, so this falls back to JSON
+ * and then to plain text.
+ */
 function shownValue(bytes: Buffer, start: number, end: number): RecordValue {
   try {
     return plain(decodeValue(bytes, start, end), end - start);
@@ -160,15 +170,21 @@ function shownValue(bytes: Buffer, start: number, end: number): RecordValue {
   }
 }
 
-/** Only shared parts and holes make a text so much longer than its bytes. */
+/**
+ * The most JSON characters per encoded byte. Only shared references and sparse arrays can exceed
+ * this.
+ */
 const lengthPerByte = 16;
 const plainLengthMin = 2 ** 16;
 
-/** A value as far as JSON can say it. If that is too long, the beginning of its text. */
+/**
+ * Converts a value to JSON data as far as possible. If it is too long, returns the start of its
+ * text.
+ */
 function plain(value: unknown, byteLength: number): RecordValue {
   if (typeof value === 'string') return value;
   const lengthMax = Math.max(plainLengthMin, lengthPerByte * byteLength);
-  // JSON has no text for a bigint, or for a value that holds itself.
+  // JSON cannot represent a bigint or a circular value.
   const json = orNothing(() => jsonText(value, { lengthMax }) ?? 'null');
   if (json === undefined) return stringText(value, lengthMax);
   return json.length > lengthMax ? json : (JSON.parse(json) as RecordValue);

@@ -1,6 +1,9 @@
 /**
- * The way back from a record (`message-record.ts`) to the frame between nodes that says the same:
- * for messages that somebody writes by hand.
+ * Encodes a JSON message record, such as `{ type: 'requestVote', fields: { term: 2 } }`, as the
+ * binary frame that a node would send. This lets fault injection and the chistributed adapter
+ * deliver externally written messages to a node, so all fields are validated.
+ *
+ * `message-record.ts` defines the record format and converts in the other direction.
  */
 import type { Lane } from '../../actor/mailbox/link.js';
 import { RaftError } from '../../base/errors.js';
@@ -19,7 +22,7 @@ import {
   recordType,
 } from './message-record.js';
 
-/** A frame without its envelope. */
+/** A frame without a sender or receiver. */
 export interface BareFrame {
   readonly lane: Lane;
   readonly kind: number;
@@ -28,10 +31,10 @@ export interface BareFrame {
 }
 
 /**
- * The frame of a record; `undefined` for a type that nodes do not know, and would pass over.
+ * Encodes a record as a frame. Returns `undefined` for an unknown type, which a node would ignore.
  *
- * Fields that are absent are 0, false or empty; `term` has to be there. Throws
- * `RAFT_INVALID_OPTION` for a field that is missing or of the wrong kind.
+ * `term` is required in Raft messages. Other absent fields default to 0, false or empty. Throws
+ * `RAFT_INVALID_OPTION` if a required field is missing or a field has the wrong type.
  */
 export function frameOfRecord({ type, fields }: MessageRecord): BareFrame | undefined {
   if (type === 'redirectSet') {
@@ -89,14 +92,17 @@ function entryOf(entry: RecordValue, index: number): Entry {
   return { index, term, kind: 'command', byteLength: payload.length, payload };
 }
 
-/** One command may stand in the fields themselves, as the course project has it. */
+/**
+ * Returns the commands of a `redirectSet`. As in the chistributed course project, a single `set`
+ * can be given directly as the fields `key` and `value`.
+ */
 function redirectedCommands(fields: RecordFields): readonly RecordValue[] {
   const commands = listOf(fields, 'commands');
   if (commands.length > 0) return commands;
   return [{ op: 'set', key: fields['key'] ?? null, value: fields['value'] ?? null }];
 }
 
-/** Commands as one client batch without a session. */
+/** Encodes `set` and `delete` commands as one client batch without a session. */
 function batch(commands: readonly RecordValue[]): Buffer {
   const bounds = commands.map((command) => {
     const { key = '', value = null } = objectOf(command, 'a command');
@@ -116,7 +122,10 @@ function batch(commands: readonly RecordValue[]): Buffer {
   return bytes.subarray(0, writer.finish(stamp));
 }
 
-/** Encodes as a node does when it sends, into memory of its own. */
+/**
+ * Runs a node's normal message encoder against a fake channel that captures the frame in a new
+ * buffer.
+ */
 function encoded(message: Message): BareFrame {
   const entries = message.kind === 'append-entries' ? message.entries : [];
   const entryAt = (index: number): Entry | undefined => entries.find((one) => one.index === index);
