@@ -1,15 +1,20 @@
 /**
- * Stands in for a custom machine whose code is not at hand, so that a command can open the keys.
+ * A placeholder for a custom (user-defined) state machine whose code is not available. It lets a
+ * CLI command open an application's data directory and work with the keys.
  *
- * It skips the commands of the machine. So a node that has one must never save its state
- * (`ReplicaLimits.isIncomplete`): the log keeps those commands for the real machine.
+ * The placeholder ignores the state machine's commands, and fails its queries. A node that runs one
+ * must therefore never save a snapshot (`ReplicaLimits.isIncomplete`), so that the log keeps those
+ * commands for the real state machine.
  */
 import { RaftError } from '../../base/errors.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 
 const scheme = 'balsa-absent:';
 
-/** What to give as the module of the machine with this name, which may be empty. */
+/**
+ * Returns a module URL that selects the placeholder for the state machine `name`, which may be
+ * empty.
+ */
 export function absentMachineUrl(name: string): URL {
   return new URL(scheme + Buffer.from(name, 'utf16le').toString('hex'));
 }
@@ -27,7 +32,8 @@ export function absentMachineOf(url: string): Machine {
     ...(name !== '' && { name }),
     apply: () => null,
     query: refuse,
-    // An import in the log asks for the state that it replaces.
+    // Must not throw: replaying an import from the log takes a snapshot of the state that it
+    // replaces.
     snapshot: () => new Uint8Array(0),
     restore: () => {},
   };

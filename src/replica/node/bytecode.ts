@@ -1,6 +1,7 @@
 /**
- * Reads and writes the file in which `balsa compile` saves the V8 bytecode of a node's script.
- * Bytecode fits only one version of Node.js, so the package ships none.
+ * Reads and writes the V8 code cache that `balsa compile` creates for the script that node threads
+ * run, so that they start faster. Bytecode works with only one version of Node.js, so the package
+ * ships none.
  *
  *     | u32 checksum of script and bytecode | bytecode |
  *
@@ -17,24 +18,27 @@ import { whenFreeSync } from '../../base/system/held-files.js';
 
 const checksumBytes = 4;
 
-/** Returns the bytecode for this source of the script, or `undefined` if there is none to use. */
+/**
+ * Returns the saved bytecode for this script source, or `undefined` if it is missing, outdated or
+ * untrusted.
+ */
 export function readBytecode(filename: string, source: Buffer): Buffer | undefined {
   if (!mayUseBytecode()) return undefined;
   let descriptor: number | undefined;
   try {
-    // Opening a FIFO would otherwise block.
+    // Without `O_NONBLOCK`, opening a FIFO would block.
     descriptor = fs.openSync(bytecodePath(filename), constants.O_RDONLY | constants.O_NONBLOCK);
     if (!isTrusted(fs.fstatSync(descriptor), fs.statSync(filename))) return undefined;
     return unpackBytecode(fs.readFileSync(descriptor), source);
   } catch {
-    // Without the file, the start only takes longer.
+    // The file is optional. Without it, startup just takes longer.
     return undefined;
   } finally {
     if (descriptor !== undefined) fs.closeSync(descriptor);
   }
 }
 
-/** Saves bytecode beside the script, and returns the path of the file. */
+/** Saves bytecode next to the script, and returns the path of the file. */
 export function saveBytecode(filename: string, source: Buffer, bytecode: Buffer): string {
   const path = bytecodePath(filename);
   const partPath = `${path}.${process.pid}`;
@@ -49,8 +53,9 @@ export function saveBytecode(filename: string, source: Buffer, bytecode: Buffer)
 }
 
 /**
- * Bytecode runs with all rights of the process, and anybody can compute its checksum. So it is only
- * trusted if everybody who could have written it could also have changed the script or the process.
+ * Whether the bytecode file's owner and permissions are safe. Bytecode runs with the full
+ * privileges of the process, and anyone can compute its checksum. It is therefore trusted only if
+ * everyone who could have written it could also have changed the script or the process.
  */
 function isTrusted(file: fs.Stats, script: fs.Stats): boolean {
   const hasTrustedOwner = [0, script.uid, process.geteuid?.()].includes(file.uid);
@@ -59,7 +64,7 @@ function isTrusted(file: fs.Stats, script: fs.Stats): boolean {
 }
 
 export function mayUseBytecode(): boolean {
-  // Bun and Deno give themselves the version of a Node.js, whose bytecode does not fit them.
+  // Bun and Deno report a Node.js version, but cannot use that version's bytecode.
   return isNodeJs && !process.env['BALSA_NO_BYTECODE'];
 }
 

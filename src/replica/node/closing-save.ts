@@ -1,6 +1,9 @@
 /**
- * How a node saves its state before it closes. The next incarnation reads a saved state, and has to
- * apply again what is only in the log.
+ * Saves a final snapshot before a node shuts down. This speeds up the next start, which loads the
+ * snapshot and only has to replay the log entries after it.
+ *
+ * The snapshot is written one piece at a time while the node keeps running. If there is a time
+ * limit, the snapshot is abandoned as soon as it is not expected to finish in time.
  */
 import { nextTurn, sleep, systemClock } from '../../base/time/clock.js';
 import type { Replica } from '../replica.js';
@@ -8,25 +11,35 @@ import { SavingLimit } from './saving-limit.js';
 
 export interface ClosingNode {
   readonly replica: Replica;
-  /** Whether the node has failed, or was killed. */
+  /** Whether the node has failed or was killed. */
   hasEnded(): boolean;
-  /** Resolves when the disk has caught up. The thread does other work meanwhile. */
+  /** Resolves when the queued disk operations have finished, without blocking the thread. */
   settled(): Promise<void> | undefined;
   wake(): void;
 }
 
+/** The options for the final snapshot. */
 export interface ClosingOrder {
-  /** The state should have this entry. Default: it has enough. */
+  /**
+   * The log index that the node should apply before it saves. Default: it does not wait for any
+   * entry.
+   */
   readonly index?: number;
-  /** The time for all of it. Default: it must be saved, however long that takes. */
+  /**
+   * The time limit for waiting and saving. Default: the snapshot is mandatory, however long it
+   * takes.
+   */
   readonly limitMs?: number | undefined;
 }
 
-/** How long a node that applies nothing waits for the entry: if it must, and if it only should. */
+/**
+ * How long a node waits for `index` without applying anything, if the snapshot is mandatory or
+ * optional.
+ */
 const stallMs = { must: 3_000, should: 100 } as const;
 const lookEveryMs = 5;
 
-/** Saves the state if that is worth it, and if the time is enough. */
+/** Saves a snapshot if the checkpoint policy considers it worthwhile and there is enough time. */
 export async function saveAtClose(node: ClosingNode, order: ClosingOrder): Promise<void> {
   const { replica } = node;
   const { index = 0, limitMs = Number.POSITIVE_INFINITY } = order;
@@ -39,7 +52,7 @@ export async function saveAtClose(node: ClosingNode, order: ClosingOrder): Promi
     const share = replica.closingShare;
     if (share === undefined || !limit.allows({ nowMs: systemClock.nowMs(), share })) return;
     replica.prepareClose();
-    // The node has its turns in between, so the others do not miss it.
+    // Let the node's loop run between pieces, so that it stays responsive to the other nodes.
     node.wake();
     await node.settled();
     await nextTurn();

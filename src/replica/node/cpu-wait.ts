@@ -1,4 +1,8 @@
-/** How long this thread has waited for a CPU, as Linux counts it. */
+/**
+ * Reads how long the current thread has been runnable but waiting for a CPU, from Linux's scheduler
+ * statistics. `TurnMeter` uses this to tell a node's own slow work from delays caused by a busy
+ * machine.
+ */
 import { closeSync, openSync, readSync } from 'node:fs';
 
 export class CpuWait {
@@ -9,11 +13,14 @@ export class CpuWait {
     try {
       this.#file = openSync('/proc/thread-self/schedstat', 'r');
     } catch {
-      // Other systems do not count it.
+      // Other systems do not provide this file.
     }
   }
 
-  /** Ms since the thread began. `undefined` if the system does not tell, and after `close`. */
+  /**
+   * Returns the total wait in ms since the thread started, or `undefined` if unsupported or after
+   * `close`.
+   */
   totalMs(): number | undefined {
     if (this.#file === undefined) return undefined;
     const byteLength = readSync(this.#file, this.#text, 0, this.#text.length, 0);

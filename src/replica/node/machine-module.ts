@@ -1,4 +1,8 @@
-/** Loads the module of a custom machine in the thread of a node, and makes the machine. */
+/**
+ * Loads an application's custom state machine on a node's thread: imports its module, calls the
+ * exported `createStateMachine`, and validates the result. Every failure is reported as
+ * `RAFT_MACHINE_FAILED`.
+ */
 import { isAsyncFunction } from 'node:util/types';
 import { importHere } from '../../actor/host.js';
 import { RaftError } from '../../base/errors.js';
@@ -8,7 +12,10 @@ import type { Machine, MachineFactory } from '../../protocol/custom-machine.js';
 import { discardIfPromise, mustBeSynchronous } from '../../protocol/synchronous.js';
 import { absentMachineOf, isAbsentMachine } from './absent-machine.js';
 
-/** Replaces `import()`. It is defined only in the script of a node (`node-script.ts`). */
+/**
+ * Replaces `import()`. Defined only when this code runs in the bundled node script
+ * (`node-script.ts`).
+ */
 declare const importModule: ((url: string) => Promise<unknown>) | undefined;
 
 interface MachineModule {
@@ -20,19 +27,28 @@ const bundleAdvice =
 
 export const machineMethods = ['apply', 'query', 'snapshot', 'restore'] as const;
 
-/** Rejects with `RAFT_MACHINE_FAILED` if the module, its factory or the machine is not right. */
+/**
+ * Creates the state machine from the module at `url`. Rejects with `RAFT_MACHINE_FAILED` if the
+ * module, its factory or the resulting state machine is invalid.
+ */
 export async function loadMachine(url: string): Promise<Machine> {
   if (isAbsentMachine(url)) return absentMachineOf(url);
   return (await loadMachineMaker(url))();
 }
 
-/** Loads the module once, for any number of machines. Both steps fail as `loadMachine` does. */
+/**
+ * Imports the module once, and returns a function that creates any number of state machines. Both
+ * steps fail in the same way as `loadMachine`.
+ */
 export async function loadMachineMaker(url: string): Promise<() => Machine> {
   const factory = await factoryOf(url);
   return () => checkMachine(url, make(url, factory));
 }
 
-/** Throws `RAFT_MACHINE_FAILED` unless this is a machine. */
+/**
+ * Returns `made` if it is a valid, synchronous state machine, and throws `RAFT_MACHINE_FAILED`
+ * otherwise.
+ */
 export function checkMachine(url: string, made: unknown): Machine {
   if (discardIfPromise(made)) throw failed(`In ${url}, ${mustBeSynchronous('createStateMachine')}`);
   const machine = made as Partial<Machine> | null | undefined;
@@ -60,7 +76,7 @@ async function factoryOf(url: string): Promise<MachineFactory> {
       cause,
     );
   }
-  // Node.js does not find the names in all CommonJS that is made of TypeScript.
+  // Node.js cannot always detect the named exports of CommonJS that was compiled from TypeScript.
   const createStateMachine = module.createStateMachine ?? module.default?.createStateMachine;
   if (typeof createStateMachine === 'function') return createStateMachine as MachineFactory;
   throw failed(`${url} exports no function createStateMachine`);

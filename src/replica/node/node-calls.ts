@@ -1,6 +1,10 @@
 /**
- * The calls that a node answers. The supervisor makes them as control calls, which need the thread
- * of the program. Other actors make them by messages, which work while that thread is blocked.
+ * The remote procedure calls that a node accepts for administration: inspection, membership
+ * changes, exports and shutdown. `node.ts` implements them. Reads and writes of keys do not use
+ * this interface.
+ *
+ * The supervisor invokes them as control calls, which depend on the application's thread. Other
+ * actors invoke them with mailbox messages, which work even while that thread is blocked.
  */
 import { type ControlMethods, callMethod } from '../../actor/control.js';
 import type { Delivered } from '../../actor/messages/messenger.js';
@@ -19,36 +23,54 @@ import type { TurnReport } from './turn-meter.js';
 export interface NodeCalls {
   ping(): void;
   inspect(): Promise<{ lastApplied: number; digest: string; keys: number }>;
-  /** Pieces with pairs of numbers: a lease, and the ms until it ends. */
+  /** Returns chunks of number pairs: a lease id, and the ms until that lease expires. */
   leases(): Promise<Float64Array[]>;
-  /** Whether a thread has a lease with this ticket or an earlier one. */
+  /** Whether the thread `owner` has a lease whose local lease id is at most `lastLocalLeaseId`. */
   hasLeases(owner: string, lastLocalLeaseId: number): boolean;
   report(name: keyof Reports, query: ReportQuery): Promise<Reports[keyof Reports]>;
-  /** The last entries of the log, at most so many. */
+  /** Summarizes the last `entriesMax` entries of the log. */
   logTail(entriesMax: number): LogTail;
   transferLeadership(to: string): ReturnType<Raft['transferLeadership']>;
   leaderView(): LeaderView | undefined;
   proposeChange(steps: readonly MemberChange[], condition: ChangeCondition): ChangeAnswer;
-  /** See `Raft.leaderEnded`. */
+  /** Reports that the leader of `term` has stopped permanently. See `Raft.leaderEnded`. */
   leaderEnded(term: number, campaigns: boolean, committed?: number): void;
-  /** What kept the node busy since the last call. The first call starts the measurement. */
+  /**
+   * Returns timings of the node's loop iterations since the last call. The first call starts
+   * measuring.
+   */
   turns(): TurnReport;
-  /** Why the node does not serve, if its storage or its state machine could not be opened. */
+  /**
+   * Returns the error that keeps the node from serving, if its storage or state machine has failed.
+   */
   refusal(): ErrorRecord | undefined;
-  /** Resolves if its files can be read and written. See `Storage.verify`. */
+  /** Resolves if the node's files can be read and written. See `Storage.verify`. */
   checkStorage(): Promise<void>;
-  /** Rejects with `RAFT_OVERLOADED` if too many run. Default: a part fits into a message. */
+  /**
+   * Starts an export of the state. Rejects with `RAFT_OVERLOADED` if too many are running. By
+   * default, parts are small enough to fit into a mailbox message.
+   */
   beginExport(options: ExportOptions, partBytesMax?: number): MachineNames;
-  /** Rejects with `RAFT_NODE_DOWN` if the export has ended. */
+  /**
+   * Returns the next part of an export. Rejects with `RAFT_NODE_DOWN` if the export was cancelled.
+   */
   readExport(id: string): Promise<ExportPart>;
   endExport(id: string): void;
-  /** If a custom machine has a version: takes no more writes, and returns the end of its log. */
+  /**
+   * If any custom state machine is versioned, stops accepting writes and returns the last log
+   * index. Otherwise does nothing.
+   */
   seal(): number | undefined;
-  /** The cluster is about to close. Saves the state, if that is worth it. */
+  /** Saves a snapshot, if that is worthwhile, because the cluster is about to close. */
   saveAtClose(order: ClosingOrder): Promise<void>;
-  /** All members have the log up to this entry. The node will close with short files. */
+  /**
+   * Reports that all members have stored the log up to `index`, so the node can shrink its files on
+   * close.
+   */
   shrinkAtClose(index: number): void;
-  /** Makes the disk of this node fail like this from now on; false if it has none. */
+  /**
+   * Injects these faults into the node's disk from now on. Returns false if the node has no disk.
+   */
   failDisk(faults: DiskFaults): boolean;
 }
 
@@ -60,11 +82,14 @@ export type NodeCall<Name extends keyof NodeCalls> = readonly [
 
 export type NodeAnswer<Name extends keyof NodeCalls> = Awaited<ReturnType<NodeCalls[Name]>>;
 
-/** The one message that a node understands. A node that cannot serve rejects it with its reason. */
+/**
+ * The only mailbox message that a node handles. A node that has failed rejects it with its error.
+ */
 export type NodeHandlers = {
   readonly call: (message: { readonly call: readonly [string, ...unknown[]] }) => unknown;
 };
 
+/** Executes a call that arrived as a mailbox message, and responds with its result or error. */
 export function answerCall(calls: ControlMethods, { message, answer, fail }: Delivered): void {
   try {
     const [name, ...args] = (message as Parameters<NodeHandlers['call']>[0]).call;

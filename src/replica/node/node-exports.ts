@@ -1,4 +1,10 @@
-/** The exports that a node runs. Whoever has begun one fetches its parts, and writes the file. */
+/**
+ * Tracks the exports (backups of the whole state) that are running on a node. The caller starts an
+ * export with `begin`, pulls its parts with `read`, writes them to a file itself, and calls `end`.
+ *
+ * This class limits the number of concurrent exports, and cancels those whose reader has stopped
+ * reading.
+ */
 import type { ActorContext } from '../../actor/behavior.js';
 import { RaftError } from '../../base/errors.js';
 import { systemClock, type Timer } from '../../base/time/clock.js';
@@ -9,14 +15,17 @@ import { type ExportOptions, type ExportPart, ExportStream } from '../snapshots/
 
 type Context = ActorContext<ReplicaRecord & { readonly recordTo?: unknown }>;
 
-/** Each export may come to hold a copy of the state. */
+/** The maximum number of concurrent exports. Each may end up buffering a full copy of the state. */
 const exportsMax = 2;
-/** An export ends if nobody has asked for a part for so long. */
+/** An export is cancelled if no part has been requested for this long. */
 const idleMsMax = 60_000;
-/** Under a memory limit there is no room for that copy. Writes wait so long for each part. */
+/**
+ * Under a memory limit there is no space to buffer the state, so writes wait for the export's
+ * reader instead. This is the longest that they wait for each part.
+ */
 const waitMsMax = 1_000;
 const messageBytesMax = 2 ** 18;
-/** Room in a message for all but the bytes of a part. */
+/** The space in a message for everything except the bytes of the part. */
 const headBytes = 512;
 
 export class NodeExports {
@@ -29,7 +38,7 @@ export class NodeExports {
     this.#replica = replica;
   }
 
-  /** Ends all exports, because the node stops. */
+  /** Cancels all exports because the node is stopping. */
   close(): void {
     for (const id of [...this.#exports.keys()]) this.end(id);
   }
@@ -42,7 +51,7 @@ export class NodeExports {
     if (this.#exports.size >= exportsMax) {
       throw new RaftError('RAFT_OVERLOADED', `${self.id} runs ${exportsMax} exports already`);
     }
-    // Every link carries an entry.
+    // Every link can carry a message as large as an entry.
     const fitting = Math.min(messageBytesMax, limits.entryBytesMax) - headBytes;
     const stream = new ExportStream(options, partBytesMax ?? fitting);
     this.#exports.set(id, { stream, idle: this.#endLater(stream) });
@@ -55,7 +64,7 @@ export class NodeExports {
     if (running === undefined) throw this.#ended();
     running.idle[Symbol.dispose]();
     running.idle = this.#endLater(running.stream);
-    // The snapshot may have paused for this reader.
+    // The snapshot may have paused to wait for this reader.
     this.#context.wake();
     return new Promise((answer, fail) => running.stream.read({ answer, fail }));
   }
@@ -70,7 +79,10 @@ export class NodeExports {
     this.#context.wake();
   }
 
-  /** The reader has been heard of. If it stays silent, the writes go on, and at last it ends. */
+  /**
+   * Starts the inactivity timers, after each request from the reader. After `waitMsMax`, writes
+   * stop waiting for the reader. After `idleMsMax`, the export is cancelled.
+   */
   #endLater(stream: ExportStream): Timer {
     const later = (ms: number, work: () => void): Timer =>
       systemClock.setTimer(ms, work, { keepsAlive: false });

@@ -1,4 +1,8 @@
-/** What a node tells an operator about its store and its elections. Reports are JSON, and change nothing. */
+/**
+ * Builds the diagnostic reports that operator tools request from a node: resource usage, write
+ * latency, key prefixes, keys, locks and election status. Reports are plain JSON and never change
+ * the store.
+ */
 
 import { systemClock } from '../../base/time/clock.js';
 import type { ElectionStatus, Raft } from '../../raft/index.js';
@@ -15,41 +19,53 @@ import type { Replica } from '../replica.js';
 import type { NodeUsage } from '../usage-monitor.js';
 import type { Latency, WriteLatency } from './write-latency.js';
 
+/** The result type of each report, by name. */
 export interface Reports {
   readonly usage: NodeUsage & { readonly rssBytes: number };
   readonly latency: Latency;
   readonly prefixes: PrefixSurvey;
-  /** `next` is the `from` of the next page. */
+  /** One page of keys. Pass `next` as `from` to get the next page. */
   readonly keys: { readonly rows: readonly KeyFacts[]; readonly next?: string };
   readonly locks: LockSurvey;
-  /** The timer is in real time, also in slow motion. */
+  /**
+   * The election timer and recently denied votes. Times are real ms, even if the cluster runs in
+   * slow motion.
+   */
   readonly election: Pick<ElectionStatus, 'refusals'> & {
     readonly timer?: { readonly timeoutMs: number; readonly leftMs: number };
   };
 }
 
-/** Each is a key, with one character for each of its bytes. A report reads those that it needs. */
+/**
+ * The parameters of a report, which ignores those that it does not need. Each is a key or a prefix,
+ * encoded with one character per byte (Latin-1).
+ */
 export interface ReportQuery {
   readonly prefix?: string;
   readonly from?: string;
   readonly deeper?: string;
 }
 
+/** The parts of a node that reports are built from. */
 export interface Reporter {
   readonly machine: StateMachine;
   readonly replica: Replica;
   readonly raft: Raft;
-  /** The real time until so many more ticks of the core have passed. */
+  /** Returns the real time in ms until the Raft core has advanced by `ticks`. */
   readonly msUntil: (ticks: number) => number;
   readonly latency: WriteLatency;
-  /** The longest answer that every link carries. */
+  /** The size of the largest response that every link can carry. */
   readonly bytesMax: number;
 }
 
 const keysMax = 25;
-/** Room in a message for what is not a row, and in a row for what is not its text. */
+/** The space in a message that is reserved for everything other than the text of the rows. */
 const headBytes = 1_536;
 
+/**
+ * Builds the named report, dropping rows that would not fit into one message. The generator yields
+ * during long scans, so that the node can keep running.
+ */
 export function* reportOf(
   { machine, replica, raft, msUntil, latency, bytesMax }: Reporter,
   name: keyof Reports,

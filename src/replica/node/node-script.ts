@@ -1,6 +1,7 @@
 /**
- * Compiles and runs the code of a node, which is a single script. Compiling takes about a third of
- * a node's startup, so threads use bytecode where they can (`bytecode.ts` and `shared-bytecode.ts`).
+ * Compiles and runs the code of a cluster node, which is bundled into a single script. Compiling
+ * takes about a third of a node's startup time, so threads reuse V8 bytecode where they can, either
+ * from a file (`bytecode.ts`) or from shared memory (`shared-bytecode.ts`).
  */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -12,10 +13,16 @@ import { readSharedBytecode, shareBytecode } from './shared-bytecode.js';
 
 const scriptName = 'replica-bundle.js';
 
-/** The file is `balsa/worker`, too. These lines enclose what only an ES module may have. */
+/**
+ * The bundle is also the ES module `balsa/worker`. These markers enclose its module-only syntax,
+ * which is blanked out when the file is compiled as a script.
+ */
 export const modulePart = { start: '// Start of the module.', end: '// End of the module.' };
 
-/** Runs the script in this thread. Bytecode cannot use `import()`, so the caller lends its own. */
+/**
+ * Runs the script in this thread and returns its exports. Code loaded from bytecode cannot use
+ * `import()`, so the caller supplies `importModule`.
+ */
 export function loadNode(importModule: (url: string) => Promise<unknown>): typeof node {
   const module = { exports: {} as typeof node };
   const script = process.sourceMapsEnabled ? openMappedScript() : openScript();
@@ -24,32 +31,40 @@ export function loadNode(importModule: (url: string) => Promise<unknown>): typeo
 }
 
 /**
- * Compiles the script so that stack traces lead to its sources.
+ * Compiles the script so that stack traces are mapped to the original sources.
  *
- * Node.js looks for the source map of a module and of evaluated code, but not of a `Script`. So an
- * empty function names the script and its map. Bytecode is not used: its stack traces have the path
- * at which it was made, and Node.js finds no map for that.
+ * Node.js looks up source maps for modules and evaluated code, but not for a `Script`, so an empty
+ * evaluated function registers the script's URL and map. Bytecode is not used, because its stack
+ * traces contain the path at which it was created, and Node.js finds no map for that.
  */
 function openMappedScript(): Script {
   const filename = scriptPath();
   const { href } = pathToFileURL(filename);
   try {
-    // In parts, so that no tool takes this text for the comment of this file.
+    // Built from pieces, so that no tool mistakes the string for this file's own source map
+    // comment.
     new Function(['', `sourceURL=${href}`, `sourceMappingURL=${scriptName}.map`].join('\n//# '));
   } catch {
-    // The process forbids code from strings. Then stack traces name lines of the script.
+    // The process disallows code generation from strings. Stack traces then refer to lines of the
+    // bundle.
   }
   return new Script(readScript(filename).toString(), { filename });
 }
 
-/** Compiles the script. `cachedDataRejected` of the result is false if V8 used the bytecode. */
+/**
+ * Compiles the script, using bytecode if available. The result's `cachedDataRejected` is false if
+ * V8 used it.
+ */
 export function openScript(filename: string = scriptPath()): Script {
   const source = readScript(filename);
   const cachedData = readBytecode(filename, source) ?? readSharedBytecode(filename);
   return new Script(source.toString(), { filename, cachedData });
 }
 
-/** Returns the path of the new file. It changes a V8 flag, so call it while no worker runs. */
+/**
+ * Compiles the whole script, saves its bytecode, and returns the path of the new file. This
+ * temporarily changes a V8 flag, so call it only while no worker is running.
+ */
 export function writeBytecode(filename: string = scriptPath()): string {
   const source = readScript(filename);
   const { setFlagsFromString } = process.getBuiltinModule('node:v8');
@@ -65,7 +80,8 @@ export function compileWhile<Result>(
   startThreads: () => Result,
   filename: string = scriptPath(),
 ): Result {
-  // With this flag the threads use no bytecode. They do not inherit `setSourceMapsEnabled`.
+  // With this flag, the threads do not use bytecode. Check the flag itself, because they do not
+  // inherit `setSourceMapsEnabled`.
   const flags = `${process.execArgv} ${process.env['NODE_OPTIONS']}`;
   if (flags.includes('--enable-source-maps')) return startThreads();
   return shareBytecode(filename, startThreads, () => {

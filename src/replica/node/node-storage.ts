@@ -1,4 +1,11 @@
-/** The storage of a node, as its thread is told to open it. */
+/**
+ * Opens a node's storage (its Raft log and snapshots) on the node's own thread, from a description
+ * that the cluster passes to it. The storage is either in shared memory or in a directory.
+ *
+ * A directory is accessed through layered file systems: one that can inject faults, a queue if the
+ * thread must not block, and a fence that stops the node if the process loses its ownership claim
+ * on the directory.
+ */
 
 import { type ErrorRecord, isRaftError, unpackError } from '../../base/errors.js';
 import { systemClock } from '../../base/time/clock.js';
@@ -18,35 +25,44 @@ import {
 } from '../../storage/index.js';
 import { Fence } from '../../storage/owner/fence.js';
 
-/** Structured-cloneable. */
+/** Describes which storage to open. Structured-cloneable. */
 export type NodeStorage =
   | { readonly kind: 'memory'; readonly buffers: MemoryStorageBuffers }
   | {
       readonly kind: 'file';
       readonly options: Omit<FileStorageOptions, 'nowMs' | 'fileSystem' | 'whenDone' | 'removal'>;
-      /** The node stops when this file is gone (`storage/owner/fence.ts`). */
+      /**
+       * The lock file that proves ownership of the directory. The node stops if it disappears
+       * (`storage/owner/fence.ts`).
+       */
       readonly claimFile?: string | undefined;
-      /** What the directory is to record. */
+      /** The settings of this start, which are saved in the directory. */
       readonly recorded?: RecordedStart;
     }
-  /** The data of the node cannot be opened. */
+  /** The node's data is already known to be unusable, so opening it throws `error`. */
   | { readonly kind: 'refused'; readonly error: ErrorRecord };
 
 export interface StorageRecord {
   readonly storage: NodeStorage;
-  /** Whether the node shares its thread. A sync must not block a shared thread. */
+  /**
+   * Whether the node shares its thread with other actors. A disk sync must not block a shared
+   * thread.
+   */
   readonly isShared?: boolean;
 }
 
-/** The storage of a node, and the disk below it, if there is one, which can be made to fail. */
+/** An open storage. `disk` is its file system, into which faults can be injected, if it has one. */
 export interface OpenedStorage {
   readonly storage: Storage;
   readonly disk: FaultyFileSystem | undefined;
-  /** What the disk still has to do, if the thread does not wait for it. */
+  /** The queue of pending disk operations, if the thread does not wait for them. */
   readonly queue?: QueuedFileSystem | undefined;
 }
 
-/** `inTurn` does something in the next turn of the node. */
+/**
+ * Opens the storage. `inTurn` must schedule a callback for the node's next loop iteration, and is
+ * used when queued disk operations finish.
+ */
 export function openNodeStorage(
   { storage, isShared }: StorageRecord,
   machines: MachineNames,
@@ -81,12 +97,15 @@ export function openNodeStorage(
   }
 }
 
-/** Blocks the thread, as a call to a disk that stalls does. */
+/** Blocks the thread to simulate a stalled disk. */
 function block(ms: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 }
 
-/** Whether a node must stop because of its storage and not because of a bug. */
+/**
+ * Whether an error means that the node must stop because of its storage, rather than because of a
+ * bug.
+ */
 export function isStorageFailure(error: unknown): boolean {
   return (
     isRaftError(error, 'RAFT_STORAGE_FAILED') ||

@@ -1,6 +1,17 @@
 /**
- * A node as an actor: what its worker thread runs. It opens the storage that its predecessor left,
- * and joins mailbox, time and replica.
+ * Runs one cluster node as an actor: code with a mailbox, which a supervisor starts on a worker
+ * thread and restarts if it crashes. Each start is a new incarnation, which reopens the storage of
+ * the previous one.
+ *
+ * `startNode` loads any custom state machines and creates a `Node`, which connects the synchronous
+ * `Replica` to the mailbox and the real clock. The actor runtime then calls `Node.turn` for each
+ * loop iteration. An iteration advances time, passes the incoming frames to the replica, flushes
+ * it, and publishes the node's status in shared memory. `Node.control` implements the
+ * administrative calls (`NodeCalls`), and events such as leader changes are sent to the supervisor
+ * as notices.
+ *
+ * If the storage or a custom state machine fails, a restart would not help. The node then does not
+ * crash, but becomes a `RefusedNode`, which only reports the error.
  */
 
 import { runActor } from '../../actor/actor.js';
@@ -55,50 +66,57 @@ import { Timekeeper } from './timekeeper.js';
 import { TurnMeter } from './turn-meter.js';
 import { WriteLatency } from './write-latency.js';
 
-/** What a node is started with. Structured-cloneable. */
+/** The configuration that a node's thread is started with. Structured-cloneable. */
 export interface NodeRecord extends ReplicaRecord, StorageRecord {
-  /** The memory of the `MemberTable`. */
+  /** The shared memory of the `MemberTable`. */
   readonly members: SharedArrayBuffer;
   readonly gauges: SharedArrayBuffer;
-  /** The memory of the `SizeBoard`. */
+  /** The shared memory of the `SizeBoard`, in which the leader publishes the store's size. */
   readonly storeSize?: SharedArrayBuffer;
-  /** The cluster is new, and this node is the one that campaigns at once. */
+  /** True if the cluster is new and this node should start the first election immediately. */
   readonly isFirst?: boolean;
-  /** Where an input log of each incarnation goes. Default: none is made. */
+  /** Where to record each incarnation's inputs for playback. Default: nothing is recorded. */
   readonly recordTo?: InputLogDestination;
-  /** The URLs of the modules with custom state machines, by their slot in the cluster. */
+  /**
+   * The module URLs of the custom state machines, by slot (the key under which each is registered).
+   */
   readonly machines: Readonly<Record<string, string>>;
-  /** Where the store keeps its keys. */
+  /** The shared memory that holds the store's keys. */
   readonly memory: SharedArrayBuffer;
-  /** The memory of its `RevisionTimeline`, if there is a gateway. */
+  /**
+   * The shared memory of the node's `RevisionTimeline`. Present if other processes can connect
+   * through a gateway.
+   */
   readonly timeline?: SharedArrayBuffer;
 }
 
-/** What a node tells its supervisor when role, leader or term changed. */
+/** Notifies the supervisor that a node's role, leader or term has changed. */
 export interface LeadershipNotice extends NonNullable<Ready['leadership']> {
   readonly kind: 'leadership';
   readonly nodeId: string;
 }
 
-/** What a leader tells its supervisor when it counts with another configuration. */
+/** Notifies the supervisor that the leader is using a new configuration. */
 export interface MembershipNotice extends RaftMembership {
   readonly kind: 'membership';
   readonly term: number;
 }
 
-/** A result of the corruption check. */
+/** Reports a state digest to the supervisor for the corruption check. */
 export interface DigestNotice extends DigestReport {
   readonly kind: 'digest';
   readonly nodeId: string;
 }
 
-/** See `Incarnation.onUnversioned`. */
+/**
+ * Reports that a versioned state machine will replay commands that were logged without a version.
+ */
 export interface UnversionedNotice {
   readonly kind: 'unversioned';
   readonly slot: string;
 }
 
-/** What the supervisor's side understands. */
+/** The notices that the supervisor handles, by kind. */
 export type ClusterHandlers = {
   readonly leadership: (notice: LeadershipNotice) => void;
   readonly membership: (notice: MembershipNotice) => void;
@@ -111,12 +129,15 @@ export type ClusterHandlers = {
 
 export type NodeNotice = Parameters<ClusterHandlers[keyof ClusterHandlers]>[0];
 
-/** Ends only with the thread. */
+/**
+ * Runs a node as the actor of the current worker thread. Resolves once the actor has started, and
+ * the actor keeps running after that.
+ */
 export function runNode(): Promise<void> {
   return runActor<NodeRecord>(startNode);
 }
 
-/** Makes a node in whatever thread it is to live. */
+/** Creates a node on the current thread, which it may share with other actors. */
 export async function startNode(context: ActorContext<NodeRecord>): Promise<Behavior> {
   const { storage, isShared } = context.data;
   if (isShared && storage.kind === 'file') await readAhead(storage.options.directory);
@@ -129,15 +150,16 @@ export async function startNode(context: ActorContext<NodeRecord>): Promise<Beha
   );
 }
 
-/** The custom state machines of a node, by their slot in the cluster. */
+/** The custom state machines of a node, by slot. */
 type Machines = ReadonlyMap<string, Machine>;
 
 /**
- * A node whose storage or state machine cannot be opened lives on to say so, and does nothing else.
+ * Opens the storage and boots the node. If the storage or a state machine cannot be opened, returns
+ * a `RefusedNode`, which stays alive only to report the error.
  */
 function openNode(context: ActorContext<NodeRecord>, machines: Machines): Behavior {
-  // A node on a shared thread can be killed while it starts. Its next incarnation may own the
-  // storage now.
+  // A node on a shared thread can be killed while it is starting. In that case its next incarnation
+  // may already own the storage, so this one must not touch it.
   if (context.space.incarnation(context.id) !== context.incarnation) return { turn: () => false };
   try {
     return new Node(context, machines);
@@ -147,12 +169,13 @@ function openNode(context: ActorContext<NodeRecord>, machines: Machines): Behavi
   }
 }
 
-/** True for an error that starting the thread again would not mend. */
+/** Whether an error is permanent, so that restarting the thread would not fix it. */
 function mustRefuse(error: unknown): boolean {
   const codes = ['RAFT_MACHINE_FAILED', 'RAFT_INVALID_OPTION'] as const;
   return isStorageFailure(error) || codes.some((code) => isRaftError(error, code));
 }
 
+/** The actor behavior of a running node. */
 class Node implements Behavior {
   readonly #context: ActorContext<NodeRecord>;
   readonly #names: MachineNames;
@@ -163,12 +186,15 @@ class Node implements Behavior {
   readonly #timeline: RevisionTimeline | undefined;
   readonly #opened: OpenedStorage;
   readonly #exports: NodeExports;
-  /** What the disk has done since the last turn. */
+  /**
+   * Callbacks to run at the start of the next loop iteration, such as completions of disk
+   * operations.
+   */
   readonly #late: (() => void)[] = [];
   readonly #latency = new WriteLatency();
   #isAbandoned = false;
   #meter: TurnMeter | undefined;
-  /** Takes over when the storage or a custom state machine has failed. */
+  /** Replaces the normal behavior after the storage or a custom state machine has failed. */
   #refused: RefusedNode | undefined;
 
   constructor(context: ActorContext<NodeRecord>, machines: Machines) {
@@ -185,13 +211,13 @@ class Node implements Behavior {
     try {
       this.#booted = this.#boot(opened.storage, members, machines);
     } catch (error) {
-      // A shared thread outlives this node, and would keep its files open.
+      // A shared thread outlives this node, so the files would otherwise stay open.
       opened.storage.abandon?.();
       throw error;
     }
     this.#board = new GaugeBoard(gauges, members);
     this.#size = new SizeBoard(context.data.storeSize);
-    // Until now the gauges show the previous incarnation, which may have led.
+    // Overwrite the gauges of the previous incarnation, which may still show it as the leader.
     this.#board.write(this.#booted.replica.gauges);
     const { replica, startedAtMs: sinceMs } = this.#booted;
     const { space } = context;
@@ -207,10 +233,12 @@ class Node implements Behavior {
       self,
       members,
     });
-    // The others may not run yet. They will find the vote request when they start.
+    // Campaign immediately. Nodes that are not running yet will find the vote request when they
+    // start.
     if (context.data.isFirst && context.incarnation === 1) this.control.leaderEnded(0, true);
   }
 
+  /** Runs one loop iteration. Returns true if another one should follow immediately. */
   turn(): boolean {
     if (this.#refused) return this.#refused.turn();
     try {
@@ -222,11 +250,13 @@ class Node implements Behavior {
     }
   }
 
+  /** Returns the time at which the node needs its next loop iteration, even if no frame arrives. */
   dueMs(): number {
     try {
       return this.#refused ? Number.POSITIVE_INFINITY : this.#time.dueMs();
     } catch (error) {
-      // A call may have met a failure of the storage. Only a turn can end the node for it.
+      // A control call may have hit a storage failure. Only `turn` can take the node out of
+      // service, so rethrow the error there.
       this.#late.push(() => {
         throw error;
       });
@@ -357,6 +387,7 @@ class Node implements Behavior {
     this.#booted.inputLog?.call({ kind: 'detach', peer });
   }
 
+  /** Shuts down gracefully, saving a snapshot first if there is time. */
   async close(): Promise<void> {
     this.#meter?.close();
     this.#exports.close();
@@ -370,12 +401,14 @@ class Node implements Behavior {
       await filesFreed();
     } catch (error) {
       if (this.#isAbandoned) return;
-      // Files may have been removed since the last write. Somebody must hear of it.
+      // Files may have been removed since the last write. Report the failure so that it is not
+      // lost.
       const failure = storageFailure(error, 'closing its log', this.#context.data.self.id);
       this.#refused = new RefusedNode(this.#context, packRefusal(failure));
     }
   }
 
+  /** Stops the node as if it had crashed: drops queued disk operations and saves nothing. */
   async abandon(): Promise<void> {
     this.#meter?.close();
     this.#exports.close();
@@ -383,11 +416,15 @@ class Node implements Behavior {
     this.#opened.queue?.drop();
     this.#opened.storage.abandon?.();
     await this.#opened.queue?.settled();
-    // This thread may still keep the stores of nodes that were removed before this one.
+    // Schedule a garbage collection, because this thread may still hold the shared memory of nodes
+    // that were removed before this one.
     collector.atRest(this.#context.data.memory?.byteLength ?? 0);
   }
 
-  /** A large state is read a piece at a time, between the turns. */
+  /**
+   * Runs long work one piece at a time, between loop iterations. Rejects if the node stops
+   * meanwhile.
+   */
   async #inPieces<Result>(work: Work<Result>): Promise<Result> {
     for (let step = work.next(); ; step = work.next()) {
       if (step.done) return step.value;
@@ -400,7 +437,7 @@ class Node implements Behavior {
     const work = this.#opened.storage.verify?.();
     if (work === undefined) return;
     const paced = this.#booted.replica.pace.run(work, costOf.reading);
-    // If the write has failed, the next turn ends the node.
+    // If the check's write has failed, the next loop iteration takes the node out of service.
     await this.#inPieces(paced).finally(() => this.#context.wake());
   }
 
@@ -414,12 +451,15 @@ class Node implements Behavior {
     try {
       await saveAtClose(node, order);
     } catch (error) {
-      // Nothing is lost: the log has all of it.
+      // A failed snapshot loses no data, because the log still contains all entries.
       if (!mustRefuse(error)) throw error;
     }
   }
 
-  /** Disk or machine failed. Who waits is told that the outcome is open; nobody else is served. */
+  /**
+   * Takes the node out of service after a storage or state machine failure. Pending writes are
+   * reported as having an unknown outcome, and no further requests are served.
+   */
   #refuse(error: unknown): void {
     this.#context.mailbox.release();
     this.#booted.replica.close();

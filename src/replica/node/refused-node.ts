@@ -1,7 +1,9 @@
 /**
- * A node whose storage or custom state machine has failed. It neither votes nor serves; it says why
- * and waits to be ended. To start again on a directory that forgot something would be worse than to
- * stay down.
+ * The behavior of a node whose storage or custom state machine has failed. The node neither votes
+ * nor serves requests. It reports the error to its supervisor and waits to be stopped.
+ *
+ * It does not crash, because that would trigger a restart, and restarting on a directory that has
+ * lost data would be worse than staying down.
  */
 import type { ActorContext, Behavior } from '../../actor/behavior.js';
 import { actorRef } from '../../actor/messages/message.js';
@@ -9,7 +11,7 @@ import { supervisorId } from '../../actor/space.js';
 import { type ErrorRecord, packError, unpackError } from '../../base/errors.js';
 import type { ReplicaRecord } from '../boot.js';
 
-/** What such a node tells its supervisor. */
+/** Notifies the supervisor that a node has failed, and why. */
 export interface StorageNotice {
   readonly kind: 'storage';
   readonly nodeId: string;
@@ -21,7 +23,10 @@ type Identified = Pick<ReplicaRecord, 'self'>;
 
 type StorageHandlers = { readonly storage: (notice: StorageNotice) => void };
 
-/** The error for the supervisor: without its stack, which says nothing about the disk. */
+/**
+ * Serializes an error for the supervisor. Omits the cause and the stack, which says nothing about
+ * the disk.
+ */
 export function packRefusal(error: unknown): ErrorRecord {
   const { stack: _, cause: __, ...record } = packError(error);
   return record;
@@ -41,7 +46,10 @@ export class RefusedNode implements Behavior {
     context.tell(actorRef<StorageHandlers>(supervisorId), notice);
   }
 
-  /** A node that does not serve answers each question with its reason, and reads nothing else. */
+  /**
+   * Drains the mailbox. Calls are rejected with the node's error, and all other frames are
+   * discarded.
+   */
   turn(): boolean {
     this.#context.mailbox.drain((frame) => void this.#context.messenger.accept(frame));
     this.#context.mailbox.release();

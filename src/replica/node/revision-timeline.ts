@@ -1,23 +1,26 @@
 /**
- * Which revision a node had at which time, for the last few thousand turns that changed it.
+ * A ring buffer in shared memory that maps times to a node's store revisions. It covers the last
+ * few thousand loop iterations that changed the revision.
  *
- * A watch gets the changes that begin after its call. A client in another process cannot look at
- * the revision at that moment. So it reads the clock, which all processes of a machine share, and
- * the gateway looks the revision up here.
+ * A watch must deliver all changes that begin after it was called, but a client in another process
+ * cannot read the revision at that moment. The client instead reads the monotonic clock, which all
+ * processes on a machine share, and the gateway (the actor that serves those clients) looks up the
+ * revision here.
  *
- *     0       8             16                 24
- *     | count | last run: end | last run: revision | time, revision … |
- *     | i32   | f64           | f64                | f64,  f64        |
+ *     0       4              8               16                   24
+ *     | count | has last run | last run: end | last run: revision | time, revision … |
+ *     | i32   | i32          | f64           | f64                | f64,  f64        |
  *
- * A row says: at this time, the node had read its mail and had not applied it, and had this
- * revision. So the next revision consists of changes that had begun by then. Only the node writes.
+ * A row means that, at this time, the node had this revision and had read its mailbox without
+ * applying anything yet. The next revision therefore contains only changes that had begun by that
+ * time. Only the node writes to the timeline.
  */
 
 import type { EndedRun } from '../../state-machine/state.js';
 import type { StateMachine } from '../../state-machine/state-machine.js';
 
 const rowsMax = 2 ** 12;
-/** Rows that the node may write over while a reader looks at the others. */
+/** Readers skip this many of the oldest rows, which the node may be overwriting concurrently. */
 const rowsSpare = 2 ** 8;
 const firstRow = 3;
 
@@ -34,7 +37,10 @@ export class RevisionTimeline {
     this.#numbers = new Float64Array(memory);
   }
 
-  /** The run before this one, once the node has applied all of it. */
+  /**
+   * The end time and final revision of the cluster's previous run, once the node has applied all of
+   * it.
+   */
   get lastRun(): EndedRun | undefined {
     if (Atomics.load(this.#count, 1) === 0) return undefined;
     return { endMs: this.#numbers[1] ?? 0, revision: this.#numbers[2] ?? 0 };
@@ -46,19 +52,24 @@ export class RevisionTimeline {
     Atomics.store(this.#count, 1, 1);
   }
 
-  /** Notes both of a node in this `run`. Call it as `note`. */
+  /**
+   * Records the state machine's revision and, once its time belongs to the current `run`, the end
+   * of the previous run. Call it at the same point as `note`.
+   */
   noteTurn(nowMs: number, { revision, lastRun, time }: StateMachine, run: string): void {
     this.note(nowMs, revision);
     if (lastRun !== undefined && time.run === run) this.noteLastRun(lastRun);
   }
 
-  /** Call it between reading the mail and applying it. */
+  /**
+   * Records the current revision. Call it after reading the mailbox and before applying entries.
+   */
   note(nowMs: number, revision: number): void {
     const numbers = this.#numbers;
     let count = this.#count[0] ?? 0;
     if (count === 0 || numbers[rowAt(count - 1) + 1] !== revision) {
       numbers[rowAt(count) + 1] = revision;
-      // It goes round, but never back to a count that says that there are few rows.
+      // The count wraps around, but never to a value that would suggest that the ring is not full.
       count = count === 2 * rowsMax ? rowsMax + 1 : count + 1;
     }
     numbers[rowAt(count - 1)] = nowMs;
@@ -66,8 +77,9 @@ export class RevisionTimeline {
   }
 
   /**
-   * A revision without any change that began after `atMs`: the newest one that the rows prove, or
-   * 0. `present` is a revision that the node had published before this call.
+   * Returns the newest revision that provably contains no change begun after `atMs`, or 0 if the
+   * rows do not reach back that far. `present` is a revision that the node published before this
+   * call.
    */
   revisionAt(atMs: number, present: number): number {
     const count = Atomics.load(this.#count, 0);

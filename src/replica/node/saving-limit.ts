@@ -1,12 +1,25 @@
-/** How long a node that closes may take to save its state, and to free the files it has removed. */
+/**
+ * The time limits for a node's shutdown: how long it may spend on its final snapshot
+ * (`SavingLimit`), and how long it waits for the files that it has deleted to be closed
+ * (`filesFreed`).
+ */
 import { backgroundCloses, closeWaitingDescriptors } from '../../base/system/background-close.js';
 import { systemClock } from '../../base/time/clock.js';
 
-/** For a node that is being stopped. Others may wait for their turn. */
+/**
+ * The snapshot time limit for a single node that is being stopped. Other nodes may be waiting to
+ * stop next.
+ */
 export const stoppingMsMax = 250;
-/** For all nodes together, before the cluster stops them. */
+/**
+ * The snapshot time limit when the cluster closes. All nodes save concurrently before they are
+ * stopped.
+ */
 export const savingMsMax = 4_000;
-/** After so long, the pace tells whether they will be in time. */
+/**
+ * After this much time, a snapshot's progress is used to predict whether it will finish within the
+ * limit.
+ */
 export const trialMs = 500;
 
 /**
@@ -16,8 +29,8 @@ export const trialMs = 500;
 const poolWaitMs = { before: 100, after: 400 } as const;
 
 /**
- * Waits until the removed files of this thread are closed. If the thread pool is busy, it closes
- * them synchronously, which can take longer than `poolWaitMs`.
+ * Waits until this thread's deleted files are closed. If the thread pool is busy, closes them
+ * synchronously, which can take longer than `poolWaitMs`.
  */
 export async function filesFreed(): Promise<void> {
   await waitForCloses(poolWaitMs.before);
@@ -34,12 +47,15 @@ async function waitForCloses(timeoutMs: number): Promise<void> {
   await Promise.race([backgroundCloses(), timeout]);
 }
 
-/** A snapshot that is not finished is worth nothing. So one that will be late is given up early. */
+/**
+ * Decides whether a final snapshot should continue. An unfinished snapshot is useless, so one that
+ * is predicted to exceed the time limit is abandoned early.
+ */
 export class SavingLimit {
   readonly #beganMs: number;
   readonly #limitMs: number;
   #share: number | undefined;
-  /** Shares that were saved since the beginning. They may be of more than one snapshot. */
+  /** The total progress so far, where 1 is a whole snapshot. It may span more than one snapshot. */
   #saved = 0;
 
   constructor(nowMs: number, limitMs: number) {
@@ -47,7 +63,7 @@ export class SavingLimit {
     this.#limitMs = limitMs;
   }
 
-  /** Whether to go on with a snapshot of which this share is saved, from 0 to 1. */
+  /** Whether to continue a snapshot whose progress is `share`, from 0 to 1. */
   allows({ nowMs, share }: { readonly nowMs: number; readonly share: number }): boolean {
     this.#saved += Math.max(0, share - (this.#share ?? share));
     this.#share = share;

@@ -1,12 +1,12 @@
 /**
- * Lets the threads of all nodes share one compilation of their script. The thread that creates the
- * first cluster compiles the script while the other threads boot, and puts the bytecode into shared
- * memory. That bytecode covers only the top level of the script, but it spares each thread from
- * parsing the rest.
+ * Speeds up startup by letting all node threads share one V8 compilation of the script that they
+ * run. The thread that creates the first cluster compiles the script while the node threads boot,
+ * and puts the bytecode into shared memory. That bytecode covers only the top level of the script,
+ * but it saves each thread from parsing the rest.
  *
  *     | i32 length | bytecode |
  *
- * The length is 0 while the script is being compiled, and -1 if that has failed.
+ * The length is 0 while the script is being compiled, and -1 if compilation failed.
  */
 import { existsSync, statSync } from 'node:fs';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';

@@ -1,8 +1,12 @@
 /**
- * The time of a node: how much has passed, and when the node needs a turn even if no frame comes.
+ * Drives a node's `Replica` from a clock. `Timekeeper` converts elapsed time into Raft ticks, runs
+ * each loop iteration, and computes when the node must wake up even if no frame arrives. Real
+ * threads and the simulator both use it.
  *
- * It is the same on a thread and in the simulator. So is the decision to quiesce: a node sleeps
- * without a deadline if its core wants none and nobody waits (`raft/quiescence.ts`).
+ * It also decides when the node may be quiescent, which means sleeping without a timer. That
+ * requires that the Raft core has no timer running, and that no client is waiting for the cluster
+ * (`raft/quiescence.ts`). Waiting clients announce themselves in `Space`, the memory that all
+ * actors share.
  */
 
 import type { ClientSilence } from '../../actor/silences.js';
@@ -12,31 +16,36 @@ import type { Clock } from '../../base/time/clock.js';
 import type { RaftOptions } from '../../raft/index.js';
 import type { Replica } from '../replica.js';
 
-/** A healthy cluster answers within this time. */
+/**
+ * A healthy cluster responds within this time. A call that takes longer wakes the quiescent nodes.
+ */
 const usualQuietMs = 20;
 
 export interface TimekeeperOptions {
   readonly raft: Pick<RaftOptions, 'heartbeatTicks'>;
   readonly replica: Replica;
   readonly clock: Pick<Clock, 'nowMs'>;
-  /** The unit of the core's timers, in ms. */
+  /** The length of a tick, the unit of the Raft core's timers, in ms. */
   readonly tickMs: number;
-  /** When the ticks of the replica began. Default: now. */
+  /** The time from which the replica's ticks are counted. Default: now. */
   readonly sinceMs?: number;
   readonly space: Space;
   readonly self: Member;
   readonly members: MemberTable;
 }
 
-/** What a turn knew about time: see `Replica.tick`. */
+/**
+ * The timing inputs and the result of one loop iteration, as input logs record them. See
+ * `Replica.tick`.
+ */
 export interface TurnTime {
   readonly ticks: number;
-  /** `NodeClock.restMs` at its end. */
+  /** The value of `NodeClock.restMs` at the end of the iteration. */
   readonly restMs: number;
   readonly isAwaited: boolean;
-  /** Absent unless a fault concerns the leases of a client. */
+  /** The clients whose leases an injected fault affects. Absent if there are none. */
   readonly silences?: readonly ClientSilence[] | undefined;
-  /** The node wanted another turn at once. */
+  /** Whether the node needs another iteration immediately. */
   readonly hasMore: boolean;
 }
 
@@ -53,8 +62,10 @@ export class Timekeeper {
   }
 
   /**
-   * Does a turn: the clock first, then the mail, then what is due. So a heartbeat in the mail
-   * prevents a timeout in the same turn. `drain` must pass `readClock()` with each frame.
+   * Runs one loop iteration: advances the time, calls `drain` to read the mailbox, and then flushes
+   * the replica, which runs its timers. In this order, a heartbeat in the mailbox prevents an
+   * election timeout in the same iteration. `drain` must pass `readClock()` to the replica with
+   * each frame.
    */
   turn(drain: () => unknown): TurnTime {
     const { replica, clock, space, self, members } = this.#options;
@@ -75,8 +86,8 @@ export class Timekeeper {
   }
 
   /**
-   * Sets the clock of the replica, and returns the ticks that have passed since this turn began. A
-   * thread can stall at any point.
+   * Updates the replica's clock, and returns the ticks that have elapsed since this iteration
+   * began. This is needed for each frame, because a thread can stall at any point.
    */
   readClock(): number {
     const { replica, clock } = this.#options;
@@ -85,26 +96,31 @@ export class Timekeeper {
     return this.#ticks.passed(nowMs);
   }
 
-  /** When so many ticks will have passed since the last turn. */
+  /**
+   * Returns the time at which `ticks` more ticks will have elapsed, counting from the last
+   * iteration.
+   */
   msAt(ticks: number): number {
     return this.#ticks.dueMs(ticks);
   }
 
   /**
-   * When the node needs its next turn, in ms of its clock. Infinity: it is quiescent. Call this
-   * only when the node can be woken, because somebody may begin to wait at once.
+   * Returns the time at which the node needs its next iteration, or `Infinity` if it can sleep
+   * indefinitely. Call this only when the node is ready to be woken, because a client may start
+   * waiting immediately.
    */
   dueMs(): number {
     const { replica, space, self, members } = this.#options;
     const { dueTicks } = replica;
-    // Also a node that sleeps until a deadline of its own, such as a TTL, must be woken by a wait.
+    // A waiting client must also wake a quiescent node that has a timer of its own, such as for a
+    // TTL.
     const isAsleep = dueTicks > 1 && replica.isQuiescent;
     const isAwaited = isAsleep && !space.mayQuiesce(self.actor, members.actors);
     return this.#ticks.dueMs(isAwaited ? 1 : dueTicks);
   }
 }
 
-/** Counts whole ticks on a clock. The rest of a tick counts for the next one. */
+/** Converts clock readings to whole ticks. A fraction of a tick carries over to the next one. */
 export class TickCounter {
   readonly #tickMs: number;
   #tickedMs: number;
@@ -114,22 +130,22 @@ export class TickCounter {
     this.#tickedMs = nowMs;
   }
 
-  /** When this number of ticks will have passed. */
+  /** Returns the time at which `ticks` more ticks will have elapsed. */
   dueMs(ticks: number): number {
     return this.#tickedMs + ticks * this.#tickMs;
   }
 
-  /** Full ticks since the last `take` that returned any. */
+  /** Returns the number of whole ticks that have elapsed and were not yet consumed by `take`. */
   passed(nowMs: number): number {
     return Math.max(0, Math.floor((nowMs - this.#tickedMs) / this.#tickMs));
   }
 
-  /** The time since the last of these. */
+  /** Returns the time since the last whole tick. */
   restMs(nowMs: number): number {
     return Math.max(0, nowMs - this.dueMs(this.passed(nowMs)));
   }
 
-  /** Returns `passed`, and starts to count again from there. */
+  /** Returns the elapsed whole ticks, as `passed` does, and consumes them. */
   take(nowMs: number): number {
     const elapsedTicks = this.passed(nowMs);
     this.#tickedMs += elapsedTicks * this.#tickMs;

@@ -1,40 +1,44 @@
 /**
- * How long the turns of a node are, and how late its event loop is. The time during a save of its
- * state is measured separately.
+ * Measures a node's responsiveness: how long its turns take, and the event loop delay of its
+ * thread. A turn is one iteration of the node's loop, in which it reads its mailbox, works and
+ * sends.
+ *
+ * Turns during which a snapshot is being written are counted separately, to show the impact of
+ * snapshots.
  */
 import { nodePerfHooks } from '../../base/runtime/builtins.js';
 import { systemClock, type Timer } from '../../base/time/clock.js';
 import { CpuWait } from './cpu-wait.js';
 
-/** The slow turns of a node. */
+/** Statistics on the slowest turns (loop iterations) of a node. */
 export interface LongTurns {
   /** How long the longest turn took. */
   readonly longestMs: number;
-  /** Turns that took longer than 10 ms. */
+  /** The number of turns that took longer than 10 ms. */
   readonly longTurns: number;
 }
 
-/** The turns of a node in one phase. */
+/** Timings of a node's turns (loop iterations), either during snapshots or outside them. */
 export interface TurnTimes extends LongTurns {
-  /** How many turns there were. */
+  /** The number of turns. */
   readonly turns: number;
-  /** The same without the time in which the thread waited for a CPU. Only Linux has it. */
+  /** The same figures, excluding time that the thread waited for a CPU. Linux only. */
   readonly own?: LongTurns;
-  /** The event loop delay of the node's thread, measured with a timer of 1 ms. */
+  /** The event loop delay of the node's thread, measured with a 1 ms timer. */
   readonly loopDelayMs: { readonly p99: number; readonly p999: number; readonly max: number };
 }
 
-/** When a node wrote a snapshot, in monotonic ms. */
+/** The period during which a node wrote a snapshot, in ms on the monotonic clock. */
 export interface Save {
-  /** When it began. */
+  /** When the node started writing the snapshot. */
   readonly beganMs: number;
-  /** When it ended. */
+  /** When the node finished writing the snapshot. */
   readonly endedMs: number;
 }
 
-/** How long the turns took since the last call of `turns`. */
+/** Timings of a node's turns (loop iterations) since the last call of `turns`. */
 export interface TurnReport {
-  /** The turns while the node wrote a snapshot. */
+  /** The turns during which the node was writing a snapshot. */
   readonly saving: TurnTimes;
   /** All other turns. */
   readonly otherwise: TurnTimes;
@@ -48,16 +52,19 @@ const longMs = 10;
 const savesMax = 1_000;
 const resolutionMs = 1;
 
-/** While it is open, a timer wakes the thread every ms, even if the cluster is quiescent. */
+/**
+ * Collects the timings for a `TurnReport`. Until `close`, its timer wakes the thread every ms, even
+ * if the cluster is idle.
+ */
 export class TurnMeter {
   readonly #saving = new Times();
   readonly #otherwise = new Times();
   readonly #cpuWait = new CpuWait();
   #waitedBeforeMs: number | undefined;
   #saved: Save[] = [];
-  /** The current save, up to the end of its latest turn. */
+  /** The snapshot in progress, from its start to the end of its latest turn. */
   #save: Save | undefined;
-  /** Whether a turn has saved since the timer was set. */
+  /** Whether any turn has worked on a snapshot since the timer was set. */
   #hasSaved = false;
   #timer: Timer | undefined;
 
@@ -65,12 +72,15 @@ export class TurnMeter {
     this.#setTimer();
   }
 
-  /** A turn begins. */
+  /** Marks the start of a turn. */
   begin(): void {
     this.#waitedBeforeMs = this.#cpuWait.totalMs();
   }
 
-  /** A turn has ended. `isSaving`: the state was being saved before it, or is now. */
+  /**
+   * Records a finished turn. `isSaving` is true if a snapshot was in progress at any point during
+   * it.
+   */
   note(tookMs: number, isSaving: boolean): void {
     const endedMs = systemClock.nowMs();
     const before = this.#waitedBeforeMs;
@@ -82,7 +92,7 @@ export class TurnMeter {
     if (!isSaving && save !== undefined && this.#saved.length < savesMax) this.#saved.push(save);
   }
 
-  /** What was seen since the last call. */
+  /** Returns the timings since the last call, and resets them. */
   take(): TurnReport {
     const saved = this.#saved;
     this.#saved = [];
@@ -90,13 +100,16 @@ export class TurnMeter {
     return { saving: this.#saving.take(), otherwise: this.#otherwise.take(), saved, ...current };
   }
 
-  /** Stops the timer: the thread may outlive its node. */
+  /** Stops the timer, which is necessary because the thread may outlive its node. */
   close(): void {
     this.#timer?.[Symbol.dispose]();
     this.#cpuWait.close();
   }
 
-  /** Not `monitorEventLoopDelay`: after a pause, it reports the whole pause as one delay. */
+  /**
+   * Samples the event loop delay with a timer. `monitorEventLoopDelay` is not used, because it
+   * reports the whole of a pause as one delay.
+   */
   #setTimer(): void {
     const dueMs = systemClock.nowMs() + resolutionMs;
     const fire = (): void => {
@@ -128,7 +141,8 @@ class Times {
 
   take(): TurnTimes {
     const delay = this.#delayMicros;
-    // A percentile is the end of its bucket, which may lie above the maximum.
+    // The histogram reports the upper end of a percentile's bucket, which may exceed the actual
+    // maximum.
     const lateMs = (micros: number): number => Math.min(micros, delay.max) / 1_000;
     const loopDelayMs = {
       p99: lateMs(delay.percentile(99)),

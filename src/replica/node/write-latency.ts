@@ -1,33 +1,39 @@
 /**
- * How long a leader takes for writes: from the turn that puts an entry into its log to the end of
- * the turn that answers it. It covers the writes of all threads and processes.
+ * Measures write latency at the leader, for the `latency` report. A sample runs from the start of
+ * the loop iteration that appends an entry to the end of the iteration that responds to it, so
+ * writes from all threads and processes are covered.
+ *
+ * Measuring starts with the first request for a report, and stops when the requests do.
  */
 import type { Gauges } from '../gauges.js';
 
 export interface Latency {
-  /** `null`: there were no writes. */
+  /** The median latency, or `null` if there were no recent writes. */
   readonly p50Ms: number | null;
   readonly p99Ms: number | null;
 }
 
-/** `Latency` is of the writes that have ended within this time. */
+/** Percentiles cover the writes that finished within this many ms. */
 const windowMs = 500;
 const samplesMax = 4_096;
-/** The measurement ends if nobody has asked for so long. */
+/** Measuring stops if no report has been requested for this long. */
 const idleMsMax = 5_000;
 
 export class WriteLatency {
-  /** The end of the log after each turn that has added to it, until that is applied. */
+  /**
+   * For each iteration whose entries are not applied yet: the last index that it appended, and its
+   * start time.
+   */
   #open: { readonly index: number; readonly beganMs: number }[] = [];
   readonly #samples: { readonly endedMs: number; readonly tookMs: number }[] = [];
   #count = 0;
   #before: Gauges | undefined;
   #askedMs = Number.NEGATIVE_INFINITY;
 
-  /** Whether its node has to `note` its turns. */
+  /** Whether measuring is active, in which case the node must call `note` after each iteration. */
   isOn = false;
 
-  /** The first call starts the measurement. */
+  /** Returns the recent percentiles. The first call starts the measurement. */
   take(nowMs: number): Latency {
     this.isOn = true;
     this.#askedMs = nowMs;
@@ -37,7 +43,7 @@ export class WriteLatency {
     return { p50Ms: at(0.5), p99Ms: at(0.99) };
   }
 
-  /** A turn has ended with these gauges. */
+  /** Records a finished loop iteration, given the node's gauges at its end. */
   note(gauges: Gauges, { beganMs, endedMs }: Record<'beganMs' | 'endedMs', number>): void {
     const before = this.#before;
     this.isOn = endedMs - this.#askedMs < idleMsMax;
@@ -46,7 +52,7 @@ export class WriteLatency {
     if (this.#before === undefined || before === undefined) return;
     const { lastLogIndex: index, lastApplied } = gauges;
     if (index > before.lastLogIndex) this.#open.push({ index, beganMs });
-    // The leader also writes entries of its own, as for keys that expire.
+    // Ignore entries that the leader writes itself, such as those that expire keys.
     const isOfClient = gauges.writesServed !== before.writesServed;
     for (let first = this.#open[0]; first && first.index <= lastApplied; first = this.#open[0]) {
       this.#open.shift();
