@@ -1,40 +1,65 @@
-/** When a node saves its state. Pure: `checkpoint.ts` gathers the facts, and acts on the answer. */
+/**
+ * The rules for when a node takes a checkpoint, which means saving a snapshot of its state so that
+ * its log can be trimmed. The functions are pure: `checkpoint.ts` collects the `CheckpointFacts`
+ * and acts on the result.
+ *
+ * A checkpoint is due mainly when the log has grown long relative to the state or to the log's
+ * capacity, when replaying the log would cost more than saving, or when it would free disk space.
+ * `isCheckpointDue` applies to a running node, and `isWorthSavingAtClose` to one that is shutting
+ * down.
+ */
 import type { LogAmount } from './pace.js';
 
 export interface CheckpointFacts {
-  /** What was applied since the last snapshot. */
+  /** The entries, bytes and commands that were applied since the last snapshot. */
   readonly unsaved: LogAmount & { readonly commands: number };
-  /** See `LogSpace`. */
+  /**
+   * The usable capacity of the log. `isCrowded` is true if more than half is used. See `LogSpace`.
+   */
   readonly capacity: LogAmount;
   readonly isCrowded: boolean;
-  /** The option of this name. */
+  /** The `checkpointBytes` option: the log size after which a snapshot is normally due. */
   readonly checkpointBytes: number;
-  /** Whether the cost of a replay counts. A node that is catching up would only save again. */
+  /**
+   * Whether a long replay is a reason to save. False while the node is catching up, because it
+   * would soon have to save again.
+   */
   readonly boundsReplay: boolean;
   /** Whether a high write rate may postpone a snapshot. False if the user set `checkpointBytes`. */
   readonly mayPostpone: boolean;
-  /** The length of the last snapshot, and about that of the next one. */
+  /** The size of the last snapshot. `nextBytes` is the estimated size of the next one. */
   readonly lastBytes: number;
   readonly nextBytes: number;
-  /** The largest that the next one would have been since the last attempt began. */
+  /** The highest value of `nextBytes` since the last attempt began. */
   readonly peakBytes: number;
-  /** Ticks since the last attempt ended. */
+  /** The ticks since the last checkpoint attempt finished. */
   readonly restedTicks: number;
-  /** Present if that attempt found no room. `isChanged`: entries were applied since it began. */
+  /**
+   * Present if the last attempt ran out of space. `isChanged` is true if entries were applied since
+   * it began.
+   */
   readonly failure: { readonly isChanged: boolean } | undefined;
-  /** A follower waits for a snapshot. */
+  /** Whether a snapshot is being sent to a follower. */
   readonly hasTransfer: boolean;
-  /** A custom machine may have filled the store, or emptied it. Only a snapshot tells. */
+  /**
+   * Whether a custom state machine may have filled or emptied the store. Only a snapshot reveals
+   * its size.
+   */
   readonly mustMeasure: boolean;
-  /** See `PartialCheckpoints.isDue`. */
+  /**
+   * Whether the rules for partial snapshots require a checkpoint. See `PartialCheckpoints.isDue`.
+   */
   readonly isPartialDue: boolean;
-  /** New data is refused for lack of room. */
+  /** Whether the disk is so full that new data is rejected. */
   readonly isShortOfDisk: boolean;
-  /** Absent in memory. Its figures are computed when they are read, and most ticks need none. */
+  /**
+   * Absent for in-memory storage. The fields are computed on access, and most ticks need none of
+   * them.
+   */
   readonly disk: DiskFacts | undefined;
 }
 
-/** As in `DiskUsage`. */
+/** The disk figures that the policy uses. `DiskUsage` documents them. */
 interface DiskFacts {
   readonly isScarce: boolean;
   readonly freeBytes: number;
@@ -42,7 +67,11 @@ interface DiskFacts {
   readonly neededBytes: number;
 }
 
-/** Ticks to wait after a snapshot: if it found no room, and before one for each other reason. */
+/**
+ * The ticks to wait after a checkpoint before starting another, by reason: retrying after running
+ * out of space (`failure`), freeing disk space (`relief`), measuring a custom state machine
+ * (`measure`), shortening replay (`replay`), and at a high write rate (`burst`).
+ */
 export const pauseTicks = {
   failure: 50,
   relief: 10,
@@ -52,45 +81,66 @@ export const pauseTicks = {
 } as const;
 
 const mebi = 2 ** 20;
-/** A snapshot also has about so many bytes of recent changes. */
+/**
+ * The approximate size of the recent change history that a snapshot includes in addition to the
+ * state.
+ */
 export const changesBytes: number = mebi;
-/** What a replay costs, and how much of that a save is worth. One command costs 1. */
+/**
+ * The cost model for comparing a replay with a snapshot. The unit is the cost of replaying one
+ * command.
+ */
 const workOf = { entry: 12, logByte: 1 / 256, save: 2 ** 14, stateByte: 1 / 8 } as const;
 /** The write rate counts as high if the log grows by this much soon after a snapshot. */
 const burstBytesMin = 4 * mebi;
-/** From this size on, only the length of the log decides. */
+/** A state of this size or more is never saved just to shorten replay. */
 const largeStateBytes = 8 * mebi;
-/** A snapshot is not worth writing for less room on the disk than this. */
+/** The least disk space that a snapshot must free to be worth writing for that purpose. */
 const reliefBytesMin = 2 ** 16;
-/** A state that has lost most of its bytes, and at least so many, is saved at once. */
+/** A state that has lost most of its size, and at least this many bytes, is saved promptly. */
 const shrunkBytesMin = 8 * mebi;
-/** A log of this size is read and applied in a few ms. */
+/**
+ * A log below this size is not worth a snapshot at shutdown, because replaying it takes only a few
+ * ms.
+ */
 const closingBytesMin = mebi;
-/** The files of a closed node may exceed its state by so much: the first segment of a log. */
+/**
+ * The files of a closed node may exceed its state by this much, which allows for the first log
+ * segment.
+ */
 const closedSlackBytes = 2 * mebi;
-/** A log or a waste below this share of a large state is not worth the wait at a close. */
+/**
+ * At shutdown, unsaved log or wasted disk space below this fraction of the state is not worth the
+ * wait.
+ */
 const closingShare = 1 / 16;
 
+/** Whether a running node should start a checkpoint now. */
 export function isCheckpointDue(facts: CheckpointFacts): boolean {
   const { failure, disk, restedTicks, nextBytes } = facts;
   if (failure !== undefined) {
-    // Others may make room on a disk. In memory, only a smaller state helps.
+    // Retry only if the result could differ. Disk space may be freed externally, but in memory only
+    // a smaller state helps.
     const mayWork = failure.isChanged || disk !== undefined;
     if (!mayWork || restedTicks < pauseTicks.failure) return false;
   }
   if (facts.isPartialDue || isLogLong(facts)) return true;
-  // A large state is measured less often: each MiB waits for a tick.
+  // A large state is measured less often: the pause is one tick per MiB, up to
+  // `pauseTicks.measure`.
   if (facts.mustMeasure && restedTicks >= Math.min(pauseTicks.measure, nextBytes / mebi)) {
     return true;
   }
   if (disk === undefined || restedTicks < pauseTicks.relief) return false;
   const hasShrunk = facts.peakBytes > 4 * nextBytes + shrunkBytesMin;
-  // What a snapshot would free must not take most of the room that is left beside it.
+  // On a nearly full disk, the files that a snapshot would replace must not exceed the free space.
   const isWasting = disk.isScarce && disk.replacedBytes > disk.freeBytes;
   return (facts.isShortOfDisk || hasShrunk || isWasting) && wouldRelieve(facts);
 }
 
-/** Whether a snapshot is shorter than the files that it replaces. */
+/**
+ * Whether a snapshot would free enough disk space, by being smaller than the files that it
+ * replaces.
+ */
 export function wouldRelieve({
   disk,
   isShortOfDisk,
@@ -103,8 +153,9 @@ export function wouldRelieve({
 }
 
 /**
- * Whether a node that closes saves its state, so that its next start is short and its files are
- * small. If it `isSealed`, the next start may be unable to apply the log at all.
+ * Whether a node that is shutting down should save a snapshot, to make its next start fast and its
+ * files small. With `isSealed`, any unsaved data is reason enough, because the next start may run a
+ * state machine version that cannot replay the log.
  */
 export function isWorthSavingAtClose(facts: CheckpointFacts, isSealed: boolean): boolean {
   const { unsaved, nextBytes, disk, failure } = facts;
@@ -117,21 +168,26 @@ export function isWorthSavingAtClose(facts: CheckpointFacts, isSealed: boolean):
 }
 
 /**
- * The larger the state, the longer saving takes. So a state larger than the interval is saved less
- * often, and the work for each applied byte stays constant. A log that fills up cannot wait: once
- * it is full, nothing is applied that would make a checkpoint due.
+ * Whether the log is long enough to warrant a snapshot. Saving takes longer for a larger state, so
+ * a state larger than `checkpointBytes` is saved less often, which keeps the work per applied byte
+ * constant. A log that is filling up cannot wait, though: once it is full, no more entries are
+ * applied, so no checkpoint would become due.
  */
 function isLogLong(facts: CheckpointFacts): boolean {
   const { unsaved, capacity } = facts;
   if (facts.isCrowded) {
     return unsaved.bytes >= capacity.bytes / 8 || unsaved.entries >= capacity.entries / 8;
   }
-  // While a snapshot is under way to a follower, a new one needs room beside it.
+  // Wait while a snapshot is being sent to a follower, because a new one would need additional
+  // space.
   if (facts.hasTransfer) return false;
   return ticksUntilLogSave(facts) === 0;
 }
 
-/** The ticks until the log is worth a snapshot if nothing more is written. May be `Infinity`. */
+/**
+ * Returns the ticks until the log warrants a snapshot if nothing more is written. May be
+ * `Infinity`.
+ */
 export function ticksUntilLogSave(facts: CheckpointFacts): number {
   const { unsaved, capacity, checkpointBytes, lastBytes } = facts;
   if (unsaved.entries >= capacity.entries / 4) return 0;
@@ -141,9 +197,9 @@ export function ticksUntilLogSave(facts: CheckpointFacts): number {
 }
 
 /**
- * At a high write rate, frequent snapshots would take a large share of the disk's time, and each
- * would be outdated almost immediately. So they are taken less often, provided that the disk has
- * plenty of room for the longer log.
+ * Returns the ticks for which a snapshot is postponed because of a high write rate. Frequent
+ * snapshots would then take a large share of the disk's time, and each would be outdated almost
+ * immediately. They are postponed only if the disk has plenty of space for the longer log.
  */
 function postponedTicks(facts: CheckpointFacts): number {
   const { mayPostpone, unsaved, capacity, restedTicks, disk } = facts;
@@ -153,13 +209,16 @@ function postponedTicks(facts: CheckpointFacts): number {
 }
 
 /**
- * The ticks until a small state is saved because a start would replay too much. Infinity: not at
- * all. A save costs a few syncs, however small the state is. Many entries are worth that, because
- * each has cost a sync, too. Commands in large batches are cheap, so they wait for the pause.
+ * Returns the ticks until a small state is saved to shorten the replay at the next start, or
+ * `Infinity` if that is not worthwhile.
+ *
+ * A snapshot costs a few disk syncs, however small the state is. Many entries justify that
+ * immediately, because each of them cost a sync too. Commands in large batches are cheap, so they
+ * wait for `pauseTicks.replay`.
  */
 function ticksUntilReplaySave(facts: CheckpointFacts): number {
   const { unsaved, lastBytes, nextBytes, restedTicks, disk } = facts;
-  // Only the last snapshot tells how large the sessions are.
+  // `nextBytes` excludes client sessions, whose size is known only from the last snapshot.
   const stateBytes = Math.max(nextBytes, lastBytes - changesBytes);
   if (!facts.boundsReplay || stateBytes >= largeStateBytes) return Number.POSITIVE_INFINITY;
   const saveCost = workOf.save + workOf.stateByte * stateBytes;

@@ -1,5 +1,10 @@
 /**
- * Saves the state of a node from time to time, and exports it. It only joins the parts:
+ * Coordinates the snapshots that a node writes. A snapshot is either a checkpoint, which is saved
+ * to storage so that the log can be trimmed, or an export, which is streamed to a reader as a
+ * backup. One snapshot can serve both purposes, and only one is in progress at a time.
+ *
+ * The replica calls `step` from its loop. Each call starts a snapshot if one is due and writes a
+ * limited piece of it, so that the node keeps serving requests. The decisions are made elsewhere:
  *
  *     checkpoint-policy.ts ──when──> snapshot-writer.ts <──how fast── pace.ts
  *                                            └──saved──> log-space.ts trims the log
@@ -30,30 +35,38 @@ export interface CheckpointParts extends ReplicaParts {
   readonly pace: Pace;
 }
 
-/** What a snapshot takes on a disk beside its keys, if its sessions are few. */
+/**
+ * The size of a snapshot on disk apart from its keys, assuming that there are few client sessions.
+ */
 const snapshotHeadBytes = 2 ** 14;
-/** Between two ticks, the policy is asked after this share of `checkpointBytes`. */
+/**
+ * Between ticks, the policy is consulted each time this fraction of `checkpointBytes` has been
+ * applied.
+ */
 const askShare = 1 / 256;
 
 export class Checkpoint {
-  /** While this is true, the state is saved whenever that frees some of the disk. */
+  /** Set while the disk is full. A checkpoint is then taken whenever it would free disk space. */
   isShortOfDisk = false;
-  /** Whether `stepBeforeClose` saves the state even after a short log. */
+  /** Whether `stepBeforeClose` must save a snapshot however short the log is. */
   isSealed = false;
   /** Whether `step` may have something to do. */
   hasWork = true;
-  /** How many saves have begun. A short one ends in the same turn. */
+  /** The number of snapshots started. A small one starts and finishes within one loop iteration. */
   begun = 0;
   readonly #parts: CheckpointParts;
   readonly #partials: PartialCheckpoints;
-  /** What was applied since the last snapshot. */
+  /** The entries, commands and bytes that were applied since the last snapshot. */
   readonly #unsaved = { entries: 0, commands: 0, bytes: 0 };
   #askAtBytes = 0;
   #writer: SnapshotWriter | undefined;
-  /** The writer keeps up with the writes as long as `Pace.earnedBytes` is not above this. */
+  /**
+   * The writer is keeping up with the writes as long as `Pace.earnedBytes` does not exceed this.
+   */
   #doneBytes = 0;
+  /** The exports that have not started yet. */
   #jobs: ExportStream[] = [];
-  /** When the last checkpoint ended, and whether it found no room. */
+  /** When the last checkpoint attempt finished. `#hasFailed` is true if it ran out of space. */
   #endedAtTick = Number.NEGATIVE_INFINITY;
   #hasFailed = false;
   /** The value of `#unsaved.entries` when the last attempt began. */
@@ -67,20 +80,24 @@ export class Checkpoint {
     this.#partials = new PartialCheckpoints(parts);
   }
 
-  /** About how long a snapshot of the present state would be. */
+  /** The estimated size of a snapshot of the current state. */
   get snapshotBytes(): number {
     const { byteLength, size } = this.#parts.machine;
     return byteLength + keyPaddingBytes * size + snapshotHeadBytes;
   }
 
-  /** Bytes that the checkpoint under way has written. */
+  /** The bytes that the checkpoint in progress has written. */
   get savedBytes(): number {
     return this.#writer?.isCheckpoint ? this.#writer.byteLength : 0;
   }
 
-  /** Ticks until a save that only waits for time. Otherwise an idle node would sleep past it. */
+  /**
+   * The ticks until a checkpoint becomes due through time alone. An idle node has to wake up for
+   * it.
+   */
   get dueTicks(): number {
-    // The files that a save has replaced go at a tick, and another save may free more.
+    // The files that a checkpoint replaced are deleted at a tick, and another checkpoint may free
+    // more.
     const reliefTicks = pauseTicks.relief - this.#restedTicks;
     if (reliefTicks > 0 && this.#parts.storage.disk !== undefined) return reliefTicks;
     return ticksUntilLogSave(this.#facts) || Number.POSITIVE_INFINITY;
@@ -91,25 +108,32 @@ export class Checkpoint {
     return this.#writer !== undefined;
   }
 
-  /** Whether the writes have outrun the snapshot. No entry is applied until it has caught up. */
+  /**
+   * Whether the writes have outrun the snapshot. No entry is applied until the snapshot has caught
+   * up.
+   */
   get isBehind(): boolean {
     return this.#writer !== undefined && this.#owedBytes > this.#parts.pace.turnBytesMax;
   }
 
-  /** Whether it is behind, and waits for the reader of an export. */
+  /**
+   * Whether the snapshot is behind and cannot catch up, because it is waiting for an export's
+   * reader.
+   */
   get isHeld(): boolean {
     return this.isBehind && this.#writer?.isHeld === true;
   }
 
-  /** Whether a checkpoint is freeing some of the disk, or is about to. */
+  /** Whether a checkpoint is freeing disk space, or is about to. */
   get isRelieving(): boolean {
     if (this.#parts.storage.disk?.isFreeing || this.#writer?.isCheckpoint) return true;
     return !this.#hasFailed && this.#isWanted(wouldRelieve);
   }
 
   /**
-   * Only a snapshot tells the size of a custom machine. So one is due when the commands since the
-   * last one may have filled the store, or emptied a full one. True until it begins.
+   * Requests a snapshot if custom state machines need to be measured, since only a snapshot reveals
+   * their size. That is the case when the commands since the last snapshot may have filled the
+   * store, or emptied a full one. Returns true until that snapshot begins.
    */
   measure(storeBytesMax: number): boolean {
     const { machine } = this.#parts;
@@ -120,7 +144,7 @@ export class Checkpoint {
     return this.#mustMeasure;
   }
 
-  /** An entry was applied. */
+  /** Records that an entry was applied. */
   note(byteLength: number, commands: number): void {
     this.#unsaved.commands += commands;
     this.#unsaved.entries += 1;
@@ -128,13 +152,19 @@ export class Checkpoint {
     if (this.#unsaved.bytes >= this.#askAtBytes) this.hasWork = true;
   }
 
-  /** A tick has passed. A follower that lags for some ticks is left behind if the disk is short. */
+  /**
+   * Trims the log at each tick. If the disk is full, entries are kept for lagging followers only
+   * for a few ticks after a checkpoint.
+   */
   tick(): void {
     this.hasWork = true;
     this.#parts.space.trim(this.isShortOfDisk && this.#restedTicks >= pauseTicks.relief);
   }
 
-  /** The state was replaced by a snapshot that the leader sent. */
+  /**
+   * Abandons the snapshot in progress and resets the counters, because a snapshot from the leader
+   * has replaced the state.
+   */
   forget(): void {
     this.#writer?.giveUp();
     this.#writer = undefined;
@@ -150,7 +180,7 @@ export class Checkpoint {
     this.hasWork = true;
   }
 
-  /** Nobody waits any longer for these exports. */
+  /** Fails the queued and running exports that `isMeant` selects, or all of them by default. */
   cancelExports(reason: Error, isMeant: (job: ExportStream) => boolean = () => true): void {
     for (const job of [...this.#jobs, ...(this.#writer?.jobs ?? [])]) {
       if (isMeant(job)) job.fail(reason);
@@ -158,11 +188,14 @@ export class Checkpoint {
     this.#jobs = this.#jobs.filter((job) => !isMeant(job));
   }
 
-  /** Does a piece of the work that is due at `lastApplied`; true when there is more at once. */
+  /**
+   * Starts a snapshot at `lastApplied` if one is due, and writes as much as the budget allows.
+   * Returns true if more work is ready immediately.
+   */
   step(lastApplied: number): boolean {
     const { raft, storage, pace, space, limits } = this.#parts;
-    // A snapshot on its way to a follower is kept while newer ones are taken. If each of them made
-    // the transfer start again, a follower of a node with a short log might never catch up.
+    // Keep the snapshot that is being sent to a follower, even if newer ones are taken. If each new
+    // one restarted the transfer, the follower of a node with a short log might never catch up.
     storage.snapshots.keep(raft.transfer);
     if (this.#writer === undefined) {
       this.#isCatchingUp = lastApplied < raft.commitIndex;
@@ -174,7 +207,7 @@ export class Checkpoint {
     const writer = this.#writer;
     this.hasWork = writer !== undefined || this.#jobs.length > 0;
     if (writer === undefined || writer.isHeld) return false;
-    // A snapshot waits for slow readers only while nothing waits for the snapshot.
+    // An export pauses for slow readers only while no other snapshot is waiting to start.
     const mayPause =
       writer.isAhead && !this.#isExportDue(lastApplied) && !this.#isWanted(isCheckpointDue);
     const owedBytes = Math.min(this.#owedBytes, pace.turnBytesMax);
@@ -184,13 +217,16 @@ export class Checkpoint {
     return writer.isDone || this.#owedBytes > 0 || pace.turnBytes > 0;
   }
 
-  /** How much `stepBeforeClose` has saved, from 0 to 1. `undefined` if it has nothing to do. */
+  /** The progress of `stepBeforeClose`, from 0 to 1, or `undefined` if it has nothing to do. */
   get closingShare(): number | undefined {
     const isWanted = this.#writer?.isCheckpoint || this.#isWorthSavingAtClose;
     return isWanted ? Math.min(1, this.savedBytes / this.snapshotBytes) : undefined;
   }
 
-  /** As `step`, but at full speed, and by the policy for a node that is about to close. */
+  /**
+   * Like `step`, but for a node that is shutting down: uses the shutdown policy and ignores the
+   * budget.
+   */
   stepBeforeClose(lastApplied: number): void {
     if (this.#writer === undefined && this.#isWorthSavingAtClose) {
       this.#begin(lastApplied, 'checkpoint');
@@ -200,6 +236,7 @@ export class Checkpoint {
     if (this.#writer === undefined && storage.disk?.isScarce) space.trimTo(lastApplied);
   }
 
+  /** The work that the writer has to do to catch up with the entries applied so far. */
   get #owedBytes(): number {
     return this.#parts.pace.earnedBytes - this.#doneBytes;
   }
@@ -212,7 +249,7 @@ export class Checkpoint {
     return this.#isWanted((facts) => isWorthSavingAtClose(facts, this.isSealed));
   }
 
-  /** Whether a rule of the policy asks for a checkpoint, and the disk has room for it. */
+  /** Whether the policy rule calls for a checkpoint, and the disk has space for it. */
   #isWanted(rule: (facts: CheckpointFacts) => boolean): boolean {
     const { storage, limits } = this.#parts;
     if (limits.isIncomplete || !rule(this.#facts)) return false;
@@ -260,16 +297,16 @@ export class Checkpoint {
     const bytesMax = Math.min(snapshotBytesMax, limits.storeBytesMax ?? snapshotBytesMax);
     const partial = isPartial ? machine.partialSnapshot(bytesMax) : undefined;
     const { bounds } = this.#parts;
-    // A disk that is short of room gets no old changes.
+    // If the disk is full, leave the change history out of the checkpoint.
     const snapshot = partial ?? machine.snapshot(sink && this.isShortOfDisk ? 0 : bytesMax, bounds);
     const target = sink && { sink, ...this.#attempt(name, partial) };
     this.#writer = new SnapshotWriter({ name, snapshot, target, jobs });
     this.begun += 1;
-    // The first piece does not wait for the budget. It may be the only one.
+    // The first piece does not wait for the budget, because it may be the only one.
     this.#doneBytes = pace.earnedBytes - bounds.pieceBytes;
   }
 
-  /** Notes that a checkpoint begins, and returns what is to happen at its end. */
+  /** Records the start of a checkpoint, and returns the callbacks that complete it. */
   #attempt(name: SnapshotName, partial?: PartialSnapshot): Omit<CheckpointTarget, 'sink'> {
     const { raft } = this.#parts;
     const covered = { ...this.#unsaved };

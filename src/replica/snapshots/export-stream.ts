@@ -1,34 +1,43 @@
-/** An export whose bytes somebody fetches part by part, to write the file. */
+/**
+ * The buffer between a node that is exporting a snapshot (a backup) and the reader that writes it
+ * to a file. `SnapshotWriter` pushes pieces in with `write` and `finish`, and the reader pulls
+ * fixed-size parts out with `read`.
+ */
 import { RaftError } from '../../base/errors.js';
 import type { SnapshotName } from '../../storage/storage.js';
 
 export interface ExportOptions {
-  /** Tells it from other exports. Whoever begins it chooses it. */
+  /** A unique id for the export, chosen by the caller. */
   readonly id: string;
-  /** The snapshot begins once this entry is applied. */
+  /** The snapshot begins once the entry at this index has been applied. */
   readonly minIndex: number;
 }
 
 export interface ExportPart {
-  /** The last entry that is in the snapshot. */
+  /** The index and term of the last entry that the snapshot includes. */
   readonly name: SnapshotName;
   readonly bytes: Uint8Array;
   readonly isLast: boolean;
 }
 
-/** Who waits for the next part. One of the two is called, once. */
+/** The callbacks of a request for the next part. Exactly one of them is called, once. */
 export interface PartReader {
   answer(part: ExportPart): void;
   fail(error: unknown): void;
 }
 
-/** With so many bytes that nobody has fetched, the node pauses the snapshot if it can afford to. */
+/** With this many unread bytes, the node pauses the snapshot if nothing else is waiting for it. */
 const aheadBytesMax = 2 ** 22;
 
-/** At worst it holds the whole snapshot: unless `setsPace`, a busy node does not wait for it. */
+/**
+ * One export's buffer. Unless `setsPace` is true, a busy node does not wait for the reader, so in
+ * the worst case the whole snapshot is buffered.
+ */
 export class ExportStream {
   readonly options: ExportOptions;
-  /** Whether the snapshot waits for the reader, even if writes then wait for the snapshot. */
+  /**
+   * Whether the snapshot must wait for the reader, even if that makes writes wait for the snapshot.
+   */
   setsPace = false;
   readonly #partBytesMax: number;
   #name: SnapshotName | undefined;
@@ -43,7 +52,7 @@ export class ExportStream {
     this.#partBytesMax = partBytesMax;
   }
 
-  /** Whether it has more pieces than its reader has taken, and would like a pause. */
+  /** Whether so many bytes are unread that the snapshot should pause. */
   get isAhead(): boolean {
     return this.#aheadBytes >= aheadBytesMax;
   }
@@ -75,7 +84,10 @@ export class ExportStream {
     this.#serve();
   }
 
-  /** Hands out the next part, as soon as it is full or the last one. */
+  /**
+   * Requests the next part, which is delivered as soon as it is full or the snapshot is complete.
+   * An earlier request that is still pending fails.
+   */
   read(reader: PartReader): void {
     this.#reader?.fail(new RaftError('RAFT_OVERLOADED', 'an export has one reader at a time'));
     this.#reader = reader;

@@ -1,17 +1,23 @@
 /**
- * The room in the log: what may be added to it, and what is trimmed.
+ * Manages the limited space in a node's Raft log: checks whether new entries fit, and trims old
+ * entries that a snapshot covers. Some of those are kept, so that a follower that lags slightly
+ * does not need a snapshot.
  *
- *      1, 2, …       trimmed │ trailing log, for followers that lag │ not in a snapshot yet
- *                                                            snapshotIndex
+ *     1, 2, …  trimmed │ trailing entries, for followers that lag │ not in a snapshot yet
+ *                                                           snapshotIndex
  */
 import type { ReplicaParts } from '../parts.js';
 import type { LogAmount } from './pace.js';
 
 /**
- * Room that is kept free in the log: in entries of the largest size, in rows, and as a share of the
- * reserve on the disk. Commands that add data leave room for those that free it, and those for the
- * delete of a range. A proposal leaves more room than a follower that stores it: equal logs may
- * take different room, and what was proposed must fit everywhere. The no-op of a new leader must
+ * The space that must remain free in the log after an append, by purpose. It is given in three
+ * units: maximum-size entries (`entryBytes`), a number of entries, and a fraction of the disk's
+ * reserved space.
+ *
+ * Each level leaves space for the next. Commands that add data (`add`) leave space for those that
+ * free it (`free`), and these leave space for a range delete. A leader's proposal (`propose`)
+ * leaves more than a follower's append (`store`), because identical logs can take different amounts
+ * of space, and a proposed entry must fit on every node. The no-op entry of a new leader must
  * always fit.
  */
 const reserves = {
@@ -23,16 +29,19 @@ const reserves = {
 
 export class LogSpace {
   readonly #parts: Omit<ReplicaParts, 'machine'>;
-  /** Bytes that a follower has accepted in this turn. They are not stored yet. */
+  /** The bytes that this follower has accepted in the current loop iteration and not yet stored. */
   #unstoredBytes = 0;
-  /** The same, as they will be on a disk. */
+  /** The estimated size of those bytes on disk. */
   #unwrittenBytes = 0;
 
   constructor(parts: Omit<ReplicaParts, 'machine'>) {
     this.#parts = parts;
   }
 
-  /** Whether the log can take `byteLength` more and still has the reserve for this purpose. */
+  /**
+   * Whether the log can take `byteLength` more bytes and keep the reserved space for this purpose.
+   * For `store`, a true result also counts the bytes as used until `noteStored` is called.
+   */
   hasSpaceFor(byteLength: number, purpose: keyof typeof reserves): boolean {
     const { storage, limits } = this.#parts;
     const { logBytes, logBytesMax, entries, entriesMax } = storage.usage;
@@ -45,18 +54,21 @@ export class LogSpace {
     if (disk && !disk.reserveLog(diskBytes + reserve.disk * disk.reserveBytes)) return false;
     if (purpose !== 'store') return true;
     this.#unstoredBytes = unstoredBytes;
-    // A record on the disk is longer than the header of its entry in a frame.
+    // Add a margin, because an entry has a larger header on disk than in a frame.
     this.#unwrittenBytes = diskBytes + Math.min(byteLength, 2 ** 15);
     return true;
   }
 
-  /** All that was accepted is in the log now. */
+  /** Records that all accepted entries have been appended to the log. */
   noteStored(): void {
     this.#unstoredBytes = 0;
     this.#unwrittenBytes = 0;
   }
 
-  /** What proposals may fill: all but the reserve. A log on disk may grow with its snapshot. */
+  /**
+   * The space available to proposals, excluding reserved space. On disk, it may grow with the
+   * snapshot.
+   */
   get capacity(): LogAmount {
     const { logBytesMax, entriesMax } = this.#parts.storage.usage;
     const { entryBytesMax } = this.#parts.limits;
@@ -66,7 +78,7 @@ export class LogSpace {
     };
   }
 
-  /** Whether more than half of that is used. */
+  /** Whether more than half of `capacity` is used. */
   get isCrowded(): boolean {
     const { capacity } = this;
     const { logBytes, entries } = this.#parts.storage.usage;
@@ -74,9 +86,9 @@ export class LogSpace {
   }
 
   /**
-   * Trims entries that are in a snapshot and that all followers hold. A log that fills more than a
-   * quarter of the room is trimmed further: a follower that lags behind that gets a snapshot. With
-   * `isUrgent`, every follower that lags gets a snapshot.
+   * Trims the entries that are in a snapshot and that all followers have stored. A log that fills
+   * more than a quarter of its capacity is trimmed further, so followers that are further behind
+   * will need a snapshot. With `isUrgent`, no entries are kept for lagging followers.
    */
   trim(isUrgent: boolean): void {
     const { raft, storage } = this.#parts;
@@ -85,7 +97,7 @@ export class LogSpace {
     this.trimTo(Math.min(Math.max(raft.replicatedByAll, index), this.#neededIndex()));
   }
 
-  /** Trims what is in a snapshot, but nothing after this index. */
+  /** Trims the entries that a snapshot covers, but none after `indexMax`. */
   trimTo(indexMax: number): void {
     const { raft, storage } = this.#parts;
     const index = Math.min(storage.log.snapshotIndex, raft.stableIndex, indexMax);
@@ -95,8 +107,9 @@ export class LogSpace {
   }
 
   /**
-   * For a node that closes, when all members have the log up to this index. The older snapshot stays
-   * unless other nodes could repair the newest one.
+   * Shrinks the files of a closing node, given the index up to which all members have stored the
+   * log. The previous snapshot is kept as a fallback unless other nodes could repair the newest
+   * one.
    */
   shrink(storedByAll: number): void {
     const { raft, storage } = this.#parts;
@@ -113,7 +126,10 @@ export class LogSpace {
     return Math.max(raft.indexLeaving(Math.floor(capacity.bytes / 4)), byCount);
   }
 
-  /** A follower that gets a snapshot needs the entries behind it next; kept while there is room. */
+  /**
+   * Returns the highest index that may be trimmed during a snapshot transfer. The follower needs
+   * the entries after its snapshot next, so they are kept unless the log is more than half full.
+   */
   #neededIndex(): number {
     const { transfer } = this.#parts.raft;
     return transfer === undefined || this.isCrowded ? Number.POSITIVE_INFINITY : transfer.index;

@@ -1,12 +1,13 @@
 /**
- * The budget of a node for its background work: saving and exporting the state, sending it to a
- * follower, catching up as a learner, the corruption check, and reading or freeing files.
+ * A token bucket that throttles a node's background work: saving and exporting snapshots, sending
+ * them to followers, catching up as a learner, the corruption check, and reading or freeing files.
  *
- * Each of these could take a whole core, or the disk. So while clients write, they share a number
- * of bytes for each ms. Every write adds what is needed to keep up with it, so the log cannot outrun
- * a snapshot. A node without writes works at full speed.
+ * Each of these could saturate a core or the disk. While clients are writing, they therefore share
+ * a budget, measured in bytes, that refills at a fixed rate. Every applied entry also adds enough
+ * for a snapshot to keep up with it, so the log cannot outrun a snapshot. A node without writes
+ * works at full speed.
  *
- * It counts bytes and ticks, and reads no clock. So the simulator can repeat it.
+ * `Pace` counts bytes and ticks and never reads a clock, so it is deterministic in the simulator.
  */
 import { pieceBytes } from '../../protocol/snapshot-format.js';
 import type { Work } from '../../state-machine/work.js';
@@ -17,7 +18,7 @@ export interface LogAmount {
   readonly bytes: number;
 }
 
-/** What a byte of each kind of work costs, in bytes of a snapshot. */
+/** The budget that one byte of each kind of work consumes, relative to one byte of a snapshot. */
 export const costOf = {
   snapshot: 1,
   digest: 2,
@@ -27,23 +28,28 @@ export const costOf = {
 } as const;
 export type Cost = (typeof costOf)[keyof typeof costOf];
 
-/** About a fifth of what one core can save. */
+/** The refill rate: about a fifth of the speed at which one core can write a snapshot. */
 const bytesPerMs = 2 ** 15;
-/** Until a snapshot ends, the history keeps every version that is replaced. This bounds it. */
+/**
+ * The minimum budget earned per applied byte. Until a snapshot finishes, the history keeps every
+ * overwritten version of a key, and this rate limits that growth.
+ */
 const bytesPerAppliedByte = 8;
-/** The share of the log that may fill while a snapshot is written, and again while it is sent. */
+/**
+ * The fraction of the log that may fill up while a snapshot is written, and again while it is sent.
+ */
 const logShare = 1 / 8;
-/** A node is busy if it has committed so many entries in this time. */
+/** A node counts as busy if it commits at least this many entries in this time. */
 const busyFrom = { entries: 2, ms: 100 } as const;
 
 export class Pace {
-  /** What all writes so far have added to the budget. */
+  /** The total budget that applied entries have added so far. */
   earnedBytes = 0;
-  /** The most that one turn does. */
+  /** The most work that one loop iteration may do. */
   readonly turnBytesMax: number;
   readonly #busyTurnBytes: number;
   readonly #tickMs: number;
-  /** Below 0 if the last piece was too long. */
+  /** The current balance. Negative if the last piece of work exceeded it. */
   #leftBytes = 0;
   #isBusy = false;
   #ticks = 0;
@@ -63,17 +69,20 @@ export class Pace {
     return this.#isBusy;
   }
 
-  /** The time of the last tick. */
+  /** The time of the last tick, in ms since the node started. */
   get nowMs(): number {
     return this.#ticks * this.#tickMs;
   }
 
-  /** All that may be done now. */
+  /** The budget that is available now. If the node is not busy, this is always `turnBytesMax`. */
   get leftBytes(): number {
     return this.#isBusy ? Math.min(this.#leftBytes, this.turnBytesMax) : this.turnBytesMax;
   }
 
-  /** What of it may hold up this turn. If the turns are few, the budget piles up, and they get more. */
+  /**
+   * The part of `leftBytes` that the current loop iteration may spend. If iterations are
+   * infrequent, the budget accumulates and each one gets more.
+   */
   get turnBytes(): number {
     const { leftBytes } = this;
     return this.#isBusy
@@ -81,12 +90,17 @@ export class Pace {
       : leftBytes;
   }
 
-  /** For work that keeps to the budget even while nobody writes. */
+  /**
+   * Whether the balance is positive. Used by work that is throttled even while nobody is writing.
+   */
   get hasSpare(): boolean {
     return this.#leftBytes > 0;
   }
 
-  /** Time has passed. Unless work `waits` for the budget, nothing is saved up. */
+  /**
+   * Refills the budget for the elapsed ticks, and updates `isBusy`. Budget accumulates only while
+   * work is waiting for it, which the caller indicates with `waits`.
+   */
   tick(now: { readonly ticks: number; readonly commitIndex: number }, waits: boolean): void {
     const { ticks, commitIndex } = now;
     const gained = (ticks - this.#ticks) * this.#tickMs * bytesPerMs;
@@ -100,13 +114,16 @@ export class Pace {
     this.#counted = { ticks, commitIndex };
   }
 
-  /** Sets what a write adds: enough for a snapshot of this length beside a log of this capacity. */
+  /**
+   * Sets how much budget an applied entry earns: enough to finish a snapshot of `snapshotBytes`
+   * before `logShare` of the log's capacity fills up.
+   */
   resize(snapshotBytes: number, capacity: LogAmount): void {
     this.#perByte = Math.max(bytesPerAppliedByte, snapshotBytes / (logShare * capacity.bytes));
     this.#perEntry = snapshotBytes / (logShare * capacity.entries);
   }
 
-  /** An entry of this length was applied. */
+  /** Adds the budget for an applied entry of this size. */
   earn(byteLength: number): void {
     const earned = Math.max(this.#perByte * byteLength, this.#perEntry);
     this.earnedBytes += earned;
@@ -119,8 +136,9 @@ export class Pace {
   }
 
   /**
-   * Does as many pieces of the work in each turn as the budget allows, and at least one. So the
-   * time that it takes does not depend on how long the turns are.
+   * Throttles a generator that yields after each piece of work. Each step of the result runs as
+   * many pieces as the budget allows, and at least one, so the total time does not depend on the
+   * length of loop iterations.
    */
   *run<Result>(work: Work<Result>, cost: Cost): Work<Result> {
     this.#workCount += 1;
@@ -136,7 +154,7 @@ export class Pace {
       }
     } finally {
       this.#workCount -= 1;
-      // Lets it close its files.
+      // Let the generator close its files.
       work.return(undefined as Result);
     }
   }

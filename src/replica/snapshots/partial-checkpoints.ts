@@ -1,30 +1,39 @@
 /**
- * When a node in memory saves a partial snapshot (`state-machine/snapshot/partial-snapshot.ts`), and when a
- * whole one.
+ * Decides whether a node with in-memory storage saves a partial or a full snapshot, and when. A
+ * partial snapshot (`state-machine/snapshot/partial-snapshot.ts`) does not copy the keys, but
+ * refers to their versions in the store's memory.
  *
- * A partial one costs little, but it stops the history from forgetting. So the next one comes
- * before the history would forget anything that the last one needs. That keeps the log short, too.
+ * A partial snapshot is cheap, but it prevents the history from discarding those versions. The next
+ * one is therefore taken before the history would otherwise discard anything that the last one
+ * needs. This also keeps the log short.
  *
- * A whole one is replaced as soon as no follower needs it. So the next whole one finds the same
- * memory free, and a node needs room for only one.
+ * A follower can only be sent a full snapshot. A full snapshot is replaced by a partial one as soon
+ * as no follower needs it, so the next full one can reuse its memory, and a node needs space for
+ * only one.
  */
 import type { PartialSnapshot } from '../../state-machine/snapshot/partial-snapshot.js';
 import type { ReplicaParts } from '../parts.js';
 
-/** Sessions, leases and custom machines are saved once for so many times their bytes of changes. */
+/**
+ * A partial snapshot still copies sessions, leases and custom state machines. To amortize that, the
+ * next one waits for this many bytes of changes per byte saved.
+ */
 const changesPerSavedByte = 8;
 
 export class PartialCheckpoints {
   readonly #parts: ReplicaParts;
   /** The newest snapshot, if it is partial. */
   #newest: PartialSnapshot | undefined;
-  /** The length of the last partial snapshot. */
+  /** The size of the last partial snapshot. */
   #byteLength = 0;
-  /** What the history had been given when the last checkpoint began. */
+  /** The value of `History.bytesWritten` when the last checkpoint began. */
   #changesBefore = 0;
-  /** Whether the storage might have had no room to make the last one whole. */
+  /**
+   * Whether the last partial snapshot was discarded because the storage might have lacked the space
+   * to expand it to a full one.
+   */
   #wasTooLarge = false;
-  /** Whether the newest snapshot is whole, although a partial one may do. */
+  /** Whether the newest snapshot is a full one, although a partial one might be enough. */
   #isWholeSpare: boolean;
 
   constructor(parts: ReplicaParts) {
@@ -32,7 +41,7 @@ export class PartialCheckpoints {
     this.#isWholeSpare = parts.storage.log.snapshotIndex > 0;
   }
 
-  /** Whether the next checkpoint may be partial. A follower can only be sent a whole one. */
+  /** Whether the next checkpoint may be partial. */
   get areAllowed(): boolean {
     const { machine, limits } = this.#parts;
     const isLarge = machine.records.byteLength >= (limits.partialBytesMin ?? Infinity);
@@ -54,26 +63,32 @@ export class PartialCheckpoints {
     return this.#newest !== undefined || this.areAllowed;
   }
 
-  /** Whether a follower waits for a snapshot that the storage cannot give. */
+  /** Whether a follower is waiting for a snapshot that the storage does not have in full. */
   get #isWholeAwaited(): boolean {
     const { raft, storage } = this.#parts;
     const { transfer } = raft;
     return transfer !== undefined && storage.snapshots.part(transfer, 0, 0) === undefined;
   }
 
-  /** A checkpoint of either kind begins. */
+  /** Records the start of a checkpoint of either kind. */
   noteBegin(): void {
     this.#changesBefore = this.#parts.machine.records.history.bytesWritten;
   }
 
-  /** Whether a partial snapshot of this length may count. If not, the next one is whole. */
+  /**
+   * Whether a finished partial snapshot of this size can be kept, which requires space to expand it
+   * later. If not, the next snapshot is a full one.
+   */
   admit({ entriesBytesMax }: PartialSnapshot, byteLength: number): boolean {
     this.#byteLength = byteLength;
     this.#wasTooLarge = byteLength + entriesBytesMax > this.#parts.storage.usage.snapshotBytesMax;
     return !this.#wasTooLarge;
   }
 
-  /** Another snapshot counts from now on. `undefined`: a whole one. */
+  /**
+   * Records a new latest snapshot, and releases the previous partial one. Pass `undefined` for a
+   * full one.
+   */
   replace(newest: PartialSnapshot | undefined): void {
     this.#newest?.release();
     this.#newest = newest;

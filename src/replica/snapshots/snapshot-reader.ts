@@ -1,4 +1,12 @@
-/** How a stored snapshot, or one that the leader sends, becomes the state of a node. */
+/**
+ * Loads the newest snapshot from a node's storage into its state machine. `restoreSnapshot` does so
+ * at startup, and `replaceState` on a running follower that has received a snapshot from the
+ * leader.
+ *
+ * A node with in-memory storage may have a partial snapshot, which refers to keys in the store's
+ * shared memory instead of containing them. `completeSnapshot` must expand it before it can be
+ * loaded.
+ */
 import { corruptSnapshot } from '../../protocol/snapshot-format.js';
 import { wholeSnapshotOf } from '../../state-machine/snapshot/partial-snapshot.js';
 import { membershipIn } from '../../state-machine/snapshot/snapshot-header.js';
@@ -10,8 +18,9 @@ import { nodeBounds } from '../bounds.js';
 const headerBytes = 2 ** 12;
 
 /**
- * Replaces a partial snapshot by the whole one. `memory` is what the store of the last incarnation
- * has left. It is only read, so a node that is killed meanwhile can begin again.
+ * Replaces a partial snapshot, if there is one, with the equivalent full snapshot. `memory` is the
+ * store's memory as the node left it before restarting. It is only read, so a node that is killed
+ * during this step can repeat it.
  */
 export function completeSnapshot(storage: Storage, memory: SharedArrayBuffer | undefined): void {
   const { partial } = storage.snapshots;
@@ -23,7 +32,10 @@ export function completeSnapshot(storage: Storage, memory: SharedArrayBuffer | u
   if (sink.finish() === 'full') throw new Error(`the snapshot of entry ${index} has no room`);
 }
 
-/** Reads piece by piece: a large snapshot never fills the memory beside the state made of it. */
+/**
+ * Loads the snapshot synchronously, `byteLength` bytes at a time, so that a large snapshot is never
+ * held in memory alongside the state built from it.
+ */
 export function restoreSnapshot(
   storage: Storage,
   machine: StateMachine,
@@ -33,8 +45,9 @@ export function restoreSnapshot(
 }
 
 /**
- * Frees the keys of a running node, and returns the work of loading the newest snapshot into their
- * memory, `byteLength` bytes in a step. Meanwhile the machine is busy, as with a long entry.
+ * Frees the keys of a running node, and returns a generator that loads the newest snapshot into
+ * their memory, `byteLength` bytes per step. Until it finishes, the state machine reports `isBusy`,
+ * as it does during a long entry.
  */
 export function replaceState(storage: Storage, machine: StateMachine, byteLength: number): Work {
   machine.dropKeys();
@@ -51,7 +64,7 @@ function* load(storage: Storage, machine: StateMachine, byteLength: number): Wor
   reader.finish();
 }
 
-/** The bytes of the newest snapshot. Each part is valid until the storage reads another one. */
+/** Yields the newest snapshot in parts. Each part is valid until the storage reads another one. */
 function* partsOf(storage: Storage, byteLength: number): Generator<Uint8Array> {
   const { snapshotIndex: index, snapshotTerm: term } = storage.log;
   for (let offset = 0; ; ) {

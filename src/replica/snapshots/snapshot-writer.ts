@@ -1,31 +1,41 @@
-/** One snapshot on its way, a piece at a time: to the storage, to exports, or to both. */
+/**
+ * Writes one snapshot of a node's state, a piece at a time. The pieces go to the node's storage (a
+ * checkpoint), to any number of export streams (backups), or to both, so the state is serialized
+ * only once. `checkpoint.ts` decides when to start a writer and how much it writes per call.
+ */
 import type { StateSnapshot } from '../../protocol/snapshot-format.js';
 import type { SnapshotName, SnapshotSink, StorageResult } from '../../storage/storage.js';
 import type { ExportStream } from './export-stream.js';
 
-/** Where a checkpoint goes. */
+/** The storage destination of a checkpoint, with its callbacks. */
 export interface CheckpointTarget {
   readonly sink: SnapshotSink;
-  /** Whether the complete snapshot may count. */
+  /** Whether the finished snapshot, which has this size, should be kept. */
   admits(byteLength: number): boolean;
-  /** Called once. `overtaken`: another snapshot has taken its place. */
+  /**
+   * Called once with the outcome. `overtaken` means that another snapshot has superseded this one.
+   */
   onEnd(result: StorageResult | 'overtaken'): void;
 }
 
 export interface WriterParts {
   readonly name: SnapshotName;
   readonly snapshot: StateSnapshot;
-  /** Absent if this is only an export. An export must work when the node's disk is full. */
+  /**
+   * Absent if the snapshot is only for exports, which must work even when the node's disk is full.
+   */
   readonly target: CheckpointTarget | undefined;
   readonly jobs: readonly ExportStream[];
 }
 
-/** A short piece may have passed many deleted keys, so it counts as much as this. */
+/**
+ * The minimum work charged for a piece, because a short piece may have skipped many deleted keys.
+ */
 const pieceWorkMin = 2 ** 14;
 
 export class SnapshotWriter {
   readonly jobs: readonly ExportStream[];
-  /** What it has written. */
+  /** The bytes written so far. */
   byteLength = 0;
   isDone = false;
   readonly #snapshot: StateSnapshot;
@@ -38,22 +48,28 @@ export class SnapshotWriter {
     for (const job of jobs) job.begin(name);
   }
 
-  /** Whether the storage gets it. */
+  /** Whether the snapshot is being written to the node's storage. */
   get isCheckpoint(): boolean {
     return this.#target !== undefined;
   }
 
-  /** Whether it is only for readers that have not fetched what they have. */
+  /** Whether the snapshot is only for exports, and all of them have a backlog of unread bytes. */
   get isAhead(): boolean {
     return this.#target === undefined && this.jobs.every((job) => job.isAhead);
   }
 
-  /** Whether it must pause for a reader, whatever waits for it. */
+  /**
+   * Whether the writer must pause for an export's reader, even if other work is waiting for the
+   * snapshot.
+   */
   get isHeld(): boolean {
     return this.jobs.some((job) => job.setsPace && job.isAhead);
   }
 
-  /** Writes whole pieces until it has done this much work, or all. Returns the work, in bytes. */
+  /**
+   * Writes whole pieces until it has done `byteLength` bytes of work or the snapshot is complete.
+   * Returns the work done, in bytes.
+   */
   write(byteLength: number): number {
     if (this.#target?.sink.isAbandoned) this.giveUp();
     let work = 0;
@@ -66,7 +82,10 @@ export class SnapshotWriter {
     return work;
   }
 
-  /** Another snapshot has taken its place. The readers of its exports begin again. */
+  /**
+   * Abandons the snapshot because another one has superseded it. Its exports fail, and their
+   * readers have to start again.
+   */
   giveUp(): void {
     this.#target?.sink.abandon();
     this.#endCheckpoint('overtaken');
@@ -76,7 +95,8 @@ export class SnapshotWriter {
 
   #pass(piece: Uint8Array): void {
     this.byteLength += piece.byteLength;
-    // Without room the state is not saved. Nothing is lost: the log keeps it. Exports go on.
+    // If the storage is full, the checkpoint fails but the exports continue. No data is lost,
+    // because the log still has the entries.
     if (this.#target?.sink.write(piece) === 'full') this.#endCheckpoint('full');
     for (const job of this.jobs) job.write(piece);
     if (this.#target === undefined && this.jobs.length === 0) this.#close();

@@ -1,9 +1,11 @@
 /**
- * The revisions that the readers of each client still need (`client/watches/history-holds.ts`). The
- * history keeps what follows the oldest one, up to its limit.
+ * A node's record of the old revisions that each client still needs for its watches, scans and
+ * transactions. Such a claim is called a hold, and clients report theirs in `hold` frames
+ * (`client/watches/history-holds.ts`). The store's change history keeps everything after the oldest
+ * hold, up to its size limit.
  *
- * A hold ends when its client says so, when the client is gone, or when the history has passed it
- * because of the limit or of `compact`. Time never ends it.
+ * A hold is released when its client says so, when the client disconnects, or when the history has
+ * dropped the revision anyway because of its size limit or `compact`. Holds never time out.
  */
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
@@ -11,11 +13,17 @@ import { holdHeaderBytes } from '../../protocol/frames.js';
 import type { History } from '../../state-machine/keys/history.js';
 
 interface ClientHolds {
-  /** Frames may overtake each other, and the highest serial counts. */
+  /**
+   * The serial number of the client's latest report, or 0 before the first. Frames can be
+   * reordered, so the highest serial wins.
+   */
   readonly serial: number;
-  /** Readers need this revision or later ones. So this hold stays when the history passes it. */
+  /**
+   * A hold for readers that need this revision or later ones. It remains even if the history has
+   * dropped that revision.
+   */
   readonly lowerBound: number;
-  /** Each is needed by a reader, who can use no other one. */
+  /** Holds for readers that need exactly these revisions. */
   revisions: readonly number[];
 }
 
@@ -23,27 +31,33 @@ const none = Number.POSITIVE_INFINITY;
 
 export class HistoryHolds {
   readonly #clients = new Map<ActorId, ClientHolds>();
-  /** The oldest of all `revisions`. */
+  /** The oldest item in any client's `revisions`. */
   #oldestRevision = none;
 
-  /** Clients that hold something. */
+  /** The number of clients that have a hold. */
   get size(): number {
     const holds = Array.from(this.#clients.values());
     return holds.filter((one) => one.lowerBound < none || one.revisions.length > 0).length;
   }
 
-  /** The clients that `expect` has named, and that have said nothing since. */
+  /** The clients that were passed to `expect` and have not reported their holds yet. */
   get unreported(): ActorId[] {
     return Array.from(this.#clients).flatMap(([actor, { serial }]) => (serial === 0 ? actor : []));
   }
 
-  /** The client may have readers that began before this node joined or restarted. */
+  /**
+   * Holds the whole history until the client reports, because it may have readers that began before
+   * this node joined or restarted.
+   */
   expect(actor: ActorId, history: History): void {
     this.#clients.set(actor, { serial: 0, lowerBound: none, revisions: [history.available] });
     this.#update(history);
   }
 
-  /** A snapshot has replaced the history. Unheard clients may need all that it has brought. */
+  /**
+   * Adjusts the holds after a snapshot has replaced the history. Clients that have not reported yet
+   * may need all of the new history.
+   */
   renew(history: History): void {
     for (const holds of this.#clients.values()) {
       if (holds.serial === 0 && holds.revisions.length > 0) holds.revisions = [history.available];
@@ -51,6 +65,7 @@ export class HistoryHolds {
     this.#update(history);
   }
 
+  /** Replaces a client's holds with those in its `hold` frame, unless the frame is outdated. */
   receive({ source, bytes, start, end }: Frame, history: History): void {
     if (end - start < holdHeaderBytes) return;
     const serial = bytes.readDoubleLE(start);
@@ -67,7 +82,10 @@ export class HistoryHolds {
     if (this.#clients.delete(actor)) this.#update(history);
   }
 
-  /** Ends the holds that the history has passed. They would keep it at its limit for nothing. */
+  /**
+   * Releases holds on revisions that are already gone. They would keep the history at its size
+   * limit for nothing.
+   */
   sweep(history: History): void {
     if (this.#oldestRevision < history.available) this.#update(history);
   }

@@ -1,16 +1,19 @@
 /**
- * The watches of one client at one node, and the position in the history up to which they are
- * served.
+ * Streams changes to one client's watches at one node. A feed is a cursor in the store's change
+ * history, and it collects the matching changes into messages called reports. `watches.ts` drives
+ * each feed: it calls `begin`, then `hit` and `add` for each matching change, and then `finish`.
  *
  *     history   ……………│…………………………│……………………│
  *                 rewindTo     position      end
  *
- * All watches of a feed share one position. A new watch that begins earlier makes the feed go back,
- * and the others skip what they have had.
+ * All watches of a feed share one position. A new watch that starts earlier rewinds the feed, and
+ * the other watches skip the changes that they have already received.
  *
- * A feed sends while it serves and its client confirms. Otherwise it stays where it is, until the
- * history wants to forget that position. Then it moves on, and notes which watches miss a change.
- * So a watch whose range is quiet misses nothing, however long its client is silent.
+ * A client registers its watches at every node, but only one node serves them. A feed sends while
+ * it is the serving one and the client keeps acknowledging reports. Otherwise it stays in place
+ * until the history needs to discard that position. It then advances, and records which watches
+ * missed a change. A watch on a range without changes therefore misses nothing, however long its
+ * client is unresponsive.
  */
 import type { OrderedChannel } from '../../protocol/ordered-channel.js';
 import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.js';
@@ -31,7 +34,7 @@ import type { WatchIndex } from './watch-index.js';
 
 export interface FedWatch extends WatchRow {
   readonly feed: WatchFeed;
-  /** It has had all earlier changes, or has missed them. */
+  /** The first change that this watch has neither received nor missed. */
   next: ChangeNumber;
 }
 
@@ -40,22 +43,33 @@ const none = Number.POSITIVE_INFINITY;
 export class WatchFeed {
   readonly channel: OrderedChannel;
   readonly watches: Map<number, FedWatch> = new Map();
-  /** The next change to look at. */
+  /** The next change to examine. */
   position: ChangeNumber = 0;
   isServing = false;
   readonly #index: WatchIndex<FedWatch>;
   readonly #bounds: NodeBounds;
-  /** Watches after `#admittedId` wait until the feed goes back to `#rewindTo`. */
+  /**
+   * The position that the feed has to rewind to for new watches. Those with an id above
+   * `#admittedId` are inactive until then.
+   */
   #rewindTo: ChangeNumber = none;
   #admittedId = 0;
   #lastId = 0;
-  /** The feed does not go back before it has come here, or new watches could starve the others. */
+  /**
+   * The feed does not rewind before it has reached this change. Otherwise new watches could starve
+   * the others.
+   */
   #passEnd: ChangeNumber = 0;
-  /** The newest revision that a watch has missed, by its id, until the client is told. */
+  /**
+   * The newest revision that each watch has missed, by watch id. Kept until the client is notified.
+   */
   readonly #missed = new Map<number, number>();
-  /** The gaps of the history that the watches were compared with. */
+  /**
+   * The number of history gaps (revisions skipped by a restore) that the watches were checked
+   * against.
+   */
   #gapCount = 0;
-  /** The watches that the present change concerns. */
+  /** The ids of the watches that match the current change. */
   #hits: number[] = [];
   #report: PieceBuffer | undefined;
   #isReportWanted = false;
@@ -71,12 +85,15 @@ export class WatchFeed {
     return this.isServing && this.channel.unconfirmedBytes < this.#bounds.reportWindowBytes;
   }
 
-  /** The history must keep this change and all later ones. */
+  /** The oldest change that the history must keep for this feed. */
   get unread(): ChangeNumber {
     return this.watches.size === 0 ? none : Math.min(this.position, this.#rewindTo);
   }
 
-  /** Does what the client asks for. */
+  /**
+   * Applies a client's request: closes and opens watches, and skips changes that the client already
+   * has.
+   */
   take(request: WatchRequest, history: History): void {
     for (const id of request.closed) this.close(id);
     const covered = history.after(request.covered);
@@ -95,11 +112,14 @@ export class WatchFeed {
     this.#index.remove(watch);
   }
 
-  /** Goes back for new watches if it is time. Returns the change before which it should stop. */
+  /**
+   * Starts a pass over the history, rewinding for new watches if that is due. Returns the change
+   * before which the pass should stop.
+   */
   begin(history: History): ChangeNumber {
     if (this.watches.size === 0) return this.position;
     if (this.#gapCount < history.gaps.length) {
-      // A watch may come before the node has applied the gap.
+      // A watch may have been opened before the node applied the gap, so check all watches again.
       this.#gapCount = history.gaps.length;
       for (const watch of this.watches.values()) this.#checkStart(watch, history);
     }
@@ -116,7 +136,10 @@ export class WatchFeed {
     return history.end;
   }
 
-  /** A change is in the range of a watch. True if the feed has to `add` this change. */
+  /**
+   * Records that a change is in a watch's range. Returns true if the caller must then call `add`
+   * for this change, which happens at most once per change.
+   */
   hit(watch: FedWatch, change: ChangeNumber, revision: number): boolean {
     if (watch.id > this.#admittedId || change < watch.next || revision <= watch.since) return false;
     watch.next = change + 1;
@@ -125,7 +148,10 @@ export class WatchFeed {
     return false;
   }
 
-  /** Adds a change to the report, for the watches that it has hit. True if the report is full. */
+  /**
+   * Adds a change to the report, with the ids of the watches that it matched. Returns true if the
+   * report is full.
+   */
   add(records: Records, change: ChangeNumber): boolean {
     const report = this.#openReport();
     addIds(report, this.#hits);
@@ -134,7 +160,10 @@ export class WatchFeed {
     return report.at >= this.#bounds.reportBytesWanted;
   }
 
-  /** Posts the report, if there is something to say. */
+  /**
+   * Sends the report if it has contents, if the client requested one, or if a progress update (a
+   * milestone) is due.
+   */
   finish({ history, revision }: Records): void {
     if (this.watches.size === 0 || !this.maySend) return;
     const { position } = this;
@@ -146,13 +175,14 @@ export class WatchFeed {
       offset - last.offset >= this.#bounds.milestoneBytes ||
       (isAtEnd && (this.#admittedId > last.lastId || last.covered < history.available));
     if (this.#report === undefined && !isMilestone && !(isAtEnd && this.#isReportWanted)) return;
-    // The client must hear when its last revision is whole.
+    // If the feed stopped early, send another report later: the client must learn when its last
+    // revision is complete.
     this.#isReportWanted = !isAtEnd;
     if (isMilestone) this.#milestone = { lastId: this.#admittedId, covered, offset };
     this.#post(history, { isMilestone, isAtEnd, isReset: false, covered });
   }
 
-  /** Tells the client that it has to name its watches again. */
+  /** Notifies the client that it has to register its watches again. */
   reset(history: History): void {
     this.#post(history, { isMilestone: false, isAtEnd: false, isReset: true, covered: 0 });
   }
@@ -174,7 +204,10 @@ export class WatchFeed {
     this.#rewindTo = Math.min(this.#rewindTo, next);
   }
 
-  /** Whoever knows a revision in a gap knows changes that this store has lost. */
+  /**
+   * Marks a watch as having missed changes if it starts in a history gap. Its client has then seen
+   * changes that the store lost in a restore.
+   */
   #checkStart({ id, since }: WatchRow, history: History): void {
     const after = history.pastGap(since);
     if (after > since) this.#missed.set(id, after);
@@ -215,5 +248,5 @@ export class WatchFeed {
   }
 }
 
-/** The buffer of the last report, for the next one of any feed. */
+/** The buffer of the last report, which the next report of any feed reuses. */
 let spare: PieceBuffer | undefined;

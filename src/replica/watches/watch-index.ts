@@ -1,8 +1,10 @@
 /**
- * Finds the watches of a key without a look at the others.
+ * A node's index of watches by key range. For each changed key, it finds the matching watches
+ * without scanning all of them.
  *
- * Watches of one key are found by its hash. Watches of a range stand in an interval tree: a treap
- * in the order of their starts, where each node knows the highest end below it.
+ * Watches on a single key are stored in a hash table. Watches on a range are stored in an interval
+ * tree: a treap ordered by range start, in which each node records the highest range end in its
+ * subtree.
  */
 import { viewOf } from '../../protocol/bytes.js';
 import { isOnceKey } from '../../protocol/once-keys.js';
@@ -14,7 +16,7 @@ export interface Watched {
   readonly end: KeyString | undefined;
 }
 
-/** All watches of the same range. */
+/** A treap node, which holds all watches on the same range. */
 interface Range<T> {
   readonly start: KeyString;
   readonly end: KeyString;
@@ -25,13 +27,15 @@ interface Range<T> {
   right: Range<T> | undefined;
 }
 
-/** Comes after all keys, because no byte is so high. */
+/**
+ * The end of an unbounded range. Keys have one character per byte, so this sorts after all of them.
+ */
 const noEnd = '\u0100';
-/** The hashes are spread over so many maps, so that none takes long to grow. */
+/** The hash table is split into this many maps, so that resizing one never takes long. */
 const shards = 64;
 
 export class WatchIndex<T extends Watched> {
-  /** How many watches and ranges were looked at. */
+  /** The total number of watches and ranges examined. Callers use it to limit their work. */
   looks = 0;
   readonly #keys: (Map<number, Set<T>> | undefined)[] = Array.from({ length: shards });
   #keyCount = 0;
@@ -52,7 +56,7 @@ export class WatchIndex<T extends Watched> {
     this.#keyCount += 1;
   }
 
-  /** The watch must have been added. */
+  /** Removes a watch, which must have been added before. */
   remove(watch: T): void {
     const { start, end = noEnd } = watch;
     if (!isOneKey(watch)) {
@@ -69,7 +73,10 @@ export class WatchIndex<T extends Watched> {
     this.#keyCount -= 1;
   }
 
-  /** Adds the watches of the key at `source[start…end)` to `found`. */
+  /**
+   * Appends to `found` the watches that match the key at `source[start…end)`. The internal keys of
+   * idempotency records (`once`) match no watch.
+   */
   find(source: ByteSource, start: number, end: number, found: T[]): void {
     const { bytes } = source;
     if (bytes[start] === 0xff && isOnceKey({ bytes, start, end })) return;
@@ -106,7 +113,7 @@ export class WatchIndex<T extends Watched> {
 
   #addRange(start: KeyString, end: KeyString): Range<T> {
     this.#rangesMade += 1;
-    // A hash looks random, and is the same in every run.
+    // A hash serves as the random treap priority, and keeps the tree deterministic.
     const priority = hashOfString(`${this.#rangesMade}`);
     const range: Range<T> = {
       start,
@@ -130,7 +137,7 @@ function isBefore(a: Ends, b: Ends): boolean {
   return a.start === b.start ? a.end < b.end : a.start < b.start;
 }
 
-/** The ranges before `at`, and the others. */
+/** Splits a tree into the ranges that sort before `at`, and the rest. */
 function split<T>(tree: Tree<T>, at: Ends): [Tree<T>, Tree<T>] {
   if (tree === undefined) return [undefined, undefined];
   if (isBefore(tree, at)) {
@@ -141,7 +148,7 @@ function split<T>(tree: Tree<T>, at: Ends): [Tree<T>, Tree<T>] {
   return [before, withChildren(tree, after, tree.right)];
 }
 
-/** All ranges of `before` must come before those of `after`. */
+/** Merges two trees. All ranges in `before` must sort before those in `after`. */
 function join<T>(before: Tree<T>, after: Tree<T>): Tree<T> {
   if (before === undefined || after === undefined) return before ?? after;
   return before.priority > after.priority
@@ -170,13 +177,16 @@ function isOneKey({ start, end }: Watched): boolean {
   return end === `${start}\0`;
 }
 
-/** It has 30 bits, so that a map keeps it without an allocation. */
+/** Hashes a key to 30 bits, so that a `Map` can store the number without a heap allocation. */
 function hashOfString(key: KeyString): number {
   const bytes = Buffer.from(key, 'latin1');
   return hashOf({ bytes, view: viewOf(bytes) }, 0, bytes.length) >>> 2;
 }
 
-/** Negative if the key at `bytes[start…end)` comes before the other one. */
+/**
+ * Compares the key at `bytes[start…end)` with `other`. The result is negative if the key sorts
+ * first.
+ */
 function compareKey(bytes: Buffer, start: number, end: number, other: KeyString): number {
   const length = Math.min(end - start, other.length);
   for (let at = 0; at < length; at += 1) {

@@ -1,10 +1,18 @@
 /**
- * The watches of all clients at one node, and the history that their readers hold.
+ * The server side of watches: streams a node's key changes to the clients that have subscribed to
+ * them.
  *
- *     history ──each new change──> index ──the watches of its key──> their feeds ──> reports
+ * Changes are read from the history, the store's list of recent changes. Each client channel has a
+ * `WatchFeed`, which is its cursor in the history. `serve` looks up each new change in the
+ * `WatchIndex`, and adds it to the report (the next outgoing message) of each matching feed:
  *
- * Feeds that stand at the same position read the history together. So a change is looked up once,
- * however many clients have watches.
+ *     history ──each new change──> index ──watches on its key──> their feeds ──> reports
+ *
+ * Feeds at the same position read the history together, so a change is looked up once, however many
+ * clients have watches.
+ *
+ * This class also tracks holds (`HistoryHolds`), by which clients keep the old revisions that they
+ * still need from being discarded.
  */
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
@@ -19,31 +27,44 @@ import { HistoryHolds } from './history-holds.js';
 import { type FedWatch, WatchFeed } from './watch-feed.js';
 import { WatchIndex } from './watch-index.js';
 
-/** What watches need of a replica. */
+/** The parts of a replica that watches depend on. */
 export interface NodeWatchParts {
   readonly machine: { readonly records: Records };
   readonly limits: { readonly entryBytesMax: number };
   readonly bounds: NodeBounds;
-  /** This actor has the topics of many clients. */
+  /**
+   * The actor that serves clients in other processes. It multiplexes their channels by topic
+   * number.
+   */
   readonly gateway?: ActorId | undefined;
 }
 
+/** One watch channel of a client. */
 interface Connection {
-  /** Its request id names the channel. A client replaces a channel by one with a higher id. */
+  /**
+   * The client's address. Its request id identifies the channel, and a higher id replaces the
+   * channel.
+   */
   readonly origin: Origin;
   readonly feed: WatchFeed;
-  /** The history that the feed knew is gone. The client has to open a new channel. */
+  /**
+   * True if a snapshot has replaced the history that the feed was reading. The client must open a
+   * new channel.
+   */
   isReset: boolean;
 }
 
-/** Feeds that go the same way through the history. */
+/** Feeds that read the same section of the history in one pass. */
 interface Group {
   readonly start: ChangeNumber;
   readonly end: ChangeNumber;
   readonly feeds: Set<WatchFeed>;
 }
 
-/** How often, and how many times, a restarted node asks a silent client for its holds again. */
+/**
+ * The interval at which a restarted node repeats its request for a client's holds. It does so at
+ * most `asksMax` times.
+ */
 const askEveryTicks = 10;
 const asksMax = 500;
 
@@ -54,9 +75,9 @@ export class Watches {
   readonly #replies: Pick<Replies, 'send'>;
   readonly #holds = new HistoryHolds();
   readonly #index = new WatchIndex<FedWatch>();
-  /** By actor and topic. */
+  /** The open channels, keyed by `keyOf(actor, topic)`. */
   readonly #connections = new Map<number, Connection>();
-  /** Feeds whose watches are still in the index. */
+  /** Closed feeds whose watches have yet to be removed from the index. */
   readonly #ended: WatchFeed[] = [];
   #history: History;
 
@@ -66,18 +87,18 @@ export class Watches {
     this.#history = parts.machine.records.history;
   }
 
-  /** Watches, and clients that hold history. */
+  /** The number of watches plus the number of clients with holds. */
   get size(): number {
     const feeds = [...Array.from(this.#connections.values(), ({ feed }) => feed), ...this.#ended];
     return feeds.reduce((sum, { watches }) => sum + watches.size, this.#holds.size);
   }
 
-  /** The work that all changes have caused so far. */
+  /** The total number of changes, ranges and watches examined so far. */
   get looks(): number {
     return this.#index.looks;
   }
 
-  /** Whether a client waits for changes from this node. */
+  /** Whether any client is waiting for changes from this node. */
   get isServing(): boolean {
     if (this.#connections.size === 0) return false;
     for (const { feed } of this.#connections.values()) {
@@ -86,7 +107,7 @@ export class Watches {
     return false;
   }
 
-  /** Handles a `watch` or a `hold`. */
+  /** Handles a `watch` or `hold` frame. */
   receive(frame: Frame): void {
     const history = this.#presentHistory();
     if (frame.kind === clientFrame.hold) {
@@ -101,14 +122,20 @@ export class Watches {
     this.#pin(history);
   }
 
-  /** This node has joined or restarted. It keeps its history until the client has answered. */
+  /**
+   * Requests a client's holds after this node has joined or restarted. The node keeps its whole
+   * history until the client responds.
+   */
   askForHolds(actor: ActorId): void {
     this.#holds.expect(actor, this.#presentHistory());
     this.#asksLeft = asksMax;
     this.#ask(actor);
   }
 
-  /** The question may have been lost. A client that is only busy is not asked for ever. */
+  /**
+   * Repeats unanswered requests for holds, which may have been lost. The number of retries is
+   * limited, because the client may just be busy.
+   */
   askAgain(ticks: number): void {
     if (this.#asksLeft === 0 || ticks < this.#askAtTick) return;
     const { unreported } = this.#holds;
@@ -122,14 +149,15 @@ export class Watches {
     this.#replies.send(origin, 'control', clientFrame.hold, new Uint8Array(0));
   }
 
-  /** The client is gone. */
+  /** Removes the holds and watches of a client that has disconnected. */
   forget(actor: ActorId): void {
     this.#holds.forget(actor, this.#presentHistory());
     this.endChannels(actor, 0);
   }
 
   /**
-   * Ends the watches of the client whose topics begin at `firstTopic`. Default: all of the actor.
+   * Closes the channels of the client whose topics start at `firstTopic`. By default, closes all
+   * channels of the actor.
    */
   endChannels(actor: ActorId, firstTopic?: number): void {
     if (firstTopic === undefined) {
@@ -141,8 +169,8 @@ export class Watches {
   }
 
   /**
-   * Reports new changes, unless a revision is half applied. Does a bounded piece; true if there is
-   * more to do at once.
+   * Sends new changes to the clients, unless a revision is only partly applied (`isApplying`). Does
+   * a limited amount of work, and returns true if more is ready immediately.
    */
   serve(isApplying: boolean): boolean {
     const history = this.#presentHistory();
@@ -206,6 +234,7 @@ export class Watches {
     for (const feed of feeds) feed.position = change;
   }
 
+  /** Makes the history keep the oldest change that any feed has not read yet. */
   #pin(history: History): void {
     let unread = Number.POSITIVE_INFINITY;
     for (const { feed, isReset } of this.#connections.values()) {
@@ -214,7 +243,10 @@ export class Watches {
     history.unread = unread;
   }
 
-  /** A snapshot of the leader replaces the history. Places in the old one mean nothing there. */
+  /**
+   * Returns the current history. If a snapshot from the leader has replaced it, resets all feeds
+   * first, because their positions are meaningless in the new one.
+   */
   #presentHistory(): History {
     const { history } = this.#parts.machine.records;
     if (history === this.#history) return history;
@@ -227,7 +259,10 @@ export class Watches {
     return history;
   }
 
-  /** `undefined` for a frame of a channel that was replaced, or that no client can have sent. */
+  /**
+   * Finds or creates the connection for a frame. Returns `undefined` if the frame is invalid or
+   * belongs to a channel that has been replaced.
+   */
   #connectionOf(frame: Frame): Connection | undefined {
     const topic = topicOf(frame);
     if (topic === undefined) return undefined;
