@@ -1,13 +1,19 @@
-/** The internal bounds of a log on disk. They change no file, and the simulator makes them tiny. */
+/**
+ * Internal buffer and cache sizes for a node's on-disk Raft log. They do not affect the contents of
+ * any file. The simulator overrides them with tiny values.
+ */
 
 export interface StorageBounds {
-  /** Of the buffer that gathers records. When it is full, they are written without a `sync`. */
+  /**
+   * The initial size of the staging buffer, which collects log records before they are written.
+   * When the buffer is full, its records are written without a `sync`.
+   */
   readonly firstStagingBytes: number;
-  /** The same after a record that has not fitted into it. */
+  /** The size that the staging buffer grows to once a single record does not fit into it. */
   readonly stagingBytes: number;
-  /** Of the newest entries in memory, unless the log is small. */
+  /** The size of the in-memory cache of the newest entries. A small log gets a smaller cache. */
   readonly cacheBytesMax: number;
-  /** Short entries that follow each other are read together, up to this length. */
+  /** Consecutive small entries are read from disk together, up to this many bytes at a time. */
   readonly readWindowBytes: number;
 }
 

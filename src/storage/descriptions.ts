@@ -1,53 +1,68 @@
-/** The JSON that describes a directory and a backup. The readers in `legacy/` produce it, too. */
+/**
+ * Types for the JSON metadata that balsa stores on disk: the `Identity` of a node's data directory
+ * (`identity.json`), and the description inside a backup file. The readers for older data formats
+ * in `legacy/` produce the same types.
+ */
 
-/** See `directory/identity.ts`. */
+/**
+ * The contents of `identity.json`, which binds a data directory to one node of one cluster.
+ * `directory/identity.ts` reads and writes the file, and explains the values of `state`.
+ */
 export interface Identity {
-  /** The format of the file that was read. It is always written in the present one. */
+  /**
+   * The data format of the file that was read. The file is always written in the current format.
+   */
   readonly format: number;
   readonly clusterId: string;
   readonly nodeId: string;
-  /** The nodes that founded the cluster, in their order. `roster-file.ts` has later changes. */
+  /** The cluster's initial members, in order. `directory/members-file.ts` records later changes. */
   readonly nodes: readonly string[];
   readonly state: 'founding' | 'restoring' | 'replacing' | 'founded';
-  /** The custom state machines beside the store. Absent until the node has run. */
+  /**
+   * The custom state machines that run alongside the key-value store. Absent until the node has
+   * run.
+   */
   readonly machines?: MachineNames;
-  /** The codec of the values. Absent: it is not known. */
+  /** The codec that encodes the stored values. Absent if it is unknown. */
   readonly codec?: StoredCodec | undefined;
-  /** The limits of the last start that differ from the defaults. Absent: none does. */
+  /** The limits at the last startup that differ from the defaults. Absent if none differ. */
   readonly limits?: StoredLimits | undefined;
   /**
-   * The limits with which the log begins, until an entry has settings (`state-machine/settings.ts`). They
-   * never change. Absent: they are not known yet.
+   * The limits that apply from the start of the log until the first entry that carries settings
+   * (`state-machine/settings.ts`). They never change. Absent if they are not known yet.
    */
   readonly initialLimits?: InitialLimits | undefined;
   /**
-   * The data format of the last release up to 0.4.0 that ran the cluster. Such a release applied
-   * all commands that it knew, even if the host that logged them had refused them. Later entries
-   * depend on what it made of them, so this never changes. Absent: no such release has run it.
+   * The data format of the last release, up to 0.4.0, that ran this cluster. Those releases applied
+   * every command that they knew, even if the host that logged it had rejected it. Later entries
+   * depend on the resulting state, so this value never changes. Absent if no such release has run
+   * the cluster.
    */
   readonly replayFormat?: number | undefined;
-  /** `entryBytesMax` and `logBytesMax` of the storage at the last start. */
+  /** The storage's `entryBytesMax` and `logBytesMax` at the last startup. */
   readonly capacity?: StoredLimits | undefined;
-  /** The index at which the state of this node differed from that of the majority. */
+  /** The log index at which this node's state was found to differ from the majority's. */
   readonly divergedAt?: number;
   /** The id that the cluster had before its files were replaced. */
   readonly formerClusterId?: string;
-  /** Earlier ids of the cluster. Directories that still have one of them never count again. */
+  /**
+   * Earlier ids of the cluster. Directories that still have one of them are permanently ignored.
+   */
   readonly supersedes?: readonly string[];
-  /** Present while the log has commands of data format 1. No node may run on it. */
+  /** Present while the log contains commands in data format 1. No node may run on such a log. */
   readonly format1Log?: Format1Log;
 }
 
-/** What each start of a node writes into its identity. */
+/** The fields of the identity that a node writes each time it starts. */
 export type RecordedStart = Pick<
   Identity,
   'limits' | 'initialLimits' | 'replayFormat' | 'capacity'
 >;
 
 export interface Format1Log {
-  /** Otherwise its commands are for the custom machine. */
+  /** Whether the commands are for the key-value store, as opposed to a custom state machine. */
   readonly isStore: boolean;
-  /** Whether it has commands of format 2 as well. */
+  /** Whether the log also contains commands in format 2. */
   readonly isMixed: boolean;
 }
 
@@ -57,20 +72,20 @@ export interface InitialLimits {
   readonly sessionTtlMs: number;
 }
 
-/** Options of a cluster by their names. */
+/** Numeric cluster options, keyed by option name. */
 export type StoredLimits = Readonly<Record<string, number>>;
 
 export type StoredCodec = 'balsa' | 'json' | 'bytes';
 
 /**
- * The custom state machines of a cluster, by their slot in it. Each says its own name, or is
- * empty.
+ * The custom state machines of a cluster. Each key is the slot under which a state machine is
+ * registered, and the value is the name that it declares, or an empty string if it has none.
  */
 export type MachineNames = Readonly<Record<string, string>>;
 
-/** The description in a backup. */
+/** The metadata stored in a backup file. */
 export interface BackupDescription {
   readonly machines: MachineNames;
-  /** The codec of the values. Absent: it is not known. */
+  /** The codec that encodes the stored values. Absent if it is unknown. */
   readonly codec?: StoredCodec | undefined;
 }

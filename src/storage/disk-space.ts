@@ -1,9 +1,20 @@
 /**
- * How a storage lives with the room on its disk.
+ * Disk space management for a node's on-disk storage, which lets the node survive a full disk and
+ * recover from it. `DiskSpace` tracks free space, chooses the sizes of the write-ahead log's
+ * segment files, and implements the `DiskUsage` interface that the replica consults before it
+ * writes.
  *
- * Segments are written in full before they are used, so their room belongs to the node, whoever
- * fills the disk later. The end of the log is kept for deletes. The spare segment and a file of
- * ballast can be given up for the snapshot after them, and that snapshot frees the rest.
+ * Recovery from a full disk relies on space that was set aside in advance:
+ *
+ * 1. Segments are fully preallocated, so their space belongs to the node even if another process
+ *    fills the disk later.
+ * 2. The last part of the log (`reserveBytes`) is reserved for deletes.
+ * 3. The spare segment (the preallocated next one) and the ballast (a 1 MiB file of zeros) can be
+ *    removed to make space for a snapshot after those deletes.
+ * 4. That snapshot makes the older snapshot and segments obsolete, which frees the rest.
+ *
+ * When the replica sets `isScarce` because space is low, the storage switches to small segments and
+ * keeps only the files that it needs.
  */
 import { join } from 'node:path';
 import { isOutOfSpace } from '../base/system/system.js';
@@ -20,13 +31,14 @@ import { voteSpaceBytes, type Wal } from './wal/wal.js';
 import { preparedName } from './wal/wal-segment.js';
 
 export const ballastName = 'ballast';
-/** The files that no start reads. */
+/** The names of temporary and placeholder files, which recovery never reads. */
 export const draftNames: readonly string[] = [preparedName, partName, ballastName];
 
 const mebi = 2 ** 20;
 /**
- * A log begins with a short segment, and each one is twice as long as the one before. A start reads
- * whole segments, so they stay short if the snapshots are small and frequent.
+ * Segment sizes. A log begins with a small segment, and each new one is twice as large as the
+ * previous one. Startup reads whole segments, so they stay small if snapshots are small and
+ * frequent.
  */
 const segmentBytes = {
   least: segmentBytesMin,
@@ -35,31 +47,40 @@ const segmentBytes = {
   most: 16 * mebi,
 } as const;
 const ballastBytes = mebi;
-/** Room for some 800 deletes that come one at a time, and then for deletes of ranges. */
+/** Space for about 800 individual deletes, followed by some range deletes. */
 const reserveBytesMax = 2 ** 18;
-/** A disk with more free bytes than this is asked for them once a second, others every 10 ms. */
+/** Free space is polled once per second if more than this is free, and every 10 ms otherwise. */
 const plentyBytes = 2 ** 32;
-/** It is also asked after so much log. Else a burst could take the spare segment of a full disk. */
+/**
+ * Free space is also polled after this many bytes of log. Otherwise a burst of writes could use up
+ * the spare segment of a full disk before the next poll.
+ */
 const askEveryBytes = 2 ** 18;
-/** With fewer free bytes than this, the next write may need the blocks of a removed file. */
+/**
+ * With less free space than this, files are not removed gradually, because the next write may need
+ * their blocks.
+ */
 const holdingBytesMin = 2 ** 28;
-/** Calls of `maintain` for which a refused write is remembered: until the log has tried again. */
+/**
+ * For how many calls of `maintain` an out-of-space error is remembered. This is long enough for the
+ * log to have retried allocating its spare segment.
+ */
 const exhaustedCalls = 110;
 
-/** What it needs of its storage. */
+/** What `DiskSpace` needs from the storage that owns it. */
 export interface DiskOwner {
-  /** Uses the disk. Any error there ends the storage. */
+  /** Runs an action on the write-ahead log. Any error puts the storage into a failed state. */
   useLog<T>(action: (wal: Wal) => T): T;
   snapshotBytes(): number;
   snapshotIndex(): number;
-  /** About how many bytes of entries come between two snapshots. Infinity: not known yet. */
+  /** The approximate bytes of log entries between two snapshots, or Infinity if not known yet. */
   intervalBytes(): number;
-  /** Room has become scarce: the storage removes what it can do without. */
+  /** Called when disk space becomes scarce, so that the storage removes what it can do without. */
   onScarce(): void;
 }
 
 export class DiskSpace implements DiskUsage {
-  /** The lengths of the segments, for the log. */
+  /** The options that control the sizes of the write-ahead log's segments. */
   readonly segments: Omit<SpareOptions, 'fs' | 'directory'>;
   readonly reserveBytes: number;
   readonly #fs: FileSystem;
@@ -80,7 +101,7 @@ export class DiskSpace implements DiskUsage {
     this.#owner = owner;
     this.#hasBallast = fs.exists(this.#ballastPath);
     const { entryBytesMax = mebi, segmentBytes: fixed } = options;
-    // Any entry fits, together with the head of its segment.
+    // A segment must be able to hold the largest entry plus the segment's header and head record.
     const entrySpace = 2 ** Math.ceil(Math.log2(entryBytesMax + 512));
     this.segments = {
       segmentBytes: fixed === undefined ? segmentBytes.first : Math.max(fixed, entrySpace),
@@ -116,14 +137,17 @@ export class DiskSpace implements DiskUsage {
     return this.isFreeing ? 0 : (this.#options.removal?.free(byteLength) ?? 0);
   }
 
-  /** This file is about to be removed. On a disk with little room, it is free at once. */
+  /**
+   * Call this just before removing a file, so that its blocks are freed gradually. If the disk is
+   * low on space, this does nothing, and the removal frees them immediately.
+   */
   holdForRemoval(path: string): void {
     if (!this.#isScarce && this.freeBytes > holdingBytesMin) this.#options.removal?.hold(path);
   }
 
-  /** See `Storage.shrink`. No start will need the entries before `index`. */
+  /** Implements `Storage.shrink`. The entries before `index` are not needed for recovery. */
   shrink(index: number): void {
-    // On a disk with little room, the spare segment is what a later start can give up.
+    // If space is scarce, keep the spare segment: a later startup can remove it to gain space.
     if (this.#isScarce || this.segments.lengthOfNext === undefined) return;
     this.#owner.useLog((wal) => wal.leaveBefore(index, segmentBytes.closed));
   }
@@ -159,7 +183,7 @@ export class DiskSpace implements DiskUsage {
         this.#askAtMs = Number.NEGATIVE_INFINITY;
       }
       if (byteLength <= spaceBytes) return true;
-      // A spare segment that is too short goes only if a longer one has room.
+      // Replace a spare segment that is too small only if the disk has space for a larger one.
       const missing = byteLength + 1_024 - wal.spare.byteLength;
       const hasNoSpace =
         wal.spare.byteLength > 0 && missing > 0 && this.#ask() < 2 * missing + mebi;
@@ -171,7 +195,8 @@ export class DiskSpace implements DiskUsage {
     const missing = byteLength - this.#ask();
     if (missing <= 0 && !this.isExhausted) return true;
     return this.#owner.useLog(({ spare, spaceBytes }) => {
-      // The record of the snapshot, and a vote, must still fit into the log.
+      // Give up the spare segment only if the snapshot's log record and a vote still fit without
+      // it.
       const ofSpare =
         spaceBytes >= Math.min(voteSpaceBytes, this.reserveBytes) ? spare.byteLength : 0;
       const ofBallast = this.#hasBallast ? ballastBytes : 0;
@@ -183,14 +208,20 @@ export class DiskSpace implements DiskUsage {
     });
   }
 
-  /** The disk has refused a write. It may claim to have room, as it does under a quota. */
+  /**
+   * Records that a write failed for lack of space. The disk may still report free space, as it does
+   * under a quota.
+   */
   noteRefusal(): void {
     this.#exhaustedCalls = exhaustedCalls;
     this.#freeBytesAtRefusal = this.#ask();
     this.#askAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Files were removed. A file system with a queue does that later. */
+  /**
+   * Records that files were removed. A queued file system removes them later, and `isFreeing` is
+   * true until it has.
+   */
   noteRemoval(): void {
     const { whenDone = (done) => done() } = this.#options;
     this.#removals += 1;
@@ -200,7 +231,10 @@ export class DiskSpace implements DiskUsage {
     });
   }
 
-  /** Call it with the `maintain` of the storage. True if a segment may have become useless. */
+  /**
+   * Does periodic maintenance: recreates the ballast, and switches away from oversized segments.
+   * Called from the storage's `maintain`. Returns true if a segment may have become obsolete.
+   */
   maintain({ mayUseSpace }: { mayUseSpace: boolean }): boolean {
     if (this.isExhausted && this.#ask() > this.#freeBytesAtRefusal + mebi) {
       this.#exhaustedCalls = 0;
@@ -210,23 +244,29 @@ export class DiskSpace implements DiskUsage {
     if (this.segments.lengthOfNext === undefined) return false;
     if (mayUseSpace && !this.#hasBallast) this.#owner.useLog(() => this.#addBallast());
     if (!this.#isScarce) return this.#leaveLongSegment();
-    // A segment for one long entry must stay, or it would be made again and again.
+    // Allow a segment sized for the largest entry, or it would be discarded and recreated
+    // repeatedly.
     const entryBytes = (this.#options.entryBytesMax ?? mebi) + 2 * this.reserveBytes;
     const bytesMax = Math.max(segmentBytes.first, entryBytes);
     const limits = { bytesMax, spaceBytes: this.reserveBytes };
-    // A long segment can be left again only if the disk has space for a short one.
+    // Enter a large spare segment only if the disk has space for the small one that must follow it.
     return this.#owner.useLog((wal) => {
       return wal.shorten(limits) || (this.#ask() >= mebi && wal.enterLongSpare(limits));
     });
   }
 
-  /** A segment of this length has room for the next snapshot, or for the log of two. */
+  /**
+   * A segment size that suffices: as large as the snapshot, and as two snapshot intervals of log.
+   */
   get #enoughBytes(): number {
     const owner = this.#owner;
     return Math.max(segmentBytes.closed, 2 * owner.intervalBytes(), owner.snapshotBytes());
   }
 
-  /** A small store with few writes would fill it with entries that a start only has to check. */
+  /**
+   * Switches to a smaller segment if the current one is far larger than needed. A small store with
+   * few writes would otherwise fill it with obsolete entries that every startup has to verify.
+   */
   #leaveLongSegment(): boolean {
     const bytesMax = 2 * this.#enoughBytes;
     if (bytesMax >= segmentBytes.first) return false;
@@ -237,7 +277,10 @@ export class DiskSpace implements DiskUsage {
     return join(this.#options.directory, ballastName);
   }
 
-  /** A store that is all in its first segment has nothing to give back, and needs none. */
+  /**
+   * Creates the ballast file if there is space for it. A store that fits entirely in its first
+   * segment needs none, because a snapshot would free nothing.
+   */
   #addBallast(): void {
     if (this.isExhausted || this.replacedBytes === 0 || this.freeBytes < 4 * ballastBytes) return;
     try {
@@ -251,6 +294,10 @@ export class DiskSpace implements DiskUsage {
     }
   }
 
+  /**
+   * Chooses the size of the next segment. Unless `bytesMin` requires more, a segment takes about
+   * half of this node's share of the free space at most.
+   */
   #lengthOfNext({ bytesBefore, bytesMin, bytesWanted }: SegmentRequest): number {
     const { least, first, most } = segmentBytes;
     const grown = Math.min(most, this.#enoughBytes, Math.max(first, 2 * bytesBefore));
@@ -266,9 +313,10 @@ export class DiskSpace implements DiskUsage {
 }
 
 /**
- * Removes what a start does not need, as far as it needs the room: data of an earlier format gets a
- * new identity, and may have filled its log to the end. Throws `RAFT_STORAGE_FAILED`, and
- * `RAFT_STORAGE_CORRUPT`.
+ * Frees space before a storage is opened. Unfinished temporary files are always removed. If the
+ * disk is nearly full and the data is in an older format, the spare segment and then obsolete
+ * snapshots are removed too, because the upgrade has to write a new identity file and the log may
+ * be completely full. Throws `RAFT_STORAGE_FAILED` or `RAFT_STORAGE_CORRUPT`.
  */
 export function makeSpaceToOpen(fs: FileSystem, { directory }: FileStorageOptions): void {
   const hasSpace = (): boolean => (fs.freeBytes?.(directory) ?? mebi) >= mebi;

@@ -1,4 +1,4 @@
-/** The options of a storage on disk. */
+/** The options of `openFileStorage`, which keeps a node's Raft log and snapshots on disk. */
 
 import type { StorageBounds } from './bounds.js';
 import type { GradualRemoval } from './directory/gradual-removal.js';
@@ -7,46 +7,57 @@ import type { FileSystem } from './file-system/file-system.js';
 /**
  * When a node calls fsync.
  *
- * `always`: before it answers; a loss of power loses no acknowledged write. `interval`: when
- * `syncIntervalMs` have passed since the last time. `none`: never; the operating system decides.
- * With these two, a loss of power may lose acknowledged writes. A crash of the process alone never
- * loses any, and term and vote are always synced.
+ * With `always`, a node syncs before it responds, so a power failure loses no acknowledged write.
+ * With `interval`, it syncs once `syncIntervalMs` have passed since the last sync. With `none`, it
+ * leaves flushing to the operating system. Under these two policies, a power failure may lose
+ * acknowledged writes. A crash of the process alone never loses any, and term and vote are always
+ * synced.
  */
 export type SyncPolicy = 'always' | 'interval' | 'none';
 
 export interface FileStorageOptions {
-  /** The directory of the files; made if it is missing. Only one storage may use it at a time. */
+  /** The directory for the files, created if missing. Only one storage may use it at a time. */
   readonly directory: string;
   /**
-   * Marks the files as those of this directory, a whole number below 2^32. A log with another mark
-   * is refused with `RAFT_STORAGE_CORRUPT`: it holds the votes of another node.
+   * An integer below 2^32 that marks the files as belonging to this directory. A log with a
+   * different id is rejected with `RAFT_STORAGE_CORRUPT`, because it holds the votes of another
+   * node.
    */
   readonly directoryId: number;
-  /** Refuse a directory without a log, with `RAFT_STORAGE_LOST`. Default: begin an empty one. */
+  /** Whether to fail with `RAFT_STORAGE_LOST` if there is no log. Default: create an empty log. */
   readonly mustExist?: boolean;
   /** Default `always`. */
   readonly syncPolicy?: SyncPolicy;
-  /** Ms between two waits under `interval`. Default 100. */
+  /** Milliseconds between syncs under the `interval` policy. Default 100. */
   readonly intervalMs?: number;
-  /** The time for `interval`, in ms from any point. Default: it stands still. */
+  /**
+   * The clock, in milliseconds from any origin, used for `interval`. Default: time stands still.
+   */
   readonly nowMs?: () => number;
-  /** Bytes of a segment's file; more, if an entry would not fit. Default: from 2 to 16 MiB. */
+  /**
+   * The size of a log segment file, raised if an entry would not fit. Default: from 2 to 16 MiB.
+   */
   readonly segmentBytes?: number;
-  /** Nodes that keep their data on this disk, this one included. Default 1. */
+  /** The number of nodes that keep their data on this disk, including this one. Default 1. */
   readonly nodesOnDisk?: number;
-  /** As `MemoryStorageOptions` has them. */
+  /** This limit and the next three have the same meaning as in `MemoryStorageOptions`. */
   readonly logBytesMax?: number;
   readonly entriesMax?: number;
   readonly entryBytesMax?: number;
   readonly snapshotBytesMax?: number;
-  /** Whether the log may exceed `logBytesMax` beside a large snapshot. Default false. */
+  /** Whether the log may grow beyond `logBytesMax` when the snapshot is large. Default false. */
   readonly logGrows?: boolean;
-  /** Default: `storageBounds`. */
+  /** Internal buffer and cache sizes. Default: `storageBounds`. */
   readonly bounds?: StorageBounds | undefined;
-  /** Default: the disks of this machine. */
+  /** The file system to use. Default: the real one. */
   readonly fileSystem?: FileSystem;
-  /** Keeps the room of removed files until `DiskUsage.free`. Default: it is free at once. */
+  /**
+   * Frees the blocks of removed files gradually, as `DiskUsage.free` is called. Default: they are
+   * freed immediately.
+   */
   readonly removal?: Pick<GradualRemoval, 'hold' | 'free' | 'close' | 'isDone'>;
-  /** For a file system that works later: calls `done` when everything so far is done. */
+  /**
+   * For a file system that queues its operations: calls `done` once all earlier ones have finished.
+   */
   readonly whenDone?: (done: (error?: unknown) => void) => void;
 }

@@ -1,14 +1,21 @@
 /**
- * Storage on disk: a write-ahead log and snapshot files.
+ * The on-disk implementation of a Raft node's `Storage`. It combines a write-ahead log (`Wal`), an
+ * in-memory index and cache of that log (`DiskLog`), snapshot files, and disk space management
+ * (`DiskSpace`).
  *
- *     change ──> `DiskLog` (which knows the rules) ──> record gathered ──sync──> disk
- *     read   <── `DiskLog`: the newest entries from memory, older ones <──────── disk
+ *     change ──> `DiskLog` validates it ──> `Wal` buffers a record ──sync──> disk
+ *     read   <── `DiskLog`: newest entries from memory, older ones <──────── disk
  *
- * Any error of the disk ends this storage: it throws `RAFT_STORAGE_FAILED` then and at every later
- * call, and callers that wait for `sync` are never told that their data is durable. Opening it
- * again reads what the disk has. Files that somebody removes end it too, with `RAFT_STORAGE_LOST`.
+ * The previous snapshot and the log after it are normally kept as a fallback, in case the newest
+ * snapshot turns out to be damaged. Obsolete files are removed only after a sync has made the
+ * records that supersede them durable.
  *
- * A full disk does not end it, as long as the caller asks `disk` before it appends.
+ * Any I/O error permanently fails this storage object: the call and every later one throw
+ * `RAFT_STORAGE_FAILED`, and pending `sync` callbacks are never called. Reopening the directory
+ * recovers whatever reached the disk. If someone removes the files, the storage fails in the same
+ * way with `RAFT_STORAGE_LOST`.
+ *
+ * A full disk does not fail the storage, provided that the caller checks `disk` before it appends.
  */
 
 import { RaftError } from '../base/errors.js';
@@ -41,16 +48,17 @@ import { corrupt, segmentPath } from './wal/wal-segment.js';
 
 const mebi = 2 ** 20;
 /**
- * A storage that works looks this often whether its files are still there. So the first write
- * after a pause always looks.
+ * How often an active storage checks that its files still exist. The first write after a longer
+ * pause therefore always checks.
  */
 const lookEveryMs = 10;
 /**
- * A snapshot is due after a quarter of the log at the latest. In a log that grows like this, each
- * byte of it costs about two bytes of snapshots, however large the state is.
+ * With `logGrows`, the log limit is at least this multiple of the snapshot size. A snapshot is due
+ * after a quarter of the log at the latest, so each byte of log then costs about two bytes of
+ * snapshot writes, however large the state is.
  */
 const logBytesPerSnapshotByte = 2;
-/** What a storage was doing when its disk failed. */
+/** Phrases for error messages that say what the storage was doing when the disk failed. */
 const writingLog = 'writing to its log';
 const writingSnapshot = 'writing a snapshot';
 
@@ -62,10 +70,10 @@ const sinkWithoutSpace: SnapshotSink = {
 };
 
 /**
- * Opens the storage in a directory. It may be new, or left behind by a crash.
+ * Opens the storage in a directory, which may be new or left behind by a crash.
  *
- * Throws `RAFT_STORAGE_CORRUPT`, with file and offset, if durable data is lost, and
- * `RAFT_STORAGE_FAILED` for errors of the operating system.
+ * Throws `RAFT_STORAGE_CORRUPT`, with the file and offset, if durable data was lost, and
+ * `RAFT_STORAGE_FAILED` for operating system errors.
  */
 export function openFileStorage(options: FileStorageOptions): Storage {
   return new FileStorage(options);
@@ -80,31 +88,40 @@ class FileStorage implements Storage {
   readonly #snapshotBytesMax: number;
   readonly #wal: Wal;
   #snapshotBytes = 0;
-  /** A turn asks many times. Absent once the log or the snapshot has changed. */
+  /**
+   * Caches `usage`, which is read many times per loop iteration. Cleared when the log or the
+   * snapshot changes.
+   */
   #usage: StorageUsage | undefined;
-  /** The length of the log when the newest snapshot was complete. */
+  /** The size of the log in bytes at the time the newest snapshot was completed. */
   #intervalBytes = Number.POSITIVE_INFINITY;
   #writer: SnapshotFileWriter | undefined;
-  /** False if the writer has a snapshot of the leader. That may never be completed. */
+  /** False if `#writer` is receiving a snapshot from the leader, which may never be completed. */
   #isOwnSnapshot = false;
   /**
-   * The log on disk is kept after this index, in case the newest snapshot turns out to be damaged.
+   * The log after this index is kept on disk, in case the newest snapshot turns out to be damaged.
    */
   #fallbackIndex = 0;
   /**
-   * Whether there may be files that are no longer needed; at first those of an earlier incarnation.
+   * Whether obsolete files may exist. Initially true, because an earlier run may have left some.
    */
   #hasGarbage = true;
-  /** Whether term, vote or members wait for the disk. They must reach it under every policy. */
+  /**
+   * Whether a term, vote or configuration entry is unsynced. These are synced under every policy.
+   */
   #mustSync = false;
   #syncedAtMs: number;
-  /** Apart, because a question can cause maintenance just before the first write after quiescence. */
+  /**
+   * When each kind of call last checked that the files exist. The times are separate because a
+   * query can trigger maintenance just before the first write after an idle period, and that write
+   * must still check.
+   */
   readonly #lookedAtMs = { sync: Number.NEGATIVE_INFINITY, maintenance: Number.NEGATIVE_INFINITY };
-  /** The identity, if the directory has one. */
+  /** The path of the identity file, or an empty list if the directory has none. */
   readonly #identityPaths: readonly string[];
   #failure: RaftError | undefined;
   #isClosed = false;
-  /** Who waits for the next sync, while the disk is busy with the last one. */
+  /** The callbacks waiting for the next sync, while the previous one is still in progress. */
   #waiting: (() => void)[] = [];
   #isSyncing = false;
 
@@ -135,14 +152,15 @@ class FileStorage implements Storage {
       return this.#attempt('reading a snapshot', action);
     });
     if (this.log.snapshotIndex === wal.bounds.snapshotIndex) return;
-    // The newest snapshot was damaged, and an older one has taken its place.
+    // The newest snapshot was damaged and recovery fell back to an older one. Record that in the
+    // log.
     holding(wal, () => this.#attempt('opening it', () => this.#logBounds({ continues: true })));
   }
 
   get usage(): StorageUsage {
     if (this.#usage !== undefined) return this.#usage;
     const { logBytes, logBytesMax, entries, entriesMax, entryBytesMax } = this.log.usage;
-    // Written out: every entry changes it, and a spread is slow.
+    // The fields are listed explicitly because this runs for every entry, and a spread is slow.
     this.#usage = {
       logBytes,
       logBytesMax,
@@ -164,7 +182,7 @@ class FileStorage implements Storage {
 
   append(entries: readonly Entry[]): StorageResult {
     this.#assertUsable();
-    // Once a removal is committed, the data of the removed node is deleted.
+    // Always sync configuration entries: once a node's removal is committed, its data is deleted.
     for (const { kind } of entries) if (kind === 'configuration') this.#mustSync = true;
     this.#usage = undefined;
     return this.log.append(entries, (entry) =>
@@ -187,7 +205,7 @@ class FileStorage implements Storage {
     this.#attempt(writingSnapshot, () => {
       this.#assertInPlace();
       this.#writer?.abandon();
-      // Only a sync removes old snapshots. An idle node would never sync otherwise.
+      // Old snapshots are removed only during a sync, and an idle node would otherwise never sync.
       if (this.#hasGarbage) this.#syncNow();
     });
     this.#writer = undefined;
@@ -223,7 +241,10 @@ class FileStorage implements Storage {
     };
   }
 
-  /** Works on a snapshot. A disk without room ends only the snapshot: the log has its entries. */
+  /**
+   * Runs one step of writing a snapshot. If the disk is full, only the snapshot is abandoned and
+   * the storage keeps working, because the log still has the entries.
+   */
   #save(action: () => void): StorageResult {
     return this.#attempt(writingSnapshot, () => {
       try {
@@ -238,7 +259,7 @@ class FileStorage implements Storage {
     });
   }
 
-  /** Replaces the newest snapshot by this one, whose file is complete. */
+  /** Makes a completely written snapshot file the newest snapshot. */
   #adopt({ byteLength }: SnapshotFileWriter, { index, term }: SnapshotName): void {
     const before = this.log.snapshotIndex;
     const continues = this.log.termAt(index) === term;
@@ -246,7 +267,7 @@ class FileStorage implements Storage {
     this.log.adopt({ index, term });
     this.#usage = undefined;
     this.#attempt(writingSnapshot, () => this.#logBounds({ continues }));
-    // Whoever has deleted most of a store wants its room back.
+    // If most of the store was deleted, drop the large fallback snapshot to release its space.
     const hasShrunk = this.#snapshotBytes > 4 * byteLength + 8 * mebi;
     this.#snapshotBytes = byteLength;
     this.log.logBytesMax = Math.max(this.log.logBytesMax, this.#logBytesMax);
@@ -291,7 +312,8 @@ class FileStorage implements Storage {
     return this.#attempt('preparing its log', () => {
       this.#lookIfDue('maintenance');
       const isInterval = this.#options.syncPolicy === 'interval';
-      // The node's own snapshot may need the room that the ballast and the spare segment gave up.
+      // While space is scarce, do not recreate the ballast or the spare segment: the snapshot being
+      // written may need the space that they gave up.
       const isSaving = this.#isOwnSnapshot && this.#writer?.isAbandoned === false;
       const mayUseSpace = !(isSaving && this.disk.isScarce);
       if (this.disk.maintain({ mayUseSpace })) this.#hasGarbage = true;
@@ -344,7 +366,7 @@ class FileStorage implements Storage {
     this.close();
   }
 
-  /** Adds to an error about damage how to repair it. */
+  /** Opens the files. For an existing node, adds repair instructions to corruption errors. */
   #openNode(): { readonly wal: Wal; readonly log: DiskLog } {
     try {
       return this.#open();
@@ -393,6 +415,7 @@ class FileStorage implements Storage {
     return Math.max(logBytesMax, logGrows ? logBytesPerSnapshotByte * this.#snapshotBytes : 0);
   }
 
+  /** Appends a record with the log's current index range and newest snapshot. */
   #logBounds({ continues }: { readonly continues: boolean }): void {
     const { firstIndex, lastIndex, snapshotIndex, snapshotTerm } = this.log;
     const termBeforeFirst = this.log.termAt(firstIndex - 1) ?? 0;
@@ -402,7 +425,8 @@ class FileStorage implements Storage {
 
   #isSyncDue(): boolean {
     const { syncPolicy = 'always', intervalMs = 100, nowMs } = this.#options;
-    // Files are removed only once the record that makes them useless is durable.
+    // Obsolete files force a sync, because they can be removed only once the record that supersedes
+    // them is durable.
     if (syncPolicy === 'always' || this.#mustSync || this.#hasGarbage) return true;
     if (syncPolicy === 'none' || nowMs === undefined) return false;
     return nowMs() - this.#syncedAtMs >= intervalMs;
@@ -424,8 +448,8 @@ class FileStorage implements Storage {
   }
 
   /**
-   * Throws if a file that the next start needs is gone. It also comes before any file is made or
-   * removed, because the path may lead to another directory by now.
+   * Throws if a file needed for recovery is gone. This also runs before any file is created or
+   * removed, because the path may meanwhile lead to a different directory.
    */
   #assertInPlace(): void {
     const { snapshotIndex: index, snapshotTerm: term } = this.log;
@@ -434,8 +458,8 @@ class FileStorage implements Storage {
   }
 
   /**
-   * Removes old segments and snapshots. The durable records say that they are no longer needed. A
-   * disk with little room keeps no older snapshot to fall back on.
+   * Removes the segments and snapshots that the durable log records have made obsolete. If disk
+   * space is scarce, the fallback snapshot is removed too.
    */
   #removeGarbage(): void {
     this.#assertInPlace();
@@ -459,12 +483,12 @@ class FileStorage implements Storage {
     if (isScarce || this.disk.hasLeftovers) this.disk.noteRemoval();
   }
 
-  /** The oldest entry that a start may need. */
+  /** The index of the oldest entry that recovery may need. */
   get #firstIndexOnDisk(): number {
     return Math.min(this.log.firstIndex, this.#fallbackIndex + 1);
   }
 
-  /** Uses the disk. Any error there ends this storage. */
+  /** Runs a disk operation. Any error puts this storage into a permanently failed state. */
   #attempt<T>(what: string, action: () => T): T {
     try {
       return action();

@@ -1,33 +1,39 @@
-/** The version of what balsa stores. `docs/formats.md` describes each one. */
+/**
+ * The version numbers of balsa's on-disk data format, and checks that keep this release from
+ * opening files written by a newer one. `docs/formats.md` describes each version.
+ */
 
 import { RaftError } from '../base/errors.js';
 import type { EntryKind } from '../raft/index.js';
 
-/** Every identity, segment, snapshot and export that is written says this number. */
+/** The current format. It is written into every identity file, log segment, snapshot and backup. */
 export const dataFormat = 7;
 
-/** From this format on, a cluster has a socket, and its directories record their limits. */
+/** The first format in which a cluster has a socket and its directories record their limits. */
 export const sharedFormat = 3;
 
-/** From this format on, a log has its settings, and an identity the limits of earlier entries. */
+/**
+ * The first format in which the log contains settings, and the identity file records the limits for
+ * earlier entries.
+ */
 export const settingsFormat = 4;
 
-/** From this format on, an identity says which release has applied the entries of earlier formats. */
+/** The first format in which the identity file records which release applied older entries. */
 export const replayedFormat = 6;
 
-/** The numbers that files of balsa have. Those of format 2 say 1. */
+/** The version numbers that appear in files. Files in format 2 carry the number 1. */
 export const writtenVersions: readonly number[] = [1, 3, 4, 5, 6, dataFormat];
 
 export function isKnownVersion(version: number): boolean {
   return writtenVersions.includes(version);
 }
 
-/** Whether one flipped bit turns a known number into this one. */
+/** Whether this number could be a known version with one flipped bit, rather than a newer one. */
 export function mayBeFlipped(version: number): boolean {
   return writtenVersions.some((known) => /^10*$/.test(((known ^ version) >>> 0).toString(2)));
 }
 
-/** Throws `RAFT_STORAGE_NEWER` if a file with this number is of a later release. */
+/** Throws `RAFT_STORAGE_NEWER` if `version` means that a later release wrote the file. */
 export function refuseNewer(file: string, version: number): void {
   if (version <= dataFormat) return;
   throw new RaftError(
@@ -38,5 +44,8 @@ export function refuseNewer(file: string, version: number): void {
   );
 }
 
-/** On disks, in memory and in frames, a kind is its position here. Append only. */
+/**
+ * An entry kind is encoded as its index in this list, on disk, in memory and in messages. Only
+ * append to the list.
+ */
 export const entryKinds: readonly EntryKind[] = ['command', 'noop', 'configuration'];

@@ -1,6 +1,7 @@
 /**
- * What a node has stored, apart from its files: a snapshot and the entries after it. An upgrade, a
- * rebuild and an import read it from one place and write it to another.
+ * Reads and writes the logical contents of a node's data directory (its term, a snapshot and the
+ * log entries after it), independently of how they are laid out in files. Format upgrades, rebuilds
+ * and backup imports use this to copy a node's state from one place to another.
  */
 import type { Entry } from '../raft/index.js';
 import type { Identity } from './descriptions.js';
@@ -22,21 +23,23 @@ export interface NodeContents {
   readonly currentTerm: number;
   /** The last entry of the log, or of the snapshot if none follows it. */
   readonly last: SnapshotName;
-  /** Each part is valid until the next one. */
+  /** The snapshot, if any. Each chunk from `parts` is valid only until the next one is read. */
   readonly snapshot: { readonly name: SnapshotName; parts(): Iterable<Uint8Array> } | undefined;
   entries(): Iterable<Entry>;
 }
 
 /**
- * Checks the files of a node, and changes nothing. They must stay while the result is in use.
+ * Verifies a node's files without changing them, and returns their contents. The snapshot and the
+ * entries are read lazily, so the files must stay in place while the result is in use.
  *
- * Throws `RAFT_STORAGE_LOST`, `RAFT_STORAGE_CORRUPT` and `RAFT_STORAGE_FAILED`.
+ * Throws `RAFT_STORAGE_LOST`, `RAFT_STORAGE_CORRUPT` or `RAFT_STORAGE_FAILED`.
  */
 export function readContents(fs: FileSystem, directory: string, identity: Identity): NodeContents {
   const state = attempt('reading it', directory, () => recoverState(fs, directory));
   if (state === undefined) throw lost(directory);
   const { wal } = state;
-  // The release of format 1 misreads later commands, so its snapshot of them is the last resort.
+  // The format 1 release misreads commands of later formats, so its snapshot of a mixed log is used
+  // only if the log is incomplete.
   const prefersLog = identity.format1Log?.isMixed === true && wal.rows[0]?.index === 1;
   const name = prefersLog ? { index: 0, term: 0 } : state.snapshot;
   const location = { directory, directoryId: directoryIdOf(identity.clusterId, identity.nodeId) };
@@ -69,7 +72,9 @@ export function readContents(fs: FileSystem, directory: string, identity: Identi
   };
 }
 
-/** The one with the most up-to-date log (§5.4.1): the term of the last entry, then the length. */
+/**
+ * The node with the most up-to-date log (§5.4.1): by the term of the last entry, then by length.
+ */
 export function mostUpToDate<T extends { readonly contents: NodeContents }>(
   nodes: readonly T[],
 ): T {
@@ -80,16 +85,19 @@ export function mostUpToDate<T extends { readonly contents: NodeContents }>(
 }
 
 export interface ContentsTarget extends SnapshotDirectory {
-  /** Default: 16 MiB. More, if an entry would not fit. */
+  /** The size of a log segment, raised if an entry would not fit. Default: 16 MiB. */
   readonly segmentBytes?: number | undefined;
-  /** What the headers of the files say. Default: the present format. */
+  /** The format version to write into the file headers. Default: the current format. */
   readonly version?: number;
 }
 
-/** Bytes of entries that are written between two pauses. */
+/** How many bytes of entries `writeContents` writes between yields. */
 const stepBytes = 2 ** 20;
 
-/** Writes a log into a directory without one. The node has not voted in its term. */
+/**
+ * Writes a snapshot and a log into a directory that has no log, yielding between steps. No vote is
+ * written, so the node starts as not having voted in its term.
+ */
 export function* writeContents(
   fs: FileSystem,
   { version = dataFormat, segmentBytes = 2 ** 24, ...location }: ContentsTarget,

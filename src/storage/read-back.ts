@@ -1,6 +1,9 @@
 /**
- * Reads the files of a running node as its next start would, in small steps. It knows where the log
- * ends, so it also finds damage that a start would take for a torn tail.
+ * Verifies the files of a running node by reading them back as its next startup would, in small
+ * steps so that the node can keep working. This implements `Storage.verify`.
+ *
+ * Unlike crash recovery, this check knows exactly where the log ends. It therefore also detects
+ * damage that recovery would mistake for a torn tail (a final write that a crash interrupted).
  */
 import { readIdentity } from './directory/identity.js';
 import type { FileSystem } from './file-system/file-system.js';
@@ -21,22 +24,25 @@ import {
 } from './wal/wal-record.js';
 import { corrupt, readSegmentHeader, segmentHeaderBytes, segmentPath } from './wal/wal-segment.js';
 
-/** What was durable at one moment. */
+/** The files to verify: what was durable at one point in time. */
 export interface StoredFiles {
-  /** The segments, the oldest first. */
+  /** The sequence numbers of the log segments, oldest first. */
   readonly sequences: readonly number[];
-  /** Where the records of the newest segment end. */
+  /** The offset at which the records of the newest segment end. */
   readonly end: number;
   readonly snapshot: SnapshotName;
 }
 
-/** The bytes of the log that one step checks, as of a snapshot. A longer record is one step. */
+/**
+ * The bytes of log that one step checks, as for a snapshot. A larger record takes a single step.
+ */
 const stepBytes = 2 ** 18;
 const reading = 'reading it';
 
 /**
- * Throws `RAFT_STORAGE_CORRUPT` or `RAFT_STORAGE_FAILED`. Files that the node removes meanwhile are
- * skipped: a newer snapshot has taken their place.
+ * Checks the identity file, the log segments from newest to oldest, and the snapshot. Throws
+ * `RAFT_STORAGE_CORRUPT` or `RAFT_STORAGE_FAILED`. Files that the node removes in the meantime are
+ * skipped, because a newer snapshot has replaced them.
  */
 export function* readBack(
   fs: FileSystem,
@@ -57,7 +63,10 @@ export function* readBack(
   yield* unlessRemoved(fs, snapshotPath(directory, snapshot), readSnapshot(fs, location, snapshot));
 }
 
-/** A removed file is shortened step by step (`GradualRemoval`), also while it is open here. */
+/**
+ * Runs `steps`, but ignores errors if the file has been removed. `GradualRemoval` truncates a
+ * removed file step by step, even while it is open here.
+ */
 function* unlessRemoved<T>(
   fs: FileSystem,
   path: string,
@@ -81,7 +90,9 @@ function* readSnapshot(
   for (const _ of reader.parts()) yield;
 }
 
-/** Returns where the records of the segment before this one end. */
+/**
+ * Verifies a segment up to `end`. Returns the offset at which the previous segment's records end.
+ */
 function* readSegment(
   fs: FileSystem,
   path: string,

@@ -1,8 +1,11 @@
 /**
- * From the files of a directory to the state that a node begins with: the newest undamaged
- * snapshot, and the log after it.
+ * Crash recovery for a node's on-disk storage. `recoverState` reads a data directory and returns
+ * the state that the node starts from: the newest undamaged snapshot and the log entries after it.
  *
- * Applying the log takes more of a start than reading and checking it.
+ * If the newest snapshot is damaged, recovery falls back to an older one, or to the empty state,
+ * provided that the log on disk continues from there without a gap. Nothing here modifies a file.
+ *
+ * Reading and verifying the log takes less of the startup time than applying it does.
  */
 
 import { isRaftError } from '../base/errors.js';
@@ -20,22 +23,26 @@ import { corrupt, segmentPath } from './wal/wal-segment.js';
 
 export interface RecoveredState {
   readonly wal: RecoveredWal;
-  /** The snapshot to begin with; entry 0 is the state before the log. */
+  /** The snapshot to start from. Index 0 stands for the empty state before the first entry. */
   readonly snapshot: SnapshotName;
   readonly snapshotBytes: number;
-  /** The first entry to hold, and the term of the one before. */
+  /**
+   * The index of the first entry to keep in the log. `termBeforeFirst` is the previous entry's
+   * term.
+   */
   readonly firstIndex: number;
   readonly termBeforeFirst: number;
-  /** The snapshot that may be needed if the newest one turns out to be damaged. */
+  /** The index of the snapshot to fall back on if the newest one turns out to be damaged. */
   readonly fallbackIndex: number;
 }
 
-/** Reads a directory; `undefined` if it has no log. Throws `RAFT_STORAGE_CORRUPT`. */
+/** Recovers a directory, or returns `undefined` if it has no log. Throws `RAFT_STORAGE_CORRUPT`. */
 export function recoverState(fs: FileSystem, directory: string): RecoveredState | undefined {
   const wal = recoverWal(fs, directory);
   if (wal === undefined) return undefined;
   const { snapshotIndex, snapshotTerm } = wal.bounds;
-  // A snapshot newer than the one in the log was saved, but the log does not know of it yet.
+  // Ignore snapshot files newer than the one that the log names: they were saved but never
+  // recorded.
   const known = listSnapshots(fs, directory).filter(({ index }) => index <= snapshotIndex);
   const beginning = { index: 0, term: 0 };
   const newest = { index: snapshotIndex, term: snapshotTerm };
@@ -81,6 +88,7 @@ function verifySnapshot(fs: FileSystem, location: SnapshotDirectory, name: Snaps
   return reader.byteLength;
 }
 
+/** Where the log begins when starting from `snapshot`. Throws if the first entries are missing. */
 function startOf(
   directory: string,
   { rows, bounds, segments }: RecoveredWal,
@@ -97,8 +105,8 @@ function startOf(
 }
 
 /**
- * Reads payloads. Those of the newest segment, which was read last, come from memory. Rows come in
- * order, so only one file is open at a time.
+ * Reads the payloads of recovered entries. The newest segment is still in memory from recovery, so
+ * its payloads come from there. Entries are read in order, so only one file is open at a time.
  */
 export class RowReader implements Disposable {
   readonly #fs: FileSystem;

@@ -1,11 +1,15 @@
-/** The errors of a directory that cannot be used. */
+/**
+ * Builds the errors for a node's data directory that is lost, corrupt or failing. The functions
+ * here convert operating system errors into `RaftError`s, and add instructions that tell the
+ * operator how to repair the node.
+ */
 
 import { dirname } from 'node:path';
 import { isRaftError, RaftError } from '../base/errors.js';
 import { messageWithFlag } from '../base/runtime/permission.js';
 import { codeOf } from '../base/system/system.js';
 
-/** The log of a node is gone. The message names the command that repairs it. */
+/** The error for a node whose log is missing. The message names the command that repairs it. */
 export function lost(directory: string): RaftError {
   return new RaftError(
     'RAFT_STORAGE_LOST',
@@ -14,7 +18,7 @@ export function lost(directory: string): RaftError {
   );
 }
 
-/** A file of a running node is gone, or another one has its name. */
+/** The error for a file that was removed or replaced while its node was running. */
 export function removed(file: string): RaftError {
   return new RaftError(
     'RAFT_STORAGE_LOST',
@@ -24,7 +28,9 @@ export function removed(file: string): RaftError {
   );
 }
 
-/** The corruption check has found that this node is wrong. */
+/**
+ * The error for a node whose state differs from the majority's, according to the corruption check.
+ */
 export function diverged(nodeId: string, index: number): RaftError {
   const message = `${nodeId} has diverged: its state at index ${index} is not that of the majority`;
   return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { nodeId, divergedAt: index } });
@@ -33,25 +39,28 @@ export function diverged(nodeId: string, index: number): RaftError {
 const replacing =
   'Replace the node (`replaceNode`, `balsa member replace`), or close the cluster and';
 
-/** How to repair the directory of a node that is gone or damaged. */
+/** Returns instructions for repairing a node whose directory is missing or damaged. */
 export function repairOf(directory: string): string {
   return `${replacing} run: balsa log rebuild ${directory} OTHER...`;
 }
 
-/** Adds to an error about damage how to repair it; returns any other error unchanged. */
+/** Appends repair instructions to a corruption error. Returns any other error unchanged. */
 export function withRepair(error: unknown, directory: string): unknown {
   if (!(error instanceof RaftError) || error.code !== 'RAFT_STORAGE_CORRUPT') return error;
   const { code, message, details } = error;
   return new RaftError(code, `${message}. ${repairOf(directory)}`, { cause: error, details });
 }
 
-/** Unlike a full disk or a missing right, these may never pass. */
+/** Whether the error may mean permanent data loss, unlike a full disk or a missing permission. */
 export function isLoss({ code, details }: RaftError): boolean {
   const losses = ['RAFT_STORAGE_LOST', 'RAFT_STORAGE_CORRUPT', 'EIO', 'ENOTDIR', 'EEXIST'];
   return [...losses, 'ENODEV', 'ENXIO'].some((loss) => loss === code || loss === details['code']);
 }
 
-/** The error of one node, for a cluster without a majority. That can replace no node. */
+/**
+ * Adapts one node's data loss error to a cluster that has no majority. Such a cluster cannot
+ * replace a node, so the message recommends `balsa member recover` instead.
+ */
 export function withRecovery(error: unknown): unknown {
   if (!isRaftError(error) || !isLoss(error)) return error;
   const { code, message, details } = error;
@@ -64,8 +73,8 @@ export function withRecovery(error: unknown): unknown {
 }
 
 /**
- * Uses a disk. Throws `RAFT_STORAGE_FAILED` for errors of the operating system, with `what` it was
- * doing, such as "opening it".
+ * Runs a disk operation, and rethrows operating system errors as `RAFT_STORAGE_FAILED`. `what`
+ * describes the operation for the message, such as "opening it".
  */
 export function attempt<T>(what: string, directory: string, action: () => T): T {
   try {
@@ -75,7 +84,7 @@ export function attempt<T>(what: string, directory: string, action: () => T): T 
   }
 }
 
-/** `RAFT_STORAGE_FAILED` for an error of the operating system; any other error unchanged. */
+/** Wraps an error in `RAFT_STORAGE_FAILED`, unless it is already a `RaftError`. */
 export function storageFailure(error: unknown, what: string, directory: string): RaftError {
   if (error instanceof RaftError) return error;
   const code = codeOf(error) ?? 'unknown';

@@ -1,23 +1,25 @@
 /**
- * Data that survives a crash: the interface of every kind of storage.
+ * The interface to a Raft node's persistent state, implemented both in shared memory and on disk.
  *
- * A node keeps four things where its own death does not reach them: its term and vote, its log, the
- * bounds of the log, and its newest snapshot. The caller is the loop of a replica, on one thread,
- * so every call is synchronous. Only durability may come later (`sync`).
+ * A node stores four things that must survive its crash: its term and vote, its log, the log's
+ * index range, and its newest snapshot. The only caller is the node's replica loop, on one thread,
+ * so every method is synchronous. Only durability may be reported later, through the callback of
+ * `sync`.
  *
- *        trimmed                 held entries
- *     ┌ ─ ─ ─ ─ ─ ─ ┬───────────────────┬──────────────────┐
- *       1, 2, …     │ firstIndex   …    │ …      lastIndex │
- *     └ ─ ─ ─ ─ ─ ─ ┴───────────────────┴──────────────────┘
- *     ◄──── the newest snapshot ───────►
- *                              snapshotIndex
+ *            trimmed               stored entries
+ *         ┌ ─ ─ ─ ─ ─ ─ ┬───────────────────┬──────────────────┐
+ *           1, 2, …     │ firstIndex   …    │ …      lastIndex │
+ *         └ ─ ─ ─ ─ ─ ─ ┴───────────────────┴──────────────────┘
+ *         ◄──── the newest snapshot ───────►
+ *                                  snapshotIndex
  *
- * `test/storage/conformance.ts` says the rules below as tests; every implementation passes it.
+ * `test/storage/conformance.ts` expresses the rules below as tests, which every implementation
+ * passes.
  */
 
 import type { Entry, EntryHeader, HardState } from '../raft/index.js';
 
-/** A state of the state machine that stands for all entries up to `index`. */
+/** The serialized state of the state machine after applying all entries up to `index`. */
 export interface Snapshot {
   /** The last entry that the snapshot covers. */
   readonly index: number;
@@ -27,9 +29,10 @@ export interface Snapshot {
 }
 
 /**
- * Where the payload of an entry lies: `bytes[start]` up to, not including, `bytes[end]`.
+ * The location of an entry's payload: from `bytes[start]` up to, but not including, `bytes[end]`.
  *
- * One cursor is reused by all calls. `start` is a multiple of 8: aligned views can be laid over it.
+ * All calls reuse the same object. `start` is a multiple of 8, so aligned typed-array views can be
+ * created over the payload.
  */
 export interface StoredPayload {
   readonly bytes: Buffer;
@@ -39,10 +42,10 @@ export interface StoredPayload {
 
 /** How full a storage is. */
 export interface StorageUsage {
-  /** Bytes that held entries occupy. */
+  /** The bytes occupied by the entries in the log. */
   readonly logBytes: number;
   readonly logBytesMax: number;
-  /** Entries held. */
+  /** The number of entries in the log. */
   readonly entries: number;
   readonly entriesMax: number;
   /** The longest payload that `append` accepts. */
@@ -51,185 +54,213 @@ export interface StorageUsage {
   readonly snapshotBytesMax: number;
 }
 
-/** The room that a storage has on its disk. */
+/** The disk space available to a storage, and the operations for coping with a nearly full disk. */
 export interface DiskUsage {
-  /** Free bytes of the disk, divided by the nodes that use it. Infinity: it is not known. */
+  /** The disk's free bytes divided by the number of nodes that use it, or Infinity if unknown. */
   readonly freeBytes: number;
-  /** Bytes of the files that a new snapshot replaces: the newest one, and older segments. */
+  /**
+   * The size of the files that a new snapshot would replace: the newest snapshot and older
+   * segments.
+   */
   readonly replacedBytes: number;
-  /** Bytes of the files that a start reads: the newest snapshot, and the segments after it. */
+  /** The size of the files that recovery needs: the newest snapshot and the segments after it. */
   readonly neededBytes: number;
-  /** Bytes at the end of the log that new data must leave for votes and deletes. */
+  /**
+   * Space at the end of the log that is reserved for votes and deletes. New data must not use it.
+   */
   readonly reserveBytes: number;
-  /** Whether the disk has lately refused a write for lack of room. */
+  /** Whether a write has recently failed for lack of disk space. */
   readonly isExhausted: boolean;
-  /** Whether files are being removed, whose room is not free yet. */
+  /** Whether file removals are in progress, whose space is not free yet. */
   readonly isFreeing: boolean;
-  /** While this is true, the storage keeps only what it needs, in short segments. */
+  /**
+   * Set by the caller when space is low. The storage then keeps only what it needs, in small
+   * segments.
+   */
   isScarce: boolean;
-  /** Whether removed files still take room, which `free` gives back. */
+  /** Whether removed files still occupy disk space, which `free` releases gradually. */
   readonly hasLeftovers: boolean;
-  /** Frees about so many bytes of those. Returns how many. */
+  /** Releases about this many bytes of removed files. Returns the actual number. */
   free(byteLength: number): number;
-  /** Whether the log can take so many bytes even if somebody else fills the disk now. */
+  /**
+   * Tries to preallocate log space. Returns whether the log can take this many bytes even if
+   * another process fills the disk now.
+   */
   reserveLog(byteLength: number): boolean;
-  /** Whether a snapshot of this length fits. The storage gives up spare files if that helps. */
+  /** Whether a snapshot of this size fits on the disk. Removes spare files if that helps. */
   makeSpace(byteLength: number): boolean;
 }
 
-/** Which snapshot: the last entry that it covers, and its term. */
+/** Identifies a snapshot by the index and term of the last entry that it covers. */
 export type SnapshotName = Pick<Snapshot, 'index' | 'term'>;
 
 /** A snapshot that is about to be written. */
 export interface SnapshotHead extends SnapshotName {
   /**
-   * Whether it needs the memory of this node's store (`state-machine/snapshot/partial-snapshot.ts`). Only a
-   * storage in memory takes such a snapshot.
+   * Whether the snapshot omits the keys and refers to this node's store memory instead
+   * (`state-machine/snapshot/partial-snapshot.ts`). Only the in-memory storage accepts such a
+   * snapshot.
    */
   readonly isPartial?: boolean;
 }
 
-/** A part of a snapshot. */
+/** A chunk of a snapshot. */
 export interface SnapshotBytes {
   readonly bytes: Uint8Array;
   readonly isLast: boolean;
 }
 
-/** A snapshot that is being written to a storage. It does not count until `finish`. */
+/** A snapshot that is being written to a storage. It has no effect until `finish` is called. */
 export interface SnapshotSink {
-  /** True once another snapshot was begun: this one will never count. */
+  /** True once another snapshot has been started, after which this one can never be finished. */
   readonly isAbandoned: boolean;
-  /** Adds bytes at the end. `full`: the snapshot has no room, and was given up. */
+  /**
+   * Appends bytes. Returns `full` if there is no space, in which case the snapshot is abandoned.
+   */
   write(bytes: Uint8Array): StorageResult;
-  /** Makes it the newest one, completely or not at all. Does nothing if it is not newer. */
+  /**
+   * Atomically makes this the newest snapshot. Does nothing if it is not newer than the current
+   * one.
+   */
   finish(): StorageResult;
-  /** Gives up. May be repeated. */
+  /** Discards the unfinished snapshot. Idempotent. */
   abandon(): void;
 }
 
-/** `full`: nothing was changed. There may be room again after `trim`. */
+/** `full` means that nothing was changed. Space may become available again after `trim`. */
 export type StorageResult = 'ok' | 'full';
 
-/** The content of a storage, to read. A storage that wraps another one passes this on. */
+/** Read access to the log and the hard state. A storage that wraps another can expose it as is. */
 export interface StoredLog {
   readonly hardState: HardState;
   /** The last entry covered by the newest snapshot; 0 if there is none. */
   readonly snapshotIndex: number;
   readonly snapshotTerm: number;
-  /** The first entry that is held; `lastIndex + 1` if none is. At most `snapshotIndex + 1`. */
+  /**
+   * The index of the first stored entry, or `lastIndex + 1` if none. At most `snapshotIndex + 1`.
+   */
   readonly firstIndex: number;
-  /** The last entry of the log; `snapshotIndex` if none is held after it. */
+  /** The index of the last entry, or `snapshotIndex` if no entry follows the snapshot. */
   readonly lastIndex: number;
 
-  /** The metadata of all held entries, in order: what a core that starts again needs. */
+  /** The metadata of all stored entries, in order. The Raft core needs this when it restarts. */
   headers(): EntryHeader[];
 
   /** The term of an entry from `firstIndex - 1` to `lastIndex`, else `undefined`. */
   termAt(index: number): number | undefined;
 
-  /** The payload of a held entry. Valid until the next call, `append`, `trim` or snapshot. */
+  /**
+   * The payload of a stored entry. Valid until the next `payload`, `append`, `trim` or snapshot.
+   */
   payload(index: number): StoredPayload;
 }
 
-/** Snapshots, to read in parts. */
+/** Read access to snapshots, in chunks. */
 export interface StoredSnapshots {
   /** The bytes of the newest snapshot if it is partial. Valid until another one is finished. */
   readonly partial?: Buffer | undefined;
 
   /**
-   * Bytes of a snapshot from `offset`, at most `byteLengthMax`; `undefined` if it no longer exists,
-   * or is partial. Valid until the next call, and until another snapshot is begun.
+   * Reads at most `byteLengthMax` bytes of a snapshot, starting at `offset`. Returns `undefined` if
+   * the snapshot no longer exists or is partial. The bytes are valid until the next call, or until
+   * another snapshot is started.
    */
   part(name: SnapshotName, offset: number, byteLengthMax: number): SnapshotBytes | undefined;
 
   /**
-   * Keeps this snapshot readable when newer ones come, until the next call of `keep`. Only one is
-   * kept; `undefined` keeps none. Does nothing if the snapshot no longer exists.
+   * Pins a snapshot so that it stays readable when newer ones replace it, until the next call of
+   * `keep`. Only one can be pinned, and `undefined` unpins it. Does nothing if the snapshot no
+   * longer exists.
    */
   keep(name: SnapshotName | undefined): void;
 }
 
 /**
- * Term, vote, log and snapshots of one node.
+ * The term, vote, log and snapshots of one node.
  *
- * Invariants, also after a crash between any two instructions:
+ * These invariants hold even after a crash between any two instructions:
  *
- * - `firstIndex - 1 <= snapshotIndex <= lastIndex`, and 0 is the snapshot "before the log".
- * - Indexes are contiguous; terms never decrease along the log.
- * - `currentTerm` never decreases, and within one term the vote, once given, never changes.
+ * - `firstIndex - 1 <= snapshotIndex <= lastIndex`, where snapshot 0 is the empty state before the
+ *   log.
+ * - Indexes are contiguous, and terms never decrease along the log.
+ * - `currentTerm` never decreases, and a vote never changes within its term.
  * - `snapshotIndex` and `firstIndex` never decrease.
  *
- * A call that would break one throws `RAFT_BROKEN_INVARIANT` and changes nothing: a dead node is
- * better than a node that votes twice. After `close` every change throws `RAFT_STOPPED`.
+ * A call that would break an invariant throws `RAFT_BROKEN_INVARIANT` and changes nothing, because
+ * a crashed node is better than one that votes twice. After `close`, every modification throws
+ * `RAFT_STOPPED`.
  */
 export interface Storage {
   readonly log: StoredLog;
   readonly snapshots: StoredSnapshots;
   readonly usage: StorageUsage;
-  /** Absent: the storage has no disk. */
+  /** Absent if the storage does not use a disk. */
   readonly disk?: DiskUsage | undefined;
 
-  /** Replaces term and vote, both or neither. */
+  /** Atomically replaces the term and the vote. */
   saveHardState(hardState: HardState): void;
 
   /**
-   * Copies `entries` to the end of the log, all of them or, when `full`, none.
+   * Copies `entries` to the end of the log: all of them, or none if the result is `full`.
    *
-   * If `entries[0].index` is at or below `lastIndex`, the entries from there on are removed first:
-   * they conflict, and the caller knows that they are not committed. A crash in between leaves a
-   * log with neither the old entries nor the new ones. Entries that a snapshot covers are
-   * committed; a call that would remove them is refused.
+   * If `entries[0].index` is at or below `lastIndex`, the existing entries from that index on are
+   * removed first. They conflict with the new ones, and the caller knows that they are not
+   * committed. A crash between the two steps leaves a log with neither the old entries nor the new
+   * ones. Entries covered by a snapshot are committed, so a call that would remove them throws.
    */
   append(entries: readonly Entry[]): StorageResult;
 
   /**
-   * Removes the entries up to `index`, but none above `snapshotIndex`, because those exist nowhere
-   * else. The caller also keeps the entries that its followers still need.
+   * Removes the entries up to `index`, but none above `snapshotIndex`, because no snapshot covers
+   * those. It is up to the caller to keep the entries that followers still need.
    */
   trim(index: number): void;
 
   /**
-   * Begins a snapshot that comes piece by piece, and abandons an unfinished one.
+   * Starts a snapshot that will be written in chunks, and abandons any unfinished one.
    *
-   * Once finished it is the newest, unless there is a newer one. If the log holds its last entry
-   * with the same term, the log stays as it is. Otherwise the log does not continue the snapshot
-   * and is removed (§7). A partial snapshot also gives way to another one of the same entry.
+   * Once finished, it becomes the newest snapshot unless a newer one exists. If the log contains
+   * the snapshot's last entry with the same term, the log is kept. Otherwise the log does not
+   * continue the snapshot and is discarded (§7). A partial snapshot can also be replaced by a full
+   * one for the same entry.
    */
   beginSnapshot(head: SnapshotHead): SnapshotSink;
 
-  /** Calls `done` once everything before this call is durable, which may be at once. */
+  /** Calls `done` once everything written before this call is durable, possibly synchronously. */
   sync(done: () => void): void;
 
   /**
-   * Does a small part of the work that need not be done at once. Called from time to time, within a
-   * tick after a write, and at each tick as long as it returns true.
+   * Does a small amount of background work, and returns whether more remains. Called periodically,
+   * within one tick after a write, and on every tick for as long as it returns true.
    */
   maintain(): boolean;
 
   /**
-   * Proves that the next start will find what is stored: writes to the disk, and reads everything
-   * from it. The storage may be used between the steps. Throws `RAFT_STORAGE_CORRUPT`, `_LOST` or
-   * `_FAILED`. What cannot be read does not end the storage. Absent: there is no disk.
+   * Checks that the next startup will find the stored data, by writing to the disk and reading
+   * everything back. The storage may be used between the generator's steps. Throws
+   * `RAFT_STORAGE_CORRUPT`, `RAFT_STORAGE_LOST` or `RAFT_STORAGE_FAILED`, but a failed read does
+   * not put the storage into a failed state. Absent if there is no disk.
    */
   verify?(): Generator<undefined, void, undefined>;
 
   /**
-   * Removes the files that only serve further writes, and goes on in a short segment if that frees
-   * a long one. Call it just before `close`. Absent: there is no disk.
+   * Reduces disk usage before shutdown: removes files that only further writes would need, and
+   * switches to a small segment if that frees a large one. `keepsFallback` says whether to keep the
+   * previous snapshot. Call it just before `close`. Absent if there is no disk.
    */
   shrink?(options: { readonly keepsFallback: boolean }): void;
 
-  /** Frees the resources of this object, but keeps the stored data. May be repeated. */
+  /** Releases this object's resources, but keeps the stored data. Idempotent. */
   close(): void;
 
   /**
-   * Frees them as the end of the thread does. Unwritten data stays unwritten. Absent: there is
-   * nothing to free.
+   * Releases the resources as if the thread had been killed, so buffered data is not written.
+   * Absent if there is nothing to release.
    */
   abandon?(): void;
 }
 
-/** Makes `snapshot` the newest one, completely or not at all. Does nothing if it is not newer. */
+/** Atomically makes `snapshot` the newest one. Does nothing if it is not newer. */
 export function saveSnapshot(
   storage: Pick<Storage, 'beginSnapshot'>,
   { index, term, bytes }: Snapshot,
@@ -239,7 +270,8 @@ export function saveSnapshot(
 }
 
 /**
- * The newest snapshot as a whole. Its bytes are valid as long as those of `StoredSnapshots.part`.
+ * Reads the whole newest snapshot. The bytes are valid as long as those from
+ * `StoredSnapshots.part`.
  */
 export function loadSnapshot({ log, snapshots }: Storage): Snapshot | undefined {
   const name = { index: log.snapshotIndex, term: log.snapshotTerm };
