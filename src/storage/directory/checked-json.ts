@@ -1,9 +1,13 @@
-/** Small files of JSON whose last member is the checksum of the others. */
+/**
+ * Reads and atomically writes the small JSON metadata files in a data directory (`identity.json`
+ * and `members.json`). The last property of each file is a CRC-32 of the others, so that damage can
+ * be detected. "Members" in this file are the properties of a JSON object, not cluster members.
+ */
 import { dirname } from 'node:path';
 import { crc32 } from '../../base/runtime/builtins.js';
 import type { FileSystem } from '../file-system/file-system.js';
 
-/** The members of the file, unchecked. */
+/** Reads the file's properties. The caller must verify the checksum. */
 export function readMembers(
   fs: FileSystem,
   path: string,
@@ -14,7 +18,7 @@ export function readMembers(
   return parseMembers(bytes.toString('utf8', 0, file.read(bytes, 0)));
 }
 
-/** A text that is not an object has none. */
+/** Parses a JSON object. Invalid JSON yields an empty object. */
 export function parseMembers(text: string): Record<string, unknown> {
   try {
     return Object(JSON.parse(text));
@@ -23,7 +27,7 @@ export function parseMembers(text: string): Record<string, unknown> {
   }
 }
 
-/** Replaces the file, completely or not at all; durable on return. */
+/** Atomically replaces the file and adds the checksum. The file is durable on return. */
 export function writeChecked(fs: FileSystem, path: string, members: object): void {
   const draft = `${path}.new`;
   const text = JSON.stringify({ ...members, checksum: checksumOf(members) }, undefined, 2);
@@ -36,7 +40,7 @@ export function writeChecked(fs: FileSystem, path: string, members: object): voi
   fs.syncDirectory(dirname(path));
 }
 
-/** The checksum of the members in their order, whatever the white space in the file. */
+/** The checksum of the properties in their order. It does not depend on whitespace in the file. */
 export function checksumOf(members: object): string {
   return crc32(JSON.stringify(members)).toString(16);
 }

@@ -1,4 +1,8 @@
-/** A temporary copy of a closed cluster, for whoever must open it without changing it. */
+/**
+ * Copies the data directories of a closed cluster to a temporary location. Starting a cluster
+ * writes to its files, so callers that must leave the originals untouched, such as CLI commands
+ * that only read, open the copy instead.
+ */
 
 import { existsSync, statSync } from 'node:fs';
 import { chmod, copyFile, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
@@ -9,37 +13,40 @@ import { isHeldExclusively, whenFree } from '../../base/system/held-files.js';
 import { storageFailure } from '../storage-error.js';
 import { isLocked, lockDirectories } from './directory-lock.js';
 
-/** Disposing it removes the copy, and unlocks the originals. */
+/** A temporary copy. Disposing it removes the copy and releases any locks on the originals. */
 export interface DirectoryCopy extends AsyncDisposable {
-  /** The copy of each directory, by the name of its node. */
+  /** The path of each copied directory, keyed by node id. */
   readonly directories: Readonly<Record<string, string>>;
-  /** The same error, with the paths of the originals in its message. */
+  /** Rewrites an error's message to name the original paths instead of the copies. */
   aboutOriginals(error: unknown): unknown;
 }
 
 export interface CopyAtRest extends DirectoryCopy {
-  /** Whether a file has changed since. Rejects with `RAFT_STORAGE_LOCKED` while a process runs. */
+  /**
+   * Whether an original file has changed since it was copied. Rejects with `RAFT_STORAGE_LOCKED`
+   * while a process is using the originals.
+   */
   isOutdated(): Promise<boolean>;
 }
 
 type Originals = Readonly<Record<string, string>>;
 
-/** Whether a file of this name is part of what a node has stored. */
+/** Whether a file with this name is part of a node's stored state. */
 export function isNodeFile(name: string): boolean {
   return /\.(?:wal|snapshot|json)(?:\.staged)?$/.test(name);
 }
 
 /**
- * Locks the directories of these nodes and copies them. A missing one is missing in the copy, too.
- * Rejects with `RAFT_STORAGE_LOCKED` and `RAFT_STORAGE_FAILED`.
+ * Locks the directories of these nodes and copies them. A missing directory is also missing in the
+ * copy. Rejects with `RAFT_STORAGE_LOCKED` or `RAFT_STORAGE_FAILED`.
  */
 export async function copyDirectories(originals: Originals): Promise<DirectoryCopy> {
   return await copyUnder(await lockDirectories(existing(originals)), originals);
 }
 
 /**
- * The same without a lock, so a program may start at any time. Rejects with `RAFT_STORAGE_LOCKED`
- * if one runs, or has changed a file meanwhile.
+ * Like `copyDirectories`, but takes no lock, so an application may start at any time. Rejects with
+ * `RAFT_STORAGE_LOCKED` if one is running, or if a file changed during the copy.
  */
 export async function copyAtRest(originals: Originals): Promise<CopyAtRest> {
   const before = await stampOf(originals);
@@ -58,7 +65,10 @@ export async function copyAtRest(originals: Originals): Promise<CopyAtRest> {
   return { ...copy, isOutdated };
 }
 
-/** Differs after any write to the files of these nodes. Rejects if a process has one of them. */
+/**
+ * Returns a fingerprint that changes with any write to these nodes' files. Rejects if a process has
+ * locked one of the directories.
+ */
 async function stampOf(originals: Originals): Promise<string> {
   const stamps: string[] = [];
   for (const directory of existing(originals)) {

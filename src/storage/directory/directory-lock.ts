@@ -1,4 +1,8 @@
-/** Takes the directories of nodes. `storage/owner/` says how a process owns one. */
+/**
+ * Locks nodes' data directories so that only one process uses each at a time. These functions wrap
+ * the locking protocol in `storage/owner/`: they create missing directories, lock several together,
+ * and report failures as `RaftError`s.
+ */
 import { fsyncSync } from 'node:fs';
 import { RaftError } from '../../base/errors.js';
 import { QueuedFileSystem } from '../file-system/queued-file-system.js';
@@ -7,14 +11,15 @@ import { storageFailure } from '../storage-error.js';
 
 export { type DirectoryLock, lockDirectory };
 
-/** Whether a process that may live has locked a directory. It changes nothing. */
+/** Whether a process that may still be alive has locked the directory. Changes nothing on disk. */
 export async function isLocked(directory: string): Promise<boolean> {
   return (await whyLocked(directory)) !== undefined;
 }
 
 /**
- * Throws `RAFT_STORAGE_FAILED` under the permission model of Node.js. That refuses every sync, even
- * of a file that does not exist, and has no flag to allow it.
+ * Throws `RAFT_STORAGE_FAILED` if the Node.js permission model forbids fsync, for which it has no
+ * flag. The model rejects the call even for a file that does not exist, so an invalid descriptor
+ * serves as the probe.
  */
 export function assertSyncAllowed(directory: string): void {
   if (process.permission === undefined) return;
@@ -33,7 +38,7 @@ export function assertSyncAllowed(directory: string): void {
   }
 }
 
-/** Locks a directory, and makes it if it is missing. Rejects with a `RaftError`. */
+/** Locks a directory, creating it if it is missing. Rejects with a `RaftError`. */
 export async function takeDirectory(directory: string): Promise<DirectoryLock> {
   try {
     const disk = new QueuedFileSystem();
@@ -45,7 +50,7 @@ export async function takeDirectory(directory: string): Promise<DirectoryLock> {
   }
 }
 
-/** Takes all of these directories, or none. */
+/** Locks all of these directories, or none of them. */
 export async function lockDirectories(directories: readonly string[]): Promise<Disposable> {
   const locks: Disposable[] = [];
   const unlock = (): void => {

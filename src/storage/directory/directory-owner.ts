@@ -1,23 +1,25 @@
 /**
- * Files of a directory belong to its owner, also when root runs a command on it. They are for their
- * owner alone, so one file of root would lock the program out.
+ * Lets CLI commands that run as root write to a data directory as the Unix user who owns it. A
+ * node's files are accessible only to their owner, so a single root-owned file would lock the
+ * application out of its store.
  *
- * Root takes the id of the owner, and does not change the owner of each new file. So even a command
- * that is killed leaves nothing wrong, and a link in the directory cannot lend out root's rights.
+ * The process switches its effective user and group ids instead of changing the owner of each new
+ * file. That way even a killed command leaves no root-owned file behind, and a symbolic link in the
+ * directory cannot be used to borrow root's privileges.
  */
 import { closeSync, openSync, statSync } from 'node:fs';
 import { RaftError } from '../../base/errors.js';
 import { identityPath } from './identity.js';
 
-/** Whether another user than the present one owns the files of this node. */
+/** Whether this node's files belong to a user other than the effective one. */
 export function hasOtherOwner(directory: string): boolean {
   const own = process.geteuid?.();
   return own !== undefined && statSync(identityPath(directory)).uid !== own;
 }
 
 /**
- * The whole process acts as the owner of the directory, until the result is disposed. The owner
- * must be able to read the `needed` files. Throws `RAFT_ACCESS_DENIED`.
+ * Switches the whole process to the user who owns the directory, until the result is disposed. That
+ * user must be able to read the `needed` files. Throws `RAFT_ACCESS_DENIED`.
  */
 export function actAsOwner(directory: string, needed: readonly (string | URL)[]): Disposable {
   if (!hasOtherOwner(directory)) return { [Symbol.dispose]: () => {} };
@@ -38,6 +40,7 @@ export function actAsOwner(directory: string, needed: readonly (string | URL)[])
   return { [Symbol.dispose]: restore };
 }
 
+/** The error for a directory whose owner this process cannot act as. */
 export function otherOwner(directory: string, cause?: unknown): RaftError {
   const why = cause instanceof Error ? ` (${cause.message})` : '';
   const { uid } = statSync(identityPath(directory));

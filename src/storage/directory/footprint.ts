@@ -1,8 +1,10 @@
 /**
- * What the start of a cluster adds to the disk, so that a start that is refused can take it back.
+ * Tracks what starting a cluster adds to the disk, so that a failed startup can be rolled back.
  *
- * Only the nodes can tell whether their machines load and fit. By then a new cluster is founded, or
- * restored from a backup. Its files can go, unless another process may have written to it.
+ * Some problems show only once the nodes run, such as a state machine that does not load or does
+ * not match the data. By then a new cluster has already been bootstrapped or restored from a
+ * backup. Its files and directories can be removed again, unless another process may have written
+ * to them.
  */
 
 import { existsSync, readdirSync, rmdirSync } from 'node:fs';
@@ -18,15 +20,18 @@ const nodeFile = /\.(?:wal|snapshot|snapshot-part)$/;
 export class Footprint {
   readonly #directories: readonly string[];
   readonly #clusterId: string;
-  /** Directories that did not exist, each before its parent. */
+  /** The directories that did not exist before startup, each listed before its parent. */
   readonly #missing: readonly string[];
-  /** Whether no directory had a file of a node, and no other process has used them since. */
+  /**
+   * Whether no directory contained node files before startup, and no other process has used them
+   * since.
+   */
   #isOwn: boolean;
   #identities: readonly (Identity | undefined)[] = [];
-  /** Where the logs of the new cluster end until it has a leader. */
+  /** The last log index of the new cluster before it has elected a leader. */
   #lastIndex = 0;
 
-  /** Looks at the disk before the start. `clusterId` is the id that a new cluster gets. */
+  /** Inspects the disk before startup. `clusterId` is the id that a new cluster would get. */
   constructor(directories: readonly string[], clusterId: string) {
     this.#directories = directories;
     this.#clusterId = clusterId;
@@ -39,8 +44,8 @@ export class Footprint {
   }
 
   /**
-   * The start has got the locks. Until then, another process may have run here. `lastIndex` is that
-   * of the log which this start has restored, or 0.
+   * Call this once startup holds the directory locks. Until then, another process may have run a
+   * cluster here. `lastIndex` is the last index of the log that this startup restored, or 0.
    */
   noteLocked(lastIndex: number): void {
     this.#identities = this.#directories.map(identityOf);
@@ -48,7 +53,10 @@ export class Footprint {
     this.keepIfUsed();
   }
 
-  /** If a log has grown, `removeFiles` does nothing. The caller holds the locks, and no node runs. */
+  /**
+   * Disables `removeFiles` if any log has grown. The caller must hold the locks, and no node may be
+   * running.
+   */
   keepIfUsed(): void {
     this.#isOwn &&= this.#directories.every((directory) => {
       const identity = identityOf(directory);
@@ -59,8 +67,8 @@ export class Footprint {
   }
 
   /**
-   * Removes the files of a cluster that this start has founded. The caller holds the locks, and no
-   * node runs. `state` is what the identities said before the cluster counted as founded.
+   * Removes the files of a cluster that this startup bootstrapped. The caller must hold the locks,
+   * and no node may be running. `state` is the state that the identity files had before `founded`.
    */
   removeFiles(state: 'founding' | 'restoring'): void {
     if (!this.#isOwn) return;
@@ -70,7 +78,8 @@ export class Footprint {
         return identity === undefined ? [] : [{ directory, identity }];
       });
       if (nodes.some(({ identity }) => identity.clusterId !== this.#clusterId)) return;
-      // After a crash, a founded node without its log would count as lost.
+      // Reset the state first. After a crash, a `founded` node without a log would be considered
+      // lost.
       for (const { directory, identity } of nodes) {
         writeIdentity(nodeFileSystem, directory, { ...identity, state });
       }
@@ -83,8 +92,10 @@ export class Footprint {
   }
 
   /**
-   * A node records the names of its machines before it restores their state. If that fails, the
-   * names must not lock the right machines out. The caller holds the locks, and no node runs.
+   * Restores the identity files to what they were when the locks were acquired. A node records the
+   * names of its state machines before it restores their state, and if that fails, the recorded
+   * names must not lock out the correct state machines. The caller must hold the locks, and no node
+   * may be running.
    */
   restoreIdentities(): void {
     for (const [at, directory] of this.#directories.entries()) {
@@ -98,7 +109,7 @@ export class Footprint {
     }
   }
 
-  /** Removes the directories that this start has made, if they are empty. */
+  /** Removes the directories that this startup created, if they are empty. */
   removeDirectories(): void {
     for (const directory of this.#missing) orNothing(() => rmdirSync(directory));
   }

@@ -1,8 +1,11 @@
 /**
- * Frees the blocks of large files a few at a time. A file system may free a whole file in one
- * transaction of its journal. Then every sync on that disk waits, for 100 ms or more.
+ * Frees the disk blocks of large deleted files, such as old snapshots and log segments, a few
+ * megabytes at a time. A file system may free a whole file in one journal transaction, which stalls
+ * every fsync on that disk for 100 ms or more.
  *
- * A file is opened before its name is removed, and shortened afterwards.
+ * The file is opened before it is unlinked, so that its blocks stay allocated, and is then
+ * truncated step by step through the open descriptor. A running node calls `hold` before each
+ * removal and paces the steps with `free`. `run` handles the directory of a node that has stopped.
  */
 import { closeSync, constants, fstatSync, ftruncate, openSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,11 +14,11 @@ import { platform } from '../../base/runtime/platform.js';
 import { closeInBackground } from '../../base/system/background-close.js';
 import { sleep, systemClock } from '../../base/time/clock.js';
 
-/** The most that one step frees. It holds up a sync for a few ms. */
+/** The most that one step frees. A step of this size delays a sync by a few milliseconds. */
 const stepBytesMax = 2 ** 22;
-/** Beyond this, the steps are too slow for the writes. */
+/** No more files are held once this many bytes are waiting, as the steps are not keeping up. */
 const heldBytesMax = 2 ** 28;
-/** Between two steps of `run`, the disk has so long for the syncs of the log. */
+/** The pause between two steps of `run`, which leaves the disk free for syncs of the log. */
 const restMs = 10;
 
 interface HeldFile {
@@ -24,34 +27,40 @@ interface HeldFile {
 }
 
 export class GradualRemoval {
-  /** Oldest first. */
+  /** The open files that are waiting to be freed, oldest first. */
   #files: HeldFile[] = [];
-  /** The step that is under way. Its file is not in the list meanwhile. */
+  /** The step in progress. Its file is not in `#files` while it runs. */
   #step: Promise<void> | undefined;
   #isHurried = false;
   #freed: Promise<void> = Promise.resolve();
 
-  /** Whether all is free. */
+  /** Whether all held files have been freed. */
   get isDone(): boolean {
     return this.#files.length === 0 && this.#step === undefined;
   }
 
-  /** Resolves when all that `run` has removed so far is free. Never rejects. */
+  /** Resolves when everything that `run` has removed so far is freed. Never rejects. */
   get freed(): Promise<void> {
     return this.#freed;
   }
 
-  /** Call it just before the file is removed. One that is small, or cannot be opened, goes at once. */
+  /**
+   * Opens a file so that it can be freed gradually. Call this just before removing it. A file that
+   * is small or cannot be opened is not held, so the removal frees it immediately.
+   */
   hold(path: string): void {
     const heldBytes = this.#files.reduce((sum, { byteLength }) => sum + byteLength, 0);
     if (heldBytes < heldBytesMax) this.#files.push(...openIfLarge(path));
   }
 
-  /** Begins to free about so many bytes, unless a step is under way. Returns how many. */
+  /**
+   * Starts freeing about this many bytes, unless a step is in progress. Returns the actual number.
+   */
   free(bytesWanted: number): number {
     const file = this.#step === undefined && bytesWanted > 0 ? this.#files.shift() : undefined;
     if (file === undefined) return 0;
-    // It was not removed, or a backup has a hard link to it.
+    // Never truncate a file that still has a name: it was not removed, or a backup has a hard link
+    // to it.
     const isGone = orNothing(() => fstatSync(file.descriptor).nlink) === 0;
     const freed = isGone ? Math.min(Math.ceil(bytesWanted), stepBytesMax, file.byteLength) : 0;
     file.byteLength -= freed;
@@ -63,11 +72,11 @@ export class GradualRemoval {
   }
 
   /**
-   * For a directory whose node has ended, and so has no budget any more. Settles as `remove` does,
-   * and frees the files in the background.
+   * Calls `remove` to delete the files of a stopped node, which no longer calls `free`, and frees
+   * them in the background. Settles as `remove` does.
    */
   async run(directory: string, remove: () => Promise<void>): Promise<void> {
-    // The disk may be lost. The removal finds that out, too.
+    // The disk may have failed. If so, `remove` reports the error.
     const names = orNothing(() => readdirSync(directory)) ?? [];
     const files = names.flatMap((name) => openIfLarge(join(directory, name)));
     try {
@@ -78,7 +87,7 @@ export class GradualRemoval {
     }
   }
 
-  /** Frees the rest at once. */
+  /** Frees everything that remains, without pacing. */
   async close(): Promise<void> {
     const files = this.#files;
     this.#files = [];
@@ -94,7 +103,10 @@ export class GradualRemoval {
     }
   }
 
-  /** After an error, the rest of the file is freed at once. */
+  /**
+   * Truncates a file to its `byteLength`. If nothing remains, or after an error, closes the file,
+   * which frees the rest immediately.
+   */
   async #shorten(file: HeldFile, hasRest: boolean): Promise<void> {
     const { descriptor, byteLength } = file;
     const isShorter =
@@ -106,7 +118,7 @@ export class GradualRemoval {
 
 function openIfLarge(path: string): HeldFile[] {
   if (platform.openFilesHoldNames) return [];
-  // A link would lead to a file of somebody else, and a FIFO would block.
+  // A symbolic link could lead to someone else's file, and opening a FIFO would block.
   const flags = constants.O_RDWR | constants.O_NOFOLLOW | constants.O_NONBLOCK;
   const descriptor = orNothing(() => openSync(path, flags));
   if (descriptor === undefined) return [];

@@ -1,13 +1,14 @@
 /**
- * The identity of a directory: a small file that binds the directory to one node of one cluster.
+ * Reads and writes `identity.json`, the small file that binds a data directory to one node of one
+ * cluster. Also checks that a cluster's state machines and codec match the stored data.
  *
- * It is written before anything else. Later its state changes, and the node adds the names of the
- * state machines when it first runs.
+ * The identity is written before any other file. Later its `state` changes, and the node adds the
+ * names of its state machines when it first runs. The states are:
  *
- * - `founding`: the cluster has not run yet.
- * - `restoring`: the same, and the directory may have a part of a backup (`restore.ts`).
- * - `replacing`: its new files are complete, but not all have their names (`replacement.ts`).
- * - `founded`: the cluster may have run. A node without its log has lost it, and its votes with it.
+ * - `founding`: the cluster is being bootstrapped and has not run yet.
+ * - `restoring`: like `founding`, but the directory may contain part of a backup (`restore.ts`).
+ * - `replacing`: a new set of files is complete, but not all are renamed yet (`replacement.ts`).
+ * - `founded`: the cluster may have run. A node without a log has lost it, and its votes with it.
  */
 
 import { join } from 'node:path';
@@ -28,7 +29,9 @@ import { attempt, diverged } from '../storage-error.js';
 import { corrupt } from '../wal/wal-segment.js';
 import { checksumOf, readMembers, writeChecked } from './checked-json.js';
 
-/** The 32 bits that mark all files of one node of one cluster. */
+/**
+ * The 32-bit id stamped on a node's log and snapshot files, to tell them from those of other nodes.
+ */
 export function directoryIdOf(clusterId: string, nodeId: string): number {
   return crc32(`${clusterId} ${nodeId}`);
 }
@@ -41,13 +44,14 @@ export function identityPath(directory: string): string {
 }
 
 /**
- * `undefined` if there is none. Throws `RAFT_STORAGE_CORRUPT` if the file is damaged or the node
- * has diverged, `RAFT_STORAGE_NEWER`, and `RAFT_STORAGE_FAILED` if it cannot be read.
+ * Reads a directory's identity, or returns `undefined` if it has none. Throws
+ * `RAFT_STORAGE_CORRUPT` if the file is damaged or the node has diverged, `RAFT_STORAGE_NEWER` if a
+ * later release wrote it, and `RAFT_STORAGE_FAILED` if it cannot be read.
  */
 export function readIdentity(fs: FileSystem, directory: string): Identity | undefined {
   const identity = readAsWritten(fs, directory);
   if (identity === undefined || identity.format >= replayedFormat) return identity;
-  // Whatever rewrites the identity replaces its format, and must keep this.
+  // Rewriting the identity overwrites `format`, so preserve the original format in `replayFormat`.
   return { ...identity, replayFormat: identity.format };
 }
 
@@ -60,12 +64,13 @@ function readAsWritten(fs: FileSystem, directory: string): Identity | undefined 
   const { format } = identity;
   if (writtenVersions.some((one) => one === format && one >= settingsFormat && isSoundAs(one))) {
     const { divergedAt, nodeId } = identity as unknown as Identity;
-    // So no start, export or repair takes the state of such a node.
+    // Throwing here ensures that no startup, export or repair uses the state of a diverged node.
     if (divergedAt !== undefined) throw diverged(nodeId, divergedAt);
     return identity as unknown as Identity;
   }
   if (format === 3 && isSoundAs(format)) return format3IdentityOf(identity as unknown as Identity);
-  // A later format may have another checksum, so the number counts without one.
+  // A later format may use a different checksum, so trust the version number without a valid one,
+  // unless it looks like a flipped bit.
   const isDamage = (version: number): boolean =>
     mayBeFlipped(version) && writtenVersions.some(isSoundAs);
   if (typeof format === 'number' && !isDamage(format)) refuseNewer(path, format);
@@ -74,7 +79,7 @@ function readAsWritten(fs: FileSystem, directory: string): Identity | undefined 
   throw corrupt(path, 0, 'the file does not say whose directory this is');
 }
 
-/** Replaces the identity, completely or not at all; durable on return. */
+/** Atomically replaces the identity, in the current format. The file is durable on return. */
 export function writeIdentity(fs: FileSystem, directory: string, identity: Identity): void {
   const path = identityPath(directory);
   const members = { ...identity, format: dataFormat };
@@ -82,13 +87,15 @@ export function writeIdentity(fs: FileSystem, directory: string, identity: Ident
 }
 
 /**
- * Binds the log of a directory to its state machines, because its commands mean nothing to others.
- * More machines may come, and one that had no name may get one. An older directory gets the
- * present format here, before its node writes anything, so earlier releases refuse it. The
- * limits of this start replace those of the last one.
+ * Records a starting node's state machines and limits in its identity. This binds the log to those
+ * state machines, because its commands would be meaningless to others. State machines may be added
+ * later, and an unnamed one may gain a name. A directory in an older format is marked with the
+ * current format here, before the node writes anything, so that earlier releases reject it. The
+ * limits replace those of the previous startup.
  *
- * Throws `RAFT_WRONG_MACHINE` if one is missing or has another name, `RAFT_STORAGE_CORRUPT`, and
- * `RAFT_STORAGE_FAILED` if it cannot be written.
+ * Throws `RAFT_WRONG_MACHINE` if a recorded state machine is missing or has a different name,
+ * `RAFT_STORAGE_CORRUPT` if the identity is damaged, and `RAFT_STORAGE_FAILED` if it cannot be
+ * written.
  */
 export function claimDirectory(
   fs: FileSystem,
@@ -103,7 +110,7 @@ export function claimDirectory(
   if (JSON.stringify(claimed) !== JSON.stringify(identity)) writeIdentity(fs, directory, claimed);
 }
 
-/** Throws `RAFT_WRONG_MACHINE` unless `own` can continue what the `written` machines have done. */
+/** Throws `RAFT_WRONG_MACHINE` unless the `own` state machines match those that wrote the data. */
 export function checkMachines(written: MachineNames = {}, own: MachineNames, where: string): void {
   for (const [slot, name] of Object.entries(written)) {
     const found = own[slot];
@@ -119,7 +126,7 @@ export function checkMachines(written: MachineNames = {}, own: MachineNames, whe
   }
 }
 
-/** Throws `RAFT_INVALID_OPTION` if both codecs are known, and differ. */
+/** Throws `RAFT_INVALID_OPTION` if both codecs are known and they differ. */
 export function checkCodec(
   written: StoredCodec | undefined,
   own: StoredCodec | undefined,
@@ -133,14 +140,15 @@ export function checkCodec(
   );
 }
 
-/** Whether the cluster of a node may have run. */
+/** Whether the node's cluster has finished bootstrapping, and so may have run. */
 export function isBootstrapped({ state }: Identity): boolean {
   return state === 'founded' || state === 'replacing';
 }
 
 /**
- * The nodes of the founded cluster that has most of these directories. Nodes that have missed an
- * upgrade do not count against those that have it, nor do lost nodes against a recovered cluster.
+ * Among directories that may belong to different clusters, returns the nodes of the bootstrapped
+ * cluster that has the most. Nodes that missed an upgrade cannot outvote upgraded ones, and nodes
+ * of a superseded cluster cannot outvote the cluster that was recovered from it.
  */
 export function leadingNodes<T extends { readonly identity: Identity }>(nodes: readonly T[]): T[] {
   const formerIds = nodes.map(({ identity }) => identity.formerClusterId);

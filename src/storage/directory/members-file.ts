@@ -1,8 +1,10 @@
 /**
- * `members.json`: which nodes a cluster has, and where. The first change of members writes it.
+ * Reads and writes `members.json`, the membership record that lists a cluster's nodes and their
+ * directories. The file is first written when the membership first changes.
  *
- * The logs decide who votes. This file says which directories to open before any log is read. Every
- * node has a copy, and the highest version counts.
+ * The Raft logs remain the authority on who votes. This file only says which directories to open
+ * before any log has been read. Every node has a copy, and the copy with the highest `version`
+ * wins.
  */
 import { join } from 'node:path';
 import type { Configuration, NodeId } from '../../raft/index.js';
@@ -12,18 +14,27 @@ import { attempt } from '../storage-error.js';
 import { corrupt } from '../wal/wal-segment.js';
 import { checksumOf, readMembers, writeChecked } from './checked-json.js';
 
-/** `cluster/membership/membership-record.ts` describes the members from `founders` on. */
+/**
+ * The contents of `members.json`. The fields from `founders` onward are documented in
+ * `cluster/membership/membership-record.ts`.
+ */
 export interface StoredMembership {
   readonly clusterId: string;
-  /** As in the identity. A signpost has no identity beside it. */
+  /**
+   * Earlier ids of the cluster, as in the identity file. They are repeated here because a signpost
+   * (a copy of this file in a directory without a node) has no identity file next to it.
+   */
   readonly supersedes: readonly string[];
-  /** It grows with each change of the record. */
+  /** Increases with each change to the record. */
   readonly version: number;
-  /** The `dataDir` at that time. With a path for each node, that of the first founder. */
+  /**
+   * The `dataDir` when the record was written. If each node has its own path, the first initial
+   * member's.
+   */
   readonly home: string;
-  /** The directories that are not `home/NAME`. A relative one starts at `home`. */
+  /** The directories of nodes that are not at `home/NAME`. Relative paths start at `home`. */
   readonly paths: Readonly<Record<NodeId, string>>;
-  /** Removed nodes whose files may not be deleted yet. */
+  /** Removed nodes whose files may not have been deleted yet. */
   readonly leaving: readonly NodeId[];
   readonly founders: readonly NodeId[];
   readonly nodes: readonly NodeId[];
@@ -33,11 +44,14 @@ export interface StoredMembership {
   readonly isSettled: boolean;
 }
 
-/** Data format 4 has not changed this file, and a guest of format 3 must be able to read it. */
+/**
+ * The file keeps format 3: later data formats did not change it, and a client process of format 3
+ * must be able to read it.
+ */
 const membersFileFormat = 3;
 
 export const membersFileName = 'members.json';
-/** The names of former nodes are kept for ever. This is room for a million of them. */
+/** The names of former nodes are kept permanently. This limit allows for a million of them. */
 const bytesMax = 2 ** 26;
 
 export function membersFilePath(directory: string): string {
@@ -45,8 +59,9 @@ export function membersFilePath(directory: string): string {
 }
 
 /**
- * `undefined` if there is none. Throws `RAFT_STORAGE_CORRUPT` if the file is damaged,
- * `RAFT_STORAGE_NEWER`, and `RAFT_STORAGE_FAILED` if it cannot be read.
+ * Reads the record, or returns `undefined` if there is none. Throws `RAFT_STORAGE_CORRUPT` if the
+ * file is damaged, `RAFT_STORAGE_NEWER` if a later release wrote it, and `RAFT_STORAGE_FAILED` if
+ * it cannot be read.
  */
 export function readMembersFile(fs: FileSystem, path: string): StoredMembership | undefined {
   if (!fs.exists(path)) return undefined;
@@ -58,7 +73,7 @@ export function readMembersFile(fs: FileSystem, path: string): StoredMembership 
   throw corrupt(path, 0, 'the file does not say which nodes the cluster has');
 }
 
-/** Replaces the file, completely or not at all; durable on return. */
+/** Atomically replaces the file. The file is durable on return. */
 export function writeMembersFile(fs: FileSystem, path: string, record: StoredMembership): void {
   const members = { format: membersFileFormat, ...record };
   attempt('writing its members', path, () => writeChecked(fs, path, members));

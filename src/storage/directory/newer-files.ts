@@ -1,4 +1,7 @@
-/** Looks for files of a later release before anything in a directory is changed. */
+/**
+ * Guards against downgrades: scans data directories for files written by a later release of balsa.
+ * Callers run this before they change anything, so that such a directory is left untouched.
+ */
 import { isRaftError } from '../../base/errors.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import { mayBeFlipped, refuseNewer } from '../format.js';
@@ -12,8 +15,8 @@ import {
 import { readIdentity } from './identity.js';
 
 /**
- * Throws `RAFT_STORAGE_NEWER` if a single file in these directories is of a later format. It reads
- * only headers. Damage and errors of the disk are left to whoever needs the file.
+ * Throws `RAFT_STORAGE_NEWER` if any file in these directories has a later format. Only headers are
+ * read. Corruption and I/O errors are ignored here, and are reported by whatever needs the file.
  */
 export function refuseNewerFiles(fs: FileSystem, directories: Iterable<string>): void {
   for (const directory of directories) {
@@ -32,8 +35,10 @@ export function refuseNewerFiles(fs: FileSystem, directories: Iterable<string>):
 }
 
 /**
- * Every format begins with 8 letters and its number, but a later one may have another checksum. So
- * the number counts without one, unless it looks like damage. Then the checksum decides.
+ * Reads a file's header, and throws if its version is too new. Every format begins with 8 letters
+ * and a version number, but a later format may use a different checksum. The version is therefore
+ * trusted without a checksum unless it looks like damage, in which case the caller's checksum test
+ * decides.
  */
 function checkedHeader(fs: FileSystem, path: string): Buffer {
   using file = fs.open(path, 'existing');
@@ -45,6 +50,7 @@ function checkedHeader(fs: FileSystem, path: string): Buffer {
   return header;
 }
 
+/** Runs `read`, ignoring every error except `RAFT_STORAGE_NEWER`. */
 function onlyNewer<T>(read: () => T): T | undefined {
   try {
     return read();

@@ -1,7 +1,11 @@
 /**
- * Names for files that belong to a process. Nobody can guess a name, and no name is used twice.
+ * Encodes the identity of a process (its *mark*) into file names, and checks whether that process
+ * is still alive. Directory locks and temporary files use such names, so that other processes can
+ * recognize what a dead process left behind. A random part makes each name unique and unguessable.
  *
- *     WHAT~RANDOM~PID~WHEN IT STARTED~WHERE ITS NUMBER COUNTS~WHICH START OF THE MACHINE~MACHINE
+ *     PURPOSE~RANDOM~PID~START TIME~PID NAMESPACE~BOOT ID~HOST NAME
+ *
+ * The mark is everything from PID onward.
  */
 
 import { join } from 'node:path';
@@ -9,25 +13,25 @@ import { orNothing } from '../../base/errors.js';
 import { nodeSystem } from '../../base/system/node-system.js';
 import type { ProcessMark, System } from '../../base/system/system.js';
 
-/** What a file is, and which process made it. */
+/** The parts of a marked file name: its purpose, its random id, and the mark of its process. */
 export interface MarkedName {
   readonly what: string;
   readonly id: string;
   readonly mark: string;
 }
 
-/** A name for a file of this process. */
+/** Returns a new, unique name for a file that belongs to this process. */
 export function markedName(what: string): string {
   return `${what}~${nodeSystem.randomHex(8)}~${markOf(process.pid)}`;
 }
 
-/** `undefined` for a name that `markedName` did not make. */
+/** Parses a name from `markedName`. Returns `undefined` for any other name. */
 export function readMarkedName(name: string): MarkedName | undefined {
   const [, what, id = '', mark] = /^(.+)~([0-9a-f]{16})~(\d+~\w+~\w+~[^~]+~.*)$/.exec(name) ?? [];
   return what === undefined || mark === undefined ? undefined : { what, id, mark };
 }
 
-/** The process that has this number here and now. */
+/** The mark of the process that currently has this pid on this machine. */
 export function markOf(pid: number): string {
   return textOfMark(nodeSystem.markOf(pid));
 }
@@ -42,7 +46,7 @@ export function readMark(text: string): ProcessMark {
     pid: Number(pid),
     started: started === '0' ? undefined : started,
     pidSpace: pidSpace === '0' ? undefined : pidSpace,
-    // Without a boot id the name stands twice. The second may be cut off, or have a suffix.
+    // Without a boot id, the host name appears twice. The second may be truncated or have a suffix.
     boot: /^[0-9a-f]{8}$/.test(boot ?? '') && boot !== host ? boot : undefined,
     host,
   };
@@ -51,13 +55,14 @@ export function readMark(text: string): ProcessMark {
 export type Verdict = 'alive' | 'dead' | 'unknown';
 
 /**
- * What the table of processes says. Where the kernel has no boot id, only the host name ties a
- * number to this machine, so the caller must know that no other machine made the mark.
+ * Looks up a process in the operating system's process table. If the kernel has no boot id, only
+ * the host name ties a pid to this machine, so the caller must know that the mark did not come from
+ * another machine.
  */
 export function lookUp(system: System, mark: ProcessMark): Verdict {
   const now = system.markOf(mark.pid);
   const isHere = mark.boot === now.boot && (mark.boot !== undefined || mark.host === now.host);
-  // In another container the same number belongs to another process.
+  // On another machine or in another container, the same pid belongs to a different process.
   if (!isHere || mark.pidSpace !== now.pidSpace) return 'unknown';
   if (!system.isRunning(mark.pid)) return 'dead';
   if (mark.started === undefined || now.started === undefined) return 'unknown';
@@ -65,8 +70,9 @@ export function lookUp(system: System, mark: ProcessMark): Verdict {
 }
 
 /**
- * Whether the temporary files of a process may still be needed. It takes another boot id under the
- * same host name for a restart. That is a guess, so it never decides who owns a directory.
+ * Whether the process with this mark may still be alive and need its temporary files. A different
+ * boot id with the same host name is taken to mean a reboot. That is only a guess, so this function
+ * is never used to decide who owns a directory.
  */
 export function mayLive(text: string): boolean {
   const [mark, own] = [readMark(text), nodeSystem.markOf()];
@@ -74,12 +80,12 @@ export function mayLive(text: string): boolean {
   return lookUp(nodeSystem, mark) !== 'dead';
 }
 
-/** Removes the unfinished files (`NAME.part`) of processes that were killed. */
+/** Removes the unfinished files (`NAME.part`) left behind by processes that were killed. */
 export function removeLeftovers(directory: string): void {
   for (const { name } of nodeSystem.files.list(directory)) {
     const { what = '', mark = '' } = readMarkedName(name) ?? {};
     if (!what.endsWith('.part') || mayLive(mark)) continue;
-    // In a sticky directory, such as /tmp, that of another user has to stay.
+    // In a sticky directory such as /tmp, another user's file cannot be removed.
     orNothing(() => nodeSystem.files.remove(join(directory, name)));
   }
 }

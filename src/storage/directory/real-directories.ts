@@ -1,27 +1,30 @@
-/** What only the disks of this machine can say or do about a directory. Nothing here throws. */
+/**
+ * Path checks for data directories, such as whether two paths lead to the same directory. They use
+ * the real file system directly rather than the `FileSystem` abstraction. None of them throws.
+ */
 import { type BigIntStats, rmdirSync, statSync } from 'node:fs';
 import { orNothing } from '../../base/errors.js';
 import { platform } from '../../base/runtime/platform.js';
 import { nodeFiles } from '../../base/system/node-files.js';
 
-/** A link or a mount may give a directory a second path. */
+/** Whether two paths lead to the same directory, for example through a symbolic link or a mount. */
 export function isSameDirectory(one: string, other: string): boolean {
   return one === other || placeOf(one) === placeOf(other);
 }
 
-/** A text that is the same for all paths of one directory. */
+/** An identifier that is the same for all paths to one directory. */
 export function placeOf(path: string): string {
   return orNothing(() => nodeFiles.idOf(path)) ?? path;
 }
 
-/** Whether something has this path, and is no directory. */
+/** Whether something other than a directory exists at this path. */
 export function isOtherFile(path: string): boolean {
   return statsOf(path)?.isDirectory() === false;
 }
 
 /**
- * Whether two absolute paths name one directory, because they differ only in case. If neither
- * exists yet, the usual file systems of this system decide.
+ * Whether two absolute paths that differ only in case name the same directory. If neither exists
+ * yet, the result follows the case sensitivity that is usual on this platform.
  */
 export function differOnlyInCase(one: string, other: string): boolean {
   if (one.toUpperCase() !== other.toUpperCase()) return false;
@@ -32,7 +35,7 @@ export function removeIfEmpty(directory: string): void {
   try {
     rmdirSync(directory);
   } catch {
-    // It has files of somebody else, or is a mount point, or is gone.
+    // The directory contains someone else's files, is a mount point, or is already gone.
   }
 }
 

@@ -1,13 +1,18 @@
 /**
- * Rebuilds the directory of a node from those of all others, while the cluster is closed.
+ * Rebuilds a node's lost or damaged data directory from the directories of all other nodes, while
+ * the cluster is closed. This implements `balsa log rebuild`.
  *
- * This is safe, but it needs all of them. A majority has every committed entry, so at least one of
- * the others has it. The most up-to-date log (§5.4.1) has all of them, like the log of any
- * leader that they could elect. Every candidate stores its term before it asks for votes. So the
- * others know the term of each vote that the lost node gave one of them. The node begins one term
- * after the latest that they know: there it has voted for none of them.
+ * The rebuild is safe only if all other nodes are available:
  *
- * The others are only read. A log of data format 1 is copied as it is, and upgraded with them.
+ * - No committed entry is lost. Each one is stored on a majority, so at least one of the other
+ *   nodes has it. Their most up-to-date log (§5.4.1) contains all committed entries, like the log
+ *   of any leader that they could elect, and that log is copied.
+ * - The node cannot vote twice in a term. Every candidate stores its term before it requests votes,
+ *   so the other nodes know every term in which the lost node voted for one of them. The rebuilt
+ *   node starts one term after the highest of those, in which it has voted for none of them.
+ *
+ * The other directories are only read. A log in data format 1 is copied as is, and is upgraded
+ * later together with the others.
  */
 
 import { join } from 'node:path';
@@ -26,11 +31,11 @@ import { finishedFiles } from './replacement.js';
 
 export interface Rebuilt {
   readonly nodeId: string;
-  /** The directory whose log it got. */
+  /** The directory from which the log was copied. */
   readonly source: string;
   readonly currentTerm: number;
   readonly lastIndex: number;
-  /** Where the old files of the directory are now. */
+  /** The subdirectory to which the old files were moved, if there were any. */
   readonly setAside: string | undefined;
 }
 
@@ -40,12 +45,12 @@ interface Other {
 }
 
 /**
- * Puts a new log into `directory`. It is for the one node that is missing in `others`.
- * Moves existing files aside.
+ * Writes a new log into `directory` for the one cluster member that is missing from `others`.
+ * Existing files are moved aside.
  *
  * Rejects with `RAFT_INVALID_OPTION` unless `others` are the directories of all other nodes of one
- * cluster, with `RAFT_STORAGE_LOCKED` while a cluster uses one of them, and with the errors of
- * damaged ones.
+ * cluster, with `RAFT_STORAGE_LOCKED` while a cluster is using any of them, and with the
+ * corresponding error if one is damaged.
  */
 export async function rebuildDirectory(
   directory: string,
@@ -58,7 +63,7 @@ export async function rebuildDirectory(
 
 const rebuilding = 'rebuilding it';
 
-/** Does what `rebuildDirectory` does, but locks nothing. */
+/** Like `rebuildDirectory`, but without locking the directories. */
 export function rebuildFrom(
   directory: string,
   others: readonly string[],
@@ -105,7 +110,8 @@ function rebuild(
     segmentBytes,
     ...(identity.format1Log && { version: 1 }),
   };
-  // Without an identity no node uses the directory, so an interrupted copy is never served.
+  // Write the identity last. No node uses a directory without one, so a partial copy is never
+  // served.
   for (const _ of writeContents(fs, target, { ...source.contents, currentTerm }));
   writeIdentity(fs, directory, identity);
   const lastIndex = source.contents.last.index;
@@ -142,7 +148,10 @@ function newestMembershipRecord(
   return records.toSorted((a, b) => b.version - a.version)[0];
 }
 
-/** A node that may have been the only voter has committed entries without the others. */
+/**
+ * Throws if the node may have been the only voter, because it could then have committed entries
+ * that no other node has.
+ */
 function assertWitnessed({ configuration, isSettled }: StoredMembership, nodeId: string): void {
   if (isSettled && configuration.voters.some((id) => id !== nodeId)) return;
   const found = isSettled
@@ -154,7 +163,7 @@ function assertWitnessed({ configuration, isSettled }: StoredMembership, nodeId:
   throw invalidOption('others', found, expected);
 }
 
-/** The missing node. All others must be there, each once. */
+/** Returns the id of the one missing node. Throws unless every other node appears exactly once. */
 function missingNode(
   others: readonly Other[],
   directory: string,
@@ -185,7 +194,9 @@ function missingNode(
   );
 }
 
-/** Protects the directory of another node from a mistake in the order of the arguments. */
+/**
+ * Throws if `directory` belongs to a different node, as when the arguments are in the wrong order.
+ */
 function assertNobodyElses(
   fs: FileSystem,
   directory: string,
@@ -197,7 +208,7 @@ function assertNobodyElses(
   try {
     identity = readIdentity(fs, directory);
   } catch (error) {
-    // Damage is the reason to rebuild the node.
+    // A corrupt identity is expected, since damage is the reason for rebuilding the node.
     if (!isRaftError(error, 'RAFT_STORAGE_CORRUPT')) throw error;
   }
   if (identity === undefined) return;
@@ -210,11 +221,11 @@ function assertNobodyElses(
   );
 }
 
-/** Keeps the old files as evidence, but moves them aside. */
+/** Moves the old files into a new subdirectory, where they are kept for diagnosis. */
 function setFilesAside(fs: FileSystem, directory: string): string | undefined {
   const names = fs.list(directory).filter((name) => /\.(?:wal|snapshot|json|staged)$/.test(name));
   if (names.length === 0) return undefined;
-  // Moves the identity first: without it, the rest of a log does not count.
+  // Move the identity first, because the remaining files are ignored without it.
   names.sort((a, b) => Number(b.endsWith('.json')) - Number(a.endsWith('.json')));
   let number = 1;
   while (fs.exists(join(directory, `set-aside-${number}`))) number += 1;

@@ -1,14 +1,20 @@
 /**
- * Replaces all files of a node, so that a crash at any moment leaves the old ones or the new ones.
+ * Atomically replaces all files in a node's data directory, so that a crash at any moment leaves
+ * either the old files or the new ones. Format upgrades, backup imports and cluster recovery use
+ * it. There are three steps:
  *
- *     stage    the new files are written as NAME.staged, the identity last
- *     commit   the staged identity, whose state is "replacing", takes the place of the old one
- *     finish   the old files go, the new ones get their names, and the identity says "founded"
+ *     stage    write the new files as NAME.staged, with the identity file last
+ *     commit   rename the staged identity, whose state is "replacing", over the old one
+ *     finish   remove the old files, rename the new ones, and set the state to "founded"
  *
- * The new files always belong to another cluster id than the old ones. So a node that has them
- * never serves together with one that has not.
+ * After a crash, `discardStaged` rolls back an uncommitted replacement, and `finish` completes a
+ * committed one.
  *
- * `cluster/directories/in-steps.ts` runs the generators of this file.
+ * The new files always have a different cluster id from the old ones, so a node that has been
+ * replaced never serves together with one that has not.
+ *
+ * The functions are generators that yield between disk operations.
+ * `cluster/directories/in-steps.ts` runs them without blocking the thread.
  */
 import { join } from 'node:path';
 import { isRaftError } from '../../base/errors.js';
@@ -22,16 +28,16 @@ import { membersFilePath, type StoredMembership, writeMembersFile } from './memb
 const suffix = '.staged';
 const identityName = 'identity.json';
 
-/** A node and what it is to become. */
+/** A node's directory, and the identity and membership record that it should get. */
 export interface Replacement {
   readonly directory: string;
   readonly identity: Identity;
-  /** Absent: the members are the founders. */
+  /** The new membership record. Absent if the members are the initial members. */
   readonly record?: StoredMembership;
   readonly segmentBytes?: number | undefined;
 }
 
-/** Writes the new files beside the old ones, which go on counting. */
+/** Writes the new files alongside the old ones, which remain in effect. */
 export function* stage(
   fs: FileSystem,
   { directory, identity, record, segmentBytes }: Replacement,
@@ -45,7 +51,7 @@ export function* stage(
   yield;
 }
 
-/** The identity of staged files that are complete and not committed, if there are any. */
+/** Returns the identity of a complete but uncommitted set of staged files, if there is one. */
 export function stagedIdentity(fs: FileSystem, directory: string): Identity | undefined {
   try {
     return readIdentity(stagedFiles(fs), directory);
@@ -55,7 +61,7 @@ export function stagedIdentity(fs: FileSystem, directory: string): Identity | un
   }
 }
 
-/** Makes the staged files those of the node. */
+/** Commits the staged files by renaming their identity, and then finishes the replacement. */
 export function* commit(fs: FileSystem, directory: string): Generator<void> {
   fs.rename(join(directory, identityName + suffix), join(directory, identityName));
   fs.syncDirectory(directory);
@@ -63,7 +69,7 @@ export function* commit(fs: FileSystem, directory: string): Generator<void> {
   yield* finish(fs, directory);
 }
 
-/** Does what is left after a commit, if anything. */
+/** Completes a committed replacement. Does nothing if none is in progress. */
 export function* finish(fs: FileSystem, directory: string): Generator<void> {
   const identity = readIdentity(fs, directory);
   if (identity?.state !== 'replacing') return;
@@ -86,7 +92,10 @@ export function* finish(fs: FileSystem, directory: string): Generator<void> {
   yield;
 }
 
-/** Removes staged files that were not committed. The identity goes first: it vouches for them. */
+/**
+ * Removes uncommitted staged files. The identity is removed first, because its presence means that
+ * the set is complete.
+ */
 export function* discardStaged(fs: FileSystem, directory: string): Generator<void> {
   const staged = stagedFiles(fs);
   const names = staged.list(directory);
@@ -98,7 +107,7 @@ export function* discardStaged(fs: FileSystem, directory: string): Generator<voi
   yield;
 }
 
-/** For a reader: the files of a node as they will be after `finish`. */
+/** Returns a view for readers that shows a node's files as they will be after `finish`. */
 export function finishedFiles(
   fs: FileSystem,
   directory: string,
@@ -116,12 +125,15 @@ export function finishedFiles(
   };
 }
 
-/** The first segment gets its name when the last old file is gone, and before any other. */
+/**
+ * Whether old files may remain. The first staged segment is renamed after the last old file is
+ * removed and before the remaining staged files, so its presence shows how far `finish` got.
+ */
 function hasOldFiles(fs: FileSystem, directory: string): boolean {
   return fs.exists(segmentPath(directory, 1) + suffix);
 }
 
-/** The staged files of a disk, under the names that they will get. */
+/** A view of the file system that shows only the staged files, under their final names. */
 function stagedFiles(fs: FileSystem): FileSystem {
   return {
     open: (path, mode) => fs.open(path + suffix, mode),

@@ -1,14 +1,16 @@
 /**
- * The directories of a new cluster, made from a backup.
+ * Creates the data directories of a new cluster from a backup, in two phases:
  *
- *     each directory: identity "restoring", log, snapshot ──> each directory: identity "founded"
+ * 1. Each directory gets an identity file with the state "restoring", a log and the snapshot.
+ * 2. Each identity is changed to "founded".
  *
- * Every node begins with its own copy of the snapshot, so no node has to send it. When the first
- * directory says "founded", all of them are complete. Before that they belong to no cluster, and
- * only another restore may use them: if some nodes had no state, they could elect one of
- * themselves.
+ * Every node starts with its own copy of the snapshot, so none has to be sent. By the time the
+ * first directory is "founded", all of them are complete. Before that they belong to no cluster,
+ * and only another restore may use them. Otherwise the nodes that have no state yet could elect one
+ * of themselves.
  *
- * `cluster/directories/in-steps.ts` runs the generators of this file.
+ * The functions are generators that yield between disk operations.
+ * `cluster/directories/in-steps.ts` runs them without blocking the thread.
  */
 import { join } from 'node:path';
 import { RaftError } from '../../base/errors.js';
@@ -25,7 +27,7 @@ import { directoryIdOf, readIdentity, writeIdentity } from './identity.js';
 import { membersFilePath } from './members-file.js';
 import { refuseNewerFiles } from './newer-files.js';
 
-/** What a new cluster begins with. */
+/** The initial state of a restored cluster. */
 export interface RestoredState extends BackupState {
   /** The entry that follows the snapshot, in the same term. */
   readonly next: Entry;
@@ -33,15 +35,15 @@ export interface RestoredState extends BackupState {
 
 export interface NewCluster {
   readonly clusterId: string;
-  /** Where each node keeps its files, by its name. */
+  /** The data directory of each node, keyed by node id. */
   readonly directories: Readonly<Record<string, string>>;
 }
 
 /**
- * Founds a cluster with the state of a backup. The caller locks the directories.
+ * Bootstraps a cluster with the state from a backup. The caller must lock the directories.
  *
- * Throws `RAFT_INVALID_OPTION` if one of them has data, and `RAFT_STORAGE_FAILED`. After an error
- * no directory has any data.
+ * Throws `RAFT_INVALID_OPTION` if any directory already has data, and `RAFT_STORAGE_FAILED` for I/O
+ * errors. If the restore fails, the files that it wrote are removed.
  */
 export function* restoreDirectories(
   backup: RestoredState,
@@ -112,11 +114,11 @@ function* tryTo(cleanUp: () => void): Generator<void> {
     cleanUp();
     yield;
   } catch {
-    // The identity says that the rest belongs to no cluster.
+    // The identity marks any remaining files as belonging to no cluster.
   }
 }
 
-/** Puts the state of a backup into empty storages that have room for it. */
+/** Writes the state from a backup into empty storages, which must have space for it. */
 export function* fillStorages(
   backup: RestoredState,
   storages: readonly Storage[],
@@ -128,7 +130,7 @@ export function* fillStorages(
     yield;
   }
   for (const [at, storage] of storages.entries()) {
-    // The next election is in a later term than any entry.
+    // Adopt the snapshot's term, so that the next election is in a later term than any entry.
     storage.saveHardState({ currentTerm: name.term });
     if (sinks[at]?.finish() !== 'ok' || storage.append([next]) !== 'ok') {
       throw new RaftError('RAFT_BROKEN_INVARIANT', `a storage has no room for ${byteLength} bytes`);
@@ -162,7 +164,10 @@ function removeFiles(fs: FileSystem, directory: string): void {
   fs.syncDirectory(directory);
 }
 
-/** The files of a node, the identity last: while it exists, it says what the others are. */
+/**
+ * Lists a node's files in removal order. The identity comes last, because it says what the others
+ * are.
+ */
 function filesIn(fs: FileSystem, directory: string): string[] {
   if (!fs.exists(directory)) return [];
   const names = fs.list(directory);
