@@ -1,37 +1,43 @@
-/** A file system that wraps another one and fails by seed, as a disk does while it has power. */
+/**
+ * Disk fault injection. `FaultyFileSystem` wraps the file system under a node's storage and injects
+ * I/O errors, a full disk, stalls and silent corruption, driven by a seeded random generator. It
+ * models the failures of a running disk, not power loss. Until `faults` is set, calls pass through
+ * unchanged.
+ */
 
 import { Prng } from '../../base/prng.js';
 import type { FileSystem, IfHeld, OpenFile } from './file-system.js';
 
 /**
- * How a disk fails: probabilities from 0 to 1 for each call, all 0 by default.
- * Structured-cloneable.
+ * The faults to inject into a disk. Each chance is a probability from 0 to 1 for each call, all 0
+ * by default. The object is structured-cloneable.
  */
 export interface DiskFaults {
-  /** Fixes all random choices. Whole number from 0 to 2^32 - 1, default 0. */
+  /** Seeds all random choices. An integer from 0 to 2^32 - 1, default 0. */
   readonly seed?: number;
-  /** A read, a write or a sync throws `EIO`. A part of the write may have been done. */
+  /** A read, a write or a sync throws `EIO`. A failed write may have been partly applied. */
   readonly errorChance?: number;
-  /** A write throws `ENOSPC`, and so does every later one, even within a file. */
+  /** A write throws `ENOSPC`, as does every later write, even one that does not grow its file. */
   readonly fullChance?: number;
   /**
-   * The free space of the disk from now on. >= 0. A write that makes a file longer uses them, or
-   * throws `ENOSPC`. A removed file gives its bytes back. Default: those of the real disk.
+   * The disk's free space from now on, in bytes. >= 0. A write that grows a file uses up this
+   * space, or throws `ENOSPC` if too little is left. Removing a file returns its space. Default:
+   * that of the real disk.
    */
   readonly freeBytes?: number;
   /** The disk accepts a write, but silently flips one bit of it. */
   readonly flipChance?: number;
-  /** A write silently goes to another place of its file. */
+  /** A write silently lands at the wrong offset in its file. */
   readonly misdirectChance?: number;
-  /** The most writes that are silently corrupted; >= 0. Default: no limit. */
+  /** The maximum number of writes that are silently corrupted; >= 0. Default: no limit. */
   readonly silentMax?: number;
   /** A write or a sync takes `stallMs` longer. */
   readonly stallChance?: number;
-  /** How long a stall takes, up to a day. Give it together with `stallChance`. */
+  /** How long a stall takes, up to a day. Set it together with `stallChance`. */
   readonly stallMs?: number;
 }
 
-/** The distance between two places on a disk, in bytes. */
+/** The sector size. A misdirected write lands on a multiple of it. */
 const sectorBytes = 512;
 
 /** A file system whose faults can be changed while files are open. */
@@ -40,19 +46,22 @@ export class FaultyFileSystem implements FileSystem {
   readonly #stall: (ms: number) => void;
   #faults: DiskFaults = {};
   #prng = new Prng(0);
-  /** Every write of a node comes through here, and most disks never get a fault. */
+  /**
+   * True until faults are first set. This enables a fast path, because every write of a node passes
+   * through here and most disks never get a fault.
+   */
   #isSound = true;
   #isFull = false;
   #freeBytes = Number.POSITIVE_INFINITY;
   #silent = 0;
   #spoiled = 0;
   /**
-   * The lengths of the files that were opened here, after all calls so far; 0 if one is gone. A
-   * file system with a queue still shows an earlier state.
+   * The length of each file opened here as of all calls so far, or 0 if it was removed. A queued
+   * inner file system may still show an earlier state.
    */
   readonly #lengths = new Map<string, number>();
 
-  /** `stall` waits for this many ms, on the clock that the storage uses. */
+  /** `stall` must wait for the given number of milliseconds, on the clock that the storage uses. */
   constructor(inner: FileSystem, stall: (ms: number) => void) {
     this.#inner = inner;
     this.#stall = stall;
@@ -68,7 +77,7 @@ export class FaultyFileSystem implements FileSystem {
     this.#silent = 0;
   }
 
-  /** The number of writes that were silently spoiled so far. */
+  /** The number of writes that have been silently corrupted so far. */
   get spoiled(): number {
     return this.#spoiled;
   }
@@ -123,7 +132,7 @@ export class FaultyFileSystem implements FileSystem {
     return Math.min(real, this.#freeBytes);
   }
 
-  /** The length of a file, if the free bytes are counted. */
+  /** The length of a file if free space is being simulated, and 0 otherwise. */
   #bytesOf(path: string): number {
     if (this.#faults.freeBytes === undefined) return 0;
     const length = this.#lengths.get(path);
@@ -132,7 +141,7 @@ export class FaultyFileSystem implements FileSystem {
     return file.size();
   }
 
-  /** Remembers it for as long as the inner file system has the file. */
+  /** Records that a file is gone, and remembers that until the inner file system has caught up. */
   #noteGone(path: string): void {
     this.#lengths.set(path, 0);
     for (const [known, length] of this.#lengths) {
@@ -212,7 +221,7 @@ export class FaultyFileSystem implements FileSystem {
     return copy;
   }
 
-  /** Another place in the file, if there is one. */
+  /** A random sector-aligned offset within the file, or `at` if the file is too small. */
   #elsewhere(file: OpenFile, bytes: Uint8Array, at: number): number {
     const sectors = Math.floor((file.size() - bytes.byteLength) / sectorBytes);
     return sectors < 1 ? at : this.#prng.int(0, sectors) * sectorBytes;

@@ -1,9 +1,11 @@
 /**
- * The few calls that a storage on disk makes. They are few enough for a simulated disk that fails.
+ * The minimal file system interface that the on-disk storage uses, and its Node.js implementations
+ * (`nodeFileSystem` and `readOnlyFileSystem`). The interface is kept small so that it can be
+ * wrapped for fault injection and replaced by a simulated disk.
  *
- * Every call does its work before it returns, or throws the error of the operating system (an
- * `Error` with a `code` such as `EIO`). Data survives a loss of power only after `sync`, and names
- * (created, renamed, removed) only after `syncDirectory`, have returned.
+ * Every call completes before it returns, or throws the operating system's error (an `Error` with a
+ * `code` such as `EIO`). File contents survive a power failure only after `sync` has returned, and
+ * directory changes (creating, renaming, removing) only after `syncDirectory` has returned.
  */
 
 import * as fs from 'node:fs';
@@ -27,30 +29,31 @@ import { removed } from '../storage-error.js';
 /** A file that is open for reading and writing, until it is disposed. */
 export interface OpenFile extends Disposable {
   readonly path: string;
-  /** Bytes of the file. */
+  /** The size of the file in bytes. */
   size(): number;
-  /** Fills `target` from the place `at`; returns the number of bytes. */
+  /** Reads into `target` from offset `at`, and returns the number of bytes read. */
   read(target: Uint8Array, at: number): number;
-  /** Writes all of `bytes` to the place `at`; the file grows when it must. */
+  /** Writes all of `bytes` at offset `at`, growing the file if necessary. */
   write(bytes: Uint8Array, at: number): void;
   /** Returns once everything that was written is on stable storage (fdatasync). */
   sync(): void;
-  /** The same in a thread of libuv's pool. Calls `done` at the end. */
+  /** Like `sync`, but runs in libuv's thread pool and calls `done` when finished. */
   syncLater?(done: (error?: unknown) => void): void;
   /**
-   * Starts to write the file to the disk in the background, so that a later `sync` has little left
-   * to do. It does not replace that `sync`. Unlike `syncLater`, it lets the caller go on using the
-   * file, and close it. Calls `done` at the end, possibly before it returns.
+   * Starts flushing the file to disk in the background, so that a later `sync` has little left to
+   * do. It does not replace that `sync`. Unlike with `syncLater`, the caller may keep using the
+   * file, or close it, in the meantime. Calls `done` when finished, possibly before it returns.
    */
   writeBack?(done: (error?: unknown) => void): void;
   /**
-   * Throws `RAFT_STORAGE_LOST` unless `path` still names this file, and the `others` exist. A file
-   * without a name accepts writes and syncs, but nobody will find them. Absent: it cannot happen.
+   * Throws `RAFT_STORAGE_LOST` unless `path` still refers to this file and all `others` exist. An
+   * unlinked file still accepts writes and syncs, but recovery would never find the data. Absent if
+   * files cannot disappear.
    */
   assertInPlace?(others: readonly string[]): void;
 }
 
-/** Returns the result of `use`, and closes `open` only if `use` fails. */
+/** Returns the result of `use`. Disposes `open` only if `use` throws. */
 export function holding<T extends Disposable, R>(open: T, use: (open: T) => R): R {
   try {
     return use(open);
@@ -60,39 +63,42 @@ export function holding<T extends Disposable, R>(open: T, use: (open: T) => R): 
   }
 }
 
-/** What a call does if another program holds its file (`base/system/held-files.ts`). Default: it waits. */
+/**
+ * What a call does if another program has the file open, which blocks renaming and removal on
+ * Windows (`base/system/held-files.ts`). Default: it waits and retries.
+ */
 export interface IfHeld {
-  /** The caller repeats it. */
+  /** Throw instead of waiting, because the caller retries. */
   readonly throws?: boolean;
-  /** For a removal: nobody needs the file, so it stays for now. */
+  /** For a removal: leave the file in place for now, because nothing depends on its removal. */
   readonly stays?: boolean;
-  /** With `stays`: it also stays as long as the file of this path does. */
+  /** With `stays`: also leave the file in place for as long as the file at this path exists. */
   readonly behind?: string;
 }
 
 export interface FileSystem {
-  /** `create` makes a new file and replaces an older one of that name. */
+  /** Opens a file. `create` makes a new, empty file, replacing any existing file with that name. */
   open(path: string, mode: 'existing' | 'create'): OpenFile;
   exists(path: string): boolean;
-  /** Replaces `to` by `from`, completely or not at all. */
+  /** Atomically replaces `to` with `from`. */
   rename(from: string, to: string, ifHeld?: IfHeld): void;
   remove(path: string, ifHeld?: IfHeld): void;
   /** The names in a directory, in no particular order. */
   list(directory: string): string[];
-  /** Makes a directory, and its missing parents; durable on return. */
+  /** Creates a directory and any missing parents. They are durable on return. */
   makeDirectory(path: string): void;
   syncDirectory(path: string): void;
-  /** Bytes that are free on the disk of a directory. Absent, or Infinity: it is not known. */
+  /** The free bytes on a directory's disk. Absent, or returns Infinity, if that is unknown. */
   freeBytes?(directory: string): number;
 }
 
 const { O_CREAT, O_EXCL, O_NONBLOCK, O_RDONLY, O_RDWR } = constants;
 
-/** The disks of this machine. Only the owner can read the files that are made here. */
+/** The real file system. Files created through it are accessible only to their owner. */
 export const nodeFileSystem: FileSystem = {
   open: (path, mode) => {
     if (mode === 'existing') return new NodeFile(path, O_RDWR);
-    // Exclusive, so that it does not follow a link that somebody put there.
+    // Remove and then create exclusively, so as not to follow a symbolic link planted at this path.
     if (fs.existsSync(path)) whenFreeSync(() => removeFile(path));
     return new NodeFile(path, O_RDWR | O_CREAT | O_EXCL);
   },
@@ -128,10 +134,10 @@ export function freeBytesOf(directory: string): number {
     const { blocks, bavail, bfree } = stats;
     // A file system without a size, such as ramfs, reports no blocks at all.
     if (blocks === 0) return Number.POSITIVE_INFINITY;
-    // Some blocks are kept for root.
+    // Some blocks are reserved for root.
     return (process.geteuid?.() === 0 ? bfree : bavail) * blockBytesOf(stats);
   } catch {
-    // A disk that is really broken fails the next write.
+    // Treat the free space as unknown. If the disk is really broken, the next write will fail.
     return Number.POSITIVE_INFINITY;
   }
 }
@@ -139,28 +145,33 @@ export function freeBytesOf(directory: string): number {
 const fuseType = 0x65735546;
 
 /**
- * Blocks count in `frsize`, which only new versions of Node.js tell. `bsize` is the same, except on
- * FUSE: a folder that Docker Desktop shares says 1 MiB or more there, and counts in 4 KiB. So such
- * a size is not believed if it would make a disk of 4 TiB or more.
+ * The unit of the block counts from `statfs`. That is `frsize`, which only recent versions of
+ * Node.js report. `bsize` has the same value except on FUSE: a directory shared by Docker Desktop
+ * reports 1 MiB or more there, but counts in 4 KiB blocks. Such a `bsize` is therefore ignored if
+ * it implies a disk of 4 TiB or more.
  */
 function blockBytesOf({ type, blocks, bsize, frsize }: fs.StatsFs & { frsize?: number }): number {
   if (frsize) return frsize;
   return type === fuseType && bsize >= 2 ** 20 && blocks >= 2 ** 22 ? 4_096 : bsize;
 }
 
-/** On a disk with less room than this, the next write may need the blocks of a removed file. */
+/**
+ * With less free space than this, a removed file's blocks must be freed immediately, because the
+ * next write may need them.
+ */
 const scarceBytes = 2 ** 28;
 
 /**
- * The name is gone at once. Freeing the blocks of a large file takes tens of ms, and the last one
- * to close a file has to do it. So a thread of the pool closes it.
+ * Unlinks a file without waiting for its blocks to be freed. Freeing a large file takes tens of
+ * milliseconds and is done by whoever closes it last, so the file is opened first and then closed
+ * in the thread pool.
  */
 function removeFile(path: string): void {
   if (platform.openFilesHoldNames || freeBytesOf(dirname(path)) < scarceBytes) {
     fs.unlinkSync(path);
     return;
   }
-  // Another user may have left a file that this one can remove, but not read.
+  // The open may fail: another user may have left a file that this user can remove but not read.
   const file = orNothing(() => fs.openSync(path, O_RDONLY | O_NONBLOCK));
   try {
     fs.unlinkSync(path);
@@ -169,7 +180,10 @@ function removeFile(path: string): void {
   }
 }
 
-/** The same for readers: it opens files that others may be writing, and cannot change anything. */
+/**
+ * A read-only view of the real file system, which can safely read files that another process is
+ * writing.
+ */
 export const readOnlyFileSystem: FileSystem = {
   ...nodeFileSystem,
   open: (path) => new WatchedFile(path, O_RDONLY),
@@ -180,8 +194,9 @@ export const readOnlyFileSystem: FileSystem = {
 };
 
 /**
- * Node.js has an option for this. It tries for ever in a directory that exists but accepts no new
- * ones, as in /proc or under an automounter.
+ * Creates a directory and its missing parents, and syncs them through `disk`. The `recursive`
+ * option of Node.js is not used, because it retries forever in a directory that exists but accepts
+ * no subdirectories, such as /proc or an automount point.
  */
 export function makeDirectory(disk: FileSystem, directory: string): void {
   const path = resolve(directory);
@@ -196,13 +211,14 @@ export function makeDirectory(disk: FileSystem, directory: string): void {
     const owner = ownerToInherit(made);
     if (owner) orNothing(() => fs.lchownSync(made, owner.uid, owner.gid));
   }
-  // The name of each new directory is an entry of its parent.
+  // Each new directory is an entry in its parent, so the parent is what must be synced.
   for (const made of missing) disk.syncDirectory(dirname(made));
 }
 
 /**
- * What root makes in the directory of another user is given to that user. Files are for their owner
- * alone, so one file of root would lock a service out of its own store.
+ * When running as root inside another user's directory, returns that user, who should own the new
+ * file. Files are accessible only to their owner, so one root-owned file would lock a service out
+ * of its own store.
  */
 function ownerToInherit(path: string): fs.Stats | undefined {
   if (process.geteuid?.() !== 0) return undefined;
@@ -210,7 +226,10 @@ function ownerToInherit(path: string): fs.Stats | undefined {
   return folder?.uid === 0 ? undefined : folder;
 }
 
-/** Not a backup: that stays with whoever has made it. A node writes its identity first. */
+/**
+ * Whether a file is part of a node's data, rather than a backup, which stays with the user who made
+ * it. A node writes its identity first, so its other files always have one next to them.
+ */
 function isOfStore(path: string): boolean {
   const isRecord = /^(?:identity|members.*)\.json/.test(basename(path));
   return isRecord || fs.existsSync(join(dirname(path), 'identity.json'));
@@ -226,7 +245,10 @@ class NodeFile implements OpenFile {
   readonly #stats: fs.BigIntStats;
   #isOpen = true;
 
-  /** Never blocks: opening a FIFO or a device could hang, and so could reading from it. */
+  /**
+   * Opens in non-blocking mode and accepts only regular files, because opening or reading a FIFO or
+   * a device could hang.
+   */
   constructor(path: string, flags: number) {
     this.path = path;
     const open = (): number => fs.openSync(path, flags | O_NONBLOCK, 0o600);
@@ -268,7 +290,7 @@ class NodeFile implements OpenFile {
     }
   }
 
-  /** Synchronous, because the way through the thread pool would make every write slower. */
+  /** Synchronous, because a round trip through the thread pool would slow down every write. */
   sync(): void {
     fs.fdatasyncSync(this.#descriptor);
   }
@@ -278,8 +300,9 @@ class NodeFile implements OpenFile {
   }
 
   writeBack(done: (error?: unknown) => void): void {
-    // Linux reports a failed write once to each descriptor, so a second one hides no error from
-    // `sync`. But it keeps the name of the file on Windows, and its space after a removal.
+    // Linux reports a failed write once to each descriptor, so syncing a second descriptor hides no
+    // error from `sync`. But that descriptor blocks the file's name on Windows, and keeps its space
+    // allocated after a removal, so it is not used on Windows or when space is low.
     const mayOpen = !platform.openFilesHoldNames && freeBytesOf(dirname(this.path)) >= scarceBytes;
     const second = mayOpen
       ? orNothing(() => fs.openSync(this.path, O_RDWR | O_NONBLOCK))
@@ -289,7 +312,7 @@ class NodeFile implements OpenFile {
       done();
     } else {
       fs.fdatasync(second, (error) => {
-        // If the thread ends before this, Node.js closes the descriptor.
+        // If the thread exits before this runs, Node.js closes the descriptor.
         orNothing(() => fs.closeSync(second));
         done(error ?? undefined);
       });
@@ -297,7 +320,7 @@ class NodeFile implements OpenFile {
   }
 
   assertInPlace(others: readonly string[]): void {
-    // While this file is open, no other one gets its number.
+    // While this file is open, no other file can reuse its inode number.
     const named = fs.statSync(this.path, { bigint: true, throwIfNoEntry: false });
     const isOnOtherDisk = platform.statTellsDevice && named?.dev !== this.#stats.dev;
     if (named?.ino !== this.#stats.ino || isOnOtherDisk) throw removed(this.path);
@@ -311,13 +334,13 @@ class NodeFile implements OpenFile {
   }
 }
 
-/** What the operating system copies in one piece while another process may be writing. */
+/** The unit that the operating system copies atomically while another process may be writing. */
 const pageBytes = 4_096;
 
 /**
- * A file that another process may be appending to. It is read from its end to its beginning, page
- * by page. So if a byte was read, everything that was written before it is read as well, and the
- * result is what a crash at some moment would have left.
+ * A file that another process may be appending to. It is read backwards, page by page, so that for
+ * any byte that is seen, everything written before it is seen as well. The result is a state that a
+ * crash at some moment could have left.
  */
 class WatchedFile extends NodeFile {
   override read(target: Uint8Array, at: number): number {

@@ -1,14 +1,17 @@
 /**
- * The disks of this machine, for a thread that must not wait for them.
+ * A wrapper around the real file system for threads that must not block on fsync, such as the
+ * application's thread or one that hosts several nodes.
  *
- * All calls are carried out in order. While a thread of libuv's pool syncs a file, later calls wait
- * in a queue. So a crash leaves the same files as if each call had waited. After an error, the
- * calls in the queue are not carried out, and later calls throw.
+ * Syncs run in libuv's thread pool, and later operations wait in a queue until the sync has
+ * finished. All operations therefore run in order, and a crash leaves the same files as if each
+ * call had blocked. Callers use `whenDone` or `flush` to learn when their operations are complete.
+ * After an error, the queued operations are dropped and later calls throw.
  *
- * Drafts are the exception. No start reads them, so they are made and written at once. A full disk
- * then fails the draft, and not the queue. While a call in the queue concerns the name of a new
- * draft, it has that name with `~` and a number. A draft that is renamed can be read under its new
- * name at once.
+ * *Drafts* are the exception. These are temporary files that recovery never reads, such as an
+ * unfinished snapshot, so they are created and written immediately. A full disk then fails only the
+ * draft and not the whole queue. If a queued operation still refers to the name of a new draft, the
+ * draft temporarily gets that name with `~` and a number appended. A draft whose rename is still
+ * queued can already be read under its new name.
  */
 import { closeSync, openSync, promises, read } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -23,18 +26,18 @@ import {
   type OpenFile,
 } from './file-system.js';
 
-/** Called with the error that ended the queue before, if there was one. */
+/** A completion callback. It receives the error that failed the queue, if there was one. */
 type WhenDone = (error?: unknown) => void;
 
 interface Step {
   readonly run: () => void;
-  /** Called if the step is not carried out. */
+  /** Called instead of `run` if an error causes the step to be dropped. */
   readonly giveUp?: WhenDone;
-  /** Whether it is carried out even after an error, because a file has to be closed. */
+  /** Whether the step runs even after an error, for example to close a file. */
   readonly isCertain?: boolean;
 }
 
-/** Brings a directory's files into the cache of the operating system. The pool reads them. */
+/** Preloads a directory's files into the operating system's page cache, using the thread pool. */
 export async function readAhead(directory: string): Promise<void> {
   const buffer = Buffer.allocUnsafeSlow(2 ** 20);
   const hasRead = (file: number): Promise<boolean> =>
@@ -42,7 +45,8 @@ export async function readAhead(directory: string): Promise<void> {
   try {
     for (const entry of await promises.readdir(directory, { withFileTypes: true })) {
       if (!entry.isFile()) continue;
-      // This thread opens and closes the file. The pool would leave it open if this thread ended.
+      // Open and close the file on this thread. If the pool opened it, it would leak when this
+      // thread exits.
       const file = openSync(join(directory, entry.name), 'r');
       try {
         while (await hasRead(file));
@@ -51,26 +55,26 @@ export async function readAhead(directory: string): Promise<void> {
       }
     }
   } catch {
-    // The storage reports the error if it needs that file.
+    // Preloading is best-effort. The storage reports the error if it needs that file.
   }
 }
 
 export class QueuedFileSystem implements FileSystem {
-  /** What carries the calls out. */
+  /** The file system that performs the operations. */
   readonly inner: FileSystem;
   #queue: Step[] = [];
-  /** Whether the pool is at work. */
+  /** Whether an asynchronous operation is in progress, which blocks the queue. */
   #isBusy = false;
   #failure: unknown;
   #endStall: (() => void) | undefined;
 
   readonly #draftNames: readonly string[];
-  /** How many calls in the queue concern the path of each draft. */
+  /** The number of queued operations that refer to each draft's path. */
   readonly #pending = new Map<string, number>();
   #earlyDrafts = 0;
-  /** The paths that the newest draft of each name has, one after the other. */
+  /** For each draft path, the successive paths that the newest draft with that name has on disk. */
   readonly #draftPaths = new Map<string, readonly string[]>();
-  /** The same by the path that a draft is to get, while its rename waits in the queue. */
+  /** The same lists, keyed by the draft's final path, while its rename is queued. */
   readonly #renamed = new Map<string, readonly string[]>();
 
   constructor(draftNames: readonly string[] = [], inner: FileSystem = nodeFileSystem) {
@@ -87,12 +91,15 @@ export class QueuedFileSystem implements FileSystem {
     return freeBytesOf(directory);
   }
 
-  /** This looks at the disk now, and ignores the queue. But a draft in the queue may exist. */
+  /**
+   * Checks the disk immediately and ignores the queue, except that a draft with queued operations
+   * counts as existing, under both its old and its new name.
+   */
   exists(path: string): boolean {
     return this.#pending.has(path) || this.#renamed.has(path) || this.inner.exists(path);
   }
 
-  /** Where the file is now that has this path at the end of the queue. */
+  /** The current path of the file that will have `path` once the queue has drained. */
   presentPath(path: string): string {
     return this.#renamed.get(path)?.find((earlier) => this.inner.exists(earlier)) ?? path;
   }
@@ -111,7 +118,7 @@ export class QueuedFileSystem implements FileSystem {
   }
 
   remove(path: string, ifHeld?: IfHeld): void {
-    // A caller that lists the directory before this is done may remove the file twice.
+    // A caller that lists the directory before this runs may remove the same file twice.
     const remove = (how?: IfHeld): unknown =>
       this.inner.exists(path) && this.inner.remove(path, how);
     const isFree = this.#isDraft(path) && !this.#pending.has(path) && this.#failure === undefined;
@@ -119,7 +126,7 @@ export class QueuedFileSystem implements FileSystem {
     else this.#runOn(path, () => remove({ ...ifHeld, throws: true }));
   }
 
-  /** The directory exists at once. Only its syncs wait in the queue. */
+  /** Creates the directory immediately. Only its syncs are queued. */
   makeDirectory(path: string): void {
     makeDirectory(this, path);
   }
@@ -128,7 +135,7 @@ export class QueuedFileSystem implements FileSystem {
     this.runInPool((done) => syncFolderLater(path, done));
   }
 
-  /** Does nothing for this time, like a disk that stalls. */
+  /** Blocks the queue for this long, to simulate a stalled disk. */
   stall(ms: number, setTimer: (ms: number, callback: () => void) => Disposable): void {
     this.runInPool((done) => {
       const end = (): void => {
@@ -141,34 +148,37 @@ export class QueuedFileSystem implements FileSystem {
     });
   }
 
-  /** Whether a call would be carried out at once. */
+  /** Whether a new operation would run immediately. */
   get isIdle(): boolean {
     return !this.#isBusy && this.#queue.length === 0;
   }
 
-  /** Calls `done` once everything before this call is done. */
+  /** Calls `done` once all earlier operations have finished, or with the error if one failed. */
   whenDone(done: WhenDone): void {
     this.#add({ run: () => done(this.#failure), giveUp: done });
   }
 
-  /** Forgets what is not done yet, as a crash would. */
+  /** Drops the queued operations, as a crash would. */
   drop(reason: Error = new Error('the node that used this disk was killed')): void {
     this.#failure ??= reason;
     this.#queue = this.#queue.filter(({ isCertain }) => isCertain);
     this.#endStall?.();
   }
 
-  /** Does something after everything before this call, even if that has failed. */
+  /** Runs an action after all earlier operations, even if they failed. */
   finally(action: () => void): void {
     this.#add({ run: action, isCertain: true });
   }
 
-  /** Resolves when everything before this call is done or given up. */
+  /** Resolves when all earlier operations have finished or been dropped. */
   settled(): Promise<void> {
     return new Promise((resolve) => this.finally(resolve));
   }
 
-  /** As `settled`, but rejects with the error that ended the queue. The queue then works again. */
+  /**
+   * Like `settled`, but rejects with the error that failed the queue, and makes the queue usable
+   * again.
+   */
   async flush(): Promise<void> {
     await this.settled();
     const failure = this.#failure;
@@ -181,7 +191,7 @@ export class QueuedFileSystem implements FileSystem {
     this.#add({ run: action });
   }
 
-  /** Does something that ends later; everything else waits for it. */
+  /** Queues an asynchronous operation. Later operations wait until it calls `done`. */
   runInPool(begin: (done: WhenDone) => void): void {
     this.run(() => {
       let isDone = false;
@@ -191,7 +201,7 @@ export class QueuedFileSystem implements FileSystem {
         if (error !== undefined) this.#end(error);
         this.#goOn();
       });
-      // The permission model refuses a sync by calling back at once.
+      // The callback can run synchronously, as when the Node.js permission model rejects a sync.
       if (!isDone) this.#isBusy = true;
     });
   }
@@ -211,7 +221,10 @@ export class QueuedFileSystem implements FileSystem {
     return file;
   }
 
-  /** As `run`, for a call that changes what a path names. The queue waits while that is held. */
+  /**
+   * Like `run`, for a rename or removal of `path`. If another program has the file open (on
+   * Windows), the queue waits and retries.
+   */
   #runOn(path: string, action: () => void): void {
     if (this.#isDraft(path)) this.#pending.set(path, (this.#pending.get(path) ?? 0) + 1);
     const count = (): void => {
@@ -233,7 +246,7 @@ export class QueuedFileSystem implements FileSystem {
 
   #repeat(action: () => void, onEnd: () => void): void {
     this.#isBusy = true;
-    // After `drop`, the directory may be that of a successor.
+    // Stop retrying after `drop`, because the directory may belong to a successor by then.
     void whenFree(() => this.#failure ?? action())
       .catch((error: unknown) => this.#end(error))
       .then(() => {
@@ -273,7 +286,7 @@ class QueuedFile implements OpenFile {
   readonly #isNew: boolean;
   #file: OpenFile | undefined;
 
-  /** `source` is how to open the file, or a draft that is open. */
+  /** `source` is the mode in which to open the file, or a draft that is already open. */
   constructor(disk: QueuedFileSystem, path: string, source: 'existing' | 'create' | OpenFile) {
     this.path = path;
     this.#disk = disk;
@@ -282,7 +295,7 @@ class QueuedFile implements OpenFile {
     const open = (): void => {
       this.#file = typeof source === 'string' ? disk.inner.open(path, source) : source;
     };
-    // An existing file is complete, so it can be read at once.
+    // An existing file is complete, so it can be opened for reading immediately.
     if (this.#isDraft || (source === 'existing' && disk.inner.exists(path))) open();
     else disk.run(open);
   }
@@ -295,7 +308,7 @@ class QueuedFile implements OpenFile {
     return this.#reading((file) => file.read(target, at));
   }
 
-  /** The call that opens the file may still wait in the queue. */
+  /** Runs a read immediately, even if the operation that opens the file is still queued. */
   #reading(read: (file: OpenFile) => number): number {
     if (this.#file !== undefined) return read(this.#file);
     const { inner } = this.#disk;

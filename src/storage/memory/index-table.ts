@@ -1,5 +1,7 @@
 /**
- * The index of the log: one row for each entry, in a ring, so that an entry is found by its number.
+ * The entry index of the in-memory Raft log. It is a ring of fixed-size rows in shared memory, one
+ * row per entry, which gives constant-time access to an entry's term, kind and payload location by
+ * its log index.
  */
 
 import { asInteger } from '../../base/memory/integer.js';
@@ -13,10 +15,12 @@ export interface Row extends EntryHeader {
   readonly start: number;
 }
 
-/** The number of a kind shares a cell with the length, so four are the limit. */
+/**
+ * An entry's kind is packed into the same cell as its length, which leaves space for four kinds.
+ */
 const kindsMax = 4;
 
-/** The rows of the held entries. A row outside the current bounds has no meaning. */
+/** The rows of the stored entries. Rows outside the log's current index range are meaningless. */
 export class IndexTable {
   readonly #memory: SharedMemory;
   readonly #entriesMax: number;
@@ -26,7 +30,9 @@ export class IndexTable {
     this.#entriesMax = memory.buffers.entriesMax;
   }
 
-  /** The row at the place of entry `index`; its `index` differs if it is another entry's. */
+  /**
+   * Reads the row in the position for `index`. Its `index` differs if the row holds another entry.
+   */
   read(index: number): Row {
     const { rows } = this.#memory;
     const at = this.#rowAt(index);
@@ -40,7 +46,10 @@ export class IndexTable {
     };
   }
 
-  /** Points a cursor at the payload. Every entry is read so for each follower, and to be applied. */
+  /**
+   * Points `cursor` at an entry's payload. This is a hot path: every entry is read this way once
+   * per follower, and again to be applied.
+   */
   locate(index: number, cursor: { start: number; end: number }): void {
     const { rows } = this.#memory;
     const at = this.#rowAt(index);
@@ -48,7 +57,7 @@ export class IndexTable {
     cursor.end = cursor.start + asInteger(Math.floor((rows[at + 3] ?? 0) / kindsMax));
   }
 
-  /** Only the term, which is needed much more often than the rest. */
+  /** Reads only an entry's term, which is needed much more often than the rest of the row. */
   termAt(index: number): number {
     return asInteger(this.#memory.rows[this.#rowAt(index) + 1] ?? 0);
   }
@@ -62,7 +71,7 @@ export class IndexTable {
     this.#memory.write(rows, at + 3, byteLength * kindsMax + entryKinds.indexOf(kind));
   }
 
-  /** A remainder, not a bit mask, because indexes exceed 2^32. */
+  /** Uses a remainder rather than a bit mask, because indexes can exceed 2^32. */
   #rowAt(index: number): number {
     return (index % this.#entriesMax) * rowCells;
   }

@@ -1,53 +1,62 @@
 /**
- * The shared memory of one node: its sizes and its buffers.
+ * The shared-memory layout of a node's in-memory storage (its term, vote, log and snapshots), and
+ * `createMemory`, which allocates it.
  *
- * The supervisor allocates the buffers and keeps them while the node's worker comes and goes. They
- * grow as they are used, so a limit costs address space and nothing else.
+ * The supervisor allocates the buffers and keeps them across restarts of the node's worker thread.
+ * They grow on demand, so a high limit costs only address space.
  */
 
 import { reserveMemory } from '../../base/memory/lazy-memory.js';
 import { checkOptions, invalidValue, type OptionTable, whole } from '../../base/options/options.js';
 
-/** The sizes of an in-memory storage. */
+/** The size limits of an in-memory storage. */
 export interface MemoryStorageOptions {
   /**
-   * Bytes of payloads that the log can hold, from two segments to 2 GiB, rounded down to whole
-   * segments. Default: 256 MiB.
+   * The total payload bytes that the log can hold, from two segments to 2 GiB, rounded down to
+   * whole segments. Default: 256 MiB.
    */
   readonly logBytesMax?: number;
-  /** Entries that the log can hold, 1 to 16,777,216. Default: 262,144 (8 MiB of index). */
+  /**
+   * The number of entries that the log can hold, 1 to 16,777,216. Default: 262,144 (8 MiB of
+   * index).
+   */
   readonly entriesMax?: number;
   /** The longest payload of one entry in bytes, 8 to 256 MiB. Default: 1 MiB. */
   readonly entryBytesMax?: number;
   /**
-   * The largest snapshot in bytes, 8 to 4 GiB. Two of them may exist, and a third while one is
-   * sent. Default: 256 MiB.
+   * The largest snapshot in bytes, 8 to 4 GiB. Two snapshots may exist at a time, plus a third
+   * while one is being sent. Default: 256 MiB.
    */
   readonly snapshotBytesMax?: number;
   /**
-   * The unit in which log memory is reused: a multiple of 8, at least `entryBytesMax`. Small ones
-   * keep resident memory close to what is live, large ones waste less at their ends. Default:
-   * 2 MiB, or less for a small log, or more for large entries.
+   * The unit in which log memory is reused: a multiple of 8, at least `entryBytesMax`. Small
+   * segments keep resident memory close to the live data, and large ones waste less at their ends.
+   * Default: 2 MiB, or less for a small log, or more for large entries.
    */
   readonly segmentBytes?: number;
 }
 
-/** Where snapshots lie. */
+/** One value for each of the three buffers that hold snapshots. */
 export type SnapshotSlots<T> = readonly [T, T, T];
 export type SnapshotSlot = 0 | 1 | 2;
 
-/** The buffers of one node: a plain record for `workerData`, shared and not copied on the way. */
+/**
+ * The buffers of one node. This plain object is passed in `workerData`, which shares the buffers
+ * instead of copying them.
+ */
 export interface MemoryStorageBuffers {
   readonly entriesMax: number;
   readonly entryBytesMax: number;
   readonly segmentBytes: number;
-  /** Two sequence words and the records that they switch, see `record.ts`. */
+  /**
+   * The hard state and the log bounds, each double-buffered behind a sequence word (`record.ts`).
+   */
   readonly control: SharedArrayBuffer;
-  /** A ring of rows, one for each entry: `index % entriesMax` is the row. */
+  /** The entry index: a ring with one row per entry, at position `index % entriesMax`. */
   readonly rows: SharedArrayBuffer;
   /** The payloads, in segments. */
   readonly log: SharedArrayBuffer;
-  /** The newest snapshot, an older one that is kept, and the place for the next one. */
+  /** Three slots: for the newest snapshot, an older one that is pinned, and the next one. */
   readonly snapshots: SnapshotSlots<SharedArrayBuffer>;
 }
 
@@ -55,26 +64,32 @@ const kibi = 1_024;
 const mebi = 1_024 * kibi;
 const gibi = 1_024 * mebi;
 
-/** A node id is kept in a field of this many UTF-16 code units. */
+/** The maximum length of a node id in UTF-16 code units, which is the size of the vote's field. */
 export const nodeIdLengthMax = 64;
 
-/** A row: index, term, start, length with kind. Cells are float64: indexes reach 2^53. */
+/**
+ * The cells in an index row: index, term, payload start, and length packed with kind. Cells are
+ * float64, because indexes can reach 2^53.
+ */
 export const rowCells = 4;
 
-/** The place of a record in `control`. */
+/** The location of a double-buffered record in the `control` buffer. */
 export interface SwitchedLocation {
-  /** The sequence word that switches its slots, in 32-bit words. */
+  /** The position of the sequence word that selects the current slot, in 32-bit words. */
   readonly word: number;
-  /** Slot 0, in cells of 8 bytes; slot 1 follows it. */
+  /** The position of slot 0, in 8-byte cells. Slot 1 follows it. */
   readonly at: number;
-  /** Cells of one slot. */
+  /** The number of cells in one slot. */
   readonly length: number;
 }
 
-/** Term, length of the vote, the vote. The first 8 cells belong to the sequence words. */
+/**
+ * The hard state: term, length of the vote, and the vote. The first 8 cells hold the sequence
+ * words.
+ */
 export const hardStateLocation: SwitchedLocation = { word: 0, at: 8, length: 2 + nodeIdLengthMax };
 
-/** The members of `Bounds`. */
+/** The log bounds, with one cell for each field of `Bounds`. */
 export const boundsLocation: SwitchedLocation = {
   word: 1,
   at: 8 + 2 * hardStateLocation.length,
@@ -82,7 +97,7 @@ export const boundsLocation: SwitchedLocation = {
 };
 
 const cellBytes = 8;
-/** The first size of a log and of a snapshot. */
+/** The initial size of the log buffer and of each snapshot buffer. */
 const firstBytes = 2 ** 16;
 const controlBytes = (boundsLocation.at + 2 * boundsLocation.length) * cellBytes;
 
@@ -111,7 +126,7 @@ export function createMemory(options: MemoryStorageOptions = {}): MemoryStorageB
 
 export const entriesMaxDefault = 262_144;
 
-/** The bytes that a payload occupies in a segment. An empty one has its own place, too. */
+/** The bytes that a payload occupies in a segment: its length rounded up to 8, and at least 8. */
 export function footprint(byteLength: number): number {
   return Math.max(1, Math.ceil(byteLength / cellBytes)) * cellBytes;
 }

@@ -1,16 +1,19 @@
 /**
- * Storage in shared memory: it outlives the worker, so a crashed node restarts and forgets nothing.
+ * The in-memory implementation of a Raft node's `Storage`. The data lives in shared memory that
+ * outlives the node's worker thread, so a crashed node restarts with its term, vote, log and
+ * snapshot intact.
  *
- * The rules that make a kill at any instruction harmless:
+ * The thread may be killed at any instruction. Three rules make that harmless, where the *bounds*
+ * are the log's index range together with the location of the newest snapshot:
  *
- * 1. Values that must change together (term with vote; the bounds of the log with the place of the
- *    snapshot) are a `SwitchedRecord`: one atomic store makes the new ones valid.
- * 2. Rows, payloads and snapshots are written only outside of the current bounds.
- * 3. So growing publishes last and shrinking publishes first: `append` writes payloads and rows,
- *    then the new bounds; entries that are trimmed or in conflict leave the bounds before their
- *    memory is used again.
+ * 1. Values that must change together (the term with the vote, and all of the bounds) are kept in a
+ *    `SwitchedRecord`, where one atomic store makes the new values valid.
+ * 2. Index rows, payloads and snapshots are written only to memory outside the current bounds.
+ * 3. Growing therefore publishes last, and shrinking publishes first. `append` writes payloads and
+ *    rows before the new bounds, and trimmed or conflicting entries leave the bounds before their
+ *    memory is reused.
  *
- * Opening reads the bounds and the rows within them. Everything else in the memory is ignored.
+ * Opening reads the bounds and the rows within them, and ignores everything else in the memory.
  */
 
 import { RaftError } from '../../base/errors.js';
@@ -41,17 +44,17 @@ import { type KeptTail, Segments } from './segments.js';
 import { SharedMemory, SlotSink } from './shared-memory.js';
 
 /**
- * Opens the storage that `createMemory` allocated. It may be new, or left behind by a dead
+ * Opens the storage that `createMemory` allocated, which may be new or left behind by a dead
  * thread.
  *
- * One thread at a time: the thread that had it open must have ended. Throws `RAFT_STORAGE_CORRUPT`
- * if no storage can have written what is in the buffers.
+ * Only one thread may use it at a time, so the previous thread must have exited. Throws
+ * `RAFT_STORAGE_CORRUPT` if the buffers hold a state that no storage could have written.
  */
 export function openMemoryStorage(buffers: MemoryStorageBuffers): Storage {
   return new MemoryStorage(new SharedMemory(buffers));
 }
 
-/** The storage over given views. `openMemoryStorage` makes one. */
+/** The storage on top of the given shared-memory views. Use `openMemoryStorage` to create one. */
 export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
   readonly log: StoredLog = this;
   readonly snapshots: StoredSnapshots = this;
@@ -62,7 +65,9 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
   readonly #segments: Segments;
   readonly #cursor: { bytes: Buffer; start: number; end: number };
   #sink: SnapshotSink | undefined;
-  /** A snapshot that somebody reads. Only this thread knows of it. */
+  /**
+   * The snapshot pinned by `keep`. The pin is local to this thread and does not survive a restart.
+   */
   #kept: (SnapshotName & { readonly bytes: Buffer; readonly slot: SnapshotSlot }) | undefined;
   #isClosed = false;
 
@@ -184,12 +189,13 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
     return this.#sink;
   }
 
-  /** Replaces the newest snapshot by the one in this slot, unless the newest is newer. */
+  /** Makes the snapshot in this slot the newest one, unless the current one is newer. */
   #adopt(
     { index, term, isPartial = false }: SnapshotHead,
     { slot, snapshotBytes }: { readonly slot: SnapshotSlot; readonly snapshotBytes: number },
   ): void {
-    // An older snapshot that comes late never replaces a newer one.
+    // A late snapshot never replaces a newer one. At the same index, it can switch between partial
+    // and full.
     const isOtherKind =
       index === this.snapshotIndex && isPartial !== this.#bounds.current.isPartial;
     if (index <= this.snapshotIndex && !isOtherKind) return;
@@ -208,10 +214,10 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
     if (!continues) this.#segments.truncate(undefined);
   }
 
-  /** Changes the bounds, all at once. */
+  /** Atomically updates the bounds. */
   #change(change: Partial<Bounds>): void {
     const now = this.#bounds.current;
-    // Written out: every entry changes the bounds, and a spread is slow.
+    // The fields are listed explicitly because this runs for every entry, and a spread is slow.
     this.#bounds.save({
       firstIndex: change.firstIndex ?? now.firstIndex,
       lastIndex: change.lastIndex ?? now.lastIndex,
@@ -225,9 +231,9 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
   }
 
   /**
-   * The slot for the next snapshot. Neither the current bounds nor a reader uses it. Pages stay
-   * resident once they were written, so a whole snapshot takes the slot that has grown most, and a
-   * partial one leaves that free.
+   * Chooses a slot for the next snapshot that neither the newest nor the pinned snapshot uses.
+   * Pages stay resident once they have been written, so a full snapshot takes the free slot that
+   * has grown the most, and a small partial snapshot takes the one that has grown the least.
    */
   #spareSlot({ isPartial }: SnapshotHead): SnapshotSlot {
     const used = [this.#bounds.current.snapshotSlot, this.#kept?.slot];
@@ -264,7 +270,7 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
     return { bytes, isLast: offset + bytes.byteLength >= snapshot.bytes.byteLength };
   }
 
-  /** The newest snapshot, if it has this name and is whole. */
+  /** The newest snapshot, if it has this index and term and is not partial. */
   #find(
     name: SnapshotName | undefined,
   ): { index: number; term: number; bytes: Buffer } | undefined {
@@ -278,7 +284,7 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
   }
 
   maintain(): boolean {
-    // Memory needs no preparation, and has no delay.
+    // Memory needs no preallocation and has no deferred writes.
     return false;
   }
 
@@ -286,7 +292,7 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
     this.#isClosed = true;
   }
 
-  /** Finds out from the rows which memory is in use, and refuses impossible rows. */
+  /** Rebuilds the segment allocator's state from the index rows. Throws if a row is invalid. */
   #recoverSegments(): void {
     let termBefore = this.#bounds.current.termBeforeFirst;
     for (let index = this.firstIndex; index <= this.lastIndex; index++) {
@@ -305,7 +311,9 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
     }
   }
 
-  /** The last entry that stays when those after `index` are removed; `undefined` if none stays. */
+  /**
+   * The last entry that remains if those after `index` are removed, or `undefined` if none remains.
+   */
   #keptTail(index: number): KeptTail | undefined {
     if (index < this.firstIndex) return undefined;
     const place = { start: 0, end: 0 };
@@ -325,7 +333,8 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
 
   #assertAppendable(entries: readonly Entry[], keptIndex: number): void {
     if (!(keptIndex >= this.snapshotIndex && keptIndex <= this.lastIndex)) {
-      // Above: a gap. Below: a snapshot covers only committed entries, which are never removed.
+      // A higher index would leave a gap. A lower one would remove committed entries that a
+      // snapshot covers.
       const expected = `${this.snapshotIndex + 1} to ${this.lastIndex + 1}`;
       throw broken(`an append at ${keptIndex + 1}; expected ${expected}`);
     }
@@ -346,7 +355,7 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
   }
 }
 
-/** Throws `RAFT_BROKEN_INVARIANT` for a payload of another length than it says, or a long one. */
+/** Throws `RAFT_BROKEN_INVARIANT` if a payload differs from its declared length or is too large. */
 export function assertPayload({ index, byteLength, payload }: Entry, entryBytesMax: number): void {
   if (payload.length === byteLength && byteLength <= entryBytesMax) return;
   throw broken(
@@ -359,7 +368,10 @@ function broken(message: string): RaftError {
   return new RaftError('RAFT_BROKEN_INVARIANT', message);
 }
 
-/** Apart, because optimized code may turn these numbers into text even if it does not throw. */
+/**
+ * A separate function, because optimized code may convert these numbers to strings even when it
+ * does not throw.
+ */
 function outOfOrder(entry: Entry, before: Pick<Entry, 'index' | 'term'>): RaftError {
   return broken(
     `entry ${entry.index}, term ${entry.term} after ${before.index}, term ${before.term}`,

@@ -1,13 +1,15 @@
 /**
- * A record of several numbers that changes as a whole.
+ * Crash-safe records for the in-memory storage: the hard state (term and vote) and the log bounds.
+ * Each consists of several numbers in shared memory that must change atomically, even if the thread
+ * is killed partway through, so each is double-buffered:
  *
- *       sequence word ──► even: slot 0 counts      odd: slot 1 counts
- *                         ┌──────────────┐         ┌──────────────┐
- *                         │ cells …      │         │ cells …      │
- *                         └──────────────┘         └──────────────┘
+ *     sequence word ──► even: slot 0 is current   odd: slot 1 is current
+ *                       ┌──────────────┐          ┌──────────────┐
+ *                       │ cells …      │          │ cells …      │
+ *                       └──────────────┘          └──────────────┘
  *
- * `save` writes the slot that is not in use, then publishes the next sequence number. If a thread
- * dies in between, the old record stays complete.
+ * `save` writes the slot that is not in use, and then publishes the next sequence number. If the
+ * thread dies in between, the old record remains intact.
  */
 
 import { RaftError } from '../../base/errors.js';
@@ -22,19 +24,19 @@ import {
 } from './layout.js';
 import type { SharedMemory } from './shared-memory.js';
 
-/** How a record stands in its cells. */
+/** Where a record is stored, and how it is converted to and from float64 cells. */
 interface Form<T> {
   readonly location: SwitchedLocation;
   encode(record: T): readonly number[];
-  /** Untouched memory is all zeros. */
+  /** Must also handle untouched memory, which is all zeros. */
   decode(cells: readonly number[]): T;
 }
 
-/** Two slots and the word that switches them, with a local copy of the record. */
+/** A double-buffered record: two slots, the sequence word that selects one, and a local copy. */
 export class SwitchedRecord<T> {
   readonly #memory: SharedMemory;
   readonly #form: Form<T>;
-  /** Only `save` changes it. */
+  /** A thread-local copy of the current value. Only `save` may change it. */
   current: T;
 
   constructor(memory: SharedMemory, form: Form<T>) {
@@ -45,10 +47,10 @@ export class SwitchedRecord<T> {
     this.current = form.decode(Array.from(cells, asInteger));
   }
 
-  /** Replaces the record, completely or not at all. */
+  /** Atomically replaces the record. */
   save(next: T): void {
     const { word } = this.#form.location;
-    // The word wraps at 32 bits. Only its parity counts, and this keeps alternating.
+    // The word wraps at 32 bits. Only its parity matters, and that keeps alternating.
     const sequence = (this.#memory.published(word) + 1) | 0;
     let at = this.#slotAt(sequence);
     for (const value of this.#form.encode(next)) {
@@ -64,7 +66,9 @@ export class SwitchedRecord<T> {
   }
 }
 
-/** Term and vote: the term, the length of the vote (0: none), one UTF-16 code unit each. */
+/**
+ * Encodes the term, the length of `votedFor` (0 if none), and then one UTF-16 code unit per cell.
+ */
 export const hardStateForm: Form<HardState> = {
   location: hardStateLocation,
   encode: ({ currentTerm, votedFor = '' }) => {
@@ -78,9 +82,11 @@ export const hardStateForm: Form<HardState> = {
 };
 
 /**
- * A vote binds for its whole term (§5.2). A node that forgets it, for example when it steps down
- * within the term, can vote twice and elect two leaders; this is the last place to notice. Throws
- * `RAFT_BROKEN_INVARIANT` when `next` would take back a term or a vote.
+ * Throws `RAFT_BROKEN_INVARIANT` if `next` would lower the term or retract a vote.
+ *
+ * A vote is binding for its whole term (§5.2). A node that forgets it, for example when it steps
+ * down within the term, can vote twice and elect two leaders. This is the last place to catch such
+ * a bug.
  */
 export function assertFollows(current: HardState, next: HardState): void {
   const isLaterTerm = next.currentTerm > current.currentTerm;
@@ -101,7 +107,7 @@ export function assertFollows(current: HardState, next: HardState): void {
 }
 
 /**
- * Which rows and which snapshot slot count. They change together.
+ * The log's valid index range and the location of the newest snapshot, which change together.
  *
  * Invariant: `firstIndex - 1 <= snapshotIndex <= lastIndex`.
  */
@@ -132,7 +138,7 @@ export const boundsForm: Form<Bounds> = {
   decode: ([firstIndex, lastIndex = 0, termBeforeFirst = 0, snapshotIndex = 0, ...cells]) => {
     const [snapshotTerm = 0, slot, snapshotBytes = 0, partial] = cells;
     return {
-      // A log begins at 1.
+      // Untouched memory reads as 0, but a log starts at index 1.
       firstIndex: firstIndex || 1,
       ...{ lastIndex, termBeforeFirst, snapshotIndex, snapshotTerm, snapshotBytes },
       snapshotSlot: slot === 1 || slot === 2 ? slot : 0,
@@ -141,7 +147,7 @@ export const boundsForm: Form<Bounds> = {
   },
 };
 
-/** Throws `RAFT_STORAGE_CORRUPT` for bounds that no storage can have written. */
+/** Throws `RAFT_STORAGE_CORRUPT` for bounds that no storage could have written. */
 export function assertSane(bounds: Bounds, entriesMax: number): void {
   const { firstIndex, lastIndex, snapshotIndex } = bounds;
   const isOrdered =

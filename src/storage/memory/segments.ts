@@ -1,24 +1,25 @@
 /**
- * Which part of the log's memory is in use, and where the next payload goes.
+ * The allocator for entry payloads in the in-memory Raft log. It tracks which parts of the log's
+ * buffer are in use, and where the next payload goes.
  *
- * The memory is cut into segments of one size. A log takes them as it grows and gives them back
- * when their last entry is forgotten, at either end. The lowest free one is taken first, so the
- * same few segments are used again and again and the pages above them are never touched. No payload
- * crosses a segment.
+ * The buffer is divided into equal-sized segments. The log takes segments as it grows, and a
+ * segment is freed when its last entry is removed, from either end of the log. The lowest free
+ * segment is always taken first, so the same few are reused and the pages above them are never
+ * touched. A payload never spans two segments.
  *
- *       segment   0         1         2         3         4
- *               ┌─────────┬─────────┬─────────┬─────────┬─ ─ ─ ─
- *               │ 41…57   │ free    │ 8…23    │ 24…40   │ never used
- *               └─────────┴─────────┴─────────┴─────────┴─ ─ ─ ─
- *       in log order: 2, 3, 0; entry 58 goes behind 57
+ *     segment   0         1         2         3         4
+ *             ┌─────────┬─────────┬─────────┬─────────┬─ ─ ─ ─
+ *             │ 41…57   │ free    │ 8…23    │ 24…40   │ never used
+ *             └─────────┴─────────┴─────────┴─────────┴─ ─ ─ ─
+ *     in log order: 2, 3, 0; entry 58 goes after 57
  *
- * All of this is plain state of one thread. It is never stored: the rows of the index say the same,
- * and `restore` rebuilds it from them.
+ * This state is local to one thread and is never stored. The entry index (`index-table.ts`) holds
+ * the same information, and `restore` rebuilds the state from it after a restart.
  */
 
 import { footprint } from './layout.js';
 
-/** The last entry that stays when those after it are forgotten, and where its payload ends. */
+/** The last entry that remains after a truncation, and the offset at which its payload ends. */
 export interface KeptTail {
   readonly index: number;
   readonly end: number;
@@ -35,9 +36,9 @@ interface UsedSegment {
 export class Segments {
   readonly #segmentBytes: number;
   readonly #isUsed: Uint8Array;
-  /** In log order; the last one is being filled. */
+  /** The segments in use, in log order. The last one is being filled. */
   readonly #used: UsedSegment[] = [];
-  /** Where the next payload goes, if there is room for it before `#limit`. */
+  /** Where the next payload goes, if it fits before `#limit`, the end of the current segment. */
   #end = 0;
   #limit = 0;
 
@@ -52,8 +53,8 @@ export class Segments {
   }
 
   /**
-   * Whether payloads of these lengths fit after `kept`, when the entries after it are removed.
-   * Without `kept`, when all entries are removed.
+   * Whether payloads of these lengths would fit once the entries after `kept` are removed, or once
+   * all entries are removed if `kept` is `undefined`.
    */
   fits(payloads: readonly { readonly byteLength: number }[], kept: KeptTail | undefined): boolean {
     let used = kept === undefined ? 0 : this.#countUpTo(kept.index);
@@ -69,7 +70,7 @@ export class Segments {
     return used <= this.#isUsed.length;
   }
 
-  /** The address for the payload of the next entry, which fits. */
+  /** Allocates space for the next entry's payload and returns its address. Check `fits` first. */
   place(index: number, byteLength: number): number {
     const size = footprint(byteLength);
     if (this.#end + size > this.#limit) this.#take(index, this.#isUsed.indexOf(0));
@@ -78,14 +79,14 @@ export class Segments {
     return start;
   }
 
-  /** Registers an existing entry. Called for all entries of a log, in their order. */
+  /** Registers an existing entry after a restart. Call it for every entry of the log, in order. */
   restore(index: number, start: number, byteLength: number): void {
     const segment = Math.floor(start / this.#segmentBytes);
     if (this.#used.at(-1)?.segment !== segment) this.#take(index, segment);
     this.#hold(index, start + footprint(byteLength));
   }
 
-  /** Forgets the entries after `kept`; without it, all entries. */
+  /** Frees the entries after `kept`, or all entries if `kept` is `undefined`. */
   truncate(kept: KeptTail | undefined): void {
     const count = kept === undefined ? 0 : this.#countUpTo(kept.index);
     for (const { segment } of this.#used.splice(count)) this.#isUsed[segment] = 0;
@@ -95,7 +96,7 @@ export class Segments {
     this.#limit = this.#limitOf(count);
   }
 
-  /** Forgets the entries up to `index`. */
+  /** Frees the segments that contain only entries up to `index`. */
   trim(index: number): void {
     const isHeld = ({ lastIndex }: UsedSegment): boolean => lastIndex > index;
     const count = this.#used.findIndex(isHeld);
@@ -123,7 +124,7 @@ export class Segments {
     return count;
   }
 
-  /** The end of the last of `count` segments; 0 if there is none. */
+  /** The end address of the last of the first `count` used segments, or 0 if there is none. */
   #limitOf(count: number): number {
     const tail = this.#used[count - 1];
     return tail === undefined ? 0 : (tail.segment + 1) * this.#segmentBytes;

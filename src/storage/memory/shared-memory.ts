@@ -1,19 +1,21 @@
 /**
- * The views over the buffers of one node, and the only three ways to write to them.
+ * Typed views over the shared buffers of a node's in-memory storage, and the only three methods
+ * that write to them: `write`, `copy` and `publish`.
  *
- * A thread can be killed between any two stores. Since all stores pass through here, a test can
- * stop at each of them, and so try every way to die (`test/storage/kill.test.ts`).
+ * A thread can be killed between any two writes. Because every write passes through here, a test
+ * can stop at each one in turn, and so cover every possible crash point
+ * (`test/storage/kill.test.ts`).
  */
 import { bytesOf, growMemory } from '../../base/memory/lazy-memory.js';
 import { setBytes } from '../../base/memory/shared-copy.js';
 import type { SnapshotSink, StorageResult } from '../storage.js';
 import type { MemoryStorageBuffers, SnapshotSlot, SnapshotSlots } from './layout.js';
 
-/** Bytes that grow as they are written. */
+/** A shared buffer that grows on demand as it is written. */
 export class GrowingBytes {
   readonly #memory: SharedArrayBuffer;
   readonly byteLengthMax: number;
-  /** Everything that was written so far; replaced when it grows. */
+  /** A view that covers everything written so far. It is replaced whenever the buffer grows. */
   written: Buffer;
 
   constructor(memory: SharedArrayBuffer) {
@@ -32,7 +34,7 @@ export class GrowingBytes {
   }
 }
 
-/** Typed views, each made once, and the stores. */
+/** The typed views, each created once, and the methods that write to them. */
 export class SharedMemory {
   readonly buffers: MemoryStorageBuffers;
   readonly words: Int32Array;
@@ -45,7 +47,7 @@ export class SharedMemory {
     this.buffers = buffers;
     this.words = new Int32Array(buffers.control);
     this.cells = new Float64Array(buffers.control);
-    // With a length, as in `bytesOf`: rows are read for every entry.
+    // Use a fixed-length view, as `bytesOf` does, because rows are read for every entry.
     this.rows = new Float64Array(buffers.rows, 0, buffers.rows.byteLength / 8);
     this.log = new GrowingBytes(buffers.log);
     const [first, second, third] = buffers.snapshots;
@@ -81,7 +83,7 @@ export class SlotSink implements SnapshotSink {
   #byteLength = 0;
   #isAbandoned = false;
 
-  /** `slot`: one that nobody reads until `adopt` is called. */
+  /** `slot` must be one that nothing reads until `adopt` is called. */
   constructor(memory: SharedMemory, slot: SnapshotSlot, adopt: (byteLength: number) => void) {
     this.#memory = memory;
     this.#slot = memory.snapshots[slot];
