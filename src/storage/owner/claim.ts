@@ -1,14 +1,20 @@
 /**
- * A claim on a directory: an empty file that says who has it, and a socket that proves that this
- * process lives. The kernel closes the socket when the process ends, however that happens.
+ * Names, lists and removes ownership claims, the lock files through which a process locks a data
+ * directory (`lock.ts` has the protocol).
  *
- *                                file             socket
- *     on a usual disk of Linux   owner~ID~MARK    holder~ID~MARK
- *     elsewhere                  holder~ID~MARK   owner~ID
+ * A claim consists of an empty file, whose name identifies the process, and a listening socket,
+ * which proves that the process is alive. The kernel closes the socket when the process exits,
+ * however that happens.
  *
- * Earlier releases know only `holder~`, and expect a socket or a file there just as in this table.
- * `process-mark.ts` explains MARK. ID is a hash of the scope in which the socket can be trusted, a
- * hash of the directory's inode, and a random part.
+ *                                       file             socket
+ *     common local Linux file systems   owner~ID~MARK    holder~ID~MARK
+ *     everywhere else                   holder~ID~MARK   owner~ID
+ *
+ * Earlier releases recognize only `holder~`, and expect it to be a socket or a file exactly as in
+ * this table. MARK identifies the process (see `process-mark.ts`). ID consists of a hash of the
+ * *scope*, a hash of the directory's inode, and a random part. The scope is the set of processes
+ * that can reach each other's sockets, such as all users of one local disk. Only within it does a
+ * refused connection prove that the owner is dead.
  */
 import { join } from 'node:path';
 import { crc32 } from '../../base/runtime/builtins.js';
@@ -16,41 +22,53 @@ import type { Disk, FileKind, ProcessMark, System } from '../../base/system/syst
 import { readFormat1Lock } from '../../legacy/format-1-lock.js';
 import { readMark, readMarkedName, textOfMark } from '../directory/process-mark.js';
 
-/** A directory, as one process sees it. */
+/** A directory and its disk, as one process sees them. */
 export interface Place {
   readonly system: System;
   readonly directory: string;
   readonly disk: Disk;
-  /** How the ids of claims begin that were made in the same scope, and also in this directory. */
+  /**
+   * The prefix of the ids of claims made in the same scope. `placeId` is the longer prefix of those
+   * that were also made in this same directory, rather than in one that it was copied from.
+   */
   readonly scopeId: string | undefined;
   readonly placeId: string | undefined;
 }
 
 export interface Claim {
-  /** Of the file, or of a socket that has none. */
+  /** The name of the claim's file, or of its socket if it has no file. */
   readonly name: string;
-  /** `socket`: one of an earlier release, or one whose file is not there yet. */
+  /**
+   * `socket` is a socket without a file: it comes from an earlier release, or its file has not been
+   * created yet. `format-1` is a lock in data format 1.
+   */
   readonly kind: 'file' | 'socket' | 'format-1';
   readonly id: string;
   readonly mark: ProcessMark;
-  /** The name that its socket has, if it has one. */
+  /** The name of the claim's socket, if it has one. */
   readonly socket: string | undefined;
 }
 
-/** The address of a socket has 103 bytes, with the shortest path and the suffix of a draft. */
+/**
+ * A socket address is limited to 103 bytes, which must also hold the shortest path to the directory
+ * and a temporary suffix.
+ */
 const socketNameMax = 75;
 const stray = /^(?:owner~[0-9a-f]{16}(?:\.\w+)?|holder\.part~.*)$/;
 
 export function placeOf(system: System, directory: string): Place {
   const disk = system.diskOf(directory);
   const scopeId = disk.scope === undefined ? undefined : hashOf(disk.scope).slice(0, 6);
-  // Other file systems may give a directory a new number while it is in use.
+  // On other file systems, a directory's inode number may change while it is in use.
   const inode = disk.isUsual ? system.files.idOf(directory) : '';
   const placeId = scopeId === undefined ? undefined : scopeId + hashOf(inode).slice(0, 4);
   return { system, directory, disk, scopeId, placeId };
 }
 
-/** The names of a new claim of this process. `hasSocket` is false if the system refuses one. */
+/**
+ * Chooses the names for a new claim by this process. `hasSocket` is false if no socket can be
+ * created.
+ */
 export function newClaim(
   { system, disk, placeId }: Place,
   { hasSocket }: { readonly hasSocket: boolean },
@@ -61,7 +79,7 @@ export function newClaim(
   return { name, kind: 'file', id, mark, socket: hasSocket ? socketOf(name, id) : undefined };
 }
 
-/** All claims in a directory, also of dead processes. */
+/** Lists all claims in a directory, including those of dead processes. */
 export function claimsIn({ system, directory }: Pick<Place, 'system' | 'directory'>): Claim[] {
   const entries = system.files.list(directory);
   const claims = entries.flatMap((entry) => readClaim(entry) ?? []);
@@ -70,7 +88,7 @@ export function claimsIn({ system, directory }: Pick<Place, 'system' | 'director
   const { name = '', holder } = readFormat1Lock(system.files, directory, entries) ?? {};
   if (holder === undefined) return found;
   const { socket, ...said } = holder;
-  // That release leaves out what the system does not tell.
+  // The format 1 release omits fields that the system does not report, so fill them in locally.
   const own = said.host === system.markOf().host ? system.markOf(said.pid) : undefined;
   const pidSpace = said.pidSpace?.replace(/\D/g, '') ?? own?.pidSpace;
   const boot = said.boot?.slice(0, 8) ?? own?.boot;
@@ -78,19 +96,25 @@ export function claimsIn({ system, directory }: Pick<Place, 'system' | 'director
   return [...found, { name, kind: 'format-1', id: '', mark, socket }];
 }
 
-/** The file goes first: one without its socket would look like the work of a cleaner. */
+/**
+ * Removes a claim, starting with the file. A file without its socket would look like a live claim
+ * whose socket was deleted by a temporary-file cleaner.
+ */
 export function removeClaim({ system, directory }: Place, { name, socket }: Claim): void {
   system.files.remove(join(directory, name));
   if (socket !== undefined) system.files.remove(join(directory, socket));
 }
 
-/** Sockets and drafts that claim nothing by themselves: a process was killed before its file. */
+/**
+ * Lists the sockets and temporary files that are not claims on their own. A process leaves them
+ * behind if it is killed before it creates its claim file.
+ */
 export function straysIn({ system, directory }: Place): string[] {
   const names = system.files.list(directory).map(({ name }) => name);
   return names.filter((name) => stray.test(name));
 }
 
-/** Whether a file of this name is part of a claim. */
+/** Whether a file with this name is part of a claim. */
 export function isClaimName(name: string): boolean {
   return stray.test(name) || readClaim({ name, kind: 'file' }) !== undefined;
 }
@@ -105,7 +129,7 @@ function readClaim({ name, kind }: { name: string; kind: FileKind }): Claim | un
 
 function socketOf(file: string, id: string): string {
   if (file.startsWith('holder')) return `owner~${id}`;
-  // Only the end of the machine's name is lost.
+  // Truncation removes only the end of the host name.
   return file.replace('owner', 'holder').slice(0, socketNameMax);
 }
 

@@ -1,4 +1,12 @@
-/** Keeps a node whose process has lost its claim from acknowledging, and from changing files. */
+/**
+ * Fences off a node whose process has lost the lock on its data directory, so that the node can
+ * neither modify files nor acknowledge writes.
+ *
+ * A process owns a directory for as long as its ownership claim (a lock file) exists, and an
+ * operator can revoke that claim while the process is still running. `Fence.disk` wraps the file
+ * system to check for the file before each modification, and `Fence.loss` checks again before a
+ * write is acknowledged.
+ */
 
 import { whenFreeSync } from '../../base/system/held-files.js';
 import {
@@ -10,7 +18,7 @@ import {
 import { removed } from '../storage-error.js';
 
 export class Fence {
-  /** The disk, which looks for the claim before each change. */
+  /** The wrapped file system, which checks that the claim file exists before each modification. */
   readonly disk: FileSystem;
   readonly #claimFile: string;
   readonly #inner: FileSystem;
@@ -31,8 +39,9 @@ export class Fence {
   }
 
   /**
-   * `RAFT_STORAGE_LOST` if the claim is gone. Ask after a write, and before its acknowledgement. A
-   * successor reads the log only after the claim is gone, so it then finds that write.
+   * A `RAFT_STORAGE_LOST` error if the claim is gone. Check this after a write and before
+   * acknowledging it. A new owner reads the log only after the claim is gone, so if the claim still
+   * exists, the new owner will see the write.
    */
   get loss(): Error | undefined {
     return this.#inner.exists(this.#claimFile) ? undefined : removed(this.#claimFile);
@@ -43,7 +52,10 @@ export class Fence {
     if (loss !== undefined) throw loss;
   }
 
-  /** The claim may be lost during the wait for a held file. */
+  /**
+   * Runs a rename or removal, and rechecks the claim on every attempt, because the claim may be
+   * lost while waiting for a file that another program has open.
+   */
   #change(call: (ifHeld: IfHeld) => void, ifHeld?: IfHeld): void {
     const attempt = (): void => {
       this.#assertOwned();

@@ -1,10 +1,11 @@
 /**
- * One process at a time in a directory.
+ * The lock that ensures that only one process at a time uses a data directory.
  *
- * A process that wants a directory puts its claim there (`claim.ts`), and then looks for the claims
- * of others. If two come at the same moment, at least one sees the other, so they never both
- * continue. A claim counts until its process is proven dead (`verdict.ts`), or an operator revokes
- * it (`revocation.ts`).
+ * A process first publishes an ownership claim in the directory (a lock file and a liveness socket,
+ * see `claim.ts`), and then checks for claims by others. If two processes do this at the same time,
+ * at least one sees the other, withdraws its claim and retries, so they never both proceed. A claim
+ * stays valid until its process is proven dead (`verdict.ts`) or an operator revokes it
+ * (`revocation.ts`). Claims of dead processes are removed automatically.
  */
 import { join } from 'node:path';
 import { RaftError } from '../../base/errors.js';
@@ -19,31 +20,33 @@ import { ask, evaluateClaim } from './verdict.js';
 export interface DirectoryLock extends Disposable {
   /** The process owns the directory for as long as this file exists (`fence.ts`). */
   readonly file: string;
-  /** Calls back, at most once, some time after somebody else has removed that file. */
+  /** Calls `listener` at most once, some time after someone else has removed the claim file. */
   onLost(listener: () => void): void;
-  /** Looks for that file now, and calls back at once if it is gone. */
+  /** Checks for the claim file now, and calls the `onLost` listener immediately if it is gone. */
   check(): void;
   /**
-   * `void`: that file is there, but protects nothing. It was missed once, or a copy has replaced the
-   * directory or the socket.
+   * The state of the claim file. `void` means that it exists but no longer protects anything,
+   * because it was found missing at some point, or because the directory or the socket was replaced
+   * by a copy.
    */
   state(): 'intact' | 'void' | 'gone';
 }
 
-/** A claim whose process is not proven dead. */
+/** Another process's claim, where that process has not been proven dead. */
 export interface Rival {
   readonly claim: Claim;
   readonly verdict: 'alive' | 'unknown';
 }
 
-/** How often two processes that come at the same moment try again. */
+/** The maximum number of attempts when several processes compete for the lock at the same time. */
 const triesMax = 100;
 
 /**
- * Locks a directory, until disposed or until this process ends.
+ * Locks a directory until the result is disposed or this process exits.
  *
- * Rejects with `RAFT_STORAGE_LOCKED` while this process, or another one, has it. If nothing tells
- * whether that one lives, `details.isUnproven` is true, and waiting does not help.
+ * Rejects with `RAFT_STORAGE_LOCKED` if this process or another one already holds the lock. If it
+ * cannot be determined whether the holder is alive, `details.isUnproven` is true, and waiting will
+ * not help.
  */
 export async function lockDirectory(
   directory: string,
@@ -57,7 +60,8 @@ export async function lockDirectory(
     const own = await showClaim(place);
     if (own === undefined) continue;
     try {
-      // Read first: whoever takes the next number after this makes `hold` fail.
+      // Read the format 1 lock first. If another process then takes the next lock number, `hold`
+      // fails.
       const earlier = readFormat1Lock(system.files, directory);
       const isAlone = (await rivalsIn(place, own.claim)).length === 0;
       const lock = isAlone ? hold(place, own, earlier) : undefined;
@@ -71,7 +75,7 @@ export async function lockDirectory(
   throw new RaftError('RAFT_STORAGE_LOCKED', `others keep taking ${directory}; try again`);
 }
 
-/** The error that `lockDirectory` would reject with now. It changes nothing. */
+/** The error that `lockDirectory` would reject with right now, if any. Changes nothing on disk. */
 export async function whyLocked(
   directory: string,
   system: System = nodeSystem,
@@ -85,7 +89,10 @@ export async function whyLocked(
   return undefined;
 }
 
-/** The claims of others, first those that surely live. It removes those of dead processes. */
+/**
+ * Lists the claims of other processes, starting with those known to be alive. Removes the claims of
+ * dead processes along the way.
+ */
 export async function rivalsIn(place: Place, own?: Claim): Promise<Rival[]> {
   const rivals: Rival[] = [];
   for (const claim of claimsIn(place)) {
@@ -99,7 +106,10 @@ export async function rivalsIn(place: Place, own?: Claim): Promise<Rival[]> {
   return rivals;
 }
 
-/** Removes what dead processes have left in a directory. It keeps nobody from locking that. */
+/**
+ * Removes the claims and sockets that dead processes left in a directory. It makes no claim itself,
+ * so it never prevents another process from locking the directory.
+ */
 export async function removeDeadClaims(directory: string): Promise<void> {
   const place = placeOf(nodeSystem, directory);
   if ((await rivalsIn(place)).length === 0) await removeStrays(place);
@@ -113,19 +123,26 @@ async function removeStrays(place: Place): Promise<void> {
   }
 }
 
-/** Its process may have added the file before it ended. That needs the socket as the proof. */
+/**
+ * Removes a dead socket unless it has a claim file. Its process may have added the file just before
+ * it exited, and the socket is then needed to prove that the claim is dead.
+ */
 function removeLoneSocket(place: Place, name: string): void {
   const hasFile = claimsIn(place).some(({ kind, socket }) => kind === 'file' && socket === name);
   if (!hasFile) place.system.files.remove(join(place.directory, name));
 }
 
-/** Adds the lock of data format 1, where there is one. `undefined`: another process was first. */
+/**
+ * Turns an uncontested claim into a `DirectoryLock`, and also takes the format 1 lock if the
+ * directory has one. Returns `undefined` if the claim was revoked or another process got there
+ * first.
+ */
 function hold(place: Place, own: OwnClaim, earlier?: Format1Lock): DirectoryLock | undefined {
   const { system, directory, disk } = place;
   const { files } = system;
   const { name, socket, mark } = own.claim;
   const file = join(directory, name);
-  // It may have been revoked while this process stood still.
+  // The claim may have been revoked while this process was suspended.
   if (!files.exists(file)) return undefined;
   const { host, pid, started } = mark;
   const holder = { host, pid, started, socket: disk.isUsual ? socket : undefined };
@@ -141,7 +158,7 @@ function hold(place: Place, own: OwnClaim, earlier?: Format1Lock): DirectoryLock
     watch?.[Symbol.dispose]();
     if (next !== undefined) files.remove(next);
   };
-  // Another machine cannot find out that this process has ended.
+  // Unlock on exit, because a process on another machine cannot detect that this one has exited.
   const exit = system.atExit('unlock', unlock);
   let wasMissed = false;
   let listener: (() => void) | undefined;
@@ -165,6 +182,7 @@ function hold(place: Place, own: OwnClaim, earlier?: Format1Lock): DirectoryLock
   return { file, onLost, check, state, [Symbol.dispose]: unlock };
 }
 
+/** Builds the `RAFT_STORAGE_LOCKED` error that names the process holding the directory. */
 export function lockedBy({ system, directory }: Place, { claim, verdict }: Rival): RaftError {
   const { pid, host, pidSpace, boot } = claim.mark;
   const own = system.markOf();
@@ -183,7 +201,7 @@ export function lockedBy({ system, directory }: Place, { claim, verdict }: Rival
   );
 }
 
-/** A path as one word of a shell. */
+/** Quotes a path as a single shell argument. */
 function quoted(path: string): string {
   if (platform.shell === 'cmd') return /^[\w\\:.-]+$/.test(path) ? path : `"${path}"`;
   return /^[\w/.@+-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`;

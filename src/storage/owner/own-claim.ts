@@ -1,4 +1,10 @@
-/** The claim of this process, from its making to its end. */
+/**
+ * Creates, maintains and withdraws this process's ownership claim on a data directory.
+ *
+ * A claim is a lock file plus a listening socket that proves to other processes that this one is
+ * alive (`claim.ts`). The socket is recreated if something deletes it. Publishing a claim does not
+ * by itself grant the lock: `lock.ts` then checks for competing claims.
+ */
 import { join } from 'node:path';
 import { orNothing } from '../../base/errors.js';
 import { listenLastingly } from '../../base/system/lasting-listener.js';
@@ -8,13 +14,17 @@ import { isShortage } from './verdict.js';
 
 export interface OwnClaim extends Disposable {
   readonly claim: Claim;
-  /** Whether a copy has replaced its socket. Nobody listens there, so the claim counts as dead. */
+  /**
+   * Whether the socket file was replaced by a copy. Nothing listens on the copy, so other processes
+   * consider the claim dead.
+   */
   hasOtherSocket(): boolean;
 }
 
 /**
- * Puts a claim into a directory, whatever is there. The socket comes first, so a file without one
- * is never that of a process that is just beginning. `undefined`: try again.
+ * Publishes a claim in a directory, regardless of any other claims there. The socket is created
+ * before the file, so a file without a socket never belongs to a process that is still setting up.
+ * Returns `undefined` if the caller should retry.
  */
 export async function showClaim(place: Place): Promise<OwnClaim | undefined> {
   const { system, directory } = place;
@@ -27,20 +37,21 @@ export async function showClaim(place: Place): Promise<OwnClaim | undefined> {
   try {
     held.push(await listen(place, claim, noteSocket));
   } catch (error) {
-    // A rival has taken the draft of the socket for that of a dead process.
+    // A competing process mistook the socket's temporary file for a dead process's, and removed it.
     if (codeOf(error) === 'ENOENT') return undefined;
-    // Without its pipe, a claim would count as dead.
+    // Fall back to a claim without a socket, unless the error is temporary or this is Windows,
+    // where a claim without its named pipe would be considered dead.
     if (isShortage(error) || !system.hasSocketFiles) throw error;
     claim = newClaim(place, { hasSocket: false });
   }
   const withdraw = (): void => {
-    // On a disk that has failed it stays, like that of a process that was killed.
+    // On a failed disk the claim stays behind, like that of a killed process.
     orNothing(() => removeClaim(place, claim));
     for (const part of held.splice(0)) part[Symbol.dispose]();
   };
   try {
     const file = join(directory, claim.name);
-    // Another machine cannot ask the socket.
+    // Another machine cannot probe the socket, so have the file removed when this thread exits.
     const removal = place.disk.isUsual ? undefined : system.removeWithThread?.(file);
     if (removal !== undefined) held.push(removal);
     system.files.create(file);
@@ -55,7 +66,10 @@ export async function showClaim(place: Place): Promise<OwnClaim | undefined> {
   return { claim, hasOtherSocket, [Symbol.dispose]: withdraw };
 }
 
-/** Other file systems may give a file a new number while it is in use. */
+/**
+ * The socket file's inode identity. Returns `undefined` except on the common local Linux file
+ * systems, because others may change a file's inode number while it is in use.
+ */
 function idOfSocket({ system, disk }: Place, { socket }: Claim): string | undefined {
   if (socket === undefined || !disk.isUsual) return undefined;
   return orNothing(() => system.files.idOf(join(disk.path, socket)));
@@ -64,10 +78,11 @@ function idOfSocket({ system, disk }: Place, { socket }: Claim): string | undefi
 function listen(place: Place, claim: Claim, onReturn: () => void): Promise<Disposable> {
   const { system, disk } = place;
   const [path, file] = [join(disk.path, claim.socket ?? ''), join(disk.path, claim.name)];
-  // The owner of the directory must be able to ask a socket that root has left there.
+  // The socket is public so that the directory's owner can probe one that root left behind.
   const options = { isPublic: true, keepsAlive: false };
-  // On a usual disk, an earlier release knows only the socket. It may have taken the directory
-  // while that was gone. Elsewhere it has seen the file.
+  // On the common local Linux file systems, an earlier release sees only the socket, and may have
+  // locked the directory while the socket was missing. If so, give up this claim. On other file
+  // systems, the earlier release sees the claim file.
   const yieldToEarlier = (): void => {
     const isEarlier = ({ kind, id }: Claim): boolean =>
       kind === 'socket' && id.slice(0, 6) !== place.scopeId;

@@ -1,9 +1,14 @@
 /**
- * Frees a directory whose owner cannot be proven dead, on the word of an operator.
+ * Forcibly unlocks a data directory whose owner cannot be proven dead. This implements
+ * `balsa unlock`.
  *
- * The operator may be wrong. So the claim first gets another name: from then on its process
- * acknowledges nothing (`fence.ts`), and still nobody else can come. That process may be frozen
- * just before a write. So each file that it may have open is then replaced by a copy.
+ * The operator may be wrong, and the owner may still be running, so revocation takes three steps:
+ *
+ * 1. Rename the owner's claim (its lock file). From then on the owner acknowledges no writes
+ *    (`fence.ts`), while the renamed claim still keeps other processes out.
+ * 2. Replace each file that the owner may have open for writing with a copy. If the owner was
+ *    frozen just before a write, that write then goes to an unlinked file.
+ * 3. Remove the claim.
  */
 import { join } from 'node:path';
 import { codeOf, type ProcessMark, type System } from '../../base/system/system.js';
@@ -20,7 +25,8 @@ const revokedSuffix = '~revoked';
 
 /**
  * Removes all claims, and resolves to the processes that were not proven dead. Rejects with
- * `RAFT_STORAGE_LOCKED` if one surely lives. `disk` has the files of the node.
+ * `RAFT_STORAGE_LOCKED` if one of them is known to be alive. `disk` is the file system that holds
+ * the node's files.
  */
 export async function revokeClaims(
   system: System,
@@ -28,7 +34,8 @@ export async function revokeClaims(
   disk: FileSystem,
 ): Promise<ProcessMark[]> {
   const place = placeOf(system, directory);
-  // Without a claim of its own, a program could start beside a second, slower revocation.
+  // Hold a claim during the revocation. Otherwise an application could start while a second, slower
+  // revocation is still running.
   let own = await showClaim(place);
   while (own === undefined) own = await showClaim(place);
   using _own = own;
@@ -37,12 +44,13 @@ export async function revokeClaims(
   if (first === undefined) return [];
   if (first.verdict === 'alive') throw lockedBy(place, first);
   const revoked = rivals.map(({ claim }) => revoke(place, claim));
-  // A second revocation may end this one's claim while it stands still, and let a program in.
+  // Use a fence, because a second revocation may revoke this claim while this process is suspended,
+  // and let an application in.
   detachFiles(new Fence(join(directory, own.claim.name), disk).disk, directory);
   for (const claim of revoked) {
     if (claim.kind !== 'format-1') removeClaim(place, claim);
     const earlier = claim.kind === 'format-1' && readFormat1Lock(system.files, directory);
-    // A later lock is that of another process, which nobody has judged.
+    // A later format 1 lock belongs to a different process, which has not been evaluated.
     if (earlier && earlier.name === claim.name) {
       takeFormat1Lock(system.files, directory, earlier, undefined);
     }
@@ -56,17 +64,20 @@ function revoke({ system, directory }: Place, claim: Claim): Claim {
   try {
     system.files.rename(join(directory, claim.name), join(directory, name));
   } catch (error) {
-    // Its process has given it back meanwhile.
+    // The owner has released the claim in the meantime.
     if (codeOf(error) !== 'ENOENT') throw error;
   }
   return { ...claim, name };
 }
 
-/** Makes sure that no file of a node is one that another process has open for writing. */
+/**
+ * Ensures that no other process has any of the node's files open for writing, by removing temporary
+ * files and replacing the newest log segments with copies.
+ */
 function detachFiles(fs: FileSystem, directory: string): void {
   const drafts = fs.list(directory).filter((name) => draftNames.includes(name.split('~')[0] ?? ''));
   for (const name of drafts) fs.remove(join(directory, name));
-  // While a log goes on in its next segment, it writes to both.
+  // Copy the last two segments, because a log writes to both while it rolls over.
   for (const sequence of listSegments(fs, directory).slice(-2)) {
     const [path, draft] = [segmentPath(directory, sequence), join(directory, preparedName)];
     {

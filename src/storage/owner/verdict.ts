@@ -1,4 +1,17 @@
-/** Whether the process behind a claim lives. It says `dead` only if a kernel has proven that. */
+/**
+ * Decides whether the process that holds an ownership claim on a data directory is still alive. A
+ * claim is a lock file plus a socket on which the process listens (`claim.ts`). A wrong `dead`
+ * would give the directory two owners, so that verdict requires proof from a kernel. The first
+ * matching rule decides:
+ *
+ * 1. The socket accepts a connection: `alive`.
+ * 2. The claim no longer exists: `dead`.
+ * 3. The socket refuses the connection, and the claim was made in this process's scope, where live
+ *    sockets are reachable: `dead`, unless the file is still locked (macOS).
+ * 4. The disk is local, and the claim predates a reboot or was copied from another directory:
+ *    `dead`.
+ * 5. Otherwise the process table decides if it can, and the verdict is `unknown` if it cannot.
+ */
 import { join } from 'node:path';
 import { codeOf } from '../../base/system/system.js';
 import { lookUp, type Verdict } from '../directory/process-mark.js';
@@ -11,10 +24,11 @@ export async function evaluateClaim(place: Place, claim: Claim): Promise<Verdict
   if (answer === 'accepted') return 'alive';
   const path = join(directory, claim.name);
   if (!system.files.exists(path)) return 'dead';
-  // Earlier releases made sockets only on the usual disks.
+  // Earlier releases created sockets only on the common local Linux file systems.
   const isInScope = kind === 'file' ? id.slice(0, 6) === scopeId : disk.isUsual;
   if (isInScope && answer === 'refused') {
-    // macOS also refuses when too many connections wait for a frozen process.
+    // macOS also refuses connections when a frozen process's backlog is full, so check the file
+    // lock.
     using lock = system.lockFile(path, 'shared');
     return lock === undefined ? 'alive' : 'dead';
   }
@@ -28,7 +42,10 @@ export async function evaluateClaim(place: Place, claim: Claim): Promise<Verdict
   return boot !== undefined || disk.isLocal ? lookUp(system, mark) : 'unknown';
 }
 
-/** Connects to a socket of the directory. Rejects if this process lacks the means. */
+/**
+ * Probes a socket in the directory by connecting to it. `silent` means that the probe was
+ * inconclusive. Rejects if this process is out of file descriptors or memory.
+ */
 export async function ask(
   { system, disk }: Place,
   name: string | undefined,
@@ -44,7 +61,7 @@ export async function ask(
   }
 }
 
-/** Whether a call has failed for a reason that passes. */
+/** Whether a call failed because of a temporary shortage of file descriptors or memory. */
 export function isShortage(error: unknown): boolean {
   return ['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS'].includes(codeOf(error) ?? '');
 }

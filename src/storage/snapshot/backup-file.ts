@@ -1,7 +1,10 @@
 /**
- * A snapshot outside its cluster: one file (`piece-file.ts`) with the state, and a description of
- * it as JSON, padded to a multiple of 8 bytes. The file has another name until it is complete and
- * durable.
+ * Reads and writes backup files, and exports a backup from a cluster's data directories.
+ *
+ * A backup is a snapshot that can be used outside its cluster. It is a single file in the
+ * checksummed format of `piece-file.ts`, whose metadata is a JSON description (state machines and
+ * codec) padded to a multiple of 8 bytes. The file is written under a temporary name, and renamed
+ * once it is complete and durable.
  */
 import { dirname, join } from 'node:path';
 import { RaftError } from '../../base/errors.js';
@@ -18,20 +21,23 @@ import { corrupt } from '../wal/wal-segment.js';
 import { type FilePaths, type FoundHead, PieceReader, PieceWriter } from './piece-file.js';
 import { listSnapshots, SnapshotFileReader } from './snapshot-files.js';
 
-/** The state in a backup of any format, as a node reads it. */
+/** The state in a backup of any data format, in the form in which a node reads it. */
 export interface BackupState {
-  /** The last entry that it contains. */
+  /** The last log entry that the backup covers. */
   readonly name: SnapshotName;
   readonly description: BackupDescription;
-  /** Bytes of all parts. */
+  /** The total size of all chunks. */
   readonly byteLength: number;
-  /** Each part is valid until the next one. It may be called several times. */
+  /** Reads the state in chunks, each valid only until the next. May be called more than once. */
   parts(): Iterable<Uint8Array>;
 }
 
 const magic = 'balsaBAK';
 
-/** Where to write a backup. Removes the leftovers of exports that were killed in its directory. */
+/**
+ * Returns the final and temporary paths for a backup. Also removes the temporary files that killed
+ * exports left in the same directory.
+ */
 export function pathsOfBackup(path: string): FilePaths {
   const directory = dirname(path);
   attempt('exporting a snapshot', path, () => removeLeftovers(directory));
@@ -53,9 +59,9 @@ export class BackupWriter extends PieceWriter {
 }
 
 /**
- * Throws `RAFT_SNAPSHOT_FOREIGN` for a file that is not a backup, `RAFT_SNAPSHOT_NEWER` for one
- * that a later version wrote, `RAFT_STORAGE_CORRUPT` if its beginning is damaged, and
- * `RAFT_STORAGE_FAILED` if it cannot be read.
+ * Reads a backup file. The constructor throws `RAFT_SNAPSHOT_FOREIGN` if the file is not a backup,
+ * `RAFT_SNAPSHOT_NEWER` if a later release wrote it, `RAFT_STORAGE_CORRUPT` if its header is
+ * damaged, and `RAFT_STORAGE_FAILED` if it cannot be read.
  */
 export class BackupReader extends PieceReader {
   readonly description: BackupDescription;
@@ -98,12 +104,13 @@ interface Found extends KnownDirectory {
 }
 
 /**
- * Copies the newest undamaged snapshot in the directories of a cluster, which may keep running, and
- * returns its name and length. It contains everything that was committed up to its index, and
- * nothing later. `check` hears that index first, and may throw.
+ * Copies the newest undamaged snapshot from a cluster's directories into a backup file, and returns
+ * its index, term and size. The cluster may keep running. The backup contains everything committed
+ * up to that index and nothing later. `check` is called with the index before the copy starts, and
+ * may throw to prevent it.
  *
- * Throws `RAFT_INVALID_OPTION` if there is none yet, the error of the newest one if all of them are
- * damaged, and `RAFT_STORAGE_FAILED`.
+ * Throws `RAFT_INVALID_OPTION` if no snapshot exists yet, the newest snapshot's error if all are
+ * damaged, and `RAFT_STORAGE_FAILED` for I/O errors.
  */
 export function exportStoredSnapshot(
   nodes: readonly KnownDirectory[],

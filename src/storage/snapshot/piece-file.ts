@@ -1,13 +1,15 @@
 /**
- * A snapshot in a file: a header, metadata of its writer, and the bytes in pieces of 1 MiB. A
- * CRC-32 follows each piece, so each part can be read and checked by itself. Little endian.
+ * The file format shared by snapshots and backups, with its writer and reader. A file consists of a
+ * header, metadata supplied by the writer, and the snapshot's bytes in 1 MiB pieces. Each piece is
+ * followed by its CRC-32, so any part of the file can be read and verified on its own. All numbers
+ * are little-endian.
  *
- *     0       8         12              16      24     32           40    44  48
+ *     0       8         12               16      24     32           40    44  48
  *     | magic | version | metadata bytes | index | term | byteLength | crc | 0 | metadata | pieces
  *
  *     pieces   | piece | crc u32 | 0 u32 | piece | crc | 0 | …
  *
- * The CRC-32 of the header covers the fields before it, and the metadata.
+ * The header's CRC-32 covers the fields before it and the metadata.
  */
 
 import { dirname } from 'node:path';
@@ -20,16 +22,16 @@ import { corrupt } from '../wal/wal-segment.js';
 
 const headerBytes = 48;
 const crcAt = 40;
-/** A header that claims more bytes is damaged. */
+/** A header that declares more metadata than this is damaged. */
 const metadataBytesMax = 65_536;
 const crcBytes = 8;
 
-/** Bytes of one piece. */
+/** The size of each piece except the last. */
 const pieceBytes = 2 ** 20;
 
 const reading = 'reading it';
 
-/** What kind of file it is, and what it is a snapshot of. */
+/** The header fields that identify the file type and the snapshot. */
 interface PieceFileHead {
   /** 8 ASCII characters. */
   readonly magic: string;
@@ -38,22 +40,23 @@ interface PieceFileHead {
   readonly metadata: Buffer;
 }
 
-/** The place of a file, and its name until it is complete. */
+/** A file's final path, and the temporary path that it has until it is complete. */
 export interface FilePaths {
   readonly path: string;
   readonly partPath: string;
 }
 
 /**
- * Writes a file from beginning to end, and its header last. It has no buffer: that would outlive the
- * young generation, and those of many snapshots would pile up until a full garbage collection.
+ * Writes a file sequentially, and its header last. The writer has no buffer, because a buffer would
+ * survive the garbage collector's young generation, and the buffers of many snapshots would pile up
+ * until a full collection.
  */
 export class PieceWriter implements Disposable {
   readonly #fs: FileSystem;
   readonly #paths: FilePaths;
   readonly #head: PieceFileHead;
   readonly #file: OpenFile;
-  /** The length and the checksum of the present piece so far. */
+  /** The length and the running checksum of the current piece. */
   #filled = 0;
   #crc = 0;
   #at: number;
@@ -73,13 +76,14 @@ export class PieceWriter implements Disposable {
     return this.#byteLength;
   }
 
-  /** True also after `finish`: nothing more can be written. */
+  /** Whether nothing more can be written. Also true after `finish`. */
   get isAbandoned(): boolean {
     return this.#isAbandoned;
   }
 
   /**
-   * Adds bytes, any number. Each full piece becomes durable at once, so the end has no long wait.
+   * Appends any number of bytes. Each full piece is synced right away, so that `finish` does not
+   * have to wait for a large sync.
    */
   write(bytes: Uint8Array): void {
     let taken = 0;
@@ -97,7 +101,10 @@ export class PieceWriter implements Disposable {
     this.#byteLength += bytes.byteLength;
   }
 
-  /** Gives the file its name, and replaces an older one; complete and durable on return. */
+  /**
+   * Completes the file and renames it to its final path, replacing any older file. Durable on
+   * return.
+   */
   finish(): void {
     if (this.#filled > 0) this.#endPiece();
     this.#writeHead();
@@ -108,7 +115,7 @@ export class PieceWriter implements Disposable {
     this.#fs.syncDirectory(dirname(this.#paths.path));
   }
 
-  /** Gives up and leaves nothing behind. May be repeated; does nothing after `finish`. */
+  /** Closes and removes the unfinished file. Idempotent, and does nothing after `finish`. */
   abandon(): void {
     if (this.#isAbandoned) return;
     this.#isAbandoned = true;
@@ -144,15 +151,15 @@ export class PieceWriter implements Disposable {
   }
 }
 
-/** The header of a file. If `isSound` is false, trust only its version. */
+/** A header as read from a file. If `isSound` is false, only its version can be trusted. */
 export interface FoundHead extends PieceFileHead {
-  /** Bytes of the snapshot. */
+  /** The size of the snapshot, excluding header and checksums. */
   readonly byteLength: number;
-  /** Whether the file is complete and undamaged. */
+  /** Whether the header and the metadata are complete and match their checksum. */
   readonly isSound: boolean;
 }
 
-/** Reads the header; `undefined` if it does not begin with `magic` and a version. */
+/** Reads the header. Returns `undefined` if the file does not begin with `magic` and a version. */
 function readHead(file: OpenFile, magic: string): FoundHead | undefined {
   const header = Buffer.alloc(headerBytes);
   const found = file.read(header, 0);
@@ -169,15 +176,15 @@ function readHead(file: OpenFile, magic: string): FoundHead | undefined {
   };
 }
 
-/** Which file the reader wants: `require` returns its head, or throws for another file. */
+/** The file that a reader expects. `require` validates the header and returns it, or throws. */
 interface Wanted {
   readonly magic: string;
   readonly require: (head: FoundHead | undefined, path: string) => FoundHead;
 }
 
 /**
- * Reads any part of a file that a writer has written. It stays readable when the file loses its
- * name.
+ * Random-access reader for a file written by `PieceWriter`. It keeps the file open, so reading
+ * continues to work after the file is unlinked.
  *
  * Throws `RAFT_STORAGE_FAILED` if the file cannot be read.
  */
@@ -186,9 +193,9 @@ export class PieceReader implements Disposable {
   readonly #file: OpenFile;
   /** The piece that was read last, with its checksum. */
   readonly #buffer: Buffer;
-  /** Its number, if it was found to be whole. */
+  /** The number of the piece in `#buffer`, if it passed its checksum. */
   #buffered: number | undefined;
-  /** For a part that lies in several pieces. */
+  /** The buffer for reads that span several pieces. */
   #joined: Buffer | undefined;
 
   constructor(fs: FileSystem, path: string, { magic, require }: Wanted) {
@@ -203,7 +210,7 @@ export class PieceReader implements Disposable {
     return this.head.name;
   }
 
-  /** Bytes of the snapshot. */
+  /** The size of the snapshot, excluding header and checksums. */
   get byteLength(): number {
     return this.head.byteLength;
   }
@@ -213,8 +220,8 @@ export class PieceReader implements Disposable {
   }
 
   /**
-   * All of it, or the part that begins at `start`; valid until the next call. Throws
-   * `RAFT_STORAGE_CORRUPT` for a damaged piece.
+   * Reads `byteLength` bytes from `start`, by default the whole snapshot. The result is valid until
+   * the next call. Throws `RAFT_STORAGE_CORRUPT` for a damaged piece.
    */
   read(start = 0, byteLength: number = this.byteLength - start): Buffer {
     const size = Math.max(0, Math.min(byteLength, this.byteLength - start));
@@ -234,12 +241,12 @@ export class PieceReader implements Disposable {
     return target;
   }
 
-  /** All of it, 1 MiB at a time. Each part is valid until the next one. Throws as `read` does. */
+  /** Reads the whole snapshot in 1 MiB chunks, each valid until the next. Throws as `read` does. */
   *parts(): Generator<Buffer, void, void> {
     for (let number = 0; number * pieceBytes < this.byteLength; number++) yield this.#piece(number);
   }
 
-  /** Reads all of it, and throws if a piece is damaged. */
+  /** Reads the whole snapshot, and throws if a piece is damaged. */
   verify(): void {
     for (const _ of this.parts());
   }

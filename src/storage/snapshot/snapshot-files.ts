@@ -1,6 +1,10 @@
 /**
- * Snapshots as files (`piece-file.ts`): written under another name, made durable, then renamed. The
- * newest two are kept. Their metadata is the number of their directory, and four zero bytes.
+ * Names, lists, writes and reads the snapshot files in a node's data directory.
+ *
+ * A snapshot is written under a temporary name, synced, and then renamed to `INDEX-TERM.snapshot`.
+ * The storage normally keeps the newest two. The files use the checksummed format of
+ * `piece-file.ts`. Their metadata is the directory id followed by four zero bytes, so a snapshot
+ * copied from another node is rejected.
  */
 import { join } from 'node:path';
 import type { FileSystem } from '../file-system/file-system.js';
@@ -10,10 +14,10 @@ import { corrupt } from '../wal/wal-segment.js';
 import { type FoundHead, PieceReader, PieceWriter } from './piece-file.js';
 
 const magic = 'balsaSNP';
-/** The name of a snapshot that is being written. */
+/** The temporary file name of a snapshot that is being written. */
 export const partName = 'unfinished.snapshot-part';
 
-/** A directory, and the number that marks its files. */
+/** A node's directory, and the id that is stamped on its files. */
 export interface SnapshotDirectory {
   readonly directory: string;
   readonly directoryId: number;
@@ -34,7 +38,7 @@ export function snapshotPath(directory: string, { index, term }: SnapshotName): 
   return join(directory, `${digits(index)}-${digits(term)}.snapshot`);
 }
 
-/** Writes a snapshot piece by piece. The file gets its name in `finish`. */
+/** Writes a snapshot file in chunks. The file gets its final name in `finish`. */
 export class SnapshotFileWriter extends PieceWriter {
   constructor(
     fs: FileSystem,
@@ -49,7 +53,10 @@ export class SnapshotFileWriter extends PieceWriter {
   }
 }
 
-/** Throws `RAFT_STORAGE_CORRUPT` unless the file is this snapshot of this directory. */
+/**
+ * Reads a snapshot file. Throws `RAFT_STORAGE_CORRUPT` unless the file is the expected snapshot and
+ * belongs to this directory.
+ */
 export class SnapshotFileReader extends PieceReader {
   constructor(fs: FileSystem, location: SnapshotDirectory, name: SnapshotName) {
     const require = (head: FoundHead | undefined, path: string): FoundHead => {
@@ -80,11 +87,13 @@ function metadataOf({ directoryId }: SnapshotDirectory): Buffer {
 export class SnapshotFiles implements StoredSnapshots, Disposable {
   readonly #fs: FileSystem;
   readonly #location: SnapshotDirectory;
-  /** Uses the disk. Any error there ends the storage. */
+  /** Runs a disk operation. Any error puts the storage into a failed state. */
   readonly #attempt: <T>(action: () => T) => T;
-  /** The snapshot that was read last. It stays readable when its file is removed. */
+  /**
+   * The most recently read snapshot. It is kept open, so it stays readable if its file is removed.
+   */
   #last: SnapshotFileReader | undefined;
-  /** A snapshot that stays open while others are read. */
+  /** The snapshot pinned by `keep`, which stays open while others are read. */
   #kept: SnapshotFileReader | undefined;
   #firstIndex = 0;
 
@@ -118,12 +127,17 @@ export class SnapshotFiles implements StoredSnapshots, Disposable {
     return isReaderOf(this.#kept, name);
   }
 
-  /** Opens no older snapshot again. Its file may be there a while longer, and is then shortened. */
+  /**
+   * Prevents snapshots older than `index` from being opened again. Their files may still exist for
+   * a while, but are about to be truncated.
+   */
   forgetBefore(index: number): void {
     this.#firstIndex = index;
   }
 
-  /** Closes the snapshot that was read last. A removed file takes its room while it is open. */
+  /**
+   * Closes the most recently read snapshot, because a removed file occupies space while it is open.
+   */
   release(): void {
     this.#last?.[Symbol.dispose]();
     this.#last = undefined;
@@ -145,7 +159,7 @@ export class SnapshotFiles implements StoredSnapshots, Disposable {
   }
 }
 
-/** Whether the reader is the one for this name. No reader matches no name. */
+/** Whether the reader is for this snapshot. Also true if both are `undefined`. */
 function isReaderOf(
   reader: SnapshotFileReader | undefined,
   name: SnapshotName | undefined,
