@@ -1,26 +1,36 @@
-/** Leases and the tickets of locks, as their tables and snapshots hold them. */
+/**
+ * The record types for the store's leases and lock requests, as the lease table and snapshots hold
+ * them. A lease is the lifetime of a set of keys, which are deleted when it expires or is released.
+ * A lock request is a lease without keys that has a place in a lock's wait queue.
+ */
 
-/** A lease. It never changes, so a snapshot needs no copy of it. */
+/** A lease. A row is immutable (renewing replaces it), so a snapshot does not need to copy it. */
 export interface LeaseRow {
   readonly leaseId: number;
   readonly ttlMs: number;
-  /** Infinity while its thread lives. */
+  /** The store time at which the lease expires, or Infinity while its owner thread is alive. */
   readonly endsAtMs: number;
-  /** Names the thread; empty for none. */
+  /**
+   * The name of the client thread that keeps the lease alive, or an empty string if there is none.
+   */
   readonly owner: string;
-  /** The number that its thread has given it. Data format 2 has none. */
+  /** The local lease id, a number that the owner chose for the lease. Absent in data format 2. */
   readonly ticket?: number;
-  /** Data format 2 has such a lease for each `ttlMs`. It ends when no key has it any more. */
+  /**
+   * True for the lease that data format 2 opens for each write with a `ttlMs`. Such a lease is
+   * removed when no key uses it any more.
+   */
   readonly isOfWrite: boolean;
 }
 
-/** A lease that stands in the line of a lock. */
+/** A lease that holds a lock, or waits in its queue. */
 export interface LocalLeaseRow extends LeaseRow {
   readonly lock: string;
-  /** The revision at which it joined. */
+  /** The fencing token: the revision at which the lease joined the queue. */
   readonly token: number;
 }
 
+/** Returns whether a lease is a lock request. */
 export function isLocalLeaseId(lease: LeaseRow): lease is LocalLeaseRow {
   return 'lock' in lease;
 }

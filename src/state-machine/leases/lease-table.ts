@@ -1,9 +1,14 @@
 /**
- * The leases of a store, with the tickets of its locks. Their keys are in `leased-keys.ts`.
+ * The replicated table of the store's leases, including lock requests, which are leases with a
+ * place in a lock's wait queue. The keys attached to each lease are tracked in `leased-keys.ts`.
  *
- * A lease that depends on a thread has no end as long as that thread lives: the leader looks after
- * it (`replica/leases/lease-expiry.ts`). Any other lease ends by the time that leaders write into
- * the log. So all replicas end it at the same entry, whatever their clocks say.
+ * A lease can have an _owner_, a client thread. It then does not expire while that thread is alive,
+ * and the leader monitors the thread (`replica/leases/lease-expiry.ts`). Any other lease expires
+ * according to the timestamps that leaders write to the log, so all replicas expire it at the same
+ * entry, whatever their own clocks say.
+ *
+ * A lease has a store-wide `leaseId`. An owner also refers to it by a _local lease id_ that it
+ * chose itself (`ticket`).
  */
 
 import { type Due, DueHeap } from '../../base/time/due-heap.js';
@@ -18,32 +23,39 @@ const leaseIdMax = firstDeadlineId - 1;
 
 type Opening<Row> = Omit<Row, 'leaseId' | 'endsAtMs'>;
 
-/** The leases of one thread. */
+/** The leases of one owner thread. */
 interface Holdings {
-  /** The id of each lease by its ticket. A lease without a ticket stands under its negative id. */
+  /**
+   * Maps local lease ids to lease ids. A lease without a local id is stored under its negated id.
+   */
   readonly leaseIds: Map<number, number>;
-  /** Its tickets for locks, and how many of them hold their lock. */
+  /** The number of the thread's lock requests. `held` counts those that hold their lock. */
   localLeaseIds: number;
   held: number;
-  /** The lease that it got last. */
+  /** The id of the lease that the thread acquired most recently. */
   newest: number;
 }
 
 export class LeaseTable {
   readonly locks: LockTable = new LockTable();
   lastLeaseId = 0;
-  /** Rises whenever a thread without leases gets one. */
+  /** A counter that increases whenever a thread without leases acquires one. */
   ownersAdded = 0;
-  /** Hears when a ticket gets its lock after a wait, or loses it by force. */
+  /** Called when a waiter acquires its lock, or when a holder's lock is forcibly released. */
   onUpdate: ((localLeaseId: LocalLeaseRow, state: LocalLeaseState) => void) | undefined;
-  /** In the order in which they were opened. */
+  /** All leases by id, in the order in which they were opened. */
   readonly #leases = new Map<number, LeaseRow>();
   readonly #owners = new Map<string, Holdings>();
-  /** The ends of leases, each with the id as its `sequence`. Some are out of date. */
+  /**
+   * A min-heap of expiry times, each with the lease id as its `sequence`. Items of renewed or
+   * removed leases become stale, and are dropped lazily.
+   */
   #ends = new DueHeap<Due>();
   readonly #staleMax: number;
 
-  /** So many ends may be out of date, besides two for each lease. */
+  /**
+   * The expiry heap may hold `staleMax` items, in addition to two per lease, before it is cleaned.
+   */
   constructor(staleMax: number) {
     this.#staleMax = staleMax;
   }
@@ -56,17 +68,17 @@ export class LeaseTable {
     return [...this.#leases.values()];
   }
 
-  /** The threads that have leases. */
+  /** The names of the threads that own leases. */
   get owners(): Iterable<string> {
     return this.#owners.keys();
   }
 
-  /** When the next lease ends; Infinity if none does. */
+  /** The store time at which the next lease expires, or Infinity if none will. */
   get nextEndMs(): number {
     return this.#firstEnd()?.dueMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** A lease that has ended by now; `undefined` if there is none. */
+  /** Returns the id of a lease that has expired by `nowMs`, or `undefined` if there is none. */
   due(nowMs: number): number | undefined {
     const first = this.#firstEnd();
     return first !== undefined && first.dueMs <= nowMs ? first.sequence : undefined;
@@ -80,24 +92,26 @@ export class LeaseTable {
     return this.#leases.get(this.#owners.get(owner)?.leaseIds.get(localLeaseId) ?? 0);
   }
 
-  /** The leases of a thread, the oldest first. They may be ended while they are read. */
+  /** Yields a thread's leases, oldest first. They may be removed during the iteration. */
   *of(owner: string): Generator<LeaseRow> {
     for (const leaseId of this.#owners.get(owner)?.leaseIds.values() ?? []) {
       yield this.#leases.get(leaseId) as LeaseRow;
     }
   }
 
-  /** How many tickets for locks a thread has, and how many of them hold their lock. */
+  /** Returns how many lock requests a thread has, and how many of them hold their lock. */
   countsOf(owner: string): Readonly<Pick<Holdings, 'localLeaseIds' | 'held'>> {
     return this.#owners.get(owner) ?? { localLeaseIds: 0, held: 0 };
   }
 
-  /** The id of the lease that a thread got last; 0 if it has no leases. */
+  /** Returns the id of the lease that a thread acquired most recently, or 0 if it has no leases. */
   newestOf(owner: string): number {
     return this.#owners.get(owner)?.newest ?? 0;
   }
 
-  /** Adds a lease. The tickets of a lock must come in the order of their line. */
+  /**
+   * Adds an existing lease. The requests for a lock must be added in the order of its wait queue.
+   */
   restore(lease: LeaseRow): void {
     this.#leases.set(lease.leaseId, lease);
     if (isLocalLeaseId(lease)) this.locks.join(lease);
@@ -105,7 +119,10 @@ export class LeaseTable {
     this.#addEnd(lease);
   }
 
-  /** `opening` becomes the row. A copy with more fields would cost more than all the rest. */
+  /**
+   * Opens a lease with a new id. `opening` is modified and becomes the row, because copying it with
+   * more fields would cost more than all the rest.
+   */
   open<Row extends LeaseRow>(nowMs: number, opening: Opening<Row>): Row {
     do this.lastLeaseId = (this.lastLeaseId % leaseIdMax) + 1;
     while (this.#leases.has(this.lastLeaseId));
@@ -116,7 +133,10 @@ export class LeaseTable {
     return lease as Row;
   }
 
-  /** Gives a lease to a thread, or to none: then its whole time begins at `sinceMs`. */
+  /**
+   * Assigns a lease to a thread, or to none if `owner` is empty. Without an owner, its full TTL
+   * starts at `sinceMs`.
+   */
   renew(sinceMs: number, leaseId: number, owner: string): void {
     const old = this.#leases.get(leaseId);
     if (old === undefined) return;
@@ -127,7 +147,7 @@ export class LeaseTable {
     this.#addEnd(lease);
   }
 
-  /** Gives all leases without a thread their whole time again, as data format 2 does. */
+  /** Restarts the full TTL of all leases without an owner, as data format 2 requires. */
   *renewAll(nowMs: number, budget: Budget): Work {
     this.#ends = new DueHeap();
     for (const { leaseId, owner } of this.#leases.values()) {
@@ -136,7 +156,10 @@ export class LeaseTable {
     }
   }
 
-  /** All threads of the last run are gone. Its peers may live. */
+  /**
+   * Orphans the leases of all threads after a cluster restart. Clients in other processes (peers)
+   * may still be alive, so they keep theirs.
+   */
   *orphanAll(sinceMs: number, budget: Budget): Work {
     for (const lease of this.#leases.values()) {
       if (!isPeerOwner(lease.owner)) this.orphan(sinceMs, lease);
@@ -145,14 +168,18 @@ export class LeaseTable {
   }
 
   /**
-   * Its owner is gone, and nobody saw when. If it waited for a lock, it leaves the line at once.
+   * Handles a lease whose owner disappeared at an unknown time: its TTL starts at `sinceMs`. A
+   * request that is waiting for a lock leaves the queue immediately instead.
    */
   orphan(sinceMs: number, lease: LeaseRow): void {
     if (isLocalLeaseId(lease) && !this.locks.isHolder(lease)) this.end(lease.leaseId);
     else if (lease.owner !== '') this.renew(sinceMs, lease.leaseId, '');
   }
 
-  /** Ends a lease. The caller deletes its keys. */
+  /**
+   * Removes a lease. If it held a lock, the next waiter acquires it. The caller deletes the lease's
+   * keys.
+   */
   end(leaseId: number): void {
     const lease = this.#leases.get(leaseId);
     if (lease === undefined) return;

@@ -1,8 +1,10 @@
 /**
- * The keys that end with a lease or at a deadline, sorted by their lease and then by their bytes.
+ * An index of the store's keys that have a lease or a TTL, sorted by lease id and then by key. It
+ * finds the keys to delete when a lease ends or a TTL expires.
  *
- * A deadline counts as a lease whose id says when it ends (`protocol/entry.ts`). So the keys that
- * are due come first among those with a deadline. A key takes 8 to 32 bytes here.
+ * A TTL is represented as a lease id, from `firstDeadlineId` up, that encodes the expiry time or
+ * _deadline_ (`protocol/entry.ts`). Among the keys with a TTL, those that expire first therefore
+ * sort first. A key takes 8 to 32 bytes in this index.
  */
 import { deadlineOf, firstDeadlineId, isDueLease } from '../../protocol/entry.js';
 import type { Ordering } from '../keys/key-block.js';
@@ -14,27 +16,27 @@ export class LeasedKeys {
   size = 0;
   readonly #memory: MemoryView;
   readonly #order: KeyOrder;
-  /** `undefined` if it has to be looked up. */
+  /** Caches `nextDeadlineMs`. `undefined` if it has to be looked up again. */
   #nextDeadlineMs: number | undefined = Number.POSITIVE_INFINITY;
 
   constructor(memory: MemoryView, blockKeysMax: number) {
     this.#memory = memory;
     const ordering: Ordering = {
       compare: (a, b) => this.#leaseOf(a) - this.#leaseOf(b) || compareKeys(memory.words, a, b),
-      // The bytes of a key say nothing of its place here.
+      // The order is by lease first, so the blocks cannot search by the leading bytes of a key.
       sharedBytes: () => 0,
       headOf: () => 0,
     };
     this.#order = new KeyOrder(ordering, blockKeysMax);
   }
 
-  /** When the next key is due; Infinity if none has a deadline. */
+  /** The store time at which the next key expires, or Infinity if no key has a TTL. */
   get nextDeadlineMs(): number {
     this.#nextDeadlineMs ??= deadlineOf(this.leaseFrom(firstDeadlineId));
     return this.#nextDeadlineMs;
   }
 
-  /** Call it after the newest version of the key has got its lease. */
+  /** Adds a key. Call this after the version with the lease has become the key's newest. */
   add(key: Address, leaseId: number): void {
     this.#order.add(key);
     this.size += 1;
@@ -42,7 +44,7 @@ export class LeasedKeys {
     this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, deadlineOf(leaseId));
   }
 
-  /** Call it while the newest version of the key still has its lease. */
+  /** Removes a key. Call this while the key's newest version still has the lease. */
   remove(key: Address, leaseId: number): void {
     this.#order.remove(key);
     this.size -= 1;
@@ -54,18 +56,18 @@ export class LeasedKeys {
     this.#nextDeadlineMs = undefined;
   }
 
-  /** The first key of a lease, or 0. */
+  /** Returns the first key of a lease, or 0 if it has none. */
   firstOf(leaseId: number): Address {
     const key = this.firstFrom(leaseId);
     return key !== 0 && this.#leaseOf(key) === leaseId ? key : 0;
   }
 
-  /** The first key of this lease or of a higher one, or 0. */
+  /** Returns the first key whose lease id is at least `leaseId`, or 0. */
   firstFrom(leaseId: number): Address {
     return this.#order.next(this.#order.seekBy((key) => this.#leaseOf(key) < leaseId));
   }
 
-  /** The keys whose deadline has passed at this time. */
+  /** Yields the keys whose TTL has expired by `nowMs`. */
   *dueAt(nowMs: number): Generator<Address> {
     const position = this.#order.seekBy((key) => this.#leaseOf(key) < firstDeadlineId);
     let key = this.#order.next(position);
@@ -74,7 +76,7 @@ export class LeasedKeys {
     }
   }
 
-  /** The lowest lease from this one on that has a key; Infinity if there is none. */
+  /** Returns the lowest lease id from `leaseId` up that has a key, or Infinity if there is none. */
   leaseFrom(leaseId: number): number {
     const key = this.firstFrom(leaseId);
     return key === 0 ? Number.POSITIVE_INFINITY : this.#leaseOf(key);

@@ -1,24 +1,26 @@
 /**
- * The line of each lock. Its first ticket holds the lock, and the others wait.
+ * The wait queues of the store's locks. Each lock has a FIFO queue of requests: the first one holds
+ * the lock, and the others wait. A lock without requests is not stored.
  *
- * A ticket is a lease without keys (`lease-table.ts`), so it ends as a lease does. Joining and
- * leaving take the same time however long the line is.
+ * A request is a lease without keys (`lease-table.ts`), so it expires or is released like any
+ * lease. Each queue is a doubly linked list, so joining and leaving take constant time.
  */
 import { type LeaseUpdate, localLeaseState } from '../../protocol/lease-update.js';
 import type { LocalLeaseRow } from './lease-row.js';
 
-/** A held lock: its name, the token of its holder, and the number of those who wait. */
+/** A held lock: its name, the holder's fencing token, and the number of waiters. */
 export type LockRow = readonly [name: string, token: number, waiters: number];
 
 export interface LockPage {
   readonly rows: readonly LockRow[];
-  /** The shard with which the next page begins; 0 after the last page. */
+  /** The shard at which the next page starts, or 0 after the last page. */
   readonly next: number;
 }
 
+/** The front of a lock's wait queue: the holder's fencing token and the first lease ids. */
 export interface LineStart {
   readonly token: number;
-  /** Of the whole line, with the holder. */
+  /** The length of the whole queue, including the holder. */
   readonly length: number;
   readonly leaseIds: readonly number[];
 }
@@ -39,12 +41,17 @@ interface Line {
 const shardCount = 256;
 
 export class LockTable {
-  /** By the hash of their names, so that they can be listed a part at a time. */
+  /**
+   * The queues, sharded by the hash of the lock's name so that they can be listed a page at a time.
+   */
   readonly #shards: (Map<string, Line> | undefined)[] = Array.from({ length: shardCount });
-  /** By the id of their lease. */
+  /** The list node of each request, by lease id. */
   readonly #links = new Map<number, Link>();
 
-  /** The locks of this shard and of further ones, until there are `rowsWanted`. */
+  /**
+   * Lists the locks of whole shards, starting at shard `from`, until there are at least
+   * `rowsWanted`.
+   */
   page(from: number, rowsWanted: number): LockPage {
     const rows: LockRow[] = [];
     let next = from;
@@ -56,12 +63,15 @@ export class LockTable {
     return { rows, next: next < shardCount ? next : 0 };
   }
 
-  /** The lease that holds a lock; 0 if it is free. */
+  /** Returns the id of the lease that holds a lock, or 0 if the lock is free. */
   holderOf(name: string): number {
     return this.#shards[shardOf(name)]?.get(name)?.first.leaseId ?? 0;
   }
 
-  /** The token of the holder, and the first leases of the line. `undefined` if the lock is free. */
+  /**
+   * Returns the holder's token and the first `limit` leases in the queue, or `undefined` if the
+   * lock is free.
+   */
   lineOf(name: string, limit: number): LineStart | undefined {
     const line = this.#shards[shardOf(name)]?.get(name);
     if (line === undefined) return undefined;
@@ -76,7 +86,7 @@ export class LockTable {
     return link !== undefined && link.before === undefined;
   }
 
-  /** What the thread of a ticket is told about it. */
+  /** Returns the status to report to the thread that made a request: holding or waiting. */
   updateOf(row: LocalLeaseRow): LeaseUpdate {
     const state = this.isHolder(row) ? localLeaseState.held : localLeaseState.waiting;
     return { localLeaseId: row.ticket ?? 0, token: row.token, state };
@@ -96,7 +106,9 @@ export class LockTable {
     line.length += 1;
   }
 
-  /** Returns the lease that gets the lock by this, or 0. */
+  /**
+   * Removes a request from its queue. Returns the lease that acquires the lock as a result, or 0.
+   */
   leave({ lock, leaseId }: LocalLeaseRow): number {
     const lines = this.#linesBeside(lock);
     const line = lines.get(lock) as Line;
@@ -119,7 +131,10 @@ export class LockTable {
   }
 }
 
-/** FNV-1a. It is the same on all nodes, so a list may go on at another leader. */
+/**
+ * Hashes a name with FNV-1a. The result is the same on all nodes, so a paged listing can continue
+ * on a new leader.
+ */
 function shardOf(name: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < name.length; at += 1) {

@@ -1,22 +1,30 @@
-/** The free pages of a store's memory. No call takes longer when there are many. */
+/**
+ * The free list of the page allocator for a store's memory (`memory.ts`). It tracks _runs_ of
+ * consecutive free pages, merges adjacent runs, and allocates by best fit. Its operations do not
+ * slow down as the number of runs grows.
+ */
 
-/** Runs of this many pages, or more, share one list. Few records are longer: it is 16 MiB. */
+/** Runs of at least this many pages (16 MiB) share one list. Few allocations are larger. */
 const longRun = 257;
 
-/** A run is free pages that lie together. Invariant: no two runs touch each other. */
+/** A set of runs of free pages. Invariant: no two runs are adjacent. */
 export class FreeRuns {
-  /** Pages of all runs. */
+  /** The total number of free pages. */
   pages = 0;
-  /** Pages of the runs that are long enough for any record. */
+  /**
+   * The number of pages in runs of at least `longRun` pages, which are long enough for any value.
+   */
   longPages = 0;
-  /** The length of each run, by its first page. */
+  /** The length of each run, keyed by its first page. */
   readonly #lengths = new Map<number, number>();
-  /** The first page of each run, by the page after its last one. */
+  /** The first page of each run, keyed by the page after its last one. */
   readonly #firsts = new Map<number, number>();
-  /** The first pages of the runs, by their length. */
+  /** The first pages of the runs, grouped by run length. */
   readonly #lists: (Set<number> | undefined)[] = [];
 
-  /** Takes pages from the shortest run that has enough. Returns the first one, or 0. */
+  /**
+   * Allocates `count` pages from the shortest run that has enough. Returns the first page, or 0.
+   */
   take(count: number): number {
     if (count > this.pages) return 0;
     for (let length = Math.min(count, longRun); length <= longRun; length += 1) {
@@ -29,6 +37,7 @@ export class FreeRuns {
     return 0;
   }
 
+  /** Frees `count` pages, and merges them with any adjacent runs. */
   give(page: number, count: number): void {
     const first = this.#firsts.get(page) ?? page;
     this.#add(first, this.#remove(first) + count + this.#remove(page + count));
@@ -45,7 +54,7 @@ export class FreeRuns {
     this.#lists[at].add(page);
   }
 
-  /** Returns the length of the run that began here, or 0. */
+  /** Removes the run that starts at `page`. Returns its length, or 0 if there is none. */
   #remove(page: number): number {
     const length = this.#lengths.get(page);
     if (length === undefined) return 0;

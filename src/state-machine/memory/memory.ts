@@ -1,39 +1,43 @@
 /**
- * The memory of a node's store. It is shared: the node writes, and every thread may read
- * (`reader.ts`). It grows as it is used, up to 4 GiB, and consists of pages of 64 KiB.
+ * The shared memory in which a node keeps the store's keys and values, and its page allocator.
+ *
+ * The memory is a growable `SharedArrayBuffer` that the node writes and any thread may read
+ * (`reader.ts`). It grows on demand, up to 4 GiB, and is divided into pages of 64 KiB. `MemoryView`
+ * provides typed views of it, and `Pages` hands out pages, which `slab.ts` divides into smaller
+ * allocations.
  */
 import { RaftError } from '../../base/errors.js';
 import { growMemory, reserveMemory } from '../../base/memory/lazy-memory.js';
 import { FreeRuns } from './free-runs.js';
 
-/** The place of a record, in units of 8 bytes. 0 is nowhere. */
+/** The location of an allocation in the memory, in units of 8 bytes. 0 is the null address. */
 export type Address = number;
 
 export const unitBytes = 8;
-/** The number of the page of an address `a` is `a >>> pageBits`. */
+/** Address `a` lies in page `a >>> pageBits`. */
 export const pageBits = 13;
 export const pageUnits: number = 1 << pageBits;
 export const pageBytes: number = pageUnits * unitBytes;
 export const memoryBytesMax: number = 2 ** 32;
-/** Enough for an empty store. */
+/** The initial size, which is enough for an empty store. */
 const memoryBytesMin = 4 * pageBytes;
 
 export function reserveStoreMemory(byteLengthMax: number = memoryBytesMax): SharedArrayBuffer {
   return reserveMemory(byteLengthMax, Math.min(byteLengthMax, memoryBytesMin));
 }
 
-/** The same bytes in several ways. They cover what was usable when they were made. */
+/** Several typed views of the same memory. They cover only its size at the last `refresh`. */
 export class MemoryView {
   readonly shared: SharedArrayBuffer;
   bytes!: Buffer;
   view!: DataView;
-  /** The first word at an address `a` is `words[2 * a]`. */
+  /** The first 32-bit word at address `a` is `words[2 * a]`. */
   words!: Int32Array;
-  /** The number at an address `a` is `floats[a]`. */
+  /** The 64-bit float at address `a` is `floats[a]`. */
   floats!: Float64Array;
   /**
-   * A loop that reads memory only to get it into the caches leaves its sum here. The compiler would
-   * drop reads that nobody uses.
+   * A sink for loops that read memory only to prefetch it into the CPU caches. Without it, the
+   * compiler would eliminate the unused reads.
    */
   prefetched = 0;
 
@@ -42,7 +46,7 @@ export class MemoryView {
     this.refresh();
   }
 
-  /** Covers what is usable by now. */
+  /** Recreates the views so that they cover the memory's current size. */
   refresh(): void {
     const { byteLength } = this.shared;
     this.bytes = Buffer.from(this.shared, 0, byteLength);
@@ -52,35 +56,38 @@ export class MemoryView {
   }
 }
 
-/** Gives pages to whoever keeps records in them. Page 0 belongs to the header. */
+/** The page allocator. Page 0 is reserved for the header that readers use (`published.ts`). */
 export class Pages extends MemoryView {
   readonly #free = new FreeRuns();
-  /** The first page that was never used. */
+  /** The first page that has never been used. */
   #next = 1;
 
-  /** Pages in use. */
+  /** The number of pages in use. */
   get count(): number {
     return this.#next - this.#free.pages;
   }
 
-  /** Pages that were ever in use. The operating system does not get them back. */
+  /**
+   * The number of pages that have ever been used. They are never returned to the operating system.
+   */
   get touchedCount(): number {
     return this.#next;
   }
 
-  /** Bytes of the pages in use. */
+  /** The bytes of the pages in use. */
   get usedBytes(): number {
     return this.count * pageBytes;
   }
 
-  /** Free bytes in stretches that are long enough for any record. */
+  /** The free bytes in contiguous stretches that are long enough for any value. */
   get wideBytes(): number {
     return this.shared.maxByteLength - (this.#next - this.#free.longPages) * pageBytes;
   }
 
   /**
-   * Takes `count` pages that lie together, and returns the first one. Throws `RAFT_OVERLOADED` if
-   * there are none. The leader refuses new data long before that (`replica/usage-monitor.ts`).
+   * Allocates `count` consecutive pages, and returns the first one. Throws `RAFT_OVERLOADED` if
+   * there is no space. The leader rejects new data long before that happens
+   * (`replica/usage-monitor.ts`).
    */
   take(count: number): number {
     return this.#free.take(count) || this.#takeNew(count);

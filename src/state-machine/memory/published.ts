@@ -1,21 +1,24 @@
 /**
- * What the node of a store tells readers in other threads, at the beginning of the memory.
+ * The header at the start of a node's shared store memory. The node publishes there what other
+ * threads need in order to read keys directly and to prove that the read is linearizable
+ * (`reader.ts`).
  *
- *     word 0   where the hash table is
+ *     word 0   the address of the hash table
  *     word 1   the newest revision that may be read
- *     word 2   the oldest revision whose memory is not in use again
- *     word 3   the term in which this node leads and may be read; 0: it may not
- *     word 6   the newest term in which this node may have voted
- *     word 8   the voters of this leader, a bit for each slot; the outgoing ones in the upper half
- *     word 9   all its members, also the learners
- *     word 10  the part of a hash table that is being resized, or 0; words 11 and 12: its old slots
- *     f64 at 16 bytes: the newest revision of all incarnations of the node, whole
- *     f64 at 64 bytes: the time of the store minus the clock of the nodes
- *     f64 at 72 bytes: the oldest revision that `compact` has left
- *     f64 at 80 bytes: the first deadline of a key, in the time of the store
+ *     word 2   the oldest revision whose memory has not been reused
+ *     word 3   the term in which this node is the leader and may be read, or 0
+ *     word 6   the promise: the newest term in which this node may have voted
+ *     word 8   this leader's voters, one bit per member slot; outgoing voters in the upper half
+ *     word 9   all of its members, including learners
+ *     word 10  the hash table part that is being resized, or 0; words 11 and 12: its old slots
+ *     f64 at byte 16: the newest revision over all incarnations of the node, in full
+ *     f64 at byte 64: the store time minus the nodes' monotonic clock
+ *     f64 at byte 72: the oldest revision that `compact` has left readable
+ *     f64 at byte 80: the earliest expiry time of a key, in store time
  *
- * Words have the last 32 bits of a number. Two of them are compared by their distance, which is
- * small. A word is written as a fence wherever later writes must not be seen before it.
+ * A word holds only the low 32 bits of a number. Two such numbers are compared by their difference,
+ * which is always small. A word is written with a memory fence wherever later writes must not
+ * become visible before it.
  */
 
 import { addFenced, exchangeFenced, fence } from '../../base/memory/fences.js';
@@ -37,11 +40,14 @@ const shiftFloat = 8;
 const compactedFloat = 9;
 const deadlineFloat = 10;
 
-/** A memory of this size has everything that is published, and no keys. */
+/**
+ * The size of the header. A memory of this size holds everything that is published, but no keys.
+ */
 export const publishedBytes: number = 8 * (deadlineFloat + 1);
 
 /**
- * The slots that a leader can publish. Both lists of voters are one word, so they change at once.
+ * The number of member slots that a leader can publish. Both voter sets of a joint configuration
+ * fit into one word, so they change atomically.
  */
 export const slotsMax = 16;
 
@@ -49,13 +55,19 @@ export function publishTable({ words }: MemoryView, root: Address): void {
   exchangeFenced(words, tableWord, root);
 }
 
-/** Notes the slots of a part of a hash table before it gets new ones. `undefined`: it is done. */
+/**
+ * Records the slots of a hash table part before it is resized, so that its keys can be found if the
+ * thread is killed midway. Pass `undefined` when the resize is complete.
+ */
 export function publishResize({ words }: MemoryView, part: number | undefined): void {
   if (part !== undefined) words.copyWithin(resizeWord + 1, part + 1, part + 3);
   exchangeFenced(words, resizeWord, part ?? 0);
 }
 
-/** The old slots of a part and log2 of their number, if the new ones may lack keys. */
+/**
+ * If a part was being resized, so that its new slots may lack keys, returns the address of its old
+ * slots and log2 of their number.
+ */
 export function resizedFrom({ words }: MemoryView, part: number): Int32Array | undefined {
   return words[resizeWord] === part ? words.subarray(resizeWord + 1, resizeWord + 3) : undefined;
 }
@@ -69,14 +81,17 @@ export function publishOldest({ words }: MemoryView, revision: number): void {
   exchangeFenced(words, oldestWord, revision | 0);
 }
 
-/** Lets readers see the newest versions of some keys. Their revision is published next. */
+/**
+ * Publishes the versions created by the changes from `first` up to `end`. Publish their revision
+ * next.
+ */
 export function publishVersions(
   memory: MemoryView,
   history: History,
   first: ChangeNumber,
   end: ChangeNumber,
 ): void {
-  // One fence for all: a store for each would wait for the memory of each version.
+  // One fence covers all versions. An atomic store for each would wait for that version's memory.
   fence();
   history.visit(first, end, (rows, start, stop) => {
     for (let row = start; row < stop; row += rowWords) {
@@ -89,19 +104,23 @@ export function publishVersion({ words }: MemoryView, key: Address, version: Add
   words[2 * key + 2] = version;
 }
 
-/** The newest version of a key that readers may see, or 0. */
+/** Returns the newest version of a key that readers may see, or 0. */
 export function publishedVersion({ words }: MemoryView, key: Address): Address {
   return words[2 * key + 2] ?? 0;
 }
 
-/** `undefined`: this node does not lead, or has not applied an entry of its term. */
+/**
+ * Publishes the term in which this node may be read. Pass `undefined` if the node is not the
+ * leader, or has not yet applied an entry of its term.
+ */
 export function publishTerm({ words }: MemoryView, term: number | undefined): void {
   exchangeFenced(words, termWord, term === undefined ? 0 : wordOfTerm(term));
 }
 
 /**
- * Call this before the term is published, and before the leader acts on another configuration. A
- * configuration with a slot that has no bit is published as nobody, so readers send a message.
+ * Publishes the leader's configuration. Call this before the term is published, and before the
+ * leader acts on a new configuration. If a member's slot does not fit into the bit set, the
+ * configuration is published as empty, so that readers fall back to sending a message.
  */
 export function publishConfiguration(
   { words }: MemoryView,
@@ -117,36 +136,47 @@ function bitsOf(slots: readonly number[]): number {
   return slots.reduce((bits, slot) => bits | (1 << slot), 0);
 }
 
-/** Whether these slots, a bit for each, are a quorum in the configuration of this leader. */
+/**
+ * Returns whether `slots`, a bit set of member slots, is a quorum in this leader's configuration.
+ */
 export function isQuorumOf({ words }: MemoryView, slots: number): boolean {
   const both = words[votersWord] ?? 0;
   return hasQuorumOfBits(both & ((1 << slotsMax) - 1), both >>> slotsMax, slots);
 }
 
-/** The slots of the members of this leader, a bit for each. */
+/** Returns the slots of this leader's members as a bit set. */
 export function memberBitsOf({ words }: MemoryView): number {
   return words[membersWord] ?? 0;
 }
 
-/** Call this before anybody can hear of a vote in this term. A promise is never taken back. */
+/**
+ * Publishes the newest term in which this node may vote. Call this before anyone can learn of a
+ * vote in that term. The published term never decreases.
+ */
 export function publishPromise({ words }: MemoryView, term: number): void {
   const before = Atomics.load(words, promiseWord);
   const word = wordOfTerm(term);
   if (before === 0 || ((word - before) | 0) > 0) exchangeFenced(words, promiseWord, word);
 }
 
-/** Another process may vote with the files of this node. No leader can count it in this term. */
+/**
+ * Stops readers from counting this node toward any leader's majority in the current term. Used when
+ * another process may be voting with this node's files.
+ */
 export function forfeitPromise({ words }: MemoryView): void {
   addFenced(words, promiseWord, 1);
 }
 
-/** Gives a new memory the promised term and the newest revision of one that nobody writes. */
+/**
+ * Copies the promised term and the newest revision into a new node's memory, from the memory that
+ * it replaces. Nobody may be writing to `former` any more.
+ */
 export function inheritPromises(heir: MemoryView, former: MemoryView): void {
   heir.floats[revisionFloat] = newestRevision(former);
   exchangeFenced(heir.words, promiseWord, promiseWordOf(former));
 }
 
-/** A term as a word that is never 0. The next term always has another one. */
+/** Encodes a term as a word that is never 0. Consecutive terms always have different words. */
 function wordOfTerm(term: number): number {
   return ((term % 0xffff_ffff) + 1) | 0;
 }
@@ -159,12 +189,12 @@ export function shiftOf({ floats }: MemoryView): number {
   return floats[shiftFloat] ?? 0;
 }
 
-/** Call this before the revision of a batch is published, and before a term is. */
+/** Publishes the compaction point. Call this before publishing a batch's revision, or a term. */
 export function publishCompacted({ floats }: MemoryView, compacted: number): void {
   floats[compactedFloat] = compacted;
 }
 
-/** When the next key is due. Call it after the revision is published. */
+/** Publishes when the next key expires. Call this after publishing the revision. */
 export function publishDeadline({ floats }: MemoryView, deadlineMs: number): void {
   floats[deadlineFloat] = deadlineMs;
 }
@@ -181,7 +211,10 @@ export function tableOf({ words }: MemoryView): Address {
   return Atomics.load(words, tableWord);
 }
 
-/** The oldest revision whose memory is not in use again, whole. `near` is a recent revision. */
+/**
+ * Returns the oldest revision whose memory has not been reused. `near` is any recent revision, and
+ * supplies the high bits.
+ */
 export function oldestRevision({ words }: MemoryView, near: number): number {
   return near + ((Atomics.load(words, oldestWord) - near) | 0);
 }
@@ -195,21 +228,24 @@ export function termWordOf({ words }: MemoryView): number {
 }
 
 /**
- * At least the revision of every change that anybody has read at this node or was told by it, in
- * all its incarnations.
+ * Returns an upper bound on the revision of every change that anyone has read from this node or
+ * been notified of by it, across all its incarnations.
  */
 export function newestRevision({ floats }: MemoryView): number {
   return floats[revisionFloat] ?? 0;
 }
 
-/** The newest revision that may be read, whole. */
+/** Returns the newest revision that may be read, with its high bits restored. */
 export function readableRevision(memory: MemoryView): number {
   const word = Atomics.load(memory.words, revisionWord);
   const near = newestRevision(memory);
   return near + ((word - near) | 0);
 }
 
-/** The node has ended with a wrong state. Nobody may read it, or wait for its revisions. */
+/**
+ * Withdraws the state of a node that was stopped because it diverged, so that nobody reads it or
+ * waits for its revisions.
+ */
 export function withdrawState(memory: MemoryView): void {
   publishTerm(memory, undefined);
   memory.floats[revisionFloat] = 0;

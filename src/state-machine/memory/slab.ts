@@ -1,41 +1,48 @@
 /**
- * Records in blocks of pages. A block has slots of one length; a record above 256 KiB has a block
- * of its own. The free slots of a block form a list through the slots themselves. The pages of a
- * block without records are free for records of any length.
+ * The slab allocator for the keys, values and hash table in a store's shared memory.
  *
- * A slot is at most a sixteenth longer than its record. Blocks with many gaps can be drained, so
- * that their pages become free (`keys/defragmenter.ts`).
+ * The allocator takes _blocks_ of pages from `Pages`, and divides each block into equal slots of
+ * one size class. A _record_ (one allocation) above 256 KiB gets its own block. The free slots of a
+ * block form a linked list through the slots themselves. When a block becomes empty, its pages are
+ * released and can be reused for any size class. Sizes are measured in _units_ of 8 bytes.
+ *
+ * A slot is at most one sixteenth larger than its record. Blocks with many gaps can be _drained_:
+ * they accept no new records while `keys/defragmenter.ts` moves the existing ones out, so that
+ * their pages become free.
  */
 import { type Address, type Pages, pageBits, pageUnits, unitBytes } from './memory.js';
 
 interface Block {
-  /** Its first page, and how many it has. */
+  /** The block's first page. */
   readonly page: number;
   readonly pages: number;
-  /** 0: it is one large record. */
+  /** The index into `classUnits`, or 0 if the block holds one large record. */
   readonly sizeClass: number;
-  /** Units of a slot, or of all pages of a large record. */
+  /** The size of a slot in units. For a large record, this is the size of the whole block. */
   readonly slotUnits: number;
+  /** The number of slots in use. */
   live: number;
   /** The first free slot, or 0. */
   free: Address;
-  /** The first slot that was never used. */
+  /** The first slot that has never been used. */
   unused: Address;
-  /** Its place in the list of blocks with room, `unlisted` or `draining`. */
+  /**
+   * The block's index in its size class's list of blocks with free space, `unlisted` or `draining`.
+   */
   listedAt: number;
 }
 
 const unlisted = -1;
-/** The block gets no new records. */
+/** Marks a block that accepts no new records. */
 const draining = -2;
 
-/** Records of more units have a block of their own. */
+/** A record larger than this many units gets its own block. */
 const slotUnitsMax = 4 * pageUnits;
-/** Slots up to this length get blocks of one page, which fit into any free place. */
+/** Slots up to this size use blocks of a single page, which fit into any free gap. */
 const shortUnitsMax = pageUnits / 8;
 const blockPagesMax = 8;
 
-/** Slot lengths by class: steps of a unit up to 256 bytes, then 16 steps for each doubling. */
+/** The slot size of each class: steps of one unit up to 256 bytes, then 16 steps per doubling. */
 const classUnits: readonly number[] = [
   0,
   ...Array.from({ length: 32 }, (_, at) => at + 1),
@@ -44,7 +51,7 @@ const classUnits: readonly number[] = [
 
 export class Slab {
   readonly #pages: Pages;
-  /** The block of each page. */
+  /** The block that each page belongs to. */
   readonly #own: (Block | undefined)[] = [];
   readonly #withSpace: readonly Block[][] = classUnits.map(() => []);
   #draining: Block[] = [];
@@ -53,7 +60,7 @@ export class Slab {
     this.#pages = pages;
   }
 
-  /** Room for `byteLength` bytes. What stood there before is still there. */
+  /** Allocates `byteLength` bytes. The memory is not zeroed. */
   allocate(byteLength: number): Address {
     const units = (byteLength + unitBytes - 1) >>> 3;
     if (units > slotUnitsMax) return this.#allocateLarge(units);
@@ -85,8 +92,8 @@ export class Slab {
   }
 
   /**
-   * Closes the blocks whose records would fit into the gaps of blocks before them, if that can free
-   * at least `pagesMin` pages. Returns whether it did.
+   * Marks as draining the blocks whose records would fit into the gaps of blocks at lower
+   * addresses, provided that this can free at least `pagesMin` pages. Returns whether it did.
    */
   beginDraining(pagesMin: number): boolean {
     const blocks = this.#withSpace.flatMap(surplusOf);
@@ -103,13 +110,13 @@ export class Slab {
     return this.#own[address >>> pageBits]?.listedAt === draining;
   }
 
-  /** Opens the blocks again that still have records. */
+  /** Ends draining. Blocks that still have records accept new ones again. */
   endDraining(): void {
     for (const block of this.#draining) if (block.live > 0) this.#list(block);
     this.#draining = [];
   }
 
-  /** Frees all records. Pages that lie together are given back in one call. */
+  /** Frees all records. Each stretch of consecutive pages is released in one call. */
   clear(): void {
     const own = this.#own;
     let first = 0;
@@ -123,7 +130,10 @@ export class Slab {
     this.#draining = [];
   }
 
-  /** Whether an empty block may go. The last one for short records stays: they come and go. */
+  /**
+   * Returns whether an empty block may be released. The last block with space in a class of small
+   * records is kept, because such records are allocated and freed all the time.
+   */
   #isSpare({ sizeClass, slotUnits, listedAt }: Block): boolean {
     const row = this.#withSpace[sizeClass] as Block[];
     if (slotUnits > shortUnitsMax || listedAt === draining) return true;
@@ -190,7 +200,10 @@ function endOf({ page, pages }: Block): Address {
   return (page + pages) * pageUnits;
 }
 
-/** The last blocks of one class that the others can replace. Free pages then lie together. */
+/**
+ * Returns the blocks of one size class whose records would fit into the others. The blocks at the
+ * highest addresses are chosen, so that the freed pages tend to be consecutive.
+ */
 function surplusOf(row: readonly Block[]): Block[] {
   const [first] = row;
   if (first === undefined) return [];
@@ -200,7 +213,10 @@ function surplusOf(row: readonly Block[]): Block[] {
   return kept.slice(Math.ceil(records / slots)).filter(({ live }) => live > 0);
 }
 
-/** Long slots get the fewest pages that they fill up to a 16th, or else those that they fill best. */
+/**
+ * Returns the number of pages in a block. Large slots get the fewest pages that waste at most one
+ * sixteenth, or failing that, the number that wastes least.
+ */
 function pagesFor(slotUnits: number): number {
   if (slotUnits <= shortUnitsMax) return 1;
   const wasteOf = (pages: number): number => ((pages * pageUnits) % slotUnits) / pages / pageUnits;

@@ -1,18 +1,18 @@
 /**
- * Copies short values into the memory of a store and out of it, 8 bytes at a time.
+ * Copies short values into and out of a store's shared memory, one _unit_ of 8 bytes at a time.
  *
- * A call into the runtime takes longer than the copy of such a value. The only numbers of 8 bytes
- * that need no allocation are floats. A float keeps its bits unless it is a NaN, so such bytes are
- * copied again as words.
+ * For a short value, a native call such as `Buffer.copy` costs more than the copy itself. The loops
+ * here use floats, the only 8-byte numbers that need no allocation. A float keeps its bit pattern
+ * unless it is a NaN, so bytes that read as NaN are copied again as 32-bit words.
  *
- * Both functions copy whole units, and so up to 7 bytes more than the value has.
+ * Both functions copy whole units, so they access up to 7 bytes past the end of the value.
  */
 import type { Address, MemoryView } from './memory.js';
 
-/** A longer copy is faster by a call into the runtime. */
+/** Above this length, a native copy is faster. */
 export const unitCopyBytesMax = 384;
 
-/** Copies the bytes from `start` to `end` of a view to an address. */
+/** Copies the bytes from `start` to `end` of `source` to an address in the store's memory. */
 export function copyIn(
   source: DataView,
   start: number,
@@ -24,7 +24,7 @@ export function copyIn(
   let hasNaN = false;
   let from = start;
   let to = address;
-  // Four at a time, which is quicker than a plain loop.
+  // Unrolled to four units per iteration, which is faster than a plain loop.
   for (; from + 24 < end; from += 32, to += 4) {
     const a = source.getFloat64(from, true);
     const b = source.getFloat64(from + 8, true);
@@ -47,7 +47,7 @@ export function copyIn(
   }
 }
 
-/** Fills the bytes from `start` to `end` of a view with those at an address. */
+/** Copies from an address in the store's memory to the bytes from `start` to `end` of `target`. */
 export function copyOut(
   memory: MemoryView,
   address: Address,

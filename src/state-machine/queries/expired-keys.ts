@@ -1,7 +1,9 @@
 /**
- * Finds reads that would show a key whose time is over. Such a read must wait for the delete in the
- * log. It cannot just leave the key out: a write that extends the TTL may have been stamped before
- * the deadline, and would bring the key back.
+ * Detects reads that would return a key whose TTL has expired but which is not deleted yet.
+ *
+ * The store deletes expired keys through the log, and such a read must wait for that delete. It
+ * cannot simply omit the key: a write that extends the TTL may have been timestamped before the
+ * expiry and not be applied yet, and the key would then appear to come back.
  */
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { isDueLease } from '../../protocol/entry.js';
@@ -12,8 +14,10 @@ import type { Address } from '../memory/memory.js';
 import type { State } from '../state.js';
 
 /**
- * The time of the store at which a read began, if it must show no key that was due by then.
- * -Infinity for a read of the past. `askedMs` is the time at which the node has received it.
+ * Returns the store time at which a read began: the read must not return a key that had expired by
+ * then. For a read in a transaction, this is when the transaction began. Returns -Infinity for a
+ * read of the past, which ignores expiry. `askedMs` is the time at which the node received the
+ * read.
  */
 export function beginOf(question: BatchReader, askedMs: number): number {
   if (question.op === op.get && question.argument(0) === 0) return askedMs;
@@ -21,7 +25,7 @@ export function beginOf(question: BatchReader, askedMs: number): number {
   return question.op === op.page && isPresent ? askedMs - question.argument(3) : -Infinity;
 }
 
-/** Whether the key or the span of a read has a key that was due when the read began. */
+/** Returns whether a read's key or range includes a key that had expired when the read began. */
 export function touchesDueKey(
   { contents, bounds }: State,
   question: BatchReader,
@@ -34,7 +38,7 @@ export function touchesDueKey(
     const version = records.newest(contents.keyOf(question));
     return version !== 0 && isDueLease(records.leaseOf(version), beganMs);
   }
-  // The whole span counts, because later pages are read at the revision of this one.
+  // Check the whole range, not just one page, because later pages are read at this page's revision.
   let looks = 0;
   for (const key of records.leased.dueAt(beganMs)) {
     looks += 1;
@@ -43,7 +47,7 @@ export function touchesDueKey(
   return false;
 }
 
-/** The same keys as `Records.rangesOf`. */
+/** Returns whether a key is in a read's range. Must agree with `Records.rangesOf`. */
 function isInSpan(records: Records, key: Address, span: BatchReader): boolean {
   const { bytes } = records.memory;
   const { keyStart, keyEnd, valueEnd } = span;

@@ -1,4 +1,8 @@
-/** The answer to a command or a read that cannot be done. */
+/**
+ * Builds the state machine's response to a command or read that failed. Along with the outcome
+ * code, the client gets the detail that it needs: the key's current entry after a failed condition,
+ * or the oldest or newest available revision after a request for one that is out of range.
+ */
 import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import { type BatchReader, op } from '../../protocol/command.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
@@ -7,15 +11,21 @@ import type { Contents } from '../contents.js';
 import { firstRevision } from '../keys/records.js';
 import { addEntry } from './range-read.js';
 
-/** The answer to a batch that is longer has no further values. Replicas keep it for repeats. */
+/**
+ * Once a batch's response is this long, further entries omit their values. Replicas have to cache
+ * the response for retries.
+ */
 const valuesBytesMax = 2 ** 24;
 
 const entryBytesFirst = 2 ** 8;
 const entryBytesKept = 2 ** 16;
-/** Empty between two calls. New memory for each failed condition would cost more than a write. */
+/**
+ * A scratch buffer, empty between calls. Allocating one for each failed condition would cost more
+ * than a write.
+ */
 let entry = new PieceBuffer(entryBytesFirst);
 
-/** Adds a problem to the answer, with what its caller wants to know about it. */
+/** Appends the failure outcome `problem` to the response, together with its details. */
 export function explain(
   contents: Contents,
   problem: Outcome,
@@ -24,7 +34,8 @@ export function explain(
 ): void {
   const { records, compacted } = contents;
   if (problem === outcome.compacted) {
-    // Replicas have histories of different lengths, but give the same answers to commands.
+    // Replicas keep different amounts of history but must give the same response to a command, so
+    // only the response to a read may depend on the history.
     const { history } = records;
     const asked = command.argument(command.op === op.page ? 1 : 0);
     const oldest =

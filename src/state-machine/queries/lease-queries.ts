@@ -1,4 +1,7 @@
-/** What can be read of leases and locks. */
+/**
+ * The state machine's read-only queries on leases and locks: listing the held locks, checking the
+ * status of a client thread's lock requests, and reading the time left on a lease or TTL.
+ */
 import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import type { BatchReader } from '../../protocol/command.js';
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
@@ -9,7 +12,7 @@ import { isLocalLeaseId } from '../leases/lease-row.js';
 import type { LeaseTable } from '../leases/lease-table.js';
 import type { StoreTime } from '../store-time.js';
 
-/** Answers `op.locks` with a `LockPage` as JSON. */
+/** Responds to `op.locks` with a `LockPage` as JSON. */
 export function readLocks(
   { locks }: LeaseTable,
   question: BatchReader,
@@ -22,7 +25,11 @@ export function readLocks(
   );
 }
 
-/** Answers `op.localLeaseIds`. */
+/**
+ * Responds to `op.tickets`, with which a thread checks its lock requests. If its counts of requests
+ * and of held locks are both right, the response is empty. Otherwise it has the status of each
+ * listed request that still exists.
+ */
 export function readLocalLeases(
   leases: LeaseTable,
   question: BatchReader,
@@ -42,7 +49,10 @@ export function readLocalLeases(
   answer.push(outcome.ok, writeLeaseUpdates(updates));
 }
 
-/** Answers `op.timeLeft` at a time of the store. It is 0 only for a lease that has ended. */
+/**
+ * Responds to `op.timeLeft` as of the store time `nowMs`. The result is 0 only if the lease has
+ * expired or does not exist.
+ */
 export function readTimeLeft(
   leases: LeaseTable,
   nowMs: number,
@@ -57,8 +67,9 @@ export function readTimeLeft(
 }
 
 /**
- * Pairs of numbers: each lease and each deadline, and the ms until it ends. That of a living thread
- * has all its time. The store may change between the pieces.
+ * Yields chunks of number pairs: the id of each lease and of each key expiry time, and the
+ * milliseconds until it expires. A lease whose owner thread is alive has its full TTL left. The
+ * store may change between chunks.
  */
 export function* timesLeft(
   { leases, records }: Contents,

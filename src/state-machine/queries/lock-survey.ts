@@ -1,4 +1,7 @@
-/** What an operator asks of the locks of a store: who holds them, and who waits. */
+/**
+ * Builds the report on a store's locks for operator tools: which locks are the most contended, who
+ * holds them, and who is waiting. The scan pauses regularly so that it does not block the node.
+ */
 import type { LockRow } from '../leases/lock-table.js';
 import type { StateMachine } from '../state-machine.js';
 import type { Work } from '../work.js';
@@ -8,14 +11,17 @@ export interface LockFacts {
   readonly name: string;
   readonly token: number;
   readonly waiters: number;
-  /** The owner of the holder's lease, and those of the first waiters. Empty: its thread has ended. */
+  /**
+   * The owner threads of the holder and of the first waiters. An empty string means that the thread
+   * has exited.
+   */
   readonly owners: readonly string[];
 }
 
 export interface LockSurvey {
-  /** Those with the most waiters, and then by name. */
+  /** The top locks, sorted by the number of waiters (most first) and then by name. */
   readonly rows: readonly LockFacts[];
-  /** How many locks have the prefix. */
+  /** The total number of held locks with the prefix. */
   readonly count: number;
 }
 
@@ -23,6 +29,7 @@ const locksPerTurn = 2_000;
 const locksMax = 25;
 const ownersMax = 9;
 
+/** Reports on the held locks whose names start with `prefix`. */
 export function* surveyLocks(machine: StateMachine, prefix: string): Work<LockSurvey> {
   const first = new TopRows<LockRow>(locksMax, (a, b) => b[2] - a[2] || (a[0] < b[0] ? -1 : 1));
   let count = 0;
@@ -34,7 +41,7 @@ export function* surveyLocks(machine: StateMachine, prefix: string): Work<LockSu
     shard = next;
     if (shard === 0) break;
   }
-  // The lines may have moved since their turn.
+  // The wait queues may have changed since their shard was scanned, so read them again.
   const { leases } = machine;
   const rows = first.rows.flatMap(([name]) => {
     const line = leases.locks.lineOf(name, ownersMax);

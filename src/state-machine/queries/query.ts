@@ -1,6 +1,10 @@
 /**
- * Answers the reads that are sent to a node. A linearizable `get` mostly needs no message: it reads
- * the memory of the leader (`../reader.ts`).
+ * Serves the reads that clients send to a node as messages: single keys, pages of key ranges,
+ * leases, locks, and queries to custom state machines. Reads never modify the state. The caller is
+ * responsible for linearizability, and passes a read here once the node may serve it.
+ *
+ * Most linearizable `get` calls do not come here, because the client reads the leader's memory
+ * directly (`../reader.ts`).
  */
 import { RaftError } from '../../base/errors.js';
 import { AnswerWriter } from '../../protocol/answer.js';
@@ -17,13 +21,13 @@ import { explain } from './explain.js';
 import { readLocalLeases, readLocks, readTimeLeft } from './lease-queries.js';
 import { readPage } from './range-read.js';
 
-/** A client that asks for more than this at once is refused. */
+/** The maximum size of the response to one batch. A request for more is rejected. */
 const readBytesMax = 2 ** 28;
 
-/** Two times on the clock of the leaders. */
+/** The timing of a read, on the leaders' monotonic clock. */
 export interface ReadTime {
   readonly nowMs: number;
-  /** When the node received the read. Absent: the read may show keys whose time is over. */
+  /** When the node received the read. If absent, the read may return expired keys. */
   readonly askedMs?: number | undefined;
 }
 
@@ -41,7 +45,7 @@ export class Queries {
     const { contents, time } = this.#state;
     const askedMs = clockMs + time.shiftMs;
     if (contents.records.leased.nextDeadlineMs > askedMs) return false;
-    // `answer` refuses what is malformed.
+    // Leave a malformed request for `answer` to reject.
     if (!isOneBatch(viewOf(request.bytes), request.start, request.end)) return false;
     const reader = this.#queries;
     reader.reset(request);
@@ -106,7 +110,10 @@ function read(
   else answer.push(outcome.refused);
 }
 
-/** The revision of a transaction is of no use if it has a key that was due when that began. */
+/**
+ * Reads one page of a key range. A transaction's revision is unusable if it has a key that had
+ * expired when the transaction began, and the outcome is then `compacted`.
+ */
 function page(
   { contents, bounds }: State,
   question: BatchReader,
@@ -128,12 +135,15 @@ function get(contents: Contents, question: BatchReader, answer: AnswerWriter): v
   else answer.push(outcome.ok, memory.bytes, start, start + valueBytesOf(memory, version));
 }
 
-/** Whether a read names a revision that is forgotten, or does not exist yet. */
+/**
+ * Returns `compacted` if a read's revision is no longer available, `future` if it does not exist
+ * yet, and otherwise `undefined`.
+ */
 function problemWithRevision(contents: Contents, question: BatchReader): Outcome | undefined {
   const { records, compacted } = contents;
   const revision = question.argument(question.op === op.page ? 1 : 0);
   if (revision === 0) return undefined;
-  // Nothing happened before the first revision.
+  // Nothing happened before the first revision, so an earlier one is equivalent to it.
   if (Math.max(revision, firstRevision) < Math.max(compacted, records.history.oldest))
     return outcome.compacted;
   if (records.history.pastGap(revision) > revision) return outcome.compacted;

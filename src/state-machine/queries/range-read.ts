@@ -1,6 +1,10 @@
 /**
- * Long answers in parts: the entries of a span. A part takes a few ms at most, so that
- * the node can go on with its work in between.
+ * Reads a range of the store's keys one page at a time. A page is limited in bytes and in keys
+ * scanned, so that it takes a few milliseconds at most and the node can do other work between
+ * pages.
+ *
+ * The file also has `addEntry`, which serializes a key with its value and metadata as an _entry_
+ * (`protocol/entry.ts`). Snapshots, digests and other responses use it too.
  */
 import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import { type BatchReader, commandFlag } from '../../protocol/command.js';
@@ -23,22 +27,25 @@ import type { Address } from '../memory/memory.js';
 
 let looksSoFar = 0;
 
-/** How many keys all pages of this thread have looked at. */
+/** Returns the total number of keys that all range reads on this thread have scanned. */
 export function pageLooks(): number {
   return looksSoFar;
 }
 
-/** Where an answer is put together. */
+/** A scratch buffer in which a page is assembled. */
 let piece = new PieceBuffer(2 ** 12);
 
 function emptyPiece(): PieceBuffer {
-  // One long value should not hold its memory for ever.
+  // Release a buffer that has grown, so that one long value does not hold memory permanently.
   if (piece.bytes.length > 2 * pieceBytes) piece = new PieceBuffer(2 ** 12);
   piece.at = 0;
   return piece;
 }
 
-/** Adds an entry to a buffer. Without a `version`, only the key counts. */
+/**
+ * Appends the entry for one version of a key to a buffer. If `version` is 0, only the key in the
+ * entry is meaningful. If `hasValue` is false, the value is omitted.
+ */
 export function addEntry(
   buffer: PieceBuffer,
   records: KeyView,
@@ -66,9 +73,9 @@ export function addEntry(
 }
 
 /**
- * Answers `op.page` with entries. If there is more, the outcome is `done`, and a last entry without
- * a value has the key after which the next page begins. Returns false, and answers nothing, if the
- * page has a key that was due at `beganMs`.
+ * Responds to `op.page` with the entries of one page. The outcome is `ok` at the end of the range.
+ * Otherwise it is `done`, and a final entry without a value holds the key after which the next page
+ * starts. Returns false, without responding, if the page has a key that had expired by `beganMs`.
  */
 export function readPage(
   question: BatchReader,

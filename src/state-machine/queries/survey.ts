@@ -1,8 +1,10 @@
 /**
- * What an operator asks of the keys of a store: which prefixes fill it, and one page of keys.
+ * Builds the reports on a store's keys for operator tools such as the dashboard: which prefixes
+ * take the most space, and one page of a key listing.
  *
- * Both look at a few keys in each turn, and copy no value. The store changes between the turns, so
- * the result is of no single revision. Keys are strings with one character for each byte (latin1).
+ * Both reports scan a limited number of keys per iteration of the node's loop, and copy no values.
+ * The store changes between iterations, so a result does not reflect any single revision. Keys are
+ * represented as strings with one character per byte (latin1).
  */
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
 import { onceStart } from '../../protocol/once-keys.js';
@@ -19,10 +21,10 @@ export interface PrefixSize extends KeyCount {
 }
 
 export interface PrefixSurvey {
-  /** The largest prefixes one level further down. A level ends with `/` or `:`. */
+  /** The largest prefixes one level below the requested one. A level ends with `/` or `:`. */
   readonly rows: readonly PrefixSize[];
   readonly total: KeyCount;
-  /** The keys that have no further level. */
+  /** The keys directly under the requested prefix, with no further level. */
   readonly leaves: KeyCount;
 }
 
@@ -30,18 +32,21 @@ export interface KeyFacts {
   readonly key: string;
   readonly valueBytes: number;
   readonly hasLease: boolean;
-  /** A host of release 0.4.0 does not tell it. */
+  /** Absent if the store's host runs release 0.4.0, which does not report it. */
   readonly revision?: number;
-  /** Absent if it has no TTL. */
+  /** The remaining TTL. Absent if the key has none. */
   readonly ttlMs?: number;
 }
 
-/** A turn with so many keys takes less than a ms. */
+/** The number of keys to scan between pauses, which takes less than a millisecond. */
 const keysPerTurn = 2_000;
 const prefixesMax = 20;
 const [slash, colon] = [0x2f, 0x3a];
 
-/** The keys below `deeper` are grouped by the level after it, which only a `/` ends. */
+/**
+ * Totals the keys under `prefix` by their next level. Keys under the longer prefix `deeper` are
+ * grouped by the level after that prefix instead, and only `/` ends that level.
+ */
 export function* surveyPrefixes(
   machine: StateMachine,
   query: { readonly prefix: string; readonly deeper: string },
@@ -72,7 +77,10 @@ export function* surveyPrefixes(
   return { rows: largest.rows, total, leaves };
 }
 
-/** The records of `once` and the keys below `deeper` are left out, unless the prefix is among them. */
+/**
+ * Lists up to `limit` keys under `prefix`, starting at `from`. Idempotency records and the keys
+ * under `deeper` are left out, unless `prefix` itself lies among them.
+ */
 export function* listKeys(
   machine: StateMachine,
   query: Readonly<Record<'prefix' | 'from' | 'deeper', string>> & { readonly limit: number },
@@ -111,7 +119,7 @@ export function* listKeys(
   return rows;
 }
 
-/** Visits the keys of a prefix that have a value, until `visit` returns false. */
+/** Visits the live keys under `prefix`, starting at `first`, until `visit` returns false. */
 function* walk(
   machine: StateMachine,
   prefix: Buffer,

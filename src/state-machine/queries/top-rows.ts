@@ -1,4 +1,7 @@
-/** The first few of many rows in some order. It keeps no more than those. */
+/**
+ * Collects the top `limit` rows of a stream in sorted order, without storing the others. The
+ * reports on a store's keys and locks use it.
+ */
 export class TopRows<Row> {
   readonly rows: Row[] = [];
   readonly #limit: number;
@@ -9,7 +12,9 @@ export class TopRows<Row> {
     this.#compare = compare;
   }
 
-  /** Of equal rows, the one that was added earlier comes first. */
+  /**
+   * Adds a row if it ranks within the limit. Equal rows stay in the order in which they were added.
+   */
   add(row: Row): void {
     const { rows } = this;
     let at = rows.length;
