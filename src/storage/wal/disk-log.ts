@@ -1,10 +1,14 @@
 /**
- * The log of a storage on disk, as its node reads it. Memory has a row for each entry, and the
- * payloads of the newest ones. Older payloads are read from their segments, for a follower that
- * lags and after a start. Each is checked again then, so a damaged disk never reaches another node.
+ * The in-memory view of a node's on-disk Raft log, through which the node reads entries and
+ * validates changes before they go to the write-ahead log.
  *
- * A storage in memory keeps term, vote and bounds, because it knows their rules. Its entries and
- * snapshots are empty.
+ * Memory holds a row with the disk location of each entry (`LogRows`) and the payloads of the
+ * newest entries (`PayloadCache`). Older payloads are read from their segment files, for a lagging
+ * follower or after a restart. Each one's checksum is verified again at that point, so disk
+ * corruption never spreads to another node.
+ *
+ * The term, the vote and the log's index range are kept in an embedded in-memory storage, because
+ * it already enforces their invariants. Its entries and snapshots have empty payloads.
  */
 import { RaftError } from '../../base/errors.js';
 import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
@@ -33,31 +37,40 @@ export interface DiskLogOptions extends Pick<StorageUsage, 'logBytesMax' | 'entr
   readonly directoryId: number;
   readonly fs: FileSystem;
   readonly directory: string;
-  /** Uses the disk. Any error there ends the storage. Default: it is only thrown. */
+  /**
+   * Wraps each disk read, so that an error can fail the whole storage. Default: errors just
+   * propagate.
+   */
   readonly attempt?: (action: () => number) => number;
-  /** Default: `storageBounds`. */
+  /** Internal buffer and cache sizes. Default: `storageBounds`. */
   readonly bounds?: StorageBounds | undefined;
 }
 
-/** The cache has this share of `logBytesMax`, up to `cacheBytesMax`. */
+/** The cache size as a fraction of `logBytesMax`, capped at `cacheBytesMax`. */
 const cacheShare = 1 / 64;
 const noBytes = Buffer.alloc(0);
 
 export class DiskLog implements StoredLog {
-  /** Bytes of payloads that it accepts. */
+  /** The total payload bytes that the log accepts. */
   logBytesMax: number;
   readonly cache: PayloadCache;
   readonly #options: DiskLogOptions;
   readonly #entryBytesMax: number;
   readonly #windowBytes: number;
   readonly #memory: Storage;
-  /** Of the entries from `firstIndex` to `lastIndex`. */
+  /** The disk and cache locations of the entries from `firstIndex` to `lastIndex`. */
   readonly #rows = new LogRows();
-  /** What was read last: `bytes[0]` is at `start` of that segment. */
+  /**
+   * The most recently read range of a segment file. `bytes[0]` is at offset `start` in segment
+   * `sequence`.
+   */
   readonly #window = { bytes: noBytes, sequence: 0, start: 0, end: 0 };
   readonly #cursor = { bytes: noBytes as Buffer, start: 0, end: 0 };
 
-  /** The limits grow if the recovered log needs it, as it may after an older snapshot. */
+  /**
+   * Raises the limits if the recovered log exceeds them, as it may after falling back to an older
+   * snapshot.
+   */
   constructor(options: DiskLogOptions, state?: RecoveredState) {
     const rows = state?.wal.rows.filter(({ index }) => index >= state.firstIndex) ?? [];
     for (const row of rows) this.#rows.add(row, notCached);
@@ -139,7 +152,10 @@ export class DiskLog implements StoredLog {
     this.#memory.saveHardState(hardState);
   }
 
-  /** As `Storage.append`. `write` gives an accepted entry to the segments. */
+  /**
+   * Implements `Storage.append`. `write` adds an accepted entry to the write-ahead log and returns
+   * its location.
+   */
   append(entries: readonly Entry[], write: (entry: Entry) => PayloadPlace): StorageResult {
     const kept = (entries[0]?.index ?? this.lastIndex + 1) - this.firstIndex;
     let logBytes = this.#rows.bytesOf(kept);
@@ -150,7 +166,7 @@ export class DiskLog implements StoredLog {
     if (logBytes > this.logBytesMax) return 'full';
     if (this.#memory.append(entries.map(withoutPayload)) === 'full') return 'full';
     this.#rows.keepFirst(kept);
-    // The log stays readable if the disk fails now.
+    // Cache all payloads before writing any, so that the log stays readable if the disk fails.
     for (const { byteLength, payload } of entries) {
       this.#rows.add({ sequence: 0, start: 0, byteLength }, this.cache.add(payload));
     }
@@ -164,13 +180,16 @@ export class DiskLog implements StoredLog {
     if (this.firstIndex > before) this.#rows.dropFirst(this.firstIndex - before);
   }
 
-  /** This snapshot is the newest one from now on. The log goes if it does not continue it. */
+  /** Makes this the newest snapshot. The log is discarded if it does not continue the snapshot. */
   adopt({ index, term }: SnapshotName): void {
     saveSnapshot(this.#memory, { index, term, bytes: noBytes });
     if (this.lastIndex < this.firstIndex) this.#rows.keepFirst(0);
   }
 
-  /** Brings a payload into the window, and returns where it begins there. */
+  /**
+   * Loads an entry into the read window and verifies it. Returns its payload's offset in the
+   * window.
+   */
   #read(index: number): number {
     const row = this.#rows.placeOf(index - this.firstIndex);
     const { fs, directory, directoryId } = this.#options;
@@ -194,7 +213,10 @@ export class DiskLog implements StoredLog {
     throw withRepair(damage, directory);
   }
 
-  /** Where to stop reading. Entries that are in the cache may not be in the file yet. */
+  /**
+   * The offset up to which to read ahead. It stops at cached entries, which may not be in the file
+   * yet.
+   */
   #windowEnd(first: PayloadPlace, index: number): number {
     const rows = this.#rows;
     let end = endOf(first);
@@ -208,7 +230,7 @@ export class DiskLog implements StoredLog {
   }
 }
 
-/** The end of the record, with its padding. */
+/** The offset at which an entry's record ends, including its padding. */
 function endOf({ start, byteLength }: PayloadPlace): number {
   return start + 8 * Math.ceil(byteLength / 8);
 }

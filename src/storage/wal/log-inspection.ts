@@ -1,4 +1,8 @@
-/** Reads a node's directory for people: every record of its log, and a summary. */
+/**
+ * Read-only inspection of a node's data directory, for the `balsa log` and `balsa status` commands.
+ * `inspectLog` decodes every record of the write-ahead log and returns a summary, and `verifyLog`
+ * also checks every snapshot. Both work while the node is running.
+ */
 
 import type { HardState } from '../../raft/index.js';
 import type { Identity } from '../descriptions.js';
@@ -27,7 +31,7 @@ import {
 import { type RecoveredWal, recoverWal } from './wal-recovery.js';
 import { corrupt, listSegments, segmentPath } from './wal-segment.js';
 
-/** One record. Plain data. */
+/** One decoded log record, as plain data. */
 export interface LogLine {
   readonly segment: number;
   readonly offset: number;
@@ -35,18 +39,20 @@ export interface LogLine {
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
-/** The summary of a directory. Plain data. */
+/** The summary of a data directory, as plain data. */
 export interface LogSummary {
   readonly directory: string;
   readonly clusterId: string | undefined;
   readonly nodeId: string | undefined;
-  /** The data format of the log. Absent: the identity is gone. */
+  /** The data format of the log, or `undefined` if the identity file is missing. */
   readonly format: number | undefined;
   readonly hardState: HardState;
   readonly bounds: LogBounds;
   readonly segments: number;
   readonly snapshots: readonly SnapshotName[];
-  /** Bytes after the last record that were being written when the node ended; 0 after a close. */
+  /**
+   * The bytes after the last valid record, left by an interrupted write. 0 after a clean shutdown.
+   */
   readonly tornBytes: number;
 }
 
@@ -55,10 +61,10 @@ const typeNames: ReadonlyMap<number, keyof typeof recordType> = new Map(
 );
 
 /**
- * Calls `visit` for every record, oldest first, and returns a summary. Changes nothing.
+ * Calls `visit` for every record, oldest first, and returns a summary. Changes nothing on disk.
  *
- * Throws `RAFT_STORAGE_CORRUPT` for damage, after it has visited the records before. Returns
- * `undefined` for a directory without a log.
+ * Throws `RAFT_STORAGE_CORRUPT` on reaching damage, after visiting the records before it. Returns
+ * `undefined` if the directory has no log.
  */
 export function inspectLog(
   directory: string,
@@ -75,13 +81,13 @@ export function inspectLog(
   return whileFilesCome(fs, directory, (files) => inspectOnce(files, directory, visitOnce));
 }
 
-/** How often a directory is read again because its files changed in the meantime. */
+/** The maximum number of attempts to read a directory whose files keep changing. */
 const triesMax = 100;
 
 /**
- * Reads a directory that a node may be writing to. If the node adds or removes files after the
- * reader has listed them, the reader fails and tries again. If the files stay the same, the damage
- * is real.
+ * Reads a directory that a running node may be writing to. The read can fail if the node adds or
+ * removes files after they were listed, so it is retried whenever the list of files has changed. If
+ * the list is unchanged, the error is real.
  */
 function whileFilesCome<T>(fs: FileSystem, directory: string, look: (files: FileSystem) => T): T {
   refuseNewerFiles(fs, [directory]);
@@ -97,7 +103,9 @@ function whileFilesCome<T>(fs: FileSystem, directory: string, look: (files: File
   }
 }
 
-/** A damaged identity is reported after the records. */
+/**
+ * Reads the identity and ignores errors, because a damaged identity is reported after the records.
+ */
 function identityIfSound(fs: FileSystem, directory: string): Identity | undefined {
   try {
     return readIdentity(fs, directory);
@@ -144,7 +152,7 @@ function inspectOnce(
   };
 }
 
-/** The log must have the mark of the node that the identity names. */
+/** Throws unless the log's directory id matches the node that the identity names. */
 function assertOwn(directory: string, wal: RecoveredWal, identity: Identity | undefined): void {
   if (identity === undefined) return;
   const { clusterId, nodeId } = identity;
@@ -154,8 +162,8 @@ function assertOwn(directory: string, wal: RecoveredWal, identity: Identity | un
 }
 
 /**
- * Reads everything, each snapshot too. Throws `RAFT_STORAGE_CORRUPT` for the first damage, and
- * `RAFT_STORAGE_LOST` if the log of a node that had one is gone.
+ * Reads and verifies the whole log and every snapshot. Throws `RAFT_STORAGE_CORRUPT` at the first
+ * damage, and `RAFT_STORAGE_LOST` if a node that had a log has lost it.
  */
 export function verifyLog(
   directory: string,
@@ -176,7 +184,9 @@ function verifyOnce(fs: FileSystem, directory: string): LogSummary | undefined {
   return summary;
 }
 
-/** Checks all of them: a start uses the newest, or an older one if that is damaged. */
+/**
+ * Verifies every snapshot, because recovery falls back to an older one if the newest is damaged.
+ */
 function verifySnapshots(fs: FileSystem, location: SnapshotDirectory): void {
   for (const name of listSnapshots(fs, location.directory)) {
     using reader = new SnapshotFileReader(fs, location, name);

@@ -1,16 +1,20 @@
 /**
- * Where the payloads of a log on disk are. A log may have 262,144 entries, so their rows are
- * numbers in one array, and no objects.
+ * The in-memory index of an on-disk Raft log. It has one row per entry, which says where the
+ * payload is in the segment files and in the payload cache. A log can hold 262,144 entries by
+ * default, so the rows are packed into one flat array of numbers instead of being objects.
  */
 import { asInteger } from '../../base/memory/integer.js';
 import { footprint } from '../memory/layout.js';
 import type { PayloadPlace } from './wal-record.js';
 
-/** `bytesBefore`: those of all earlier payloads, from any beginning. */
+/**
+ * The columns of a row. `bytesBefore` is a running total of the sizes of all earlier payloads, from
+ * an arbitrary origin, so the size of a range is a subtraction.
+ */
 const column = { sequence: 0, start: 1, byteLength: 2, bytesBefore: 3, cached: 4 } as const;
 const columns = 5;
 
-/** Rows are counted from the first entry that the log holds. */
+/** The index rows. Row 0 describes the first entry that the log holds. */
 export class LogRows {
   readonly #cells: number[] = [];
 
@@ -18,7 +22,7 @@ export class LogRows {
     return this.#cells.length / columns;
   }
 
-  /** `cached` is the place in the `PayloadCache`. */
+  /** Appends a row. `cached` is the payload's address in the `PayloadCache`. */
   add({ sequence, start, byteLength }: PayloadPlace, cached: number): void {
     this.#cells.push(sequence, start, byteLength, this.#bytesThrough(this.length - 1), cached);
   }
@@ -44,7 +48,7 @@ export class LogRows {
     return this.#cell(row, column.cached);
   }
 
-  /** Bytes of the first `count` payloads. */
+  /** The total padded size of the first `count` payloads. */
   bytesOf(count: number): number {
     if (count <= 0 || count > this.length) return 0;
     return this.#bytesThrough(count - 1) - this.#cell(0, column.bytesBefore);

@@ -1,18 +1,23 @@
 /**
- * The payloads of the newest entries of a log on disk, in a few blocks that are used in turn. A
- * block is used again only when the file system has all its entries. Until then there are more.
+ * Caches the payloads of the newest entries of an on-disk Raft log, so that replicating and
+ * applying them needs no disk reads.
+ *
+ * Payloads are appended to a few blocks that are reused round-robin, which evicts the oldest. A
+ * block is reused only once all of its entries have been written to the file system, and until then
+ * extra blocks are allocated. `add` returns a *place*, a number that encodes the block and the
+ * offset, with which the payload can be looked up later.
  */
 import { footprint } from '../memory/layout.js';
 
-/** The place of a payload that was never in the cache. */
+/** The place of a payload that was never cached. */
 export const notCached = -1;
-/** A place is the number of its block times this, and the offset in it. */
+/** A place is the block number times this, plus the offset within the block. */
 const placesOfBlock = 2 ** 22;
 
 interface Block {
   readonly bytes: Buffer;
   end: number;
-  /** The number of its newest payload. */
+  /** The value of `added` after the block's newest payload was added. */
   newest: number;
 }
 
@@ -20,22 +25,24 @@ const blocksKept = 4;
 const noBytes = Buffer.alloc(0);
 
 export class PayloadCache {
-  /** How many payloads were added. */
+  /** The number of payloads added so far. */
   added = 0;
-  /** The file system has the first so many. */
+  /** How many of the added payloads have been written to the file system. Set by the storage. */
   written = 0;
   readonly #blockBytes: number;
   /** Oldest first. */
   readonly #blocks: Block[] = [];
-  /** The number of the oldest block. */
+  /** The block number of `#blocks[0]`. */
   #firstBlock = 0;
 
-  /** It keeps about `byteLength` bytes, or a few payloads if these are longer. */
+  /**
+   * Creates a cache of about `byteLength` bytes. It holds a few payloads even if they are larger.
+   */
   constructor(byteLength: number) {
     this.#blockBytes = footprint(byteLength / blocksKept);
   }
 
-  /** Returns the place of the copy. */
+  /** Copies a payload into the cache and returns its place. */
   add(payload: Uint8Array): number {
     const size = footprint(payload.length);
     const last = this.#blocks.at(-1);
@@ -49,7 +56,7 @@ export class PayloadCache {
     return (this.#firstBlock + this.#blocks.length - 1) * placesOfBlock + start;
   }
 
-  /** The memory with the payload at this place; `undefined` if it is gone. */
+  /** The block that contains the payload at this place, or `undefined` if it was evicted. */
   bytesAt(place: number): Buffer | undefined {
     const at = Math.floor(place / placesOfBlock) - this.#firstBlock;
     return at < 0 ? undefined : this.#blocks[at]?.bytes;

@@ -1,8 +1,10 @@
 /**
- * The next segment of a log, which is made in advance.
+ * Manages the write-ahead log's spare segment: the next segment file, which is preallocated in the
+ * background so that it is ready when the current one fills up.
  *
- * A disk without room for it does not end the storage while the newest segment has room: a snapshot
- * may free some. The unfinished file is removed, because that snapshot may need its room.
+ * Running out of disk space while preallocating does not fail the storage as long as the current
+ * segment has space, because a snapshot may free some. The unfinished file is removed, since that
+ * snapshot may need its space, and the preallocation is retried after a pause.
  */
 import { join } from 'node:path';
 import { isOutOfSpace } from '../../base/system/system.js';
@@ -10,45 +12,48 @@ import type { OpenFile } from '../file-system/file-system.js';
 import type { SegmentName } from './wal-record.js';
 import { preparedName, SegmentMaker, type SegmentOptions } from './wal-segment.js';
 
-/** Which segment is wanted. */
+/** Describes the segment to create. */
 export interface SegmentRequest {
   readonly name: SegmentName;
-  /** The length of the segment before it. */
+  /** The size of the previous segment. */
   readonly bytesBefore: number;
   readonly bytesMin: number;
-  /** Default: it follows from `bytesBefore`. */
+  /** The preferred size. Default: derived from `bytesBefore`. */
   readonly bytesWanted?: number;
 }
 
 export interface SpareOptions extends SegmentOptions {
-  /** Chooses the length of a segment, `bytesMin` or more. Default: all have `segmentBytes`. */
+  /** Chooses a segment's size, at least `bytesMin`. Default: every segment has `segmentBytes`. */
   readonly lengthOfNext?: (request: SegmentRequest) => number;
-  /** Called when the disk had no room for it. */
+  /** Called when the disk had no space for the spare segment. */
   readonly onRefusal?: () => void;
 }
 
-/** The length of a segment that `lengthOfNext` chooses is a multiple of this. */
+/** Every size that `lengthOfNext` chooses is a multiple of this. */
 export const segmentBytesMin: number = 2 ** 17;
 
-/** Calls of `step` before another attempt to make a segment that found no room. */
+/** The number of `step` calls to skip before retrying after the disk was full. */
 const callsBetweenTries = 100;
 
 export class SpareSegment implements Disposable {
   readonly #options: SpareOptions;
   #maker: SegmentMaker | undefined;
-  /** Calls of `step` that still have to pass before the next attempt. */
+  /** The remaining number of `step` calls to skip before the next attempt. */
   #callsToWait = 0;
 
   constructor(options: SpareOptions) {
     this.#options = options;
   }
 
-  /** The length that it has, or will have. 0 if none is being made. */
+  /** The size of the spare segment once it is complete, or 0 if none has been started. */
   get byteLength(): number {
     return this.#maker?.segmentBytes ?? 0;
   }
 
-  /** Takes over the file of an earlier incarnation. Else somebody could take its room first. */
+  /**
+   * Adopts the spare file left by the node's previous run. Recreating the file instead would let
+   * another process take its space first.
+   */
   inherit(name: SegmentName): void {
     const { fs, directory, lengthOfNext } = this.#options;
     const path = join(directory, preparedName);
@@ -59,7 +64,10 @@ export class SpareSegment implements Disposable {
     this.#maker = new SegmentMaker({ ...this.#options, segmentBytes }, name, 'existing');
   }
 
-  /** Makes a part of it, if it may. True when it is ready. */
+  /**
+   * Does one step of preallocation, unless paused or `mayUseSpace` is false. Returns true when
+   * done.
+   */
   step(request: SegmentRequest, mayUseSpace: boolean): boolean {
     if (this.#callsToWait === 0) {
       return mayUseSpace && this.#attempt(() => this.#makerFor(request).stepDurably());
@@ -68,7 +76,7 @@ export class SpareSegment implements Disposable {
     return false;
   }
 
-  /** Makes all of it. False if the disk has no room. */
+  /** Finishes the preallocation. Returns false if the disk is full, or was recently. */
   complete(request: SegmentRequest): boolean {
     if (this.#callsToWait > 0) return false;
     return this.#attempt(() => {
@@ -78,7 +86,10 @@ export class SpareSegment implements Disposable {
     });
   }
 
-  /** Makes all of it, and gives it its name. Throws if the disk has no room. */
+  /**
+   * Finishes the preallocation, gives the file its segment name and returns it. Throws if the disk
+   * is full.
+   */
   take(request: SegmentRequest): { readonly file: OpenFile; readonly byteLength: number } {
     const maker = this.#makerFor(request);
     const file = maker.finish();
@@ -86,21 +97,21 @@ export class SpareSegment implements Disposable {
     return { file, byteLength: maker.segmentBytes };
   }
 
-  /** The disk may have room again. */
+  /** Allows an immediate retry, because the disk may have space again. */
   endPause(): void {
     this.#callsToWait = 0;
   }
 
   /**
-   * Frees its room, and makes no other one for a while. An earlier incarnation may have left the
-   * file.
+   * Removes the spare file, which may be left from a previous run, and pauses preallocation for a
+   * while.
    */
   giveUp(): void {
     this.discard();
     this.#callsToWait = callsBetweenTries;
   }
 
-  /** Frees its room. */
+  /** Removes the spare file to free its space. */
   discard(): void {
     const { fs, directory } = this.#options;
     const path = join(directory, preparedName);
@@ -115,7 +126,8 @@ export class SpareSegment implements Disposable {
 
   #makerFor(request: SegmentRequest): SegmentMaker {
     const { lengthOfNext } = this.#options;
-    // The room of the old file counts when the length is chosen.
+    // Discard a missing or undersized spare first, so that its space counts as free when the new
+    // size is chosen.
     if (lengthOfNext && this.byteLength < Math.max(1, request.bytesMin)) this.discard();
     if (this.#maker !== undefined) return this.#maker;
     const segmentBytes = lengthOfNext?.(request) ?? this.#options.segmentBytes;

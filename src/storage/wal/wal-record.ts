@@ -1,19 +1,19 @@
 /**
- * The records of the write-ahead log: their layout in a segment, and how to tell the traces of a
- * crash from damage by the disk.
+ * The record format of the write-ahead log: how records are encoded in a segment file, and how
+ * recovery tells a write interrupted by a crash from corruption by the disk.
  *
  *     0     4            8          12       16               20     24
  *     | crc | byteLength | sequence | offset | durable offset | type | body, padded to 8 |
  *
- * Little endian. The CRC-32 covers everything after it, and begins with the number of the
- * directory. Together with the sequence of the segment and the offset in it, this makes a record
- * valid in one place only. A record that was written elsewhere, or is left from earlier, is not
- * valid.
+ * Numbers are little-endian. The CRC-32 covers everything after it, and is seeded with the
+ * directory id. Together with the segment's sequence number and the record's offset, this makes a
+ * record valid in exactly one location, so a misdirected write or a stale record is never accepted.
  *
- * `durable offset` is a claim: it says how much of this segment was on stable storage when the
- * record was made. If a later record claims that a damaged place was durable, the disk has lost it:
- * corruption. If no record claims it, the place was being written when the power failed, and so was
- * everything after it: a torn tail, which nobody was told to be durable.
+ * `durable offset` says how much of this segment had been synced when the record was created. If a
+ * later record says that a damaged location was durable, the disk has lost data, which is
+ * corruption. If no record says so, that location and everything after it were still being written
+ * when the power failed. This is a *torn tail*, which was never reported as durable and can be
+ * discarded.
  */
 
 import { asInteger } from '../../base/memory/integer.js';
@@ -23,30 +23,32 @@ import { entryKinds } from '../format.js';
 
 export const recordHeaderBytes = 24;
 
-/** The numbers are on disks: they never change. */
+/** The record types. These numbers are stored on disk and must never change. */
 export const recordType = {
-  /** The state at the start of a segment, so that older segments can go. */
+  /**
+   * The hard state and log bounds at the start of a segment, so that older segments can be removed.
+   */
   head: 1,
   entry: 2,
   hardState: 3,
   bounds: 4,
-  /** Only a claim: everything before it is durable. */
+  /** An empty record that only carries a durable offset: everything before it is durable. */
   mark: 5,
-  /** The log goes on in the next segment, whose file exists. */
+  /** The log continues in the next segment, whose file already exists. */
   roll: 6,
 } as const;
 
 const typeMax = 6;
 
-/** Which segment of which directory. */
+/** Identifies a segment: its sequence number and the directory that it belongs to. */
 export interface SegmentName {
-  /** Counted from 1. */
+  /** The segment's sequence number, starting at 1. */
   readonly sequence: number;
-  /** Drawn at random when the directory was made. A whole number below 2^32. */
+  /** An integer below 2^32 that identifies the node's directory (see `directoryIdOf`). */
   readonly directoryId: number;
 }
 
-/** A record in the bytes of its segment. */
+/** The location of a valid record within its segment's bytes. */
 export interface RecordPosition {
   readonly type: number;
   readonly offset: number;
@@ -57,7 +59,7 @@ export interface RecordPosition {
   readonly durableOffset: number;
 }
 
-/** The bytes of a record with a body of this length. */
+/** The total size of a record whose body has this length, including header and padding. */
 export function recordBytes(bodyBytes: number): number {
   return recordHeaderBytes + ((bodyBytes + 7) & ~7);
 }
@@ -80,7 +82,7 @@ export function sealRecord(
   bytes.writeUInt32LE(crc32(bytes.subarray(at + 4, end), segment.directoryId), at);
 }
 
-/** The record at `offset` of a segment; `undefined` if there is no valid one. */
+/** The record at `offset` in a segment, or `undefined` if there is no valid one. */
 function readRecord(
   bytes: Buffer,
   offset: number,
@@ -90,7 +92,7 @@ function readRecord(
   return isHere ? readAnyRecord(bytes, offset, segment) : undefined;
 }
 
-/** A record of this segment, in its own place or misplaced. */
+/** Like `readRecord`, but also accepts a record of this segment that is at the wrong offset. */
 export function readAnyRecord(
   bytes: Buffer,
   offset: number,
@@ -120,17 +122,19 @@ export interface SegmentEnd {
   /** Where the records end. */
   readonly offset: number;
   /**
-   * `clean`: only zeros. `torn`: bytes that no record claims to be durable. `corrupt`: a later
-   * record claims that they were durable.
+   * `clean` means that only zeros follow. `torn` means that other bytes follow, but no record says
+   * that they were durable. `corrupt` means that a later record says that they were.
    */
   readonly kind: 'clean' | 'torn' | 'corrupt';
-  /** Bytes from here on are zeros; `offset` when clean. */
+  /** All bytes from this offset on are zero. Equal to `offset` if the end is clean. */
   readonly zeroFrom: number;
-  /** A valid record says that the segment is on stable storage up to here; 0 if none does. */
+  /** The highest durable offset in any valid record, or 0 if there is none. */
   readonly durableOffset: number;
 }
 
-/** Visits the records of a segment from `offset` on, and judges the bytes after the last one. */
+/**
+ * Visits a segment's records from `offset` on, and classifies the bytes after the last valid one.
+ */
 export function scanRecords(
   bytes: Buffer,
   offset: number,
@@ -153,8 +157,8 @@ export function scanRecords(
 }
 
 /**
- * Whether a record after the damage says that the damaged place was durable. A misplaced record
- * proves that the disk is to blame, whatever it claims.
+ * Whether a record after the damage says that the damaged location was durable. A record at the
+ * wrong offset also proves that the disk is at fault, whatever its durable offset.
  */
 function hasClaimBeyond(bytes: Buffer, damage: number, end: number, segment: SegmentName): boolean {
   for (let at = damage; at < end; at += 8) {
@@ -167,7 +171,7 @@ function hasClaimBeyond(bytes: Buffer, damage: number, end: number, segment: Seg
 
 const zeros = Buffer.alloc(65_536);
 
-/** The first offset, a multiple of 8 from `start`, after which all bytes are 0. */
+/** The first offset, a multiple of 8 bytes after `start`, from which all bytes are zero. */
 function zerosBegin(bytes: Buffer, start: number): number {
   let end = bytes.length;
   while (end > start) {
@@ -179,7 +183,7 @@ function zerosBegin(bytes: Buffer, start: number): number {
   return start + Math.ceil((end - start) / 8) * 8;
 }
 
-/** The description of a log without its entries. The names are those of `StoredLog`. */
+/** The log's index range and newest snapshot. The fields are named as in `StoredLog`. */
 export interface LogBounds {
   readonly firstIndex: number;
   readonly lastIndex: number;
@@ -188,12 +192,12 @@ export interface LogBounds {
   readonly snapshotIndex: number;
   readonly snapshotTerm: number;
   /**
-   * False if a snapshot replaced the entries before `firstIndex`: they do not belong to this log.
+   * False if a snapshot replaced the log, so the entries in earlier records no longer belong to it.
    */
   readonly continues: boolean;
 }
 
-/** The result of all records before some place in the log. */
+/** The state that results from replaying all records up to some point in the log. */
 export interface LogState {
   readonly hardState: HardState;
   readonly bounds: LogBounds;
@@ -201,18 +205,18 @@ export interface LogState {
 
 /** The first record of a segment: a summary of everything before it. */
 export interface SegmentHead extends LogState {
-  /** Where the records of the previous segment end. All of them are durable. */
+  /** The offset at which the previous segment's records end. All of them are durable. */
   readonly previousEnd: number;
 }
 
-/** Where the payload of an entry is: in which segment, and from which offset on. */
+/** The location of an entry's payload: its segment, its offset there, and its length. */
 export interface PayloadPlace {
   readonly sequence: number;
   readonly start: number;
   readonly byteLength: number;
 }
 
-/** An entry and the place of its payload. */
+/** An entry's metadata and the location of its payload. */
 export type RecoveredRow = EntryHeader & PayloadPlace;
 
 export const emptyLog: LogState = {
@@ -227,12 +231,12 @@ export const emptyLog: LogState = {
   },
 };
 
-// The bodies of records. An index may exceed 2^32, so numbers are 64-bit floats, little endian.
+// Record bodies. An index may exceed 2^32, so numbers are stored as little-endian 64-bit floats.
 const f64 = 8;
 const boundsBytes = 6 * f64;
-/** Index, term, kind with a reserved half; the payload follows. */
+/** The fixed part of an entry's body: index, term, and a 32-bit kind plus 4 reserved bytes. */
 export const entryHeadBytes: number = 3 * f64;
-/** Bytes of the record of an entry before its payload. */
+/** The offset of the payload within an entry's record. */
 export const payloadOffset: number = recordHeaderBytes + entryHeadBytes;
 
 function numbers(...values: readonly number[]): Buffer {
@@ -241,7 +245,7 @@ function numbers(...values: readonly number[]): Buffer {
   return bytes;
 }
 
-/** The length of the body gives the length of the vote. */
+/** Encodes the term and the vote. The vote's length is implied by the length of the body. */
 export function hardStateBody({ currentTerm, votedFor = '' }: HardState): Buffer {
   return Buffer.concat([numbers(currentTerm), Buffer.from(votedFor)]);
 }
@@ -290,7 +294,7 @@ export function writeEntry(bytes: Buffer, at: number, { index, term, kind, paylo
   bytes.set(payload, at + entryHeadBytes);
 }
 
-/** Whether these bytes are the undamaged record of the entry that was written to this place. */
+/** Whether `record` is the intact record of the entry that was written at this location. */
 export function isEntryAt(record: Buffer, place: PayloadPlace, directoryId: number): boolean {
   const found = readAnyRecord(record, 0, { sequence: place.sequence, directoryId });
   const isHere = record.readUInt32LE(12) === place.start - payloadOffset;

@@ -1,8 +1,13 @@
 /**
- * Reads the write-ahead log of a directory, from its oldest segment to its newest.
+ * Recovers the write-ahead log when a node starts. `recoverWal` replays the records of all segment
+ * files, oldest first, to reconstruct the term and vote, the log's index range, and the location of
+ * every entry. A later entry with the same index replaces the earlier one and all that follow it.
  *
- * Old segments may still contain trimmed entries. They are kept while the snapshot before the
- * newest may be needed again, and `rows` includes them.
+ * A torn tail (a final write that a crash interrupted) is tolerated, but a missing segment or
+ * damage to durable records is reported as corruption. Nothing here modifies a file.
+ *
+ * Old segments may still contain trimmed entries. They are kept for as long as recovery may have to
+ * fall back to the previous snapshot, and `rows` includes them.
  */
 
 import type { HardState } from '../../raft/index.js';
@@ -41,18 +46,20 @@ export interface RecoveredWal extends LogState {
   readonly directoryId: number;
   /** Consecutive entries up to `bounds.lastIndex`; they may begin before `bounds.firstIndex`. */
   readonly rows: readonly RecoveredRow[];
-  /** Oldest first. The last one is written next. */
+  /** The segments, oldest first. Writing continues in the last one. */
   readonly segments: readonly KnownSegment[];
-  /** The newest segment, as it was found. */
+  /** The contents of the newest segment, as found on disk. */
   readonly active: { readonly bytes: Buffer; readonly end: SegmentEnd; readonly isEmpty: boolean };
-  /** Where the records of the segment before the newest end. */
+  /** The offset at which the records of the second-newest segment end. */
   readonly previousEnd: number;
 }
 
 /** Called for each record of the log, in order. `bytes` are valid during the call. */
 export type RecordVisitor = (position: RecordPosition, bytes: Buffer, sequence: number) => void;
 
-/** Reads a log; `undefined` if the directory has none. Throws `RAFT_STORAGE_CORRUPT`. */
+/**
+ * Reads the log, or returns `undefined` if the directory has none. Throws `RAFT_STORAGE_CORRUPT`.
+ */
 export function recoverWal(
   fs: FileSystem,
   directory: string,
@@ -73,7 +80,10 @@ class Recovery {
   #directoryId = 0;
   #hardState: HardState = emptyLog.hardState;
   #bounds: LogBounds = emptyLog.bounds;
-  /** Replaces that of `#bounds`. A copy of them for each entry would slow down a start. */
+  /**
+   * Overrides `lastIndex` in `#bounds`, because copying the bounds for each entry would slow
+   * startup.
+   */
   #lastIndex = 0;
   #rows: RecoveredRow[] = [];
   #rolledAt: number | undefined;
@@ -93,7 +103,7 @@ class Recovery {
       throw corrupt(segmentPath(this.#directory, expected), 0, 'this segment of the log is gone');
     }
     using file = this.#fs.open(path, 'existing');
-    // New memory for each segment would cost more than reading it.
+    // Reuse the previous segment's buffer, because allocating one costs more than reading the file.
     const { bytes, name } = readSegment(file, sequence, this.#active?.bytes);
     if (this.#segments.length > 0 && name.directoryId !== this.#directoryId) {
       throw corrupt(path, 16, 'this segment belongs to another directory');
@@ -134,7 +144,10 @@ class Recovery {
     };
   }
 
-  /** The first record of a segment also says how much of the previous one must be undamaged. */
+  /**
+   * Processes a segment's head record, which also says how much of the previous segment must be
+   * intact.
+   */
   #begin(position: RecordPosition, bytes: Buffer, path: string): void {
     if (position.type !== recordType.head) {
       throw corrupt(path, position.offset, 'the segment does not begin with its head');
@@ -146,7 +159,7 @@ class Recovery {
     );
     const previous = this.#active;
     if (previous === undefined) {
-      // Older segments are gone, together with the entries that this head counts.
+      // This is the oldest remaining segment, so its head supplies the state from the removed ones.
       this.#hardState = hardState;
       this.#bounds = bounds;
       this.#lastIndex = bounds.lastIndex;
@@ -156,7 +169,10 @@ class Recovery {
     }
   }
 
-  /** Only the newest segment may have no records: its head was being written. */
+  /**
+   * Throws unless empty segments are limited to the newest, whose head a crash may have
+   * interrupted.
+   */
   #assertPlausible(count: number, sequence: number, path: string): void {
     const isFirst = this.#active === undefined;
     if (this.#active?.isEmpty !== true && !(isFirst && count === 0 && sequence > 1)) return;

@@ -1,7 +1,10 @@
 /**
- * The files of the write-ahead log: `0000000001.wal`, `0000000002.wal`, … without a gap. Each is
- * made at its full size before it is used, so a write changes no metadata, and a full disk shows
- * early.
+ * Names, creates and validates the segment files of the write-ahead log: `0000000001.wal`,
+ * `0000000002.wal` and so on, numbered without gaps.
+ *
+ * Each segment is preallocated to its full size with zeros before it is used, so that appending
+ * changes no file metadata and a full disk is detected early. A 32-byte header precedes the records
+ * (`wal-record.ts`):
  *
  *     0       8         12         16            20             24    28  32
  *     | magic | version | sequence | directoryId | segmentBytes | crc | 0 | records … | zeros …
@@ -21,7 +24,7 @@ const magic = 'balsaWAL';
 const crcAt = 24;
 const nameDigits = 10;
 export const preparedName = 'next.wal';
-/** The bytes that are written at once when a segment is made. */
+/** The number of bytes written per step when a segment is preallocated. */
 const stepBytes = 2 ** 20;
 
 const zeros = Buffer.alloc(stepBytes);
@@ -30,7 +33,7 @@ export function segmentPath(directory: string, sequence: number): string {
   return join(directory, `${String(sequence).padStart(nameDigits, '0')}.wal`);
 }
 
-/** The sequences of the segments in a directory, ascending. */
+/** The sequence numbers of the segments in a directory, in ascending order. */
 export function listSegments(fs: FileSystem, directory: string): number[] {
   return fs
     .list(directory)
@@ -40,8 +43,8 @@ export function listSegments(fs: FileSystem, directory: string): number[] {
 }
 
 /**
- * The whole file of a segment, and its name. It is read into `spare` if that has its length. Throws
- * `RAFT_STORAGE_CORRUPT` or `_NEWER`.
+ * Reads a whole segment file and validates its header. Reuses the `spare` buffer if it has the
+ * right size. Throws `RAFT_STORAGE_CORRUPT` or `RAFT_STORAGE_NEWER`.
  */
 export function readSegment(
   file: OpenFile,
@@ -54,7 +57,9 @@ export function readSegment(
   return { bytes, name: readSegmentHeader(bytes, sequence, file.path) };
 }
 
-/** The name of a segment, from its first bytes. Throws as `readSegment` does. */
+/**
+ * Validates a segment's header and returns the segment's identity. Throws as `readSegment` does.
+ */
 export function readSegmentHeader(
   bytes: Buffer,
   sequence: number,
@@ -80,12 +85,12 @@ export function readSegmentHeader(
   return { sequence, directoryId: bytes.readUInt32LE(16) };
 }
 
-/** The length that the header of a segment says. */
+/** The segment size recorded in the header. */
 export function segmentBytesOf(segment: Buffer): number {
   return segment.readUInt32LE(20);
 }
 
-/** A copy of the header of a segment with this version, and the checksum for it. */
+/** Returns a copy of a segment's header with this version and an updated checksum. */
 export function withVersion(segment: Buffer, version: number): Buffer {
   const header = Buffer.from(segment.subarray(0, segmentHeaderBytes));
   header.writeUInt32LE(version, 8);
@@ -93,24 +98,26 @@ export function withVersion(segment: Buffer, version: number): Buffer {
   return header;
 }
 
-/** Damage that is not a torn tail: the node must not serve from this directory. */
+/**
+ * Builds the error for damage other than a torn tail. The node must not serve from this directory.
+ */
 export function corrupt(file: string, offset: number, found: string): RaftError {
   return new RaftError('RAFT_STORAGE_CORRUPT', `${file}, offset ${offset}: ${found}`, {
     details: { file, offset },
   });
 }
 
-/** Where the segments of a log are, and how they are made. */
+/** Where a log's segments are stored, and how they are created. */
 export interface SegmentOptions {
   readonly fs: FileSystem;
   readonly directory: string;
-  /** The size of a segment's file; the longest record must fit in well. */
+  /** The size of a segment file. The largest record must fit with some space to spare. */
   readonly segmentBytes: number;
-  /** What their headers say. Default: the present format. */
+  /** The format version to write into segment headers. Default: the current format. */
   readonly version?: number;
 }
 
-/** Makes the next segment, in steps. It has another name until it is complete. */
+/** Preallocates the next segment in steps, under a temporary name until it is complete. */
 export class SegmentMaker implements Disposable {
   readonly #fs: FileSystem;
   readonly #directory: string;
@@ -120,12 +127,16 @@ export class SegmentMaker implements Disposable {
   readonly #file: OpenFile;
   #made = 0;
   #isWhole = false;
-  /** Whether the last step is still being written back, and the error if that has failed. */
+  /**
+   * Whether the last step is still being flushed in the background. `#failure` holds any error from
+   * that.
+   */
   #isWritingBack = false;
   #failure: unknown;
 
   /**
-   * `existing` writes over the file that an earlier incarnation has left, and so keeps its room.
+   * Mode `existing` overwrites the file left by the node's previous run, and so keeps its disk
+   * space.
    */
   constructor(
     { fs, directory, segmentBytes, version }: SegmentOptions,
@@ -144,7 +155,7 @@ export class SegmentMaker implements Disposable {
     return this.#segmentBytes;
   }
 
-  /** Does one step; true when the segment is complete and durable. */
+  /** Does one step. Returns true once the segment is complete and durable. */
   step(): boolean {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#isWhole) return true;
@@ -161,9 +172,9 @@ export class SegmentMaker implements Disposable {
   }
 
   /**
-   * As `step`, for a node that is serving clients. Syncing a whole segment at once would block the
-   * node for tens of ms, so each step goes to the disk before the next one, in the background if
-   * the file system can do that.
+   * Like `step`, for a node that is serving clients. Syncing a whole segment in one call would
+   * block the node for tens of milliseconds, so each step is flushed before the next one, in the
+   * background if the file system supports that.
    */
   stepDurably(): boolean {
     if (this.#isWritingBack) return this.#isWhole;
@@ -180,7 +191,7 @@ export class SegmentMaker implements Disposable {
     return false;
   }
 
-  /** Does the remaining steps and gives the segment its name. The name is durable on return. */
+  /** Does the remaining steps, durably renames the file to its segment name, and opens it. */
   finish(): OpenFile {
     while (!this.step());
     const path = segmentPath(this.#directory, this.#name.sequence);

@@ -1,9 +1,20 @@
 /**
- * The write-ahead log: records in the order in which they were given, on stable storage when `sync`
- * returns.
+ * The writer of a node's write-ahead log. It appends Raft entries, term and vote changes, and log
+ * bounds as records (`wal-record.ts`) to a series of preallocated segment files (`wal-segment.ts`).
+ *
+ * Records are stored in the order in which they were added. They collect in a staging buffer, and
+ * are on stable storage when `sync` returns:
  *
  *     append, append, saveHardState, …      sync
- *     └────── gathered in memory ─────┘      one write, one fdatasync
+ *     └────── buffered in memory ─────┘     one write, one fdatasync
+ *
+ * When a segment is full, the log rolls over to the spare segment, which was preallocated in the
+ * background. Each segment begins with a head record that summarizes the state so far, so older
+ * segments can be removed once a snapshot covers their entries.
+ *
+ * Every record states how much of its segment was durable when it was created, which lets recovery
+ * tell corruption from an interrupted write. An empty *mark* record provides this for the last
+ * records when nothing else follows them. `wal-recovery.ts` reads the log back.
  */
 
 import { platform } from '../../base/runtime/platform.js';
@@ -38,17 +49,17 @@ import {
 } from './wal-segment.js';
 
 export interface WalOptions extends SpareOptions {
-  /** Called before the log goes on in another file. It throws if the log must end. */
+  /** Called before the log rolls over to the next segment. It may throw to prevent that. */
   readonly beforeRoll?: () => void;
-  /** Default: `storageBounds`. */
+  /** Internal buffer sizes. Default: `storageBounds`. */
   readonly bounds?: StorageBounds | undefined;
 }
 
-/** Room that stays free after any record: for its mark, and for the step to the next segment. */
+/** The space kept free at the end of a segment, for one mark record and one roll record. */
 const reserveBytes = 2 * recordBytes(0);
-/** A segment needs less than this beside its records: header, head and reserve. */
+/** An upper bound on a segment's overhead: its header, its head record and `reserveBytes`. */
 const beginningBytes = 512;
-/** Room for the votes and bounds of some dozen starts. */
+/** Enough space for the vote and bounds records of a few dozen restarts. */
 export const voteSpaceBytes: number = 2 ** 14;
 
 export class Wal implements Disposable {
@@ -57,17 +68,20 @@ export class Wal implements Disposable {
   readonly #segments: KnownSegment[];
   #name: SegmentName;
   #file: OpenFile;
-  /** The result of all records so far. The next segment begins with it. */
+  /** The hard state and bounds after all records so far. They go into the next segment's head. */
   #hardState: HardState;
   #bounds: LogBounds;
-  /** Apart from the other bounds, because every entry changes it. */
+  /** Kept separately from `#bounds`, because every entry changes it. */
   #lastIndex: number;
-  /** Where the written records end, and up to where they are durable. */
+  /** The offsets in the current segment up to which records have been written, and synced. */
   #writtenTo: number;
   #durableTo: number;
   #staging: Buffer;
   #staged = 0;
-  /** Whether the newest claim in the file covers everything that is durable. */
+  /**
+   * Whether the newest record is a mark, so that the file itself shows everything before it as
+   * durable.
+   */
   #isMarked = true;
 
   private constructor(
@@ -90,7 +104,7 @@ export class Wal implements Disposable {
     this.#durableTo = end;
   }
 
-  /** Begins a log in a directory without one; durable on return. */
+  /** Creates a log in a directory that has none. The log is durable on return. */
   static create(options: WalOptions, directoryId: number): Wal {
     const name = { sequence: 1, directoryId };
     using maker = new SegmentMaker(options, name);
@@ -103,10 +117,12 @@ export class Wal implements Disposable {
   }
 
   /**
-   * Continues a log that was read. After a crash, its end may be only in the cache of the operating
-   * system, and after a failed fdatasync the cache may wrongly count as written. So everything is
-   * written again, except for the part that a record claims to be durable: there an fdatasync had
-   * returned. A torn tail is removed.
+   * Reopens a recovered log for writing, and erases any torn tail.
+   *
+   * After a crash, the end of the log may exist only in the page cache, and after a failed
+   * fdatasync those pages may wrongly be marked as clean. The newest segment's records are
+   * therefore written again, except for the part that a record states to be durable, for which an
+   * fdatasync had succeeded.
    */
   static resume(options: WalOptions, recovered: RecoveredWal): Wal {
     const { fs, directory } = options;
@@ -119,7 +135,8 @@ export class Wal implements Disposable {
       wal.#segments.splice(0, 1, ...segments.map((segment) => ({ ...segment })));
       active.bytes.fill(0, offset, zeroFrom);
       file.write(active.bytes.subarray(durableOffset, zeroFrom), durableOffset);
-      // A segment of an earlier format is about to get commands of the present format.
+      // Update the header's version, because the segment is about to receive commands in the
+      // current format.
       const header = withVersion(active.bytes, dataFormat);
       if (!header.equals(active.bytes.subarray(0, header.length))) file.write(header, 0);
       if (active.isEmpty) wal.#writeHead(recovered.previousEnd);
@@ -135,7 +152,10 @@ export class Wal implements Disposable {
     return { ...this.#bounds, lastIndex: this.#lastIndex };
   }
 
-  /** The segments, the oldest first, and where the records of the newest end. */
+  /**
+   * The segments' sequence numbers, oldest first, and the offset at which the newest one's records
+   * end.
+   */
   get extent(): { readonly sequences: readonly number[]; readonly end: number } {
     const sequences = this.#segments.map(({ sequence }) => sequence);
     return { sequences, end: this.#writtenTo + this.#staged };
@@ -165,7 +185,10 @@ export class Wal implements Disposable {
     return { sequence: this.#name.sequence, start, byteLength };
   }
 
-  /** Hands everything to the operating system: it survives the process, but not a loss of power. */
+  /**
+   * Writes the staged records to the file. They then survive a process crash, but not a power
+   * failure.
+   */
   write(): void {
     if (this.#staged === 0) return;
     this.#file.write(this.#staging.subarray(0, this.#staged), this.#writtenTo);
@@ -182,9 +205,9 @@ export class Wal implements Disposable {
   }
 
   /**
-   * Does a small part of the work that can be done in advance: prepares the next segment. If
-   * nothing else is written, writes a mark that the end of the log is durable. True while there is
-   * more to prepare.
+   * Does a small amount of background work. Preallocates part of the next segment, and writes a
+   * mark record if the log is fully synced and does not already end with one. Returns true while
+   * there is more to preallocate.
    */
   maintain({ mayUseSpace }: { mayUseSpace: boolean }): boolean {
     const isFilling = this.#writtenTo + this.#staged > this.#segmentBytes / 4;
@@ -197,25 +220,26 @@ export class Wal implements Disposable {
     return hasMore;
   }
 
-  /** Bytes of records that the newest segment can still take. */
+  /** The bytes still available for records in the current segment. */
   get spaceBytes(): number {
     return this.#segmentBytes - reserveBytes - this.#writtenTo - this.#staged;
   }
 
-  /** Bytes of all segments but the newest. */
+  /** The total size of all segments except the current one. */
   get olderBytes(): number {
     return this.#segments.reduce((sum, { byteLength }) => sum + byteLength, -this.#segmentBytes);
   }
 
-  /** Bytes of the segments that have entries after this one. */
+  /** The total size of the segments that contain entries after `index`. */
   bytesAfter(index: number): number {
     const later = this.#segments.filter(({ highestIndex }) => highestIndex > index);
     return later.reduce((sum, { byteLength }) => sum + byteLength, 0);
   }
 
   /**
-   * Gives up the spare segment. If the newest one is longer than `bytesWanted`, and its entries are
-   * all before `index`, goes on in a short one. Then `removeBefore` can remove it.
+   * Shrinks the log before shutdown. Discards the spare segment, and rolls over to a small segment
+   * if the current one is larger than `bytesWanted` and has only entries before `index`.
+   * `removeBefore` can then remove the large one.
    */
   leaveBefore(index: number, bytesWanted: number): void {
     this.spare.discard();
@@ -224,11 +248,15 @@ export class Wal implements Disposable {
     if (this.spare.complete({ ...this.#request(0), bytesWanted })) this.#roll(0);
   }
 
-  /** Whether records of so many bytes have their place in files that exist. It may make one. */
+  /**
+   * Ensures that records of this total size fit into preallocated files, completing the spare
+   * segment if necessary. Returns false if the disk has no space for that.
+   */
   reserve(byteLength: number): boolean {
     if (byteLength <= this.spaceBytes) return true;
     const request = this.#request(byteLength);
-    // A spare segment that is too short is replaced. That may fail, and a vote must still fit.
+    // A spare segment that is too small gets replaced. That may fail, and a vote must still fit
+    // afterwards, so if the current segment is nearly full, roll over into the small spare first.
     const isShort = this.spare.byteLength > 0 && this.spare.byteLength < request.bytesMin;
     const isAtEnd = this.spaceBytes < voteSpaceBytes && this.#options.lengthOfNext !== undefined;
     if (!isShort || !isAtEnd) return this.spare.complete(request);
@@ -238,8 +266,9 @@ export class Wal implements Disposable {
   }
 
   /**
-   * Leaves a segment that is longer than `bytesMax`, so that it can be removed after a snapshot.
-   * The next one must have room for `spaceBytes`. Returns whether it did.
+   * Rolls over early if the current segment is larger than `bytesMax`, so that it can be removed
+   * after the next snapshot. The new segment must have space for `spaceBytes`. Returns whether the
+   * log rolled over.
    */
   shorten({ bytesMax, spaceBytes }: { bytesMax: number; spaceBytes: number }): boolean {
     if (this.spare.byteLength > bytesMax && this.spaceBytes >= spaceBytes) this.spare.discard();
@@ -250,8 +279,9 @@ export class Wal implements Disposable {
   }
 
   /**
-   * `shorten` keeps a long spare segment while the newest one has less than `spaceBytes`. Without
-   * writes it would stay for ever, so this goes on in it. Returns whether it did.
+   * Rolls over into an oversized spare segment. `shorten` keeps such a spare while the current
+   * segment has less than `spaceBytes` left, and without further writes it would stay forever.
+   * Returns whether the log rolled over.
    */
   enterLongSpare({ bytesMax, spaceBytes }: { bytesMax: number; spaceBytes: number }): boolean {
     if (this.spare.byteLength <= bytesMax || this.spaceBytes >= spaceBytes) return false;
@@ -260,12 +290,12 @@ export class Wal implements Disposable {
     return true;
   }
 
-  /** Whether everything is on the disk. */
+  /** Whether all records have been written and synced. */
   get isDurable(): boolean {
     return this.#staged === 0 && this.#writtenTo === this.#durableTo;
   }
 
-  /** Throws `RAFT_STORAGE_LOST` if a segment or one of these files no longer has its name. */
+  /** Throws `RAFT_STORAGE_LOST` if a segment or one of the `others` has been removed or moved. */
   assertInPlace(others: readonly string[]): void {
     const older = this.#segments.slice(0, -1);
     const paths = older.map(({ sequence }) => segmentPath(this.#options.directory, sequence));
@@ -274,7 +304,8 @@ export class Wal implements Disposable {
 
   /**
    * Removes the oldest segments whose entries are all before `index`. Call `sync` first. If another
-   * program holds a segment, that segment and the later ones stay until the next call.
+   * program has a segment open (on Windows), that segment and the later ones stay until the next
+   * call.
    */
   removeBefore(index: number, onRemoval?: (path: string) => void): void {
     const { fs, directory } = this.#options;
@@ -283,7 +314,7 @@ export class Wal implements Disposable {
       onRemoval?.(path);
       fs.remove(path, { stays: true, behind: segmentPath(directory, sequence - 1) });
       this.spare.endPause();
-      // One after the other. Otherwise a loss of power could leave a gap between two segments.
+      // Sync after each removal, or a power failure could leave a gap between two segments.
       fs.syncDirectory(directory);
     };
     const listed = platform.openFilesHoldNames ? listSegments(fs, directory) : [];
@@ -294,7 +325,10 @@ export class Wal implements Disposable {
     }
   }
 
-  /** Ends the log so that later damage to any part of it is detected. */
+  /**
+   * Syncs the log and ends it with a mark, so that later damage to any record is detected as
+   * corruption.
+   */
   seal(): void {
     this.sync();
     if (!this.#isMarked) this.#place(recordType.mark);
@@ -311,7 +345,7 @@ export class Wal implements Disposable {
     return this.#segments.at(-1)?.byteLength ?? 0;
   }
 
-  /** The next segment, if it has to take a record of `recordBytes`. */
+  /** Describes the next segment, which must be large enough for a record of `recordBytes`. */
   #request(recordBytes: number): SegmentRequest {
     const name = { ...this.#name, sequence: this.#name.sequence + 1 };
     const bytesMin = recordBytes === 0 ? 0 : recordBytes + beginningBytes;
@@ -319,8 +353,8 @@ export class Wal implements Disposable {
   }
 
   /**
-   * Continues in the next segment. The order matters: this one is durable before the next one has
-   * its name, so damage in any segment but the newest is never a torn tail.
+   * Rolls over to the next segment. The order matters: the current segment is synced before the
+   * next one gets its name, so damage in any segment but the newest is never a torn tail.
    */
   #roll(recordBytes: number): void {
     this.#options.beforeRoll?.();
@@ -351,15 +385,15 @@ export class Wal implements Disposable {
     this.#end(type, body.length);
   }
 
-  /** Adds a record without a body. It may use the reserve of the segment. */
+  /** Adds a record without a body (a mark or a roll). It may use the segment's reserved space. */
   #place(type: number): void {
     this.#makeSpace(recordBytes(0));
     this.#end(type, 0);
   }
 
   /**
-   * Makes room for a record, in the next segment if this one is full. Returns where its body goes
-   * in `#staging`.
+   * Makes space for a record, rolling over if the current segment is full. Returns the offset in
+   * `#staging` at which its body goes.
    */
   #begin(bodyBytes: number): number {
     const size = recordBytes(bodyBytes);
