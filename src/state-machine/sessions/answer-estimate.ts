@@ -1,11 +1,22 @@
-/** The worst case of an answer. It decides for clients and logs of data format 6, and never changes. */
+/**
+ * Estimates the worst-case size of the response to a batch of writes, before the batch is applied.
+ *
+ * Client sessions cache responses for retries, and a batch is deferred (postponed) if its response
+ * might not fit (`deferral.ts`). This estimate makes that decision for clients and logs of data
+ * format 6, whose batches cannot be deferred in part. Replaying such a log depends on it, so it
+ * must never change.
+ */
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { resultBytesMax } from '../../protocol/custom-machine.js';
 import { moveBytesMax } from '../../protocol/prefix.js';
 import type { Contents } from '../contents.js';
 import { valueBytesOf } from '../keys/version.js';
 
-/** About what the values in the answer take if all its conditions fail, and all its moves are full. */
+/**
+ * Returns the approximate bytes of values in the response if every condition fails, which returns
+ * the key's current value, and every move and custom command returns its maximum. Rewinds the
+ * reader.
+ */
 export function valueBytesFor(batch: BatchReader, contents: Contents): number {
   const { records } = contents;
   let bytes = 0;

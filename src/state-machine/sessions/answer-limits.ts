@@ -1,38 +1,59 @@
 /**
- * Bounds the answers that sessions keep for repeats. A client that waits slows down instead.
+ * Limits the memory that client sessions use to cache responses for retries. A client that is still
+ * waiting for its responses is slowed down, so that it does not lose them.
  *
- * Nobody knows the length of an answer before its batch is applied. So a session may keep some MiB
- * that its client has not confirmed, and then its next batch is _deferred_: it is not applied, and
- * its answer says so. All later batches are deferred too, until the client has confirmed that
- * answer. The client then sends them again, in their order and under new serial numbers.
- * While all sessions together keep too much, a batch may also be deferred in part (`deferral.ts`).
+ * The size of a response is unknown until its batch is applied. A session may therefore cache a few
+ * MiB of responses that its client has not acknowledged, and after that its next batch is
+ * _deferred_: it is not applied, and its response says so. All later batches are deferred too,
+ * until the client has acknowledged that response. The client then resends them in order, under new
+ * serial numbers. While all sessions together cache too much, a batch may also be deferred in part
+ * (`deferral.ts`).
  *
- * The numbers here decide results, so they belong to the rules (`settings.ts`).
+ * The numbers here affect the results of commands, so they are part of the versioned rules for
+ * applying the log (`settings.ts`).
  */
 import { moveBytesMax } from '../../protocol/prefix.js';
 import type { Session } from './session.js';
 
-/** The first rules that defer batches. */
+/** The first rules version that defers batches. */
 export const deferringRules = 6;
-/** The first rules whose sessions have owners. Only such a session gets a batch deferred in part. */
+/**
+ * The first rules version in which a session has an owner thread. Only such a session can have a
+ * batch deferred in part.
+ */
 export const ownerRules = 7;
 
 export interface AnswerLimits {
-  /** Of one session. The batch that passes it is still applied. */
+  /**
+   * The bytes of responses that one session may cache. The batch that exceeds this is still
+   * applied.
+   */
   readonly sessionBytes: number;
-  /** Of all sessions without a name. Above it, they are _crowded_. */
+  /** The limit for all anonymous sessions together. Above it, the sessions are _crowded_. */
   readonly allBytes: number;
-  /** The same for all sessions with a name. */
+  /** The same limit for all named sessions together. */
   readonly namedBytes: number;
-  /** Of those that may lose answers, while all are crowded. The others free theirs by themselves. */
+  /**
+   * While sessions are crowded, those that `mayLoseAnswers` are trimmed to this total. The others
+   * free their responses without help, as their clients acknowledge them.
+   */
   readonly keptBytes: number;
-  /** Up to this, crowded sessions may fill their `sessionBytes`. So a few hung ones stop nobody. */
+  /**
+   * Up to this total, each crowded session may still fill its `sessionBytes`, so that a few hung
+   * clients do not hold up the others.
+   */
   readonly reserveEndBytes: number;
-  /** Of one session above that, with its next answer. One move fits. */
+  /**
+   * The limit for one session above `reserveEndBytes`, including its next response. The response to
+   * one move fits.
+   */
   readonly leastBytes: number;
-  /** A session with no more than this never loses an answer. `sessionsMax` bounds all of those. */
+  /**
+   * A session with at most this many bytes is not counted and never loses a response. `sessionsMax`
+   * limits the total of such sessions.
+   */
   readonly uncountedBytes: number;
-  /** A client that has been silent for longer is probably gone. */
+  /** A client that has sent nothing for longer than this is presumed gone. */
   readonly silenceMs: number;
 }
 
@@ -47,17 +68,21 @@ export const answerLimits: AnswerLimits = {
   silenceMs: 60_000,
 };
 
-/** Only a client of an earlier release, which cannot be deferred, can have more. */
+/**
+ * Only a client of an earlier release, whose batches cannot be deferred, can cache more than this.
+ */
 const deferredBytesMax = 64 << 20;
 
-/** What a session adds to the bytes of all. */
+/** Returns the bytes that a session counts toward the total of all sessions. */
 export function countedBytesOf({ byteLength }: Session, limits: AnswerLimits): number {
   return byteLength > limits.uncountedBytes ? byteLength : 0;
 }
 
 /**
- * While the sessions are crowded. A session with a name confirms no answer, and a client of an
- * earlier release cannot be deferred. Only these can grow without a bound.
+ * Returns whether a session's cached responses may be dropped while sessions are crowded. That
+ * applies to a client that is presumed gone, and to the only two kinds of session that can grow
+ * without limit: a named session, which acknowledges no responses, and that of an earlier release's
+ * client, which cannot be deferred.
  */
 export function mayLoseAnswers(
   { name, byteLength }: Session,
@@ -67,7 +92,10 @@ export function mayLoseAnswers(
   return name !== '' || byteLength > deferredBytesMax || silentMs > limits.silenceMs;
 }
 
-/** What a session may keep, while all sessions without a name keep `allBytes`. */
+/**
+ * Returns how many bytes one session may cache while all anonymous sessions cache `allBytes` in
+ * total.
+ */
 export function shareOf(allBytes: number, limits: AnswerLimits): number {
   return allBytes > limits.reserveEndBytes ? limits.leastBytes : limits.sessionBytes;
 }

@@ -1,10 +1,15 @@
 /**
- * The results of a custom machine may defer a batch (`deferral.ts`). A stand-in has no results, and
- * would apply all of it. So the leader logs afterwards how far the batch has come (`op.deferral`), and
- * a node with a stand-in reads those notes ahead. They change nothing on any other node.
+ * Lets CLI commands replay the log correctly without the user's custom state machine.
  *
- * The batch that follows a deferral is likely to be deferred again, so it always gets a note. If a kill
- * has prevented that, a stand-in refuses to guess.
+ * A node stops partway through a batch, and defers the rest, when the state machine's results
+ * exceed the client's response budget (`deferral.ts`). The CLI runs a placeholder state machine
+ * that produces no results, so it would apply the whole batch and diverge. To prevent this, the
+ * leader follows the batch with a marker (`op.deferral`, called a _note_ in the code) that records
+ * how many commands were applied. A node with a placeholder looks ahead in the log for these
+ * markers. On other nodes they have no effect on the state.
+ *
+ * The batch that follows a deferral is likely to be deferred again, so it always gets a marker. If
+ * the process was killed before that marker was logged, a placeholder throws rather than guess.
  */
 import { RaftError } from '../../base/errors.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
@@ -13,11 +18,16 @@ import { BatchReader, type BatchStamp, batchHeaderBytes, op } from '../../protoc
 
 type Note = readonly [index: number, clientId: number, firstSerial: number, applied: number];
 
-/** They are not replicated. Each node makes its own, so that any leader can log them. */
+/**
+ * The markers that one node knows of. They are not replicated: each node derives its own, so that
+ * whichever node is the leader can log them.
+ */
 export class DeferralNotes {
-  /** Until this node applies them from the log. */
+  /** The markers that this node has created, but not yet applied from the log. */
   readonly #unlogged = new Map<string, Note>();
+  /** The markers in `#unlogged` that have not been proposed yet. */
   readonly #unproposed = new Map<string, Note>();
+  /** The number of applied commands for each marker that `readAhead` has found. */
   readonly #ahead = new Map<string, number>();
 
   get areDue(): boolean {
@@ -31,25 +41,30 @@ export class DeferralNotes {
     this.#unproposed.set(nameOf(note), note);
   }
 
-  /** A batch for each note that is due. */
+  /** Returns a batch to propose for each pending marker, and considers them proposed. */
   take(): ByteRange[] {
     const batches = Array.from(this.#unproposed.values(), batchOf);
     this.#unproposed.clear();
     return batches;
   }
 
-  /** What was taken may never reach the log. */
+  /** Makes all unlogged markers pending again, because a proposal may never reach the log. */
   putBack(): void {
     for (const [name, note] of this.#unlogged) this.#unproposed.set(name, note);
   }
 
-  /** Does `op.deferral`. */
+  /**
+   * Applies `op.deferral`: the marker is in the log, so this node no longer needs to propose it.
+   */
   confirm(command: BatchReader): void {
     this.#unlogged.delete(nameIn(command));
     this.#unproposed.delete(nameIn(command));
   }
 
-  /** A note tells of a committed entry, so it is true even if its own entry is never committed. */
+  /**
+   * Collects the markers in an entry that has not been applied yet. A marker describes a committed
+   * entry, so it is true even if its own entry is never committed.
+   */
   readAhead(payload: ByteRange): void {
     const reader = new BatchReader();
     reader.reset(payload);
@@ -59,14 +74,17 @@ export class DeferralNotes {
     }
   }
 
-  /** How many commands of a batch were applied, if a note that was read ahead says so. */
+  /** Returns how many commands of a batch were applied, if `readAhead` has found its marker. */
   appliedOf(index: number, { clientId, firstSerial }: BatchStamp): number | undefined {
     if (this.#ahead.size === 0) return undefined;
     return this.#ahead.get(nameOf([index, clientId, firstSerial]));
   }
 }
 
-/** Throws if the batch may change keys behind a command. The reader stays before its first command. */
+/**
+ * Throws if a placeholder cannot apply the batch without a marker, because an operation that may
+ * change keys follows a custom state machine's command. Leaves the reader before the first command.
+ */
 export function assertNeedsNoNote(batch: BatchReader, index: number): void {
   let hasResults = false;
   while (batch.nextCommand()) {

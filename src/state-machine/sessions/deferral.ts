@@ -1,10 +1,13 @@
 /**
- * Which calls of a batch have to wait, by the limits of `answer-limits.ts`.
+ * Decides which calls of a client's batch are _deferred_: not applied now, and resent by the client
+ * later. Deferring keeps the responses that sessions cache for retries within the limits of
+ * `answer-limits.ts`. A call is a single command, or an atomic group of commands.
  *
- * While the sessions are crowded, a batch is applied call by call, until its answer has filled the
- * share of its session. The answer then has fewer outcomes than the batch has commands, and the rest
- * counts as a deferred batch. So only the real length of an answer makes a call wait. Commands of
- * custom machines are always applied so, because each short one may have a long result.
+ * While the sessions are crowded (over their combined limit), a batch is applied call by call until
+ * its response has filled its session's share. The response then has fewer outcomes than the batch
+ * has commands, and the rest counts as a deferred batch. This way, only the actual size of a
+ * response makes a call wait. Commands for custom state machines are always applied like this,
+ * because even a short one may have a long result.
  */
 import type { AnswerWriter } from '../../protocol/answer.js';
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
@@ -14,12 +17,12 @@ import { valueBytesFor } from './answer-estimate.js';
 import { shareOf } from './answer-limits.js';
 import type { Session } from './session.js';
 
-/** These have no effect unless they take a revision. */
+/** Operations that have no effect unless they take a revision. */
 const conditionalOps: readonly number[] = [op.set, op.update, op.delete, op.cas, op.atomic];
 
 /**
- * The bytes that the answer to a new batch may take. Mostly Infinity, and negative if the whole batch
- * has to wait. The reader stands before its first command, and stays there.
+ * Returns how many bytes the response to a new batch may take: usually Infinity, and a negative
+ * number if the whole batch must be deferred. The reader starts and ends before the first command.
  */
 export function capacityFor(session: Session, batch: BatchReader, state: State): number {
   const { contents, sessions, bounds } = state;
@@ -34,14 +37,14 @@ export function capacityFor(session: Session, batch: BatchReader, state: State):
   return valueBytesFor(batch, contents) > capacity ? -1 : Infinity;
 }
 
-/** Measures one answer while its batch is applied. */
+/** Measures a response while its batch is being applied, and decides where the batch stops. */
 export class AnswerMeter {
   readonly #state: State;
   readonly #answer: AnswerWriter;
   readonly #capacity: number;
-  /** Commands after which the batch stops, whatever its room. */
+  /** The number of commands after which the batch stops, regardless of the space left. */
   countMax: number = Infinity;
-  /** The last call, and how things stood before it. */
+  /** The last admitted call, with the revision and the size of the response before it. */
   #call: { op: number; revision: number; count: number; valueBytes: number } | undefined;
 
   constructor(state: State, answer: AnswerWriter, capacity: number) {
@@ -50,7 +53,10 @@ export class AnswerMeter {
     this.#capacity = capacity;
   }
 
-  /** The reader stands at the first command of a call. False if that call has to wait. */
+  /**
+   * Returns false if the next call must be deferred. The reader must be at the call's first
+   * command.
+   */
   admits(call: BatchReader): boolean {
     const { count, valueBytes, byteLength } = this.#answer;
     if (count >= this.countMax || this.#capacity < (count === 0 ? 0 : byteLength)) return false;
@@ -64,8 +70,9 @@ export class AnswerMeter {
   }
 
   /**
-   * A failed commit may have found many MiB of values. It has changed nothing, so it can still wait.
-   * A call that has changed something stays, and passes the room by one value or move at most.
+   * Removes the last call from the response if it overflowed the capacity but changed nothing, so
+   * that it is deferred after all. A failed commit may return many MiB of values. A call that
+   * changed something stays, and exceeds the capacity by at most one value or one move.
    */
   dropExcess(): void {
     const [call, answer] = [this.#call, this.#answer];

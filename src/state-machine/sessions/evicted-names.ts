@@ -1,19 +1,22 @@
 /**
- * What remains of named sessions that had to make room for others: enough to refuse their repeats.
+ * Remembers named client sessions that were evicted to make space for others. Their cached
+ * responses are gone, but the highest serial number is kept, which is enough to reject a retry
+ * instead of applying it twice.
  *
  *     shard 0     | hash | serial | usedAtMs | hash | serial | usedAtMs | …    sorted by hash
  *     shard 1     | …
  *
- * A name takes 24 bytes. It is known by a hash of 63 bits: 10 choose the shard, 53 are in the row.
- * If two names have the same hash, a new write may be refused, but none is done twice.
+ * A name takes 24 bytes. It is identified by a 63-bit hash, of which 10 bits select the shard and
+ * 53 are stored in the row. If two names collide, a new write may be rejected, but no write is
+ * applied twice.
  *
- * Each call touches one shard, so its work does not grow with the table.
+ * Each operation touches only one shard, which keeps it fast as the table grows.
  */
 import { Digest } from '../digest/digest.js';
 
-/** What is remembered of a name. */
+/** What the table keeps for an evicted session. */
 export interface EvictedName {
-  /** No write of the session had a higher number. */
+  /** No write of the session had a higher serial number. */
   readonly serial: number;
   readonly usedAtMs: number;
 }
@@ -23,11 +26,11 @@ export type ShardSnapshot = readonly [shard: number, rows: Uint8Array];
 
 interface Shard {
   numbers: Float64Array;
-  /** Numbers in use, three for each name. */
+  /** The number of elements of `numbers` in use, three per name. */
   length: number;
-  /** No name of the shard was last used before. */
+  /** A lower bound on the `usedAtMs` of all names in the shard. */
   oldestMs: number;
-  /** A snapshot reads `numbers`, so they are copied before they change. */
+  /** True if a snapshot refers to `numbers`, which must then be copied before it is modified. */
   isShared: boolean;
 }
 
@@ -39,7 +42,7 @@ export class EvictedNames {
   size = 0;
   readonly #shards = new Map<number, Shard>();
 
-  /** Adds a name. If it is there already, the higher numbers stay. */
+  /** Adds a name. If it is already present, the higher value of each field is kept. */
   add(name: string, { serial, usedAtMs }: EvictedName): void {
     const known = this.take(name);
     const { shard: number, hash } = shardAndHashOf(name);
@@ -56,14 +59,14 @@ export class EvictedNames {
     this.size += 1;
   }
 
-  /** What is remembered of a name. */
+  /** Returns the record of a name, or `undefined` if there is none. */
   find(name: string): EvictedName | undefined {
     const { shard: number, hash } = shardAndHashOf(name);
     const shard = this.#shards.get(number);
     return shard && rowAt(shard, seek(shard, hash), hash);
   }
 
-  /** Removes a name, and returns what was remembered of it. */
+  /** Removes a name, and returns its record. */
   take(name: string): EvictedName | undefined {
     const { shard: number, hash } = shardAndHashOf(name);
     const shard = this.#shards.get(number);
@@ -79,7 +82,9 @@ export class EvictedNames {
     return row;
   }
 
-  /** Forgets the names of one shard that were last used before `sinceMs`. `turn` chooses it. */
+  /**
+   * Removes the names last used before `sinceMs` from one shard, which `turn` selects round-robin.
+   */
   sweep(turn: number, sinceMs: number): void {
     const number = turn % shardCount;
     const shard = this.#shards.get(number);
@@ -96,7 +101,7 @@ export class EvictedNames {
     else this.#shards.set(number, shardOf(kept.slice(0, end)));
   }
 
-  /** The shards of this moment, in their order. Nothing in them changes later. */
+  /** A snapshot of the shards, in order. Later changes do not affect it (copy-on-write). */
   get snapshot(): ShardSnapshot[] {
     const shards = Array.from(this.#shards, ([number, shard]): ShardSnapshot => {
       shard.isShared = true;
@@ -105,7 +110,7 @@ export class EvictedNames {
     return shards.sort(([a], [b]) => a - b);
   }
 
-  /** Adds a shard of a snapshot. */
+  /** Restores one shard from a snapshot. */
   restore([number, rows]: ShardSnapshot): void {
     const shard = shardOf(new Float64Array(new Uint8Array(rows).buffer));
     this.#shards.set(number, shard);
@@ -126,7 +131,7 @@ function shardOf(numbers: Float64Array): Shard {
   return { numbers, length: numbers.length, oldestMs, isShared: false };
 }
 
-/** The hash is stored, so it must never change. */
+/** Hashes a name. Snapshots store the hash, so this function must never change. */
 function shardAndHashOf(name: string): { readonly shard: number; readonly hash: number } {
   const digest = new Digest();
   digest.text(name);
@@ -134,7 +139,7 @@ function shardAndHashOf(name: string): { readonly shard: number; readonly hash: 
   return { shard: a & (shardCount - 1), hash: (a >>> 11) * 2 ** 32 + (b >>> 0) };
 }
 
-/** The place of the first row whose hash is not less than this one. */
+/** Returns the offset of the first row whose hash is not less than `hash`. */
 function seek({ numbers, length }: Shard, hash: number): number {
   let low = 0;
   let high = length / rowNumbers;
@@ -146,7 +151,10 @@ function seek({ numbers, length }: Shard, hash: number): number {
   return low * rowNumbers;
 }
 
-/** The numbers of a shard, with room for `length` of them, and read by no snapshot. */
+/**
+ * Returns a shard's array ready for writing: with space for `length` numbers, and not shared with a
+ * snapshot.
+ */
 function writable(shard: Shard, length: number): Float64Array {
   if (!shard.isShared && length <= shard.numbers.length) return shard.numbers;
   const numbers = new Float64Array(length + (length >>> 2));

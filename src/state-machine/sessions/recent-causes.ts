@@ -1,14 +1,17 @@
 /**
- * The newest errors of custom machines, for a batch that comes again after a failover. Each node has
- * its own: they are in no snapshot and no digest (`protocol/causes.ts`).
+ * Caches the most recent errors that custom state machines threw (_causes_), so that a batch that
+ * is retried after a failover gets the error details along with its cached response.
+ *
+ * The details include stack traces, which differ between processes (`protocol/causes.ts`). Each
+ * node therefore keeps its own cache, which is not part of any snapshot or digest.
  */
 import type { BatchStamp } from '../../protocol/command.js';
 
-/** 2 MiB. */
+/** The maximum number of errors to keep. At 2 KiB each, they take 2 MiB. */
 const keptCauses = 1_024;
 
 export class RecentCauses {
-  /** By batch, the oldest first. */
+  /** The errors of each batch, oldest batch first. */
   readonly #causes = new Map<string, readonly Buffer[]>();
   #count = 0;
 

@@ -1,14 +1,17 @@
 /**
- * Which sessions belong to which thread, so that they can end with it, as its leases do.
+ * Tracks which client sessions belong to which client thread (their _owner_), so that they can be
+ * removed when that thread exits, as its leases are.
  *
- * The leader watches only the owners that have had long answers (`replica/leases/lease-expiry.ts`).
- * So the end of a usual client costs no entry. Who is watched decides no result, and is in no snapshot.
+ * The leader monitors only the owners whose sessions have cached large responses
+ * (`replica/leases/lease-expiry.ts`), so the exit of a typical client costs no log entry. The set
+ * of monitored owners affects no command's result, and is not part of a snapshot.
  */
 import type { Session } from './session.js';
 
 export class SessionOwners {
+  /** The owners that the leader monitors. */
   readonly watched: Set<string> = new Set();
-  /** Rises whenever `watched` gets an owner. */
+  /** A counter that increases whenever an owner is added to `watched`. */
   added = 0;
   readonly #sessions = new Map<string, Set<Session>>();
 

@@ -1,18 +1,19 @@
 /**
- * The sessions of all clients (`session.ts`), and when they are forgotten.
+ * The replicated table of client sessions, with their expiry and eviction. A session caches the
+ * responses to a client's writes, so that a retry is not applied twice (`session.ts`).
  *
- * A client that has given its session a name gets the same one when it registers again, even after
- * a restart of its process. It can repeat a batch whose answer it has lost.
+ * A session is anonymous or named. A client that registers under a name gets the same session
+ * again, even after its process restarts, so it can retry a batch whose response it lost.
  *
- * Everything here follows from the log alone, and time is what the leaders write there. So all
- * replicas know the same clients at the same index. A session that was not used for long is
- * forgotten, and so is the least recently used one when there are too many. Sessions with a name
- * have such limits for themselves. An evicted session loses its answers, but leaves its highest
- * number behind until its time is over (`evicted-names.ts`). So its repeats are refused, and not
- * done again. `answer-limits.ts` bounds the bytes of the answers.
+ * Everything here is derived from the log alone, including the time, so all replicas know the same
+ * clients at the same index. A session expires when it has been idle for too long, and the least
+ * recently used one is evicted when there are too many. Named and anonymous sessions are limited
+ * separately. An evicted named session loses its responses, but its highest serial number is kept
+ * until it would have expired (`evicted-names.ts`), so its retries are rejected rather than applied
+ * again. `answer-limits.ts` limits the bytes of cached responses.
  *
- * A session without a name also ends with its owner. Its id is never given again, so a batch that
- * is still on its way is refused.
+ * An anonymous session is also removed when its owner, the client's thread, exits. Its id is never
+ * reused, so a batch that is still in flight is rejected.
  */
 
 import { type StoreBounds, storeBounds } from '../bounds.js';
@@ -23,35 +24,38 @@ import { EvictedNames } from './evicted-names.js';
 import { type BatchSerials, Session, type SessionCopy, type SessionRow } from './session.js';
 import { SessionOwners } from './session-owners.js';
 
-/** The sessions of one moment. Their rows are made while they are read. */
+/** A point-in-time copy of all sessions. The rows are built lazily, during iteration. */
 export interface SessionsSnapshot extends Iterable<SessionRow> {
   readonly rowCount: number;
 }
 
-/** Sessions that share the limits of a table. */
+/** An LRU set of sessions that share their limits: either all named or all anonymous ones. */
 class Group {
-  /** From least to most recently used; a Map keeps the order of insertion. */
+  /** The sessions by client id, from least to most recently used. A Map keeps insertion order. */
   readonly sessions: Map<number, Session> = new Map();
   readonly named: Map<string, Session> = new Map();
   readonly owners: SessionOwners = new SessionOwners();
-  /** Above it, whole sessions are evicted. Only rules before `deferringRules` have such a limit. */
+  /**
+   * Above this many bytes of responses, whole sessions are evicted. Only rules before
+   * `deferringRules` have this limit.
+   */
   bytesMax = Infinity;
   #byteLength = 0;
-  /** The sum of `countedBytesOf`. */
+  /** The sum of `countedBytesOf` over all sessions. */
   #countedBytes = 0;
-  /** No session was last used before. */
+  /** A lower bound on the `usedAtMs` of all sessions. */
   #oldestMs = 0;
   #newest: Session | undefined;
   readonly #bounds: StoreBounds;
   readonly #onEvicted: ((session: Session) => void) | undefined;
 
-  /** `onEvicted` hears of each session that is forgotten before its time is over. */
+  /** `onEvicted` is called for each session that is removed before it has expired. */
   constructor(bounds: StoreBounds, onEvicted?: (session: Session) => void) {
     this.#bounds = bounds;
     this.#onEvicted = onEvicted;
   }
 
-  /** It becomes the most recently used one. */
+  /** Adds a session as the most recently used one. */
   add(session: Session, nowMs: number): Session {
     session.usedAtMs = nowMs;
     this.#newest = session;
@@ -105,12 +109,15 @@ class Group {
     return this.#countedBytes;
   }
 
-  /** Drops the oldest answers of the sessions that may lose some, until these have `keptBytes`. */
+  /**
+   * Drops the oldest responses of the sessions that `mayLose` selects, until they total at most
+   * `keptBytes`.
+   */
   dropAnswers(mayLose: (session: Session) => boolean): void {
     const counted = (one: Session): number => countedBytesOf(one, this.#bounds);
     const losers = [...this.sessions.values()].filter((one) => counted(one) && mayLose(one));
     const bytesOf = (): number => losers.reduce((sum, one) => sum + counted(one), 0);
-    // The steps grow, so that few of them reach any index.
+    // The step doubles each time, so that a few iterations reach any log index.
     for (let step = 0; bytesOf() > this.#bounds.keptBytes; step = 2 * step + 1) {
       const oldest = losers.reduce((min, { oldestIndex }) => Math.min(min, oldestIndex), Infinity);
       if (oldest === Infinity) return;
@@ -128,11 +135,12 @@ class Group {
   }
 
   /**
-   * Forgets the sessions that were not used since `sinceMs`, and those above a limit. False if more
-   * than `countMax` have to go.
+   * Removes the sessions that have not been used since `sinceMs`, and evicts those above a limit.
+   * Returns false if it stopped after `countMax` sessions with more still to remove.
    */
   forget(sinceMs: number, sizeMax: number, countMax: number = this.sessions.size): boolean {
-    // A Map that has lost many entries at its front takes long to find the first one.
+    // Check first, because starting to iterate is slow in a Map that has lost many entries at its
+    // front.
     if (!this.#mustForget(sinceMs, sizeMax)) return true;
     const sizeMin = this.sessions.size - countMax;
     for (const session of this.sessions.values()) {
@@ -155,11 +163,13 @@ export class SessionTable {
   #limits: StoreLimits;
   #defers = false;
   readonly evicted: EvictedNames = new EvictedNames();
-  /** Ids are given in order, from 1, and never twice. */
+  /** The last client id that was assigned. Ids are assigned in order from 1, and never reused. */
   lastClientId = 0;
   readonly #bounds: StoreBounds;
   readonly #unnamed: Group;
-  /** A program relies on a name for days. So clients without one never push it out. */
+  /**
+   * Applications rely on a named session for days, so anonymous sessions never cause its eviction.
+   */
   readonly #named: Group;
 
   constructor(settings?: Partial<StoreSettings>, bounds: StoreBounds = storeBounds) {
@@ -179,17 +189,22 @@ export class SessionTable {
     }
   }
 
-  /** Whether the present rules defer batches. The earlier ones evict sessions instead. */
+  /**
+   * Whether the current rules defer batches when responses take too much space. Earlier rules evict
+   * sessions instead.
+   */
   get defers(): boolean {
     return this.#defers;
   }
 
-  /** Of the answers that the sessions without a name keep. */
+  /** The counted bytes of the responses that all anonymous sessions cache. */
   get allBytes(): number {
     return this.#unnamed.countedBytes;
   }
 
-  /** The log has new limits. A lower one may evict many sessions, so this work may pause. */
+  /**
+   * Applies new limits from the log. A lower limit may evict many sessions, so the work may pause.
+   */
   *limitTo(limits: StoreSettings, nowMs: number, budget: Budget): Work {
     this.#limits = limits;
     this.#follow(limits.rules);
@@ -207,11 +222,11 @@ export class SessionTable {
   }
 
   /**
-   * Opens a session, or finds the one with this name. An evicted name begins anew, as the logs of
-   * data format 2 require; see `resume`.
+   * Opens a session, or returns the existing one with this name. An evicted name starts from
+   * scratch, as logs of data format 2 require. See `resume` for the current behavior.
    *
-   * The id is not the log index of the registration, because many clients may register in one
-   * entry.
+   * The client id is a counter and not the log index of the registration, because many clients may
+   * register in one entry.
    */
   register(name: string, nowMs: number): Session {
     const group = this.#groupOf(name);
@@ -224,8 +239,9 @@ export class SessionTable {
   }
 
   /**
-   * As `register`, but the session of an evicted name refuses the numbers that it has seen.
-   * `undefined`: the name is new, and no more names can be remembered.
+   * Like `register`, but if the name was evicted, the new session rejects the serial numbers that
+   * the old one had seen. Returns `undefined` if the name is new and the table of evicted names is
+   * full.
    */
   resume(name: string, nowMs: number): Session | undefined {
     const sinceMs = nowMs - this.#limits.sessionTtlMs;
@@ -238,7 +254,7 @@ export class SessionTable {
     return Object.assign(session, { floor: before.serial + 1, highest: before.serial });
   }
 
-  /** Whether it remembers any session with a name. */
+  /** Whether there is any named session, live or evicted. */
   get hasNames(): boolean {
     return this.#named.sessions.size + this.evicted.size > 0;
   }
@@ -248,12 +264,16 @@ export class SessionTable {
     return this.#unnamed.sessions.get(clientId)?.isDeferred === true;
   }
 
-  /** Empty if the session has none, or is gone. */
+  /** Returns a session's name, or an empty string if it is anonymous or no longer exists. */
   nameOf(clientId: number): string {
     return this.#named.sessions.get(clientId)?.name ?? '';
   }
 
-  /** The answer to the serial number 1 of a named session, if that was used. It changes nothing. */
+  /**
+   * Returns a named session's response to serial number 1, `'forgotten'` if that response is gone,
+   * or `undefined` if the number was not used or the session has expired. Does not modify the
+   * table.
+   */
   firstAnswerOf(name: string, nowMs: number): Uint8Array | 'forgotten' | undefined {
     const session = this.#named.named.get(name);
     const { usedAtMs = -Infinity } = session ?? this.evicted.find(name) ?? {};
@@ -265,18 +285,22 @@ export class SessionTable {
     return this.#unnamed.owners;
   }
 
-  /** Gives a session its owner, unless it has one, has a name, or is gone. */
+  /**
+   * Sets a session's owner thread. Does nothing if the session has an owner, is named, or is gone.
+   */
   own(clientId: number, owner: string): void {
     const session = this.#unnamed.sessions.get(clientId);
     if (session) this.#unnamed.own(session, owner);
   }
 
-  /** The owner has ended, so nobody will ask for its answers. */
+  /**
+   * Removes the sessions of an owner that has exited, since nobody will request their responses.
+   */
   endOwner(owner: string): void {
     for (const session of this.owners.of(owner)) this.#unnamed.remove(session);
   }
 
-  /** The same for many. `hasEnded` is asked about each session without a name. */
+  /** Removes every anonymous session for whose owner `hasEnded` returns true. */
   *endAll(hasEnded: (owner: string) => boolean, budget: Budget): Work {
     for (const session of this.#unnamed.sessions.values()) {
       if (hasEnded(session.owner)) this.#unnamed.remove(session);
@@ -284,13 +308,14 @@ export class SessionTable {
     }
   }
 
-  /** Forgets some evicted names whose time is over. Call it for each entry of the log. */
+  /** Removes the expired evicted names of one shard. Call this for each log entry. */
   sweep(index: number, nowMs: number): void {
     if (this.evicted.size > 0) this.evicted.sweep(index, nowMs - this.#limits.sessionTtlMs);
   }
 
   /**
-   * Makes a session ready for a batch, and the most recently used one. `undefined` if it is gone.
+   * Prepares a session for a batch, and marks it as the most recently used. Returns `undefined` if
+   * the session no longer exists.
    */
   open(clientId: number, batch: BatchSerials, nowMs: number): Session | undefined {
     for (const group of [this.#unnamed, this.#named]) {
@@ -307,12 +332,15 @@ export class SessionTable {
     return undefined;
   }
 
-  /** Keeps the answer to the first batch that has this serial number. */
+  /** Caches the response to the first batch that arrived with this serial number. */
   keep(session: Session, firstSerial: number, answer: Uint8Array): void {
     this.#groupOf(session.name).keep(session, firstSerial, answer);
   }
 
-  /** All sessions of this moment, from least to most recently used; those with a name come last. */
+  /**
+   * A copy of all sessions: the anonymous ones and then the named ones, each from least to most
+   * recently used.
+   */
   get snapshot(): SessionsSnapshot {
     const all = [...this.#unnamed.sessions.values(), ...this.#named.sessions.values()];
     const copies = all.map(({ copy }) => copy);
@@ -325,7 +353,7 @@ export class SessionTable {
     };
   }
 
-  /** Adds a row of a snapshot. Its session becomes the most recently used one. */
+  /** Restores one row of a snapshot. Its session becomes the most recently used one. */
   restore(row: SessionRow): void {
     const group = this.#groupOf(row.name);
     const { floor, highest, usedAtMs } = row;

@@ -1,31 +1,37 @@
 /**
- * The part of the replicated state that makes writes exactly-once: it remembers what each client
- * was already told (dissertation §6.3).
+ * A client session: the part of the replicated state that makes writes exactly-once, by caching the
+ * responses that a client has been sent (dissertation §6.3).
  *
- * A client registers once and numbers its commands from 1. The number of the first command names
- * the batch. For each client the table keeps the answers to its last batches. A batch that has an
- * answer is not applied again. The client is told the first answer once more.
+ * A client registers once, and gives its commands serial numbers starting at 1. A batch is
+ * identified by the serial number of its first command. The session caches the responses to the
+ * client's recent batches. A batch that has a cached response is not applied again, and the client
+ * gets the same response once more.
  *
- *              floor                    highest
- *     ---------|--------------------------|--------------->  serial
- *      answered  answer  answer  -  answer    not seen yet
- *      long ago                  ^ never arrived: applied when it does
+ *              floor                          highest
+ *     ---------|--------------------------------|--------------->  serial
+ *      answered  response  response  -  response    not seen yet
+ *      long ago                      ^ never arrived: applied when it does
+ *
+ * Each batch states the lowest serial number that the client is still waiting for. That
+ * acknowledges all earlier responses, so `floor` rises and they are dropped.
  */
 import { indexOfAnswer, isDeferral } from '../../protocol/answer.js';
 
-/** The serial numbers of a batch, as its header gives them. */
+/** The serial numbers in a batch's header. */
 export interface BatchSerials {
   readonly firstSerial: number;
   readonly count: number;
   readonly lowestSerial: number;
 }
 
-/** A session in a snapshot. One with many answers has several rows, which follow each other. */
+/**
+ * A session as a snapshot stores it. A session with many responses spans several consecutive rows.
+ */
 export interface SessionRow {
   readonly clientId: number;
-  /** Empty for a session without a name. */
+  /** Empty for an anonymous session. */
   readonly name: string;
-  /** Absent if it has none. */
+  /** The owner thread. Absent if the session has none. */
   readonly owner?: string;
   readonly usedAtMs: number;
   readonly floor: number;
@@ -33,7 +39,7 @@ export interface SessionRow {
   readonly answers: readonly (readonly [firstSerial: number, answer: Uint8Array])[];
 }
 
-/** A session of one moment. Nothing in it changes later. */
+/** An immutable point-in-time copy of a session. */
 export interface SessionCopy extends Omit<SessionRow, 'answers'> {
   readonly serials: readonly number[];
   readonly answers: readonly Uint8Array[];
@@ -42,20 +48,26 @@ export interface SessionCopy extends Omit<SessionRow, 'answers'> {
 export class Session {
   readonly clientId: number;
   readonly name: string;
-  /** The thread of its client, as leases name it. Empty with a name, and before data format 7. */
+  /**
+   * The client's thread, under the same name as in its leases. Empty for a named session, and
+   * before data format 7.
+   */
   owner = '';
   usedAtMs: number;
-  /** Numbers below it are forgotten. Never goes back. */
+  /** Responses to serial numbers below this are no longer available. It never decreases. */
   floor = 1;
-  /** The newest number seen. */
+  /** The highest serial number seen. */
   highest = 0;
-  /** Bytes of all answers. */
+  /** The total bytes of the cached responses. */
   byteLength = 0;
-  /** The highest number whose answer is `deferred`. */
+  /** The highest serial number whose response is `deferred`. */
   #lastDeferred = 0;
-  /** By the first number of their batch, in the order in which the batches came. */
+  /** The cached responses in arrival order, keyed by the first serial number of their batch. */
   readonly #answers = new Map<number, Uint8Array>();
-  /** The last one stands apart. Often it is the only one, and a Map that empties is rebuilt. */
+  /**
+   * The latest response, kept outside the Map. It is often the only one, and a Map is rebuilt each
+   * time it becomes empty.
+   */
   #newest: Uint8Array | undefined;
   #newestSerial = 0;
 
@@ -65,7 +77,10 @@ export class Session {
     this.usedAtMs = usedAtMs;
   }
 
-  /** Two flat lists are copied much faster than a list of pairs. */
+  /**
+   * A copy of the session. It has two flat arrays, which are much faster to copy than an array of
+   * pairs.
+   */
   get copy(): SessionCopy {
     const { clientId, name, owner, usedAtMs, floor, highest } = this;
     const [serials, answers] = [[...this.#answers.keys()], [...this.#answers.values()]];
@@ -76,25 +91,33 @@ export class Session {
     return { clientId, name, usedAtMs, floor, highest, serials, answers, ...(owner && { owner }) };
   }
 
-  /** The highest number that has named a batch. */
+  /** The highest serial number that has identified a batch. */
   get lastSerial(): number {
     let last = Math.max(this.floor - 1, this.#newestSerial);
     for (const serial of this.#answers.keys()) last = Math.max(last, serial);
     return last;
   }
 
-  /** Whether a batch was deferred, and the client has not confirmed that yet. */
+  /**
+   * Whether a batch was deferred (left for the client to resend), and the client has not
+   * acknowledged that yet.
+   */
   get isDeferred(): boolean {
     return this.#lastDeferred >= this.floor;
   }
 
-  /** The log index of the first answer that `forgetUpTo` can drop. Infinity if there is none. */
+  /**
+   * The log index of the oldest response that `forgetUpTo` can drop, or Infinity if there is none.
+   */
   get oldestIndex(): number {
     const oldest = this.#answers.values().next().value ?? this.#newest;
     return oldest === undefined || isDeferral(oldest) ? Infinity : indexOfAnswer(oldest);
   }
 
-  /** Drops the answers up to a log index, so that their repeats are refused. Deferrals stay. */
+  /**
+   * Drops the responses up to a log index, after which retries of their batches are rejected.
+   * Deferral responses are kept.
+   */
   forgetUpTo(index: number): void {
     for (const [serial, answer] of this.#answers) {
       if (!this.#drop(serial, answer, index)) return;
@@ -111,12 +134,12 @@ export class Session {
     return true;
   }
 
-  /** The first answer to a batch; `undefined` for a new one. */
+  /** Returns the cached response to a batch, or `undefined` if the batch is new. */
   recall(firstSerial: number): Uint8Array | undefined {
     return firstSerial === this.#newestSerial ? this.#newest : this.#answers.get(firstSerial);
   }
 
-  /** Keeps an answer, which must never change. */
+  /** Caches a response. The caller must not modify its bytes afterwards. */
   keep(firstSerial: number, answer: Uint8Array): void {
     if (this.#newest !== undefined) this.#answers.set(this.#newestSerial, this.#newest);
     this.#newest = answer;
@@ -126,14 +149,16 @@ export class Session {
   }
 
   /**
-   * Moves the window to a batch. A batch that is longer than the window widens it for a while.
-   * Otherwise it would push itself out, and would be applied again when it is repeated.
+   * Slides the window of serial numbers forward for an incoming batch. A batch that is longer than
+   * the window widens it temporarily. Otherwise the batch would push itself out, and a retry would
+   * be applied again.
    */
   open({ firstSerial, count, lowestSerial }: BatchSerials, serialWindowMax: number): void {
     this.highest = Math.max(this.highest, firstSerial + count - 1);
     const slid = Math.min(firstSerial, this.highest - serialWindowMax + 1);
     this.floor = Math.max(this.floor, lowestSerial, slid);
-    // The numbers are nearly in order. A late one is deleted together with those before it.
+    // Serial numbers arrive almost in order. A late one is deleted together with those that arrived
+    // before it.
     if (this.#answers.size > 0) this.#forgetBelowFloor();
     if (this.#answers.size > 0 || this.#newestSerial >= this.floor) return;
     this.byteLength = 0;

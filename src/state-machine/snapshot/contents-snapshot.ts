@@ -1,10 +1,16 @@
 /**
- * A store as a snapshot: its state of one moment, read a part at a time while it goes on changing.
+ * Writes and reads the main part of a snapshot: the store's keys, leases, any import in progress,
+ * and custom state machines. `state-snapshot.ts` adds the header and the client sessions.
  *
- *     numbers │ leases │ import │ machines │ entries after `from` │ changes up to now │ end
+ *     metadata │ leases │ import │ state machines │ keys as of `from` │ changes up to now │ end
  *
- * The history is in it as changes, as far as there is room. So a node that starts with this
- * snapshot can serve the watches and scans that are under way.
+ * A snapshot captures one moment, but is produced a piece at a time while the store keeps changing.
+ * That works because keys are multi-versioned, and the snapshot pins its revision in the history.
+ *
+ * The keys are written as of an earlier revision, `from`, and followed by the changes since then,
+ * as many as there is space for. A node that starts from the snapshot therefore has recent history,
+ * and can serve the watches and scans that are in progress. Keys and changes are both encoded as
+ * _entries_ (`protocol/entry.ts`).
  */
 import { numbersAsBytes } from '../../protocol/answer.js';
 import { EntryReader, entryBytes, wasDeleted, writeEntry } from '../../protocol/entry.js';
@@ -23,75 +29,88 @@ import type { LeaseRow } from '../leases/lease-row.js';
 import type { MachineHost, MachineReader, Machines } from '../machine-host.js';
 import { addEntry } from '../queries/range-read.js';
 
-/** Reads the contents of a snapshot. */
+/** Incrementally reads the contents part of a snapshot. */
 export interface ContentsReader {
-  /** Reads what has arrived, as far as it is complete. */
+  /** Consumes the complete items that have arrived so far. */
   read(cursor: PieceCursor): void;
-  /** Replaces the states of the machines. Throws `RAFT_STORAGE_CORRUPT` if something is missing. */
+  /**
+   * Completes the restore, and replaces the states of the custom state machines. Throws
+   * `RAFT_STORAGE_CORRUPT` if the snapshot is incomplete.
+   */
   finish(): void;
 }
 
-/** Bytes of changes that even the snapshot of a full store has room for. */
+/** The bytes of changes that even the snapshot of a full store has space for. */
 const changesBytesMin = 2 ** 20;
-/** The part of the room that changes may fill. Else a small state with a history may not fit. */
+/**
+ * The fraction of the available space that changes may fill. Without this limit, a small state with
+ * a long history might not fit.
+ */
 const changesShare = 1 / 4;
 
-/** When a piece of the entries ends. */
+/** Limits on one piece of the serialized keys. */
 export interface PieceBounds {
   readonly pieceBytes: number;
-  /** Keys that one piece looks at. Many of them may have been deleted. */
+  /** The maximum number of keys to scan for one piece. Many of them may be deleted ones. */
   readonly pieceLooksMax: number;
 }
 
 export const pieceBounds: PieceBounds = { pieceBytes, pieceLooksMax: 4_096 };
 
-/** Keys that are fetched from memory together. */
+/** The number of keys that are prefetched from memory together. */
 const takenKeys = 64;
 
-/** How far a snapshot has come with the keys. */
+/** The progress of a snapshot through the keys. */
 interface KeyWalk extends PieceBounds {
   readonly keys: Uint32Array;
-  /** The least key that was not looked at. */
+  /** The lower bound of the keys that have not been scanned yet. */
   next: Buffer;
   entries: number;
 }
 
-/** The first value of the contents. */
+/** The metadata with which the contents begin. */
 interface Numbers {
   readonly revision: number;
-  /** The revision of the entries. Changes after it follow them. */
+  /** The revision as of which the keys are written. The changes after it follow them. */
   readonly from: number;
   readonly compacted: number;
-  /** Absent if there is none. */
+  /** The ranges of skipped revisions. Absent if there are none. */
   readonly gaps?: readonly Gap[];
-  /** Absent if the leader has logged no limit. */
+  /** The size limit. Absent if the leader has not logged one. */
   readonly bytesMax?: number;
-  /** The rest of that `Quota`. Absent if keys do not lower it. */
+  /**
+   * This and the next two fields are the rest of the `Quota`. They are absent unless keys lower the
+   * limit or it is overdrawn.
+   */
   readonly keyBytes?: number;
   readonly bytesMin?: number;
   readonly isOverdrawn?: boolean;
   readonly lastLeaseId: number;
   readonly leases: number;
-  /** The names of the machines, in the order of their parts. */
+  /** The names of the custom state machines, in the order in which their states follow. */
   readonly machines: readonly string[];
-  /** The versions that wrote these parts. Absent if no machine has one. */
+  /** The state machine versions that wrote those states. Absent if none declares a version. */
   readonly versions?: readonly string[];
-  /** An import that is under way, and the number of its parts. Absent if there is none. */
+  /** An import in progress, with the number of its parts. Absent if there is none. */
   readonly staged?: Omit<StagedImport, 'parts'> & { readonly parts: number };
 }
 
-/** Writes the entries after the revision `from`, the changes up to `to`, and the end. */
+/** Writes the keys as of the revision `from`, the changes up to `to`, and the end marker. */
 export type EntriesWriter = (
   records: Records,
   from: number,
   to: number,
 ) => Generator<Uint8Array, undefined>;
 
-/** Writes the same bytes as usual, in pieces of another length. */
+/** Returns a writer that produces the usual bytes, split into pieces of a different size. */
 export function entriesInPiecesOf(bounds: PieceBounds): EntriesWriter {
   return (records, from, to) => entriesOf(records, from, to, bounds);
 }
 
+/**
+ * Starts a snapshot of the contents. `bytesMax` is the space available, which determines how much
+ * history is included. The history stays pinned until the snapshot is read to the end or closed.
+ */
 export function contentsSnapshotOf(
   contents: Contents,
   machines: Machines,
@@ -143,14 +162,14 @@ export function contentsSnapshotOf(
   };
 }
 
-/** The entries after the revision `from`, and then the changes up to `to`. */
+/** The default `EntriesWriter`. */
 function* entriesOf(
   records: Records,
   from: number,
   to: number,
   { pieceBytes: bytesMax, pieceLooksMax }: PieceBounds = pieceBounds,
 ): Generator<Uint8Array, undefined> {
-  // A piece ends with the entry that fills it, so it is a little longer.
+  // A piece ends with the entry that fills it, so allow for a little more than `bytesMax`.
   const piece = new PieceBuffer(2 ** 12 + Math.min(bytesMax, 2 * records.byteLength));
   const { history } = records;
   const walk: KeyWalk = {
@@ -173,10 +192,10 @@ function* entriesOf(
   return undefined;
 }
 
-/** Fills a piece with the next keys as they were after a revision. False if they are the last. */
+/** Fills a piece with the next keys as of a revision. Returns false if it reached the last key. */
 function addKeys(piece: PieceBuffer, records: Records, revision: number, walk: KeyWalk): boolean {
   const { keys } = walk;
-  // Keys may have come and gone since the last piece.
+  // Keys may have been added or removed since the last piece, so seek again.
   const range = records.from(walk.next);
   let looks = 0;
   for (let count = records.take(range, keys); count > 0; count = records.take(range, keys)) {
@@ -196,7 +215,7 @@ function addKeys(piece: PieceBuffer, records: Records, revision: number, walk: K
   return false;
 }
 
-/** Writes the last entry, which says how many came before it. */
+/** Writes the end marker, an entry that holds the number of entries before it. */
 export function addEnd(
   piece: PieceBuffer,
   { revision, entries }: { readonly revision: number; readonly entries: number },
@@ -208,11 +227,11 @@ export function addEnd(
   writeEntry(piece, { bytes: nothing, start: 0, end: 0 }, end, value);
 }
 
-/** Reads what `contentsSnapshotOf` wrote into contents that are empty. */
+/** Returns a reader that loads the output of `contentsSnapshotOf` into empty contents. */
 export function contentsReaderOf(contents: Contents, machines: Machines): ContentsReader {
   const { records, leases } = contents;
   const entry = new EntryReader();
-  /** Of the machines, in the order in which they were written. */
+  /** The readers of the custom state machines, in the order in which their states were written. */
   let parts: readonly MachineReader[] = [];
   let partsLeft = 0;
   let numbers: Numbers | undefined;
@@ -281,7 +300,10 @@ function checkCount(found: number, { view, valueStart }: EntryReader): void {
   if (found !== written) throw corruptSnapshot(`it has ${found} entries; expected ${written}`);
 }
 
-/** A machine that came later is not in the snapshot, and begins without a state. */
+/**
+ * Finds the state machine for a state in the snapshot, and throws if there is none. The reverse is
+ * allowed: a state machine that was added later is not in the snapshot, and starts without a state.
+ */
 function machineNamed(name: string, machines: Machines): MachineHost {
   const machine = machines.get(name);
   if (machine !== undefined) return machine;

@@ -1,14 +1,17 @@
 /**
- * A snapshot that leaves the keys where they are: in the shared memory of the store.
+ * Partial snapshots: cheap checkpoints that leave the keys in the store's shared memory instead of
+ * copying them. That memory outlives the node's thread.
  *
- *     partial   | all before the entries | key and version of each change | `Trailer` |
- *     whole     | all before the entries | entries after `from` | changes up to now | end |
+ *     partial   | everything before the keys | key and version address of each change | `Trailer` |
+ *     whole     | everything before the keys | keys as of `from` | changes up to now | end |
  *
- * A version never changes, and the history keeps those of the snapshot until the next one counts.
- * So a partial snapshot takes the same time and room for any number of keys. It means something
- * only beside that memory, and never leaves its node. If the thread ends, the next one makes it
- * whole before it writes to the memory. It finds the keys in the hash table, which has all of them
- * at every instruction (`keys/key-table.ts`).
+ * Versions (the values of keys) are immutable, and the history keeps those of the snapshot until
+ * the next snapshot has replaced it. A partial snapshot therefore takes the same time and space for
+ * any number of keys. It is meaningful only together with that memory, and never leaves its node.
+ *
+ * If the node's thread exits, the next one expands the partial snapshot into a whole one before it
+ * writes to the memory. It finds the keys in the hash table, which contains all of them no matter
+ * at which instruction the thread was killed (`keys/key-table.ts`).
  */
 import { entryBytes } from '../../protocol/entry.js';
 import {
@@ -30,27 +33,29 @@ import { addEnd } from './contents-snapshot.js';
 import { snapshotOf } from './state-snapshot.js';
 
 export interface PartialSnapshot extends StateSnapshot {
-  /** The whole snapshot is at most so much longer. */
+  /** The whole snapshot is at most this many bytes longer than the partial one. */
   readonly entriesBytesMax: number;
-  /** Lets the history forget the keys. Call it once another snapshot has replaced this one. */
+  /**
+   * Unpins the snapshot's versions in the history. Call this once another snapshot has replaced it.
+   */
   release(): void;
 }
 
-/** The last bytes of a partial snapshot, an f64 each. */
+/** The fields at the end of a partial snapshot, each an f64. */
 type Trailer = readonly [
   table: Address,
   from: number,
   revision: number,
   changes: number,
-  /** Keys with a value after `revision`. */
+  /** The number of keys that have a value at `revision`. */
   size: number,
 ];
 
 const trailerBytes = 5 * 8;
-/** Two addresses. */
+/** A change is stored as two 32-bit addresses: its key and its version. */
 const changeBytes = 8;
 
-/** As `snapshotOf`, without the keys. */
+/** Like `snapshotOf`, but without copying the keys. */
 export function partialSnapshotOf(state: State, bytesMax: number): PartialSnapshot {
   const { records } = state.contents;
   const { history, table, size } = records;
@@ -58,7 +63,7 @@ export function partialSnapshotOf(state: State, bytesMax: number): PartialSnapsh
   let entriesBytesMax = records.byteLength + keyPaddingBytes * size + entryBytes(0, 8);
   const snapshot = snapshotOf(state, bytesMax, (_, from, revision) => {
     history.pin(owner, from);
-    // Each change is an entry, and may have replaced another one.
+    // Each change adds an entry, and the version that it replaced may add another.
     entriesBytesMax += 2 * history.bytesFrom(history.after(from));
     const changes = history.after(revision) - history.after(from);
     return addressesOf(records, [table, from, revision, changes, size]);
@@ -82,7 +87,10 @@ function* addressesOf({ history }: Records, trailer: Trailer): Generator<Uint8Ar
   return undefined;
 }
 
-/** Returns where they end. V8 would compile this loop again and again inside a generator. */
+/**
+ * Copies the key and version address of each history row, and returns the end offset. This is a
+ * separate function because V8 would repeatedly recompile the loop inside a generator.
+ */
 function copyAddresses(rows: Int32Array, view: DataView, start: number): number {
   let at = start;
   for (let row = 0; row < rows.length; row += rowWords, at += changeBytes) {
@@ -93,8 +101,8 @@ function copyAddresses(rows: Int32Array, view: DataView, start: number): number 
 }
 
 /**
- * The pieces of the whole snapshot, from a partial one and the memory that its node has left. They
- * are what `snapshotOf` would have given. Throws `RAFT_STORAGE_CORRUPT` if keys are missing.
+ * Expands a partial snapshot, using the memory that its node left behind. Yields the same content
+ * as `snapshotOf` would have. Throws `RAFT_STORAGE_CORRUPT` if keys are missing.
  */
 export function* wholeSnapshotOf(
   partial: Buffer,

@@ -1,17 +1,24 @@
-/** The header of a stored snapshot, for those who do not load its state. */
+/**
+ * Reads or edits the header of a stored state machine snapshot without loading the rest of it.
+ * Startup, backup and recovery code use this, mainly to get at the cluster membership. Each
+ * function takes the snapshot as a sequence of byte chunks.
+ */
 import { corruptSnapshot, PieceCursor, valuePieces } from '../../protocol/snapshot-format.js';
 import type { RaftMembership } from '../../raft/index.js';
 import { type Header, readHeader } from './state-snapshot.js';
 
-/** A header is never longer. Most of a long one is the names of nodes. */
+/** The maximum size of a header. A large header consists mostly of node names. */
 const headerBytesMax = 2 ** 24;
 
-/** `undefined` if the members had never changed. Throws `RAFT_STORAGE_CORRUPT`. */
+/**
+ * Returns the membership in a snapshot, or `undefined` if the members had never changed. Throws
+ * `RAFT_STORAGE_CORRUPT` if there is no valid header.
+ */
 export function membershipIn(parts: Iterable<Uint8Array>): RaftMembership | undefined {
   return headerIn(parts).membership;
 }
 
-/** Throws `RAFT_STORAGE_CORRUPT`. */
+/** Returns a snapshot's header. Throws `RAFT_STORAGE_CORRUPT` if there is no valid one. */
 export function headerIn(parts: Iterable<Uint8Array>): Header {
   const cursor = new PieceCursor();
   for (const bytes of parts) {
@@ -21,7 +28,10 @@ export function headerIn(parts: Iterable<Uint8Array>): Header {
   throw corruptSnapshot('it has no beginning');
 }
 
-/** The same snapshot for another cluster. Throws `RAFT_STORAGE_CORRUPT` if it has no header. */
+/**
+ * Yields the snapshot with its membership removed, for use by another cluster. Throws
+ * `RAFT_STORAGE_CORRUPT` if it has no header.
+ */
 export function* withoutMembership(parts: Iterable<Uint8Array>): Generator<Uint8Array> {
   const cursor = new PieceCursor();
   let hasHeader = false;
@@ -40,10 +50,13 @@ export function* withoutMembership(parts: Iterable<Uint8Array>): Generator<Uint8
   if (!hasHeader) throw corruptSnapshot('it has no beginning');
 }
 
-/** The cursor keeps all bytes from the beginning on. */
+/**
+ * Adds a chunk to the cursor, and returns the header once it is complete. The cursor keeps all
+ * bytes from the start of the snapshot.
+ */
 function feed(cursor: PieceCursor, bytes: Uint8Array): Header | undefined {
   if (cursor.left > headerBytesMax) throw corruptSnapshot('it has no beginning');
-  // The memory of a part is used again for the next one.
+  // Copy the chunk, because its memory is reused for the next one.
   cursor.add(Buffer.from(bytes));
   return readHeader(cursor);
 }

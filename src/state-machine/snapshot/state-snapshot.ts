@@ -1,9 +1,11 @@
 /**
- * Turns the whole state into the bytes of a snapshot, and back.
+ * Serializes the whole state of the store's state machine into a snapshot, and restores it from
+ * one. Both directions work incrementally, a piece at a time.
  *
- *     | header | session … | shard of evicted names … | contents (`contents-snapshot.ts`) |
+ *     | header | session … | shard of evicted session names … | contents (`contents-snapshot.ts`) |
  *
- * `replica/snapshots/checkpoint.ts` decides when one is taken, and gives its pieces to the storage.
+ * `replica/snapshots/checkpoint.ts` decides when a snapshot is taken, and passes its pieces to
+ * storage.
  */
 import {
   corruptSnapshot,
@@ -21,26 +23,32 @@ import type { State } from '../state.js';
 import { StoreTime, type TimeRow } from '../store-time.js';
 import { contentsReaderOf, contentsSnapshotOf, type EntriesWriter } from './contents-snapshot.js';
 
-/** The version of a snapshot. Earlier ones from 6 on differ only by what they cannot have. */
+/**
+ * The version of the snapshot format. Versions from 6 on differ only in lacking later additions, so
+ * the same code reads them all.
+ */
 const version = 11;
 const versionMin = 6;
 
-/** The beginning of a snapshot. */
+/** The first value in a snapshot. */
 export interface Header extends TimeRow {
   readonly version: number;
-  /** Rows of sessions. */
+  /** The number of session rows that follow. */
   readonly sessions: number;
-  /** Shards of evicted names. Absent in version 6. */
+  /** The number of shards of evicted session names. Absent in version 6. */
   readonly shards?: number;
   readonly lastClientId: number;
   readonly term: number;
   /** Absent before version 9. */
   readonly settings?: StoreSettings;
-  /** Absent: the members have never changed. */
+  /** Absent if the members have never changed. */
   readonly membership?: RaftMembership;
-  /** Absent while the store has room. */
+  /** See `Contents.reserveStart`. Absent while the store is not full. */
   readonly reserveStart?: number;
-  /** Of the records of commands, if there are any. A restore needs no room in the store for them. */
+  /**
+   * The bytes of the idempotency records of custom state machine commands, if there are any. When a
+   * backup is restored, they need no space within the store's limit.
+   */
   readonly commandBytes?: number;
 }
 
@@ -72,8 +80,8 @@ export function snapshotOf(state: State, bytesMax: number, entries?: EntriesWrit
 }
 
 /**
- * Fills empty contents. `done` gets the new state when all of it has arrived. The given settings
- * count only if the snapshot has none.
+ * Returns a reader that loads a snapshot into empty contents. `done` receives the new state once
+ * all of it has arrived. The settings in `empty` are used only if the snapshot has none.
  */
 export function snapshotReaderOf(
   empty: Pick<State, 'settings' | 'contents' | 'machines' | 'bounds'>,
@@ -125,8 +133,8 @@ export function snapshotReaderOf(
 }
 
 /**
- * Reads the beginning of a snapshot; `undefined` if it has not arrived yet. Throws
- * `RAFT_STORAGE_CORRUPT` for what is no snapshot.
+ * Reads a snapshot's header, or returns `undefined` if it has not fully arrived. Throws
+ * `RAFT_STORAGE_CORRUPT` if the bytes are not a snapshot of a known version.
  */
 export function readHeader(cursor: PieceCursor): Header | undefined {
   const value = cursor.value();

@@ -1,17 +1,26 @@
 /**
- * The sentences that a node sends behind an answer with `outcome.full`: what fills the store, and
- * how to free it. They are no part of the answer, and so none of the replicated state.
+ * Builds the hint for a write that was rejected because the store is full (`outcome.full`): a few
+ * sentences that say what fills the store and how to free space.
+ *
+ * The node sends the hint after the response. It is not part of the response, which sessions cache,
+ * and therefore not part of the replicated state.
  */
 import { keyText } from '../../protocol/key-text.js';
 import type { State } from '../state.js';
 import { type Occupant, occupantsOf, type StoredJobState } from './occupants.js';
 
-/** A store that changes a little keeps its note for so long, so a burst of refusals is cheap. */
+/**
+ * The hint is cached for this long while the store changes little, so a burst of rejections is
+ * cheap.
+ */
 const keptMs = 100;
 const keptShareOfKeys = 1 / 16;
 const namedQueuesMax = 3;
 
-/** The words for the jobs of a state, and the advice. `queue` is a word of a command line. */
+/**
+ * For each job state, how to describe its jobs and what to advise. `queue` is inserted into a shell
+ * command as one word.
+ */
 const ofJobs: Record<StoredJobState, readonly [string, (queue: string) => string]> = {
   failed: [
     'failed jobs',
@@ -39,7 +48,10 @@ const ofCaches =
 export class FullStoreHint {
   #kept: { changes: number; atMs: number; text: Buffer } | undefined;
 
-  /** In UTF-8. Empty if nothing that has a name takes much of the room. */
+  /**
+   * Returns the hint in UTF-8. It is empty if no identifiable group of keys takes much of the
+   * space.
+   */
   of({ contents, time }: State, byteLength: number): Buffer {
     const { records } = contents;
     const kept = this.#kept;
@@ -67,7 +79,7 @@ function sentenceOf(occupant: Occupant): string[] {
   const others = occupant.queues.length > names.length ? ' and others' : '';
   const list = `${names.map((name) => `'${name}'`).join(', ')}${others}`;
   const queues = names.length === 0 ? '' : ` of the ${isOne ? 'queue' : 'queues'} ${list}`;
-  // Only a word that no shell changes is put into a command.
+  // Put the queue's name into the suggested command only if it needs no shell quoting.
   const word = isOne && /^\w[\w./:-]*$/.test(names[0] ?? '') ? (names[0] as string) : 'NAME';
   return [`${taken} ${jobs}${queues}: ${advice(word)}`];
 }
@@ -76,7 +88,10 @@ function nameOf(escaped: string): string | undefined {
   return textOf(escaped)?.replace(/%25|%2F/g, decodeURIComponent);
 }
 
-/** `undefined` for bytes that are no UTF-8, or that would disturb a log or a terminal. */
+/**
+ * Decodes key bytes for display. Returns `undefined` if they are too long, are not valid UTF-8, or
+ * contain characters that would disturb a log or a terminal.
+ */
 function textOf(latin1: string): string | undefined {
   const text = keyText(Buffer.from(latin1, 'latin1'));
   return text.length > 128 || /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/u.test(text) ? undefined : text;

@@ -1,26 +1,32 @@
 /**
- * Estimates what the groups of keys take, from a few thousand keys of a store of any size.
+ * Estimates how many keys and bytes each group of keys (such as a prefix) takes in the store, by
+ * sampling a few thousand keys however large the store is. The estimates explain what fills a full
+ * store (`occupants.ts`).
  *
- * It begins with keys at about equal distances, and each stands for those around it. Then it halves
- * the gaps in which a group ends, so it also finds a group of a few large values among many keys.
+ * Sampling starts with keys at roughly equal distances in the sorted index, each of which
+ * represents the keys around it. It then bisects the gaps in which the group changes or the size
+ * differs sharply, so it also finds a group of a few large values among many keys.
  */
 import type { NumberedKeys } from '../keys/key-order.js';
 import type { Records } from '../keys/records.js';
 import { valueBytesOf, versionBytes } from '../keys/version.js';
 import type { Address } from '../memory/memory.js';
 
-/** Keys at equal distances. As many again may be looked at between them. */
+/** The number of evenly spread samples. Up to as many again may be taken between them. */
 const spreadKeys = 1_024;
-/** One key may stand for so much of a store. If it is more, its neighbours are looked at. */
+/**
+ * A gap is bisected first if the size difference between its ends could put the estimate off by
+ * more than this fraction of the store.
+ */
 const trustedShare = 1 / 32;
 
 export interface KeyCount {
   keys: number;
-  /** What they count against `storeBytesMax`. */
+  /** The bytes that the keys count against `storeBytesMax`. */
   bytes: number;
 }
 
-/** The keys from one number up to another, and the prefix that they are counted under. */
+/** The keys with ranks from `start` up to `end`, and a function that gives the group of each. */
 export interface SampledRange {
   readonly keys: NumberedKeys;
   readonly start: number;
@@ -31,7 +37,7 @@ export interface SampledRange {
 interface Probe {
   readonly at: number;
   readonly group: string;
-  /** 0 for a key that is deleted. */
+  /** The key's size, or 0 if it is deleted. */
   readonly bytes: number;
 }
 
@@ -82,7 +88,10 @@ function probesOf(records: Records, { keys, start, end, groupOf }: SampledRange)
   return probes;
 }
 
-/** Rising numbers, with the first and the last. They are uneven, as sizes may repeat in a cycle. */
+/**
+ * Returns increasing ranks, including the first and the last. They are jittered, because sizes may
+ * repeat in a cycle.
+ */
 function spread(start: number, end: number): Iterable<number> {
   const count = Math.min(spreadKeys, end - start);
   const step = (end - start) / count;

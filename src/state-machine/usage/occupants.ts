@@ -1,8 +1,10 @@
 /**
- * What takes the room of a store: the jobs of its queues in one state, or the keys of a prefix.
+ * Finds what takes up the space in a store, for the hint in a full-store error
+ * (`full-store-hint.ts`). An _occupant_ is either the jobs in one state across all job queues, or
+ * the keys with one prefix. Sizes are estimated from a sample of the keys.
  *
- * A key may be a secret, such as the id of a session. So only its first segment is ever named.
- * Prefixes are strings with one character for each byte (latin1).
+ * A key may be a secret, such as a session id, so only its first segment is ever reported. Prefixes
+ * are strings with one character per byte (latin1).
  */
 import { afterPrefix } from '../../protocol/prefix.js';
 import { storeBytesDefault } from '../capacity.js';
@@ -11,23 +13,29 @@ import type { Records } from '../keys/records.js';
 import type { Address } from '../memory/memory.js';
 import { type KeyCount, sampleKeys } from './key-sample.js';
 
-/** The keys of a queue go on with `NAME/STATE/` (docs/formats.md). */
+/** A queue's keys continue with `NAME/STATE/` after this prefix (docs/formats.md). */
 const queuesPrefix = 'balsa-queue/v1/';
 const jobStates = ['failed', 'completed', 'waiting', 'blocked', 'delayed', 'active'] as const;
 export type StoredJobState = (typeof jobStates)[number];
 
-/** What takes less of the room is no cause. */
+/** An occupant that takes less than this fraction of the space is not reported. */
 const namedShare = 1 / 5;
 const segmentBytesMax = 64;
 const [slash, colon] = [0x2f, 0x3a];
 
-/** `share` is from 0 to 1. `queues` begins with the one that has most. */
+/**
+ * A group of keys and its `share` of the store's limit, from 0 to 1. `queues` is sorted largest
+ * first.
+ */
 export type Occupant = { readonly share: number } & (
   | { readonly kind: 'jobs'; readonly state: StoredJobState; readonly queues: readonly string[] }
   | { readonly kind: 'prefix'; readonly prefix: string }
 );
 
-/** The largest comes first. `byteLength` is that of the whole store, with leases and machines. */
+/**
+ * Returns the significant occupants, largest first. `byteLength` is the size of the whole store,
+ * including leases and custom state machines.
+ */
 export function occupantsOf(contents: Contents, byteLength: number): Occupant[] {
   const groups = groupsOf(contents.records);
   const shareOf = measureOf(contents, byteLength);
@@ -48,7 +56,10 @@ export function occupantsOf(contents: Contents, byteLength: number): Occupant[] 
     .sort((a, b) => b.share - a.share);
 }
 
-/** The queues get a sample of their own, however many other keys there are. */
+/**
+ * Estimates the size of each group. Queue keys get their own sample, however many other keys there
+ * are.
+ */
 function groupsOf(records: Records): Map<string, KeyCount> {
   const groups = new Map<string, KeyCount>();
   const keys = records.order.numbered();
@@ -63,7 +74,10 @@ function groupsOf(records: Records): Map<string, KeyCount> {
   return groups;
 }
 
-/** Up to the first `/` or `:`. Empty if the key has no short first segment. */
+/**
+ * Returns a key up to and including its first `/` or `:`, or an empty string if it has no short
+ * first segment.
+ */
 function segmentOf(records: Records, key: Address): string {
   const { bytes } = records.memory;
   const start = records.keyStart(key);
@@ -74,7 +88,7 @@ function segmentOf(records: Records, key: Address): string {
   return '';
 }
 
-/** Up to the slash after the state. */
+/** Returns a queue key up to and including the slash after the job state. */
 function stateOf(records: Records, key: Address): string {
   const { bytes } = records.memory;
   const start = records.keyStart(key);
@@ -86,7 +100,10 @@ function stateOf(records: Records, key: Address): string {
   return '';
 }
 
-/** The keys `id/` of a queue go away with its jobs, so each state gets its part of them. */
+/**
+ * Adds a proportional share of a queue's `id/` keys to the jobs in one state, because those keys
+ * are removed along with the jobs.
+ */
 function withIds(groups: Map<string, KeyCount>, name: string, jobs: KeyCount): KeyCount {
   const ids = groups.get(`${queuesPrefix}${name}/id/`);
   if (ids === undefined) return jobs;
@@ -97,8 +114,9 @@ function withIds(groups: Map<string, KeyCount>, name: string, jobs: KeyCount): K
 }
 
 /**
- * Shares of the limit that is nearest: bytes or keys. They are not shares of what is stored, because
- * a store that is nearly empty also refuses an import that is too large, or a write to a full disk.
+ * Returns a function that converts a group's size to a share of the nearest limit, on bytes or on
+ * keys. Shares are not relative to what is stored, because even a nearly empty store rejects an
+ * import that is too large, or a write to a full disk.
  */
 function measureOf(contents: Contents, byteLength: number): (count: KeyCount) => number {
   const { records, quota, keysMax } = contents;
