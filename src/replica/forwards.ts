@@ -74,7 +74,9 @@ export class Forwards {
     replies.send(forward, replies.laneOf(end - start), kind, bytes.subarray(start, end));
   }
 
-  /** Relays the leader's notice that a batch is still being replicated, and keeps waiting for it. */
+  /**
+   * Relays the leader's notice that a batch is still being replicated, and restarts its timeout.
+   */
   relayPending({ correlationId, source, kind }: Frame, tick: number): void {
     const forward = this.#pending.get(correlationId);
     if (forward?.leader !== source) return;

@@ -187,7 +187,9 @@ export class UsageMonitor {
     return false;
   }
 
-  /** Measures the store again if it has shrunk since the last measurement, and returns whether it has. */
+  /**
+   * Measures the store again if it has shrunk since the last measurement. Returns true if it has.
+   */
   measureIfShrunk(): boolean {
     const hasShrunk = this.#options.machine.byteLength < this.storeBytes + this.limit.exemptBytes;
     if (hasShrunk) this.#measureStore();

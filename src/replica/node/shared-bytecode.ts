@@ -71,7 +71,10 @@ function reserveFor(filename: string): Shared {
   return { version: versionOf(filename), memory: new SharedArrayBuffer(byteLength) };
 }
 
-/** Uses the change time, because tools that copy or unpack files may preserve the modification time. */
+/**
+ * Identifies the file's current contents. Uses the change time, because tools that copy or unpack
+ * files may preserve the modification time.
+ */
 function versionOf(filename: string): string {
   const { ino, size, ctimeMs } = statSync(filename);
   return `${ino} ${size} ${ctimeMs}`;

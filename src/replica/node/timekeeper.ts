@@ -80,7 +80,8 @@ export class Timekeeper {
     const isWakingUp = isAwaited && replica.isQuiescent;
     const hasMore = replica.flush(silences);
     // After a slow start or a stall, the wake-up may be so old that the leader is asleep again. A
-    // follower that woke up alone would get no heartbeat and start an election, so it wakes the others.
+    // follower that woke up alone would get no heartbeat and start an election, so it wakes the
+    // others.
     if (isWakingUp) space.rouse();
     return { ticks, restMs, isAwaited, silences, hasMore };
   }

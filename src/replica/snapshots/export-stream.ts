@@ -52,7 +52,7 @@ export class ExportStream {
     this.#partBytesMax = partBytesMax;
   }
 
-  /** Whether so many bytes are unread that the snapshot should pause. */
+  /** Whether the unread bytes have reached `aheadBytesMax`, so that the snapshot should pause. */
   get isAhead(): boolean {
     return this.#aheadBytes >= aheadBytesMax;
   }
