@@ -43,8 +43,11 @@ export interface OpenOptions extends ClusterOptions {
  * - `RAFT_TIMEOUT` if no member responds, or there is no majority; the message says what each
  *   member did
  *
- * @example // Embedded in tests, and etcd wherever the variable holds its URL. await using store =
- * await openStore(process.env.STORE_URL); await store.set('answer', 42);
+ * @example
+ *
+ * await using store = await openStore(process.env.STORE_URL); // etcd if set, otherwise embedded
+ *
+ * await store.set('answer', 42);
  */
 export function openStore<V = Value>(
   options?: OpenOptions & { readonly shared?: false },
@@ -60,7 +63,9 @@ export function openStore<V = Value>(
  * - `RAFT_WRONG_SERVER` if the host runs a release with a different protocol
  * - `RAFT_TIMEOUT` if the host is frozen, and `RAFT_OVERLOADED` if it already has 1,024 clients
  *
- * @example await using store = await openStore({ dataDir: './data', shared: true });
+ * @example
+ *
+ * await using store = await openStore({ dataDir: './data', shared: true });
  */
 export function openStore<V = Value>(
   options: OpenOptions & { readonly shared: true },

@@ -220,7 +220,7 @@ function adviceOnRecords(usage: Buffer): string {
 
 /**
  * Returns the error for a command or query that made a custom state machine throw. Nothing was
- * changed; see `machine.ts`.
+ * changed; see `state-machine/machine-host.ts`.
  */
 export function machineThrew(message: string, cause?: Error): RaftError {
   return new RaftError('RAFT_MACHINE_FAILED', `the state machine threw: ${message}`, {

@@ -69,7 +69,11 @@ export function connect<V = Value>(
  * `RAFT_TIMEOUT` or the signal's reason if no cluster appears in time, with `RAFT_STOPPED` if the
  * port's cluster is closed, and with `RAFT_OVERLOADED` if about 1,000 clients are already open.
  *
- * @example await using store = await connect(); await store.set('answer', 42);
+ * @example
+ *
+ * await using store = await connect();
+ *
+ * await store.set('answer', 42);
  */
 export function connect<V = Value>(target?: ClientPort | ConnectOptions): Promise<Client<V>>;
 export async function connect(
