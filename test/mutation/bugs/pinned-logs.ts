@@ -133,8 +133,12 @@ export const partLost: Scenario = {
   safetyMs: 3_000,
 };
 
-/** n2, which leads, dies amid the parts of its snapshot; n1 goes on with one of its own. */
-export const twoSenders: Scenario = {
+/**
+ * n3's responses are lost in the middle of a snapshot transfer. The leader takes a newer snapshot
+ * in the meantime, and continues with that one. The leader must stay the same, because a follower
+ * discards its parts when the leader changes.
+ */
+export const twoSnapshots: Scenario = {
   ...base,
   options: { ...small, preVote: true },
   faults: [
@@ -145,11 +149,15 @@ export const twoSenders: Scenario = {
       until: 4_000,
       fault: { kind: 'link', options: { delayMs: 20, kinds: ['install-snapshot'] } },
     },
-    crash(2_560, 4_000, 'n2'),
+    {
+      at: 2_600,
+      until: 3_500,
+      fault: { kind: 'link', options: { lossRate: 1, between: { from: 'n3', to: ['n1', 'n2'] } } },
+    },
   ],
   operations: [
     ...writes({ at: 1_100, count: 200, everyMs: 5, node: 'n1', bytes: 1_000, keys: 20 }),
-    ...writes({ at: 2_525, count: 40, everyMs: 0.5, bytes: 1_000, keys: 20 }),
+    ...writes({ at: 2_900, count: 100, everyMs: 5, bytes: 1_000, keys: 20 }),
   ],
   safetyMs: 5_000,
 };

@@ -6,7 +6,7 @@ import {
   partsTwice,
   replacedBeforeRestart,
   tailBeyondSnapshot,
-  twoSenders,
+  twoSnapshots,
 } from './pinned-logs.js';
 
 export const storage: readonly Mutant[] = [
@@ -124,7 +124,7 @@ export const storage: readonly Mutant[] = [
     pitfall: 23,
     title: 'parts of two snapshots are put together',
     seen: 'camunda #15046',
-    scenario: twoSenders,
+    scenario: twoSnapshots,
     edits: [
       {
         file: 'raft/snapshot.js',
