@@ -1,16 +1,29 @@
 /**
- * The one step that gives a group's first job its turn. `line.ts` says which job that is.
+ * Admission control for the job queue's groups. Jobs with the same `group` must run one at a time,
+ * in order. This maintenance step, which any worker can run, is the only place that lets a group's
+ * next job start.
  *
- * The jobs of a group are blocked until one is _admitted_: it becomes `waiting`, and `busy/GROUP`
- * names it. The commit that ends the job deletes that key. Each commit that blocks a job, or frees
- * a group, also writes a _notice_ with the names of those groups. Nobody reads for that, so adds do
- * not conflict, and only the groups in the notices are ever looked at.
+ * A group's jobs wait under `blocked/GROUP/`, where workers cannot claim them. To _admit_ the first
+ * one, the step moves it to `waiting/` and writes its id to `busy/GROUP`. The commit that finishes
+ * the job deletes that key, which frees the group.
  *
- * A notice is deleted after reads that began when it existed. If a group was busy then, the end of
- * its job writes another notice.
+ * Each commit that blocks a job or frees a group also writes a _change marker_ (`meta/notice/…`)
+ * that lists those groups. Writing a marker needs no read, so adds do not conflict, and the step
+ * only checks the groups that markers list. A marker is deleted only after reads that began while
+ * it existed. If its group was busy then, the commit that frees the group writes a new marker, so
+ * no group is forgotten.
  *
- * Two workers that admit the same jobs make each other's commits fail. So one worker _leads_.
- * That is the first in the list of workers. If it stalls, the worker that does its work leads.
+ * Two workers that admit the same jobs make each other's commits fail, so one worker leads and the
+ * others stand by. Initially the leader is the first in the list of workers. If it stalls, the
+ * standby that does its work becomes the leader.
+ *
+ * The rest of this directory supports the admission step:
+ *
+ * - `line.ts` finds the first job of a group.
+ * - `fairness.ts` chooses an admitted job's place among the waiting jobs.
+ * - `handover.ts` and `hints.ts` keep claims from overtaking a job that is about to be admitted.
+ * - `grace.ts` and `repair.ts` free groups after a cancellation, or after a 0.4.0 worker ran their
+ *   job.
  */
 
 import { assert } from '../../../raft/assert.js';
@@ -35,26 +48,47 @@ import { Fairness } from './fairness.js';
 import { raiseHints, topPriorityOf } from './hints.js';
 import { hasLostOffer, headsOf, nextIn } from './line.js';
 
-/** The others wait so long for a sign of the one that leads. A step may take a while under load. */
+/**
+ * How long a standby worker waits for the leader to make progress before taking over. A step can
+ * take a while under load.
+ */
 const patienceMs = 200;
 
-/** An offer takes room. So a full store gets offers only among the first waiting jobs, and more later. */
+/**
+ * Admitting a job takes space. In a full store, a job is admitted only if it would be among the
+ * first `waiting` jobs, and the other groups are retried after `againMs`.
+ */
 const full = { waiting: 64, againMs: 250 } as const;
 
-/** A page of notices. */
+/** One page of change markers, with the groups that they list. */
 interface Notices {
   readonly keys: string[];
   readonly groups: Set<string>;
-  /** Those of the groups in which a job has ended, or was retried. */
+  /**
+   * `ended` and `retried` are the subsets of `groups` whose marker was written because a job
+   * finished, or because a failed job was retried.
+   */
   readonly ended: Set<string>;
   readonly retried: Set<string>;
   readonly hasMore: boolean;
 }
 
-/** `listed`: it leads if it is the first in the list of workers. Else its last commit has decided. */
+/**
+ * Whether this worker leads the admission. With `listed`, it leads if it is first in the list of
+ * workers. It becomes `leader` or `standby` depending on whether its last commit succeeded.
+ */
 type Role = 'listed' | 'leader' | 'standby';
 
-/** In a full store, the notices stay. `reserved`: its reserve has taken all offers. `full`: not all. */
+/**
+ * The result of committing admissions:
+ *
+ * - `won`: all were committed.
+ * - `lost`: another writer changed one of the jobs first.
+ * - `reserved`: the store is full, but all were committed using its reserved space.
+ * - `full`: the store is full, and some were left out.
+ *
+ * The change markers are deleted only with `won`.
+ */
 type Outcome = 'won' | 'lost' | 'reserved' | 'full';
 
 export class Admission {
@@ -63,13 +97,22 @@ export class Admission {
   readonly #successors: Successors;
   readonly #fairness: Fairness;
   #role: Role = 'listed';
-  /** Somebody has deleted a notice since the last step. */
+  /**
+   * Whether a worker has deleted a change marker since the last step, which shows that it is making
+   * progress.
+   */
   #isInHand = false;
-  /** A backlog of notices is read from both ends, so that it does not delay the groups of today. */
+  /**
+   * A backlog of markers is read alternately from both ends, so that it does not delay the groups
+   * with recent changes.
+   */
   #isNewestNext = false;
-  /** When a full store has last left groups without an offer. */
+  /** When a full store last left some groups without an admitted job. */
   #fullAtMs = -Infinity;
-  /** How often it has waited in vain for a sign of the one that leads. Absent without a backlog. */
+  /**
+   * How many consecutive waits passed without any progress by the leader. `undefined` if there is
+   * no backlog of groups.
+   */
   #backlogWaits: number | undefined;
 
   constructor(scope: MaintenanceScope, successors: Successors) {
@@ -84,7 +127,7 @@ export class Admission {
     else this.task.wake(this.#waitMs);
   }
 
-  /** The one that has led may be gone. */
+  /** Resets the role, because the worker that left may have been the leader. */
   handleWorkerDeparture(): void {
     this.#role = 'listed';
   }
@@ -95,7 +138,13 @@ export class Admission {
     return leads ? 0 : patienceMs + waitMs;
   }
 
-  /** `listing`: a new worker knows its place among the others when that resolves. */
+  /**
+   * Reads one page of change markers, admits the first job of each free group that they list, and
+   * deletes the markers. Schedules another step if work remains.
+   *
+   * A worker that is starting passes `listing`, which resolves once it knows its position in the
+   * list of workers.
+   */
   async step(listing?: Promise<unknown>): Promise<void> {
     const { jobStore, presence, turns } = this.#scope;
     if (this.#keepsWaiting()) return this.task.wake(this.#waitMs);
@@ -119,7 +168,7 @@ export class Admission {
     };
     let outcome: Outcome = 'won';
     let hasTried = false;
-    // The next groups are read while the commit of these is under way.
+    // Pipeline the work: read the next groups while the commit for the current ones is in flight.
     for (
       let reading = this.#takeOffers(free, notices), isLast = false;
       outcome === 'won' && !isLast;
@@ -144,14 +193,18 @@ export class Admission {
     if (hasWon && keys.length > 0) {
       await keys.reduce((write, key) => write.delete(key), jobStore.store.atomic()).commit(reserve);
     }
-    // A worker that is alone can lose, too: against `cancel` or `remove`.
+    // A sole worker can also lose a race, against `cancel` or `remove`, but it remains the leader.
     if (hasTried) this.#role = hasWon || turns.count === 1 ? 'leader' : 'standby';
     if (!hasWon || hasMore) this.task.wake(this.#waitMs);
   }
 
   /**
-   * A step for a backlog of groups may outlast the patience. If all workers joined in, none would
-   * finish. So each then waits once for every worker before it.
+   * Whether a standby worker should skip this step and wait again, which it does while the leader
+   * makes progress.
+   *
+   * With a backlog of groups, one step can outlast the standby timeout, and if all workers then
+   * joined in, none would finish. In that case each standby waits one timeout for every worker
+   * ahead of it in the list.
    */
   #keepsWaiting(): boolean {
     const { jobStore, turns } = this.#scope;
@@ -163,13 +216,18 @@ export class Admission {
     return isInHand || this.#backlogWaits < Math.min(turns.index, jobStore.limits.turnsMax);
   }
 
-  /** A step reads hundreds of lines. So a full store gets one when most offers are used, or after a while. */
+  /**
+   * Whether to postpone the step because the store is full and enough admitted jobs are still
+   * waiting. A step reads hundreds of groups, so in a full store it runs only when most admitted
+   * jobs have been claimed, or after a delay.
+   */
   async #hasEnoughOffers(): Promise<boolean> {
     if (Math.abs(nowMs() - this.#fullAtMs) >= full.againMs) return false;
     const first = await this.#scope.jobStore.paths({ prefix: 'waiting/', limit: full.waiting });
     return first.filter((path) => groupIn(path) !== undefined).length > full.waiting / 4;
   }
 
+  /** Commits admissions. If the store is full, commits only those that are needed soonest. */
   async #offer(changes: Change[], complete: Parameters<typeof commitAll>[2]): Promise<Outcome> {
     const { jobStore } = this.#scope;
     let done = 0;
@@ -184,7 +242,10 @@ export class Admission {
     return done + some.length === changes.length ? 'reserved' : 'full';
   }
 
-  /** For as many of these groups as fill a commit. It takes them off the list. */
+  /**
+   * Removes about one commit's worth of groups from `groups`, and returns the changes that admit
+   * their first jobs.
+   */
   async #takeOffers(groups: string[], { ended }: Notices): Promise<Change[]> {
     const { jobStore } = this.#scope;
     const heads = await headsOf(
@@ -192,7 +253,7 @@ export class Admission {
       this.#successors,
       groups.splice(0, Math.ceil(0.8 * jobStore.limits.pageJobs)),
     );
-    // A schedule stores no hint, and neither does 0.5.0.
+    // The hint may be too low, because schedules and release 0.5.0 add jobs without raising it.
     await raiseHints(jobStore, { priority: topPriorityOf(heads) });
     const follows = (job: StoredJob): boolean => ended.has(job.section) && !isRetried(job.record);
     const [followers, first] = [heads.filter(follows), heads.filter((job) => !follows(job))];
@@ -204,7 +265,10 @@ export class Admission {
     return offers;
   }
 
-  /** If a claim is faster, its worker puts the job back. */
+  /**
+   * Blocks the group's admitted job again if a retried job now comes before it. If a worker claims
+   * the job first, that worker puts it back.
+   */
   async #withdrawOffer(group: string): Promise<void> {
     const { jobStore } = this.#scope;
     const { value: id } = await jobStore.read<string>(`busy/${group}`);
@@ -215,7 +279,11 @@ export class Admission {
   }
 }
 
-/** The offers for a full store. Earlier offers count even if they are passed, which bounds them. */
+/**
+ * Selects the admissions to commit in a full store: those whose job would be near the front of the
+ * queue. Previously admitted jobs count even if the new one would sort before them, which limits
+ * their total number.
+ */
 async function soonestAmong(jobStore: JobStore, offers: readonly Change[]): Promise<Change[]> {
   const first = await jobStore.paths({ prefix: 'waiting/', limit: full.waiting });
   const pathOf = ({ job, to }: Change): string => `waiting/${to?.order ?? job.rank}`;
@@ -226,12 +294,14 @@ async function soonestAmong(jobStore: JobStore, offers: readonly Change[]): Prom
     .filter((offer, at) => at + countBefore(pathOf(offer)) < full.waiting);
 }
 
+/** Returns those of `groups` that no job currently holds. */
 export async function freeAmong(jobStore: JobStore, groups: readonly string[]): Promise<string[]> {
   if (groups.length === 0) return [];
   const busy = await jobStore.store.getMany(groups.map((one) => `${jobStore.prefix}busy/${one}`));
   return groups.filter((_, at) => busy[at] === undefined);
 }
 
+/** Reads one page of change markers: the oldest, or with `reverse` the newest. */
 export async function readNotices(jobStore: JobStore, reverse: boolean): Promise<Notices> {
   const { pageNotices: limit, pageJobs } = jobStore.limits;
   const keys: string[] = [];

@@ -1,11 +1,18 @@
 /**
- * Where a _follower_ waits: a job that gets its turn because the one before it has ended.
+ * Fair scheduling between the job queue's groups and its other jobs.
  *
- * With its own rank, each job of a long group would pass all newer jobs. At the end of the queue,
- * each would wait for a whole backlog. So it goes behind one other job of its priority, and no two
- * followers go behind the same. If none is left, it goes to the end, so groups alternate.
+ * The jobs of a group run one at a time. A _follower_ is a job that is admitted to the waiting jobs
+ * because the previous job of its group finished. `Fairness` chooses its place there.
+ *
+ * If a follower kept its own rank (its sort key, from when it was added), every job of a long group
+ * would overtake all newer jobs. If it went to the end of the queue, every job of the group would
+ * wait for the whole backlog. Instead, a follower goes behind one other job of its priority, and no
+ * two followers go behind the same job. If no such job is left, it goes to the end, so groups
+ * alternate. With groups A and B:
  *
  *     waiting:   plain 1   A2   plain 2   B2   plain 3   plain 4 …
+ *
+ * A follower's path is `waiting/ORDER~/RANK`, which sorts just after the rank ORDER.
  */
 import { moved, passed } from '../changes.js';
 import type { JobStore, StoredJob } from '../job-store.js';
@@ -14,9 +21,15 @@ import type { Change, Target } from '../writer.js';
 
 export class Fairness {
   readonly #jobStore: JobStore;
-  /** By the prefix of a priority. Up to this path, each job has had a follower behind it. */
+  /**
+   * A cursor for each priority, by path prefix. Every job up to the cursor has already had a
+   * follower placed behind it.
+   */
   readonly #cursors = new Map<string, string>();
-  /** The prefixes with places of this step, which the store may not show yet. */
+  /**
+   * The priority prefixes in which this step has placed followers, which the store may not show
+   * yet.
+   */
   readonly #placed = new Set<string>();
 
   constructor(jobStore: JobStore) {
@@ -27,12 +40,12 @@ export class Fairness {
     this.#placed.clear();
   }
 
-  /** The last places were not taken. */
+  /** Forgets the cursors. Called when the latest placements were not committed. */
   reset(): void {
     this.#cursors.clear();
   }
 
-  /** The changes that make these followers `waiting`. */
+  /** Returns the changes that move these followers to `waiting`, each in its chosen place. */
   async place(followers: readonly StoredJob[]): Promise<Change[]> {
     const byPriority = new Map<string, StoredJob[]>();
     for (const job of followers) {
@@ -51,20 +64,24 @@ export class Fairness {
     const prefix = `waiting/${priority}`;
     const others = await jobStore.paths({ prefix, limit: 2 });
     if (others.length === 0) return jobs.map((job) => passed(job, 'waiting'));
-    // A delayed or retried job keeps its rank, so it may have entered before the cursor.
+    // If no follower is near the front, scan from the start again. A delayed or retried job keeps
+    // its rank, so it may have entered before the cursor.
     const rewinds = !this.#placed.has(prefix) && !others.some(isFollower);
     this.#placed.add(prefix);
     const ranks = await this.#takeRanks(prefix, jobs.length, { rewinds });
     const position = ranks.length < jobs.length ? await jobStore.counters.position() : 0;
     return jobs.map((job, at) => {
       const other = ranks[at] ?? `${priority}-${sortable(position)}`;
-      // It passes no job that its own rank would not.
+      // Take the later of the two, so that a follower never sorts earlier than its own rank would.
       const [behind] = ([other, job.rank].sort()[1] as string).split('_');
       return { job, to: { ...(moved(job, 'waiting').to as Target), order: `${behind}~` } };
     });
   }
 
-  /** Of the next jobs that are no followers, and have none behind them. */
+  /**
+   * Returns the ranks of up to `count` further waiting jobs that are not followers and have no
+   * follower behind them, and advances the cursor past them.
+   */
   async #takeRanks(
     prefix: string,
     count: number,
@@ -83,7 +100,8 @@ export class Fairness {
         this.#cursors.set(prefix, path);
       }
       if (paths.length < limit) break;
-      // A few such jobs must not make it read all followers again.
+      // After a rewind, jump back to the old cursor, so that a few jobs near the front do not cause
+      // all followers to be read again.
       const isBehind = (this.#cursors.get(prefix) ?? '') < reached;
       if (isBehind && ranks.length < count) this.#cursors.set(prefix, reached);
     }

@@ -1,7 +1,11 @@
 /**
- * A group waits for the handler of its cancelled job. `cancel` leaves the group busy, and writes
- * `meta/stopping/GROUP` with the name of the worker. That worker frees the group when the handler
- * has ended. It may be dead or frozen, so every worker does so after the grace period.
+ * The grace period that keeps a job queue group busy after its running job is cancelled.
+ *
+ * The jobs of a group must not overlap, but a cancelled handler keeps running until it reacts to
+ * its abort signal. `cancel` therefore leaves the group busy, and writes the name of the job's
+ * worker to `meta/stopping/GROUP`. That worker frees the group when the handler exits. Because it
+ * may be dead or frozen, every worker also starts a timer, and frees the group once the grace
+ * period is over.
  */
 import type { Change as KeyChange } from '../../../api/store.js';
 import { afterReal, type Cancel } from '../../shared/ambient.js';
@@ -11,9 +15,10 @@ import type { MaintenanceScope } from '../maintenance/scope.js';
 import { persist } from '../worker/task.js';
 import { freeIfEnded } from './repair.js';
 
-/** How long a group waits for a handler whose job is cancelled or out of time. */
+/** How long a group waits for a handler whose job was cancelled or timed out. */
 export const graceMs = 5_000;
 
+/** A `meta/stopping/GROUP` key: the group is waiting for a cancelled handler on `worker`. */
 export interface Stopping extends Check {
   readonly group: string;
   readonly worker: string;
@@ -28,7 +33,10 @@ export async function readStopping(jobStore: JobStore): Promise<Stopping[]> {
   return marks;
 }
 
-/** Each period counts from when this worker has seen the key, so no wall clock takes part. */
+/**
+ * One worker's timers for the `meta/stopping/` keys. Each period starts when this worker sees the
+ * key, so it does not depend on wall clocks.
+ */
 export class GracePeriods {
   readonly #scope: MaintenanceScope;
   readonly #timers = new Map<string, Cancel>();
@@ -40,7 +48,10 @@ export class GracePeriods {
     });
   }
 
-  /** For a new watch, which then reports each change. */
+  /**
+   * Starts a timer for each existing key. Called when a new watch starts, which then reports later
+   * changes.
+   */
   async read(): Promise<void> {
     for (const mark of await readStopping(this.#scope.jobStore)) this.#begin(mark);
   }

@@ -1,8 +1,16 @@
 /**
- * What a worker does before a claim, if a job of a group or a successor is about to get its turn.
+ * Keeps a job queue worker from claiming a lower-priority job just before a higher-priority one
+ * becomes available.
  *
- * That job becomes `waiting` only in a later commit. So if the claim would take a job of a lower
- * priority, it first waits for the admission. It decides nothing itself.
+ * Two kinds of job become `waiting` only in a separate commit after their predecessor finishes: the
+ * next job of a group, which the admission step moves (`admission.ts`), and a successor, which
+ * replaces a running job with the same id. A claim made in that gap would overtake them.
+ *
+ * The worker's claim loop therefore consults `Handover` first. It lets pending successors take
+ * over, and waits for the admission of _urgent_ groups, for about a second at most. A group is
+ * urgent if its next job has a higher priority than a job that the upcoming claims could take.
+ * `Handover` never admits a job itself. It finds the candidate groups in the change markers
+ * (`meta/notice/…`), which list the groups that may have a job to admit.
  */
 
 import { pause } from '../../shared/ambient.js';
@@ -24,22 +32,31 @@ export interface HandoverParts extends MaintenanceScope {
   readonly concurrency: number;
 }
 
-/** A claim looks so often whether the admission is done, and waits at most so long each time. */
+/**
+ * How many times a claim checks whether the admission is done, and the longest wait after each
+ * check.
+ */
 const wait = { looks: 10, ms: 100 } as const;
 
-/** Each worker would read the line of each free group. If they are many, it first waits so often. */
+/**
+ * When many groups are free, a worker waits this many times before it reads which of them are
+ * urgent. Otherwise every worker would read the first job of every group.
+ */
 const blindLooks = 2;
 
 export class Handover {
   readonly #parts: HandoverParts;
   #hints: Hints = noHints;
-  /** A notice was written since the last claim. */
+  /** Whether a change marker was written since the last claim. */
   #hasUpdates = false;
-  /** Its last job had a negative priority, so a group can be urgent without a hint. */
+  /**
+   * Whether the last claimed job had a negative priority. If so, a group with the default priority
+   * is urgent, although no hint records that.
+   */
   #isLow = false;
-  /** The ids of its jobs that have ended since then, and have a successor. */
+  /** The ids of this worker's jobs that finished since the last claim and have a successor. */
   readonly #ids = new Set<string>();
-  /** The groups of its cancelled jobs. */
+  /** The groups that are waiting for a cancelled handler on this worker. */
   #stopping: Stopping[] = [];
 
   #waiting: AbortController | undefined;
@@ -48,13 +65,14 @@ export class Handover {
     this.#parts = parts;
   }
 
-  /** Whether a claim has to call `settle` first. */
+  /** Whether `settle` must be called before the next claim. */
   get isOpen(): boolean {
-    // The watch may report an urgent job later than its `add` resolves.
+    // A priority hint is enough even without a marker, because the watch may report an urgent job
+    // only after its `add` has resolved.
     return this.#hasUpdates || this.#isLow || this.#hints.priority > 0 || this.#ids.size > 0;
   }
 
-  /** The groups that wait for a handler which has ended. */
+  /** The groups whose cancelled handler on this worker has exited, so that they can be freed. */
   get stopped(): Stopping[] {
     const { slots } = this.#parts;
     return this.#stopping.filter(({ group }) =>
@@ -80,7 +98,10 @@ export class Handover {
     this.#stopping = this.#stopping.filter((mark) => !stopped.includes(mark));
   }
 
-  /** For each job of a claim: whether another job has got before it in its line. */
+  /**
+   * For each claimed job, whether another job now comes before it in its group, so that it must be
+   * put back. Returns an empty array if the hints rule that out.
+   */
   async passedAmong(jobs: readonly StoredJob[]): Promise<boolean[]> {
     if (!this.#hints.hasLateJobs) return [];
     const reads = jobs.map(async (job) => {
@@ -96,7 +117,7 @@ export class Handover {
     if (last) this.#isLow = priorityIn(last.rank) < 0;
   }
 
-  /** The job is no longer active. */
+  /** Records that one of this worker's jobs is no longer active. */
   noteEnd({ id, rank }: StoredJob): void {
     const { successors } = this.#parts;
     if (groupIn(rank) !== undefined) this.#hasUpdates = true;
@@ -104,13 +125,20 @@ export class Handover {
     successors.check(id);
   }
 
-  /** A step of the admission ends by deleting its notices. */
+  /**
+   * Handles a change marker being written or deleted. An admission step deletes its markers last,
+   * so a deletion wakes a claim that is waiting for it.
+   */
   handleNotice(isDeleted: boolean): void {
     if (isDeleted) this.#waiting?.abort();
     else this.#hasUpdates = true;
   }
 
-  /** Whether these endings must commit without a claim. Plain jobs need no promise. */
+  /**
+   * Whether these outcomes must be committed without claiming new jobs, because they release a
+   * successor or an urgent group. Returns synchronously for jobs without a group, to avoid a
+   * promise.
+   */
   mustEndFirst(endings: readonly Change[]): boolean | Promise<boolean> {
     if (endings.some(({ job }) => this.#parts.successors.has(job.id))) return true;
     const last = endings.filter(({ job, to }) => job.record.group !== undefined && !keepsTurn(to));
@@ -118,7 +146,10 @@ export class Handover {
     return groups.length > 0 && this.#hasUrgent(groups);
   }
 
-  /** Waits until the urgent groups in the notices have their offers. */
+  /**
+   * Lets pending successors take over, and then waits until the urgent groups in the change markers
+   * have had a job admitted.
+   */
   async settle(): Promise<void> {
     const { jobStore, successors } = this.#parts;
     const ids = [...this.#ids];
@@ -126,7 +157,8 @@ export class Handover {
     this.#ids.clear();
     this.#hasUpdates = false;
     await Promise.all(ids.map((id) => successors.replace(id)));
-    // The read that is more likely to end it comes first. Without news, there is seldom a notice.
+    // Start with the read that is more likely to allow an early return. If no update was seen,
+    // there is rarely a marker.
     const mayPass = async (): Promise<boolean> =>
       this.#isLow || (await this.#mayBePassed(this.#hints.priority));
     if (hadUpdates && !(await mayPass())) return;
@@ -135,7 +167,10 @@ export class Handover {
     await this.#awaitOffers(await freeAmong(jobStore, noticed));
   }
 
-  /** Waits for those of these free groups that are urgent. */
+  /**
+   * Waits until the urgent ones among these free groups have had a job admitted, or the wait limit
+   * is reached.
+   */
   async #awaitOffers(candidates: string[]): Promise<void> {
     const { jobStore, concurrency } = this.#parts;
     const areMany = candidates.length > 2 * concurrency;
@@ -153,14 +188,17 @@ export class Handover {
   }
 
   async #hasUrgent(groups: readonly string[]): Promise<boolean> {
-    // This read also answers for the notices, so `settle` need not repeat it.
+    // This check also covers the markers seen so far, so `settle` does not need to repeat it.
     this.#hasUpdates = false;
     if (!(await this.#mayBePassed(this.#hints.priority))) return false;
     this.#hasUpdates = true;
     return (await this.#urgentAmong(groups)).length > 0;
   }
 
-  /** Those whose next job has a higher priority than a job that the next claims may take. */
+  /**
+   * Returns the groups whose next job has a higher priority than a job that the upcoming claims may
+   * take.
+   */
   async #urgentAmong(groups: readonly string[]): Promise<string[]> {
     const answers = new Map<number, Promise<boolean>>();
     const reads = groups.map(async (group) => {
@@ -173,6 +211,10 @@ export class Handover {
     return (await Promise.all(reads)).flat();
   }
 
+  /**
+   * Whether the next claims of all workers could reach a waiting job with a lower priority than
+   * `priority`.
+   */
   async #mayBePassed(priority: number): Promise<boolean> {
     const { jobStore, turns, concurrency } = this.#parts;
     const prefix = 'waiting/';

@@ -1,9 +1,14 @@
 /**
- * The key `meta/hints` tells workers what the lines of a queue may hold. Most queues have no urgent
- * and no late jobs in groups, so their claims need not read each line.
+ * The job queue's key `meta/hints`, which lets workers skip reads that most queues never need.
  *
- * A hint is stored before its job, or in the same transaction, and writes the fence. So no claim
- * commits after that job without knowing the hint. Only `clear` takes a hint back.
+ * The jobs of a group wait in a per-group queue, out of sight of claims. Before running a job, a
+ * worker would have to check whether a group has a job with a higher priority, and whether an older
+ * job has joined the claimed job's group ahead of it. The hints record whether either is possible
+ * in this queue at all.
+ *
+ * A hint is raised before its job is stored, or in the same transaction. That write also updates
+ * the fence key, which every claim is conditional on, so no claim can commit after the job without
+ * knowing the hint. Hints only ever go up, until `clear` deletes them.
  */
 
 import type { BalsaTransaction } from '../../../api/balsa-store.js';
@@ -16,29 +21,41 @@ import { fencePath, priorityIn, priorityMax } from '../keys.js';
 import type { Change } from '../writer.js';
 
 export interface Hints {
-  /** No job of a group has a higher priority. */
+  /** An upper bound on the priority of the jobs in groups. */
   readonly priority: number;
-  /** A retried, delayed or replacing job may enter a line ahead of the job that has the offer. */
+  /**
+   * Whether a retried, delayed or replacement job may join a group's queue ahead of the job that
+   * was already admitted.
+   */
   readonly hasLateJobs: boolean;
 }
 
 export const noHints: Hints = { priority: 0, hasLateJobs: false };
 const hintsPath = 'meta/hints';
 
-/** A transaction, with the arguments that keep a key from counting against its limits. */
+/**
+ * A transaction, with the extra `mode` arguments that keep a key from counting against its size
+ * limits.
+ */
 interface OptionalAccess {
   get(key: string, mode: symbol): Promise<Value>;
   set(key: string, value: Value, options: undefined, mode: symbol): void;
 }
 
-/** The hints that a run of a transaction has written, by key. The run cannot read them back. */
+/**
+ * The hints that each run of a transaction has written, by key. A transaction cannot read its
+ * optional writes back.
+ */
 const writtenIn = new WeakMap<BalsaTransaction, Map<string, Hints>>();
 
 export async function readHints(jobStore: JobStore): Promise<Hints> {
   return (await jobStore.read<Hints>(hintsPath)).value ?? noHints;
 }
 
-/** A hint is no effect of the user's call. So its commit says nothing about that call's outcome. */
+/**
+ * Raises the stored hints to cover `wanted`, in a separate commit. A hint is not part of the effect
+ * of the user's call, so a failure here always gives that call the outcome `rejected`.
+ */
 export async function raiseHints(
   { unbound }: JobStore,
   wanted: Partial<Hints>,
@@ -70,8 +87,9 @@ async function raise(
 }
 
 /**
- * Raises the hints in the transaction of a user, so that a rollback leaves no key behind. Only a
- * transaction that has to raise them reads them, so the others cannot conflict on that key.
+ * Raises the hints inside a user's transaction, so that a rollback leaves no key behind. A
+ * transaction reads the key only if it has to raise the hints, so other transactions cannot
+ * conflict on it.
  */
 export async function raiseHintsWithin(
   tx: BalsaTransaction,
@@ -97,7 +115,8 @@ function covers(hints: Hints, { priority = 0, hasLateJobs = false }: Partial<Hin
 }
 
 function raised(old: Hints, { priority = 0, hasLateJobs = false }: Partial<Hints>): Hints {
-  // The priority at least doubles, so ever higher priorities write the fence only a few times.
+  // At least double the priority, so that steadily rising priorities write the fence key only a few
+  // times.
   const higher = Math.min(priorityMax, Math.max(priority, 2 * old.priority));
   return {
     priority: priority > old.priority ? higher : old.priority,
@@ -105,7 +124,10 @@ function raised(old: Hints, { priority = 0, hasLateJobs = false }: Partial<Hints
   };
 }
 
-/** Call it before the commit of changes that may put stored jobs into their lines. */
+/**
+ * Raises the hints for changes that put existing jobs into their group's queue. Must be called
+ * before those changes are committed.
+ */
 export function hintAt(
   jobStore: JobStore,
   changes: readonly Change[],

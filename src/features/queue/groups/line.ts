@@ -1,15 +1,18 @@
 /**
- * The line of a group, and who is first in it.
+ * The job queue's per-group queues: which job of a group comes next.
  *
- *     free       no job has the turn: `admission.ts` gives it to the first of the line
- *     offered    that job is `waiting`, and loses the turn if another one gets before it
- *     taken      it has begun, and keeps the turn across its attempts
- *     stopping   it is cancelled, and its handler has yet to end (`grace.ts`)
+ * The jobs of a group run one at a time. A group's queue consists of its jobs under
+ * `blocked/GROUP/` and its due successors, which are replacements that wait for a running job with
+ * their id. Retried jobs come first, and then all others in the order in which they were added.
  *
- * Invariant: `busy/GROUP` exists unless the group is free.
+ * A group is in one of four states:
  *
- * The line has the blocked jobs of the group and its due successors. Retried jobs come first, and
- * then all in the order of adding.
+ *     free       no job holds the group; `admission.ts` admits the first job in its queue
+ *     admitted   that job is `waiting`, and is put back if another job joins ahead of it
+ *     started    the job has begun, and holds the group across all its attempts
+ *     stopping   the job was cancelled, and its handler has not exited yet (`grace.ts`)
+ *
+ * Invariant: the key `busy/GROUP` exists unless the group is free.
  */
 import { nowMs } from '../../shared/ambient.js';
 import type { JobStore, StoredJob } from '../job-store.js';
@@ -19,9 +22,11 @@ import { hasBegun, isRetried } from '../records.js';
 import { keepsId } from '../succession.js';
 
 /**
- * The first job of each of these lines. A line that begins with a successor is left out. If a
- * successor becomes an ordinary job between the two reads, the job behind it gets the offer. The
- * worker that claims that job then puts it back.
+ * Returns the first job of each of these groups. A group is left out if its queue is empty or
+ * begins with a successor.
+ *
+ * If a successor becomes an ordinary job between the two reads, the job behind it is admitted by
+ * mistake. The worker that claims that job then puts it back.
  */
 export async function headsOf(
   jobStore: JobStore,
@@ -43,27 +48,35 @@ export async function headsOf(
   return [...byGroup.values()];
 }
 
-/** The path of the first blocked job. */
+/** Returns the path of the group's first blocked job. */
 export async function nextIn(jobStore: JobStore, group: string): Promise<string | undefined> {
   return (await jobStore.paths({ prefix: `blocked/${group}/`, limit: 1 }))[0];
 }
 
-/** For a job that is waiting, or has just been claimed. */
+/**
+ * Whether a waiting or newly claimed job was admitted for its group and has not run yet, so that it
+ * can still be displaced.
+ */
 export function isOffered({ record }: StoredJob): boolean {
   return record.group !== undefined && !hasBegun(record);
 }
 
-/** Whether the job at the path `next` has got before this one, so that this one must not begin. */
+/**
+ * Whether the blocked job at the path `next` comes before this admitted job, which then must not
+ * start.
+ */
 export function hasLostOffer(job: StoredJob, next: string | undefined): boolean {
   return (
     isOffered(job) && next !== undefined && next < blockedPathOf(job.rank, isRetried(job.record))
   );
 }
 
+/** Whether the successor at `path` counts as part of its group's queue. */
 async function isInLine(jobStore: JobStore, path: string): Promise<boolean> {
   const successor = await jobStore.at(path);
   if (successor === undefined || (successor.record.dueAt ?? 0) > nowMs()) return false;
-  // A job that has taken its id may stand behind it, and each would wait for the other.
+  // A job that took the successor's id may be queued behind it in the group. The successor must not
+  // count then, or each would wait for the other.
   const job = await jobStore.find(successor.id);
   return job?.state !== 'blocked' || !keepsId(job, successor);
 }

@@ -1,4 +1,11 @@
-/** Frees groups whose job is gone, although no commit has said so. */
+/**
+ * Frees job queue groups that are still marked busy although their job is gone.
+ *
+ * The jobs of a group run one at a time. The key `busy/GROUP` names the job that holds the group,
+ * and the commit that finishes that job normally deletes it. There are two exceptions: a balsa
+ * 0.4.0 worker does not know about groups, and a cancelled job leaves its group busy for a grace
+ * period (`grace.ts`).
+ */
 import type { StoreEntry } from '../../../api/store.js';
 import { reserve } from '../changes.js';
 import { departureOf } from '../counters.js';
@@ -6,13 +13,15 @@ import type { Check, JobStore } from '../job-store.js';
 import { groupIn } from '../keys.js';
 import { hasTurn, JobWriter } from '../writer.js';
 
-/** While a worker of 0.4.0 runs, the busy groups are checked at most so often. */
+/** The minimum interval between checks of the busy groups while a 0.4.0 worker is running. */
 export const repairMs = 250;
 
 /**
- * Release 0.4.0 ends a job without freeing its group. Only that release writes the counters
- * `departed` of waiting and delayed jobs. So if one exists, all busy groups are checked, and then
- * its number moves to the counter of this release.
+ * Frees the groups whose job was finished by a 0.4.0 worker.
+ *
+ * Only that release writes `departed` counters for waiting and delayed jobs. If such a counter
+ * exists, all busy groups are checked. Its value is then moved to this release's counter, so that
+ * the check does not repeat.
  */
 export async function repairGroups(jobStore: JobStore): Promise<void> {
   const counters: StoreEntry[] = [];
@@ -23,7 +32,7 @@ export async function repairGroups(jobStore: JobStore): Promise<void> {
   const { pageJobs: limit } = jobStore.limits;
   for (let gt: string | undefined; ; ) {
     const page = await jobStore.paths({ prefix: 'busy/', gt, limit });
-    // Without groups, the counters of that release are left alone.
+    // If no group is busy, leave the 0.4.0 counters as they are.
     if (page.length === 0 && gt === undefined) return;
     await Promise.all(page.map((path) => freeIfEnded(jobStore, path.slice('busy/'.length))));
     if (page.length < limit) break;
@@ -34,7 +43,10 @@ export async function repairGroups(jobStore: JobStore): Promise<void> {
   );
 }
 
-/** `mark`: a key that the same commit checks and deletes. */
+/**
+ * Frees a group unless the job in `busy/GROUP` still holds it. If `mark` is given, the same commit
+ * checks and deletes that key.
+ */
 export async function freeIfEnded(jobStore: JobStore, group: string, mark?: Check): Promise<void> {
   const busy = await jobStore.read<string>(`busy/${group}`);
   const job = busy.value === undefined ? undefined : await jobStore.find(busy.value);
