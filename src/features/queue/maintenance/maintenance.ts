@@ -1,9 +1,20 @@
 /**
- * What a queue needs beside its handlers: jobs that become due, the other steps of this directory,
- * and one watch that says when to look.
+ * The background work that every job queue worker does in addition to running handlers.
  *
- * Every worker may do all of it, because each write checks what it has read. To spare commits they
- * take turns (`worker/turns.ts`).
+ * `Maintenance` owns the worker's watch on the queue's `meta/` keys, and routes each change to the
+ * claim loop or to one of these tasks:
+ *
+ * - Promotion (in this file) moves delayed jobs into the queue when they become due.
+ * - `Recovery` takes over the jobs of dead workers.
+ * - `Admission` lets the next job of a group start. `GracePeriods` and `repairGroups` free stuck
+ *   groups.
+ * - `Successors` puts a replacement job in the place of the job that it replaces.
+ * - `Timetable` fires cron schedules.
+ * - `Trimming` removes old failed jobs.
+ *
+ * Any worker may run any task, because each write is conditional on what was read. To avoid wasted
+ * commits, workers stagger their tasks by their position in the list of workers
+ * (`worker/turns.ts`).
  */
 
 import type { Change as KeyChange } from '../../../api/store.js';
@@ -38,7 +49,10 @@ export interface MaintenanceParts extends MaintenanceScope {
   readonly tell: Tell;
 }
 
-/** Bulks that follow each other within this time go round whole: each share would cost a commit. */
+/**
+ * Bulk adds that arrive within this time of each other are assigned whole to the workers in
+ * rotation. Splitting them would cost a commit per worker's share.
+ */
 const streamMs = 20;
 
 export class Maintenance {
@@ -52,10 +66,10 @@ export class Maintenance {
   readonly #successors: Successors;
   readonly #timetable: Timetable;
   readonly #trimming: Trimming;
-  /** The last value of each counter of waiting jobs that the watch has told. */
+  /** The last value that the watch reported for each counter of jobs that entered `waiting`. */
   readonly #entered = new Map<string, number>();
   #lastEventAtMs = 0;
-  /** Where the first watch begins. */
+  /** The revision from which the first watch starts. */
   #firstRevision: number | undefined;
 
   constructor(parts: MaintenanceParts) {
@@ -64,7 +78,8 @@ export class Maintenance {
     this.#promotion = new Task(parts.presence, () => this.#promote(1));
     this.#recovery = new Recovery(parts, parts.tell, (involvesOrphans) => {
       this.#successors.checkAll();
-      // Orphans do not count against `activeMax`, but they throttle the worker until they are gone.
+      // Orphans, the jobs of dead workers that a full store keeps active, do not count against
+      // `activeMax`. But they throttle this worker until they are gone, so wake the claim loop.
       if (involvesOrphans) parts.claims.wake();
     });
     this.#admission = new Admission(parts, parts.successors);
@@ -75,7 +90,11 @@ export class Maintenance {
     this.#trimming = new Trimming(parts, parts.failed);
   }
 
-  /** The tasks begin when the first steps have ended. A late one would cancel their timers. */
+  /**
+   * Runs the first step of recovery, promotion and admission, and then starts the watch, which
+   * triggers the first claim. The tasks are woken only after these steps finish, because a late
+   * step would cancel their timers.
+   */
   async start(): Promise<void> {
     const { report, revision, signal } = this.#parts.presence;
     const recovering = this.#recovery.step();
@@ -91,12 +110,15 @@ export class Maintenance {
     this.#following.wake();
   }
 
-  /** Those whose first step comes before the first claim. */
+  /** The tasks whose first step runs before the first claim. */
   get #firstTasks(): Task[] {
     return [this.#recovery.task, this.#promotion, this.#admission.task];
   }
 
-  /** Looks at everything once, and then at what the watch names. */
+  /**
+   * Starts the watch: wakes every task once, and then dispatches each change. Runs again whenever
+   * the watch fails.
+   */
   async #follow(): Promise<void> {
     const { jobStore, claims, presence } = this.#parts;
     const { store, prefix } = jobStore;
@@ -104,7 +126,8 @@ export class Maintenance {
     const since = this.#firstRevision ?? (await presentRevision(jobStore, signal));
     const isFirst = this.#firstRevision !== undefined;
     this.#firstRevision = undefined;
-    // A watch also ends if the store is restored. Jobs that have ended may then be active again.
+    // A watch also stops if the store is restored, after which finished jobs may be active again.
+    // After any restart of the watch, the worker therefore re-reads its jobs.
     if (isFirst) claims.wake();
     else claims.invalidate();
     await Promise.all([this.#timetable.read(), this.#successors.read(), this.#gracePeriods.read()]);
@@ -124,6 +147,9 @@ export class Maintenance {
     }
   }
 
+  /**
+   * Dispatches one changed key. `commit` contains all the changes that the watch delivered with it.
+   */
   #hear(change: KeyChange, commit: readonly KeyChange[]): void {
     const { jobStore, claims, presence, turns } = this.#parts;
     const path = jobStore.pathOf(change.key);
@@ -149,7 +175,11 @@ export class Maintenance {
     }
   }
 
-  /** `activeMax` needs the slots of a newcomer at once. Too many are safe until the list is read. */
+  /**
+   * Handles a worker joining or leaving. A new worker's slots are added immediately, because
+   * enforcing `activeMax` depends on them. Overcounting is safe until the list of workers is read
+   * again.
+   */
   #handleWorkerChange(change: KeyChange): void {
     const { jobStore, turns } = this.#parts;
     if (change.type === 'delete') this.#admission.handleWorkerDeparture();
@@ -158,20 +188,26 @@ export class Maintenance {
     this.#recovery.task.wake(turns.waitMs);
   }
 
+  /** Returns the groups in the change marker that this commit wrote, if any. */
   #noticedIn(commit: readonly KeyChange[]): string[] {
     const { prefix, records } = this.#parts.jobStore;
     const notice = commit.find(({ key }) => key.startsWith(prefix + keys.noticePath));
     return notice && notice.type !== 'delete' ? records.fromValue(notice.value) : [];
   }
 
-  /** The counter gives each job a number, and the numbers go round among the workers. */
+  /**
+   * Wakes the claim loop when jobs enter `waiting`. The counter gives each job a number, and the
+   * numbers are assigned to the workers round-robin. This worker claims its share immediately, and
+   * tries for the rest after a delay.
+   */
   #handleJobChange(change: KeyChange): void {
     const { jobStore, claims, turns } = this.#parts;
     if (change.type === 'delete') return;
     const { key, version } = change;
     const value = jobStore.records.fromValue<number>(change.value);
     const before = version === 1 ? 0 : (this.#entered.get(key) ?? value - 1);
-    // Each delta counts from 0. The end of its name is the offset, so that the jobs still go round.
+    // On etcd, a commit may write its own counter key (a delta), which counts from 0. The end of
+    // its name serves as an offset, so that such jobs are still spread across the workers.
     const offset = isDelta(key) ? Number.parseInt(key.slice(-6), 16) : 0;
     if (!isDelta(key)) this.#entered.set(key, value);
     const count = value - before;
@@ -184,6 +220,7 @@ export class Maintenance {
     else claims.wake(Math.max(delayMs, turnMs.claim), share);
   }
 
+  /** Moves up to `pages` pages of due jobs out of `delayed/`, and schedules the next run. */
   async #promote(pages: number): Promise<void> {
     const { jobStore, presence, turns } = this.#parts;
     const task = this.#promotion;

@@ -1,4 +1,15 @@
-/** Reads the list of workers, and takes over the jobs of those that are dead. */
+/**
+ * Crash recovery for the job queue: takes over the jobs of dead workers.
+ *
+ * A worker is alive as long as its key exists, which is attached to its lease. Each step compares
+ * the active jobs with the list of workers. The jobs of a missing worker normally lose an attempt,
+ * and are requeued or failed (`afterLoss`). Every worker runs this step, and conditional writes
+ * ensure that only one takeover succeeds. If a full store rejects the takeover, the jobs stay
+ * active as _orphans_, and the step is retried.
+ *
+ * Because the step reads the list of workers, it also updates this worker's position in that list
+ * (`Turns`).
+ */
 
 import { outcomeSaidBy } from '../../../api/write-outcome.js';
 import { afterLoss, commitAll, grows, isStoreFull, readReplaced, workerLost } from '../changes.js';
@@ -16,15 +27,21 @@ import type { MaintenanceScope } from './scope.js';
 
 export class Recovery {
   readonly task: Task;
-  /** When the oldest living worker began. What was due before that was missed in a downtime. */
+  /**
+   * When the oldest live worker started. A schedule's due times before this were missed during
+   * downtime.
+   */
   sinceMs: number = Infinity;
   readonly #scope: MaintenanceScope;
   readonly #tell: Tell;
   readonly #onLook: (involvesOrphans: boolean) => void;
-  /** Changes whose commit may have succeeded. Their events are due if their jobs have moved. */
+  /**
+   * Changes whose commit has an unknown outcome. The next step emits their events if their jobs are
+   * no longer active.
+   */
   readonly #inDoubt = new Set<Change>();
 
-  /** `onLook` is called after each step, and told whether there were orphans before or after it. */
+  /** `onLook` is called after each step, with whether there were orphans before or after it. */
   constructor(scope: MaintenanceScope, tell: Tell, onLook: (involvesOrphans: boolean) => void) {
     this.#scope = scope;
     this.#tell = tell;
@@ -32,7 +49,12 @@ export class Recovery {
     this.task = new Task(scope.presence, () => this.step());
   }
 
-  /** A worker has its key before its jobs, and never gets it back. So the jobs are read first. */
+  /**
+   * Refreshes the list of workers, and takes over the jobs of dead ones.
+   *
+   * The jobs are read before the workers. A worker writes its key before it claims any job, and
+   * never regains a lost key, so in this order a live worker is never mistaken for a dead one.
+   */
   async step(): Promise<void> {
     const { jobStore, presence, turns } = this.#scope;
     const active = await jobStore.paths({ prefix: 'active/' });
@@ -77,7 +99,8 @@ export class Recovery {
       marks.includes(jobStore.pathOf(jobStore.besideOf(job, 'alone'))),
     );
     const open = new Set<Change>();
-    // In a full store, a job that needs room must not hold up the jobs that fit.
+    // Put the changes that need space last, so that in a full store they do not hold up those that
+    // fit.
     const changes = afterLoss(jobs, alone).sort((a, b) => Number(grows(a)) - Number(grows(b)));
     const dropReplaced = await readReplaced(jobStore, changes);
     for (const change of changes) {
@@ -98,7 +121,7 @@ export class Recovery {
     }
   }
 
-  /** An attempt that is repeated has not failed. */
+  /** Emits `failed` for a lost attempt, unless the attempt is repeated without being counted. */
   #tellFailure({ job, to }: Change): void {
     if (to === undefined || attemptsOf(to) === attemptsOf(job)) return;
     const error = lost(workerLost.message);

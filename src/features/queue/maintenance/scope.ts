@@ -1,12 +1,24 @@
-/** What the steps of the upkeep share. */
+/**
+ * The dependencies that the maintenance tasks of a job queue worker share. One scope lasts as long
+ * as one lease of the worker.
+ */
 import type { Adder } from '../adder.js';
 import type { JobStore } from '../job-store.js';
 import type { Presence } from '../worker/presence.js';
 import type { Turns } from '../worker/turns.js';
 
 export interface MaintenanceScope {
+  /** Reads the queue's keys. */
   readonly jobStore: JobStore;
+  /** Writes the jobs that schedules add. */
   readonly adder: Adder;
+  /**
+   * The worker's key and lease. Its signal stops all tasks when the lease is lost or the worker
+   * closes.
+   */
   readonly presence: Presence;
+  /**
+   * The worker's position among the live workers, which determines how long it delays each task.
+   */
   readonly turns: Turns;
 }

@@ -1,6 +1,14 @@
 /**
- * Lets a successor replace its job, once that has ended. The end of a job does not do
- * this, so it costs other jobs nothing. Instead, the workers watch the keys `meta/next/ID`.
+ * The job queue's maintenance task that puts replacement jobs into effect.
+ *
+ * If `add` with `replace` finds that the job with its id is running, it stores the new job as a
+ * blocked _successor_, which the key `meta/next/ID` points to. Once the old job stops running, this
+ * task removes what is left of it and makes the successor an ordinary job. That is called a
+ * _succession_.
+ *
+ * The commit that finishes a job does not do the succession itself, so jobs without a successor pay
+ * nothing for the feature. Instead, each worker tracks the `meta/next/` keys through its watch, and
+ * checks an id whenever its job may have finished.
  */
 import type { Change as KeyChange } from '../../../api/store.js';
 import { allSettled } from '../../../base/runtime/promises.js';
@@ -16,15 +24,15 @@ import { JobWriter, lineOf } from '../writer.js';
 import type { MaintenanceScope } from './scope.js';
 
 export class Successors {
-  /** The watch has reported all successors up to here. */
+  /** The watch has reported all successors up to this revision. */
   revision = 0;
   readonly #scope: MaintenanceScope;
   readonly #task: Task;
-  /** The group of each successor, by its id. */
+  /** The ids that have a successor, each with the successor's group, if any. */
   #ids = new Map<string, string | undefined>();
-  /** The successions that are under way. */
+  /** The successions in progress, by id. */
   readonly #running = new Map<string, Promise<unknown>>();
-  /** Those whose job may have ended. */
+  /** The ids to check in the next step, because their job may have finished. */
   readonly #toCheck = new Set<string>();
 
   constructor(scope: MaintenanceScope) {
@@ -32,7 +40,7 @@ export class Successors {
     this.#task = new Task(scope.presence, () => this.#step());
   }
 
-  /** For a new watch, which then tells each change. */
+  /** Loads all successors. Called when a new watch starts, which then reports later changes. */
   async read(): Promise<void> {
     const { jobStore } = this.#scope;
     const ids = new Map<string, string | undefined>();
@@ -46,13 +54,22 @@ export class Successors {
     return this.#ids.size > 0 && this.#ids.has(id);
   }
 
-  /** Whether one that was added before these jobs may be in the group of one of them. */
+  /**
+   * Whether a successor might be queued ahead of one of these jobs in its group. Also true for a
+   * job that is newer than the watch, because an earlier successor may not have been reported yet.
+   */
   mayPrecede(jobs: readonly StoredJob[]): boolean {
     const groups = new Set(this.#ids.values());
     return jobs.some(({ revision, rank }) => revision > this.revision || groups.has(groupIn(rank)));
   }
 
-  /** `noticed`: the groups in the notice of its commit. 0.5.0 writes none for a successor. */
+  /**
+   * Handles a change to a `meta/next/ID` key. `noticed` lists the groups in the change marker of
+   * the same commit.
+   *
+   * When a successor leaves a group, the admission step has to check that group again. Release
+   * 0.5.0 writes no marker for that, so a missing one is written here.
+   */
   hear(change: KeyChange, noticed: readonly string[]): void {
     const { jobStore, presence, turns } = this.#scope;
     const id = this.#idIn(change.key);
@@ -64,7 +81,9 @@ export class Successors {
       void persist(presence, () => this.#notice(group));
   }
 
-  /** Lets the successor take over, if its job has ended. Calls for one id do not race. */
+  /**
+   * Lets the successor take over if its job has finished. Calls for the same id run one at a time.
+   */
   replace(id: string): Promise<unknown> {
     const run = async (): Promise<boolean> =>
       this.has(id) && (await edit(this.#scope.jobStore, id, succession));
@@ -85,7 +104,10 @@ export class Successors {
     for (const id of this.#ids.keys()) this.check(id, this.#scope.turns.waitMs);
   }
 
-  /** For a worker that closes. Until the next one starts, nobody else may do these successions. */
+  /**
+   * Completes the pending successions of a closing worker. There may be no other worker to do them
+   * until the next one starts.
+   */
   async finish(): Promise<void> {
     const ids = [...this.#toCheck].slice(0, this.#scope.jobStore.limits.pageJobs);
     await allSettled([...this.#running.values(), ...ids.map((id) => this.replace(id))]);
@@ -118,6 +140,10 @@ export class Successors {
   }
 }
 
+/**
+ * Returns the edit that removes the old job and queues its successor, or `undefined` if the
+ * successor still has to wait.
+ */
 function succession({ job, successor }: Found): Edit | undefined {
   if (successor === undefined || keepsId(job, successor)) return undefined;
   const isDelayed = (successor.record.dueAt ?? 0) > nowMs();

@@ -1,4 +1,10 @@
-/** The next time of each schedule. The watch keeps it up to date, so only due ones are read. */
+/**
+ * The job queue's maintenance task that fires cron schedules when they are due.
+ *
+ * Each worker keeps the next due time of every schedule in memory, and updates it from its watch. A
+ * step therefore reads only the schedules that are due, adds their jobs with `fire`, and sets a
+ * timer for the next due time. If several workers fire the same schedule, only one commit succeeds.
+ */
 
 import type { Change as KeyChange } from '../../../api/store.js';
 import { nowMs } from '../../shared/ambient.js';
@@ -11,17 +17,20 @@ export class Timetable {
   readonly task: Task;
   readonly #scope: MaintenanceScope;
   readonly #sinceMs: () => number;
-  /** By the key of the schedule. */
+  /** The next due time of each schedule, by key. */
   #times = new Map<string, number>();
 
-  /** `sinceMs`: what was due before that was missed in a downtime. */
+  /**
+   * `sinceMs` returns when the oldest live worker started. Due times before that were missed during
+   * downtime.
+   */
   constructor(scope: MaintenanceScope, sinceMs: () => number) {
     this.#scope = scope;
     this.#sinceMs = sinceMs;
     this.task = new Task(scope.presence, () => this.#step());
   }
 
-  /** For a new watch, which then tells each change. */
+  /** Loads all due times. Called when a new watch starts, which then reports later changes. */
   async read(): Promise<void> {
     const schedules = await readSchedules(this.#scope.jobStore);
     this.#times = new Map(schedules.map(({ key, record }) => [key, record.nextAt]));
@@ -31,11 +40,14 @@ export class Timetable {
     const { jobStore, turns } = this.#scope;
     if (change.type === 'delete') this.#times.delete(change.key);
     else this.#times.set(change.key, scheduleOf(jobStore, change).record.nextAt);
-    // Many declarations share one step.
+    // Delay the step, so that many schedule changes share one.
     this.task.wake(turns.waitMs + turnMs.maintenance);
   }
 
-  /** The watch reports each commit of a schedule, and so wakes this again. */
+  /**
+   * Fires the due schedules. The watch reports the resulting commits, which wakes the task again
+   * for their next due times.
+   */
   async #step(): Promise<void> {
     const { jobStore, presence, turns } = this.#scope;
     const atMs = nowMs();

@@ -1,4 +1,9 @@
-/** Removes the oldest failed jobs beyond the bounds on their number, their bytes and their age. */
+/**
+ * The job queue's maintenance task that enforces the retention limits on failed jobs. Permanently
+ * failed jobs stay in the store for inspection. This task removes the oldest ones when they exceed
+ * the limit on their number (`failedMax`), total size (`failedBytesMax`) or age (`failedKeepMs`).
+ * Every worker runs it, after each failure and when the oldest job expires.
+ */
 
 import { nowMs } from '../../shared/ambient.js';
 import { trimFailed } from '../changes.js';
@@ -12,17 +17,23 @@ export interface FailedBounds {
   readonly failedKeepMs?: number | undefined;
 }
 
-/** What the store counts for a key beside its bytes. */
+/**
+ * The overhead that the store counts for each key, in addition to the bytes of the key and its
+ * value.
+ */
 const keyBytes = 32;
 
-/** The bound on bytes lists all failed jobs, so failures within this time share one step. */
+/** Checking the size limit lists all failed jobs, so failures within this time share one step. */
 const listMs = 100;
 
 export class Trimming {
   readonly task: Task;
   readonly #scope: MaintenanceScope;
   readonly #bounds: FailedBounds;
-  /** By path. A failed job never changes, so each is read once. */
+  /**
+   * The cached size of each failed job, by path. A failed job never changes, so each is read only
+   * once.
+   */
   #sizes = new Map<string, number>();
 
   constructor(scope: MaintenanceScope, bounds: FailedBounds) {
@@ -36,7 +47,10 @@ export class Trimming {
     this.task.wake(this.#scope.turns.waitMs + delayMs);
   }
 
-  /** It reads the jobs before their number, so it removes none that a faster worker has kept. */
+  /**
+   * Removes up to one page of excess jobs. The excess is computed again after the jobs are read, so
+   * this step never removes a job that a faster worker has kept.
+   */
   async #step(): Promise<void> {
     const { jobStore, presence, turns } = this.#scope;
     const limit = Math.min(await this.#excess(), jobStore.limits.pageJobs);
@@ -51,7 +65,7 @@ export class Trimming {
     this.task.wake(turns.againMs(await trimFailed(jobStore, jobs, departures)));
   }
 
-  /** How many of the oldest jobs have to go. */
+  /** How many of the oldest failed jobs must be removed to meet all three limits. */
   async #excess(): Promise<number> {
     const [{ failed }, ...others] = await Promise.all([
       this.#scope.jobStore.counters.totals(),
@@ -61,7 +75,10 @@ export class Trimming {
     return Math.max(0, failed - this.#bounds.failedMax, ...others);
   }
 
-  /** It also sets the alarm for the next one. */
+  /**
+   * Counts the jobs that are older than `failedKeepMs`, and sets a timer for the next one to
+   * expire.
+   */
   async #tooOld(): Promise<number> {
     const { jobStore, turns } = this.#scope;
     const { failedKeepMs } = this.#bounds;
@@ -73,6 +90,7 @@ export class Trimming {
     return ends.filter((end) => end <= atMs).length;
   }
 
+  /** Counts the oldest jobs that must be removed for the rest to fit into `failedBytesMax`. */
   async #tooLarge(): Promise<number> {
     const { jobStore } = this.#scope;
     const { failedBytesMax } = this.#bounds;
@@ -82,7 +100,7 @@ export class Trimming {
     const gte = paths.find((path) => !sizes.has(path));
     for await (const entry of gte ? jobStore.entries({ prefix: 'failed/', gte }) : []) {
       const { key, id, record } = jobStore.jobOf(entry);
-      // The key of its id has the job's path as its value.
+      // Count the key twice, because the job's `id/` key stores its path as the value.
       const keys = 2 * (Buffer.byteLength(key) + keyBytes) + Buffer.byteLength(id);
       sizes.set(jobStore.pathOf(key), keys + jobStore.records.sizeOf(record));
     }
