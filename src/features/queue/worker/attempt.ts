@@ -1,10 +1,19 @@
 /**
- * One run of the handler, from its claim to what becomes of the job.
+ * One attempt at a job in a job queue worker: a single run of the user's handler, from the claim
+ * until the outcome is decided.
  *
- *     claimed    it has a slot, and may have to wait for a job that runs alone
- *     running    the handler has begun
- *     stopping   its signal has aborted, and its group waits for the handler
- *     over       the handler no longer counts
+ * `Attempt` calls the handler, enforces the job's timeout, and implements `job.signal`,
+ * `job.finish`, `job.progress` and `job.snooze`. When the handler returns or throws, the attempt
+ * computes an `Outcome` (completed, failed, snoozed or requeued) and passes it to `onEnd`. The
+ * worker's claim loop commits it later. The exception is `job.finish`, which completes the job in
+ * its own transaction.
+ *
+ * An attempt passes through these states:
+ *
+ *     claimed    it occupies a slot, but may have to wait for a job that must run alone
+ *     running    the handler has started
+ *     stopping   its signal has aborted, and the job's group is waiting for the handler to exit
+ *     over       the outcome is decided, and whatever the handler still does is ignored
  */
 
 import type { Value } from '../../../api/store.js';
@@ -32,12 +41,15 @@ import type { Presence } from './presence.js';
 import { Progress } from './progress.js';
 import { persist } from './task.js';
 
-/** Emits an event of the worker. */
+/** Emits an event on the worker. */
 export type Tell = (event: 'completed' | 'failed', ...args: unknown[]) => void;
 
-/** A change that a worker has yet to write. */
+/** The state change that results from an attempt, and that the worker has yet to commit. */
 export interface Outcome extends Change {
-  /** Its job is gone, and its own commit has not succeeded. `wasSent`: that is not certain. */
+  /**
+   * Called if the job turns out to be gone before this change is known to be committed. `wasSent`
+   * means that a commit with this change was sent and may have been applied.
+   */
   readonly onGone?: (wasSent: boolean) => Promise<void>;
 }
 
@@ -45,17 +57,20 @@ export interface AttemptParts {
   readonly jobStore: JobStore;
   readonly presence: Presence;
   readonly handler: BalsaJobHandler;
-  /** Of a `finish` that states no timeout. */
+  /** The timeout for a `finish` call that does not set its own. */
   readonly callTimeoutMs: number | undefined;
-  /** Aborted when the worker starts to close. From then on, no job starts. */
+  /** Aborted when the worker starts to close. No job starts after that. */
   readonly closing: AbortSignal;
   readonly tell: Tell;
   readonly report: (error: unknown) => void;
-  /** The slot is free. Without an outcome, the store has nothing left to hear. */
+  /**
+   * Called when the attempt releases its slot. `outcome` is `undefined` if there is nothing left to
+   * commit.
+   */
   readonly onEnd: (attempt: Attempt, outcome: Outcome | undefined) => void;
 }
 
-/** How a handler has ended. */
+/** How a handler exited: by returning a value or by throwing. */
 type Exit = { readonly value: unknown } | { readonly error: unknown };
 
 const ignore = (): void => {};
@@ -63,19 +78,27 @@ const ignore = (): void => {};
 export class Attempt implements Entrant, JobControls, FinishOwner {
   readonly stored: StoredJob;
   #state: 'claimed' | 'running' | 'stopping' | 'over' = 'claimed';
-  /** Set exactly while it is stopping. */
+  /** Cuts the grace period short. Set exactly while the state is `stopping`. */
   #endGrace: (() => void) | undefined;
   readonly #parts: AttemptParts;
   readonly #job: RunningJob;
-  /** These are made when somebody asks for them. The first costs more than all the rest. */
+  /**
+   * The controller, `Finish` and `Progress` are created on first use. The controller alone costs
+   * more than all the rest.
+   */
   #controller: AbortController | undefined;
   #finish: Finish | undefined;
   #progress: Progress | undefined;
   #cancelTimeout: Cancel | undefined;
   #snoozeMs: number | undefined;
-  /** The key was gone while `finish` was committing. */
+  /**
+   * Whether the job's key was found missing. If `finish` was committing at the time, the loss is
+   * handled again should that commit fail.
+   */
   #isMissed = false;
-  /** The job goes back to the queue when its handler ends, and the attempt does not count. */
+  /**
+   * Whether the job returns to the queue when its handler exits, without the attempt being counted.
+   */
   #isWithdrawn = false;
   #isCancelled = false;
 
@@ -103,12 +126,12 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     return this.#state !== 'claimed';
   }
 
-  /** Its `finish` has completed the job. The handler may go on. */
+  /** Whether `finish` has completed the job. The handler may still be running. */
   get hasFinished(): boolean {
     return this.#finish?.isDone === true;
   }
 
-  /** It is decided what becomes of the job. */
+  /** Whether the attempt's outcome has been decided. */
   get #isOver(): boolean {
     return this.#state === 'stopping' || this.#state === 'over';
   }
@@ -119,7 +142,11 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     void this.#run();
   }
 
-  /** If the key stayed, the job could be blamed for the death that another one causes. */
+  /**
+   * Writes or deletes the `alone/…` key, which records that no other job is running in this thread.
+   * Retries until it succeeds, because a leftover key could get this job blamed for a crash that
+   * another job causes.
+   */
   mark(isAlone: boolean): Promise<void> {
     const { jobStore, presence } = this.#parts;
     const key = jobStore.besideOf(this.stored, 'alone');
@@ -131,7 +158,10 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     });
   }
 
-  /** Somebody else decides about the job now. */
+  /**
+   * Aborts the attempt without an outcome, because the job was cancelled or this worker no longer
+   * owns it.
+   */
   lose(reason: Error): void {
     const isCancelled = Object(reason).code === 'RAFT_JOB_CANCELLED';
     if (this.#parts.presence.signal.aborted) this.#endGrace?.();
@@ -140,7 +170,10 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     this.#abort(reason);
   }
 
-  /** The key of the job is gone. Unless that is the work of `finish`, the job is lost. */
+  /**
+   * Handles the discovery that the job's key is gone. The job is lost, unless this attempt's own
+   * `finish` may have deleted the key.
+   */
   async missing(): Promise<void> {
     this.#isMissed = true;
     if (this.#isOver || this.#finish?.mayBeDone) return;
@@ -149,7 +182,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     this.lose(reason);
   }
 
-  /** For an attempt that has not begun. */
+  /** Returns the job to the queue. Only for an attempt whose handler has not started. */
   giveBack(): void {
     this.#state = 'over';
     this.#parts.onEnd(this, moved(this.stored, 'waiting'));
@@ -160,7 +193,10 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     this.#abort(reason);
   }
 
-  /** The worker waits no longer. */
+  /**
+   * Aborts the attempt because a closing worker has stopped waiting for it. The attempt counts as
+   * failed, without a backoff, unless `finish` already completed the job.
+   */
   interrupt(reason: Error): void {
     this.#endGrace?.();
     if (this.#isOver) return;
@@ -187,7 +223,10 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     }
   }
 
-  /** A call that nobody awaits must not end the process if the job is lost. */
+  /**
+   * Implements `job.progress`. The returned promise is marked as handled, so that an unawaited call
+   * does not crash the process if the job is lost.
+   */
   progress(value: Value): Promise<void> {
     let done: Promise<void>;
     try {
@@ -209,6 +248,10 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     this.#snoozeMs = Math.ceil(ms);
   }
 
+  /**
+   * Throws if the attempt is over: the abort reason if there is one, or else an error that names
+   * `method`.
+   */
   checkOwned(method = 'finish'): void {
     if (!this.#isOver) return;
     this.signal.throwIfAborted();
@@ -230,7 +273,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
       this.#cancelTimeout = after(timeoutMs, () => this.#timeOut(timeoutMs));
   }
 
-  /** Never rejects. */
+  /** Runs the handler and records its outcome. Never rejects. */
   async #run(): Promise<void> {
     const { jobStore, handler } = this.#parts;
     const { data } = this.stored.record;
@@ -239,7 +282,8 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     let value: unknown;
     try {
       value = await handler(Object.assign(this.#job, { data: jobStore.records.unpack(data) }));
-      // Without this wait, a handler that forgets an `await` would complete its job with no effect.
+      // Wait for a `finish` that the handler forgot to await. Otherwise the job would be completed
+      // without the transaction's writes.
       if (this.#finish?.running) await this.#finish.running;
     } catch (error) {
       if (this.#finish?.running) await this.#finish.running.catch(ignore);
@@ -289,13 +333,16 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     }
   }
 
-  /** `pauseMs`: before the next attempt, if that is not the backoff. */
+  /**
+   * Fails the attempt. `pauseMs` overrides the backoff before the next attempt. With `hasGrace`, a
+   * job in a group keeps its slot until the handler exits or the grace period is over.
+   */
   #fail(error: unknown, { pauseMs, hasGrace }: { pauseMs?: number; hasGrace?: boolean }): void {
     if (this.#isOver) return;
     const { tell, report } = this.#parts;
     if (this.#finish?.isDone) {
       this.#finished(undefined);
-      // The job stays completed, so no stored error will tell of this one.
+      // The job stays completed and stores no error, so the worker has to report this one.
       report(error);
       return;
     }
@@ -321,7 +368,11 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     return { job, to, isCompleted, isOwned, hasProgress: this.hasProgress, onCommit, onGone };
   }
 
-  /** Three things end a job of a living worker: `cancel`, its `finish`, and its own commit. */
+  /**
+   * Emits the right events for an outcome whose job is gone. While the worker is alive, three
+   * things can have removed the job: `cancel`, the attempt's `finish`, or the worker's own commit
+   * of the outcome.
+   */
   async #gone(onCommit: (() => void) | false, exit: Exit): Promise<void> {
     const { jobStore, presence, report } = this.#parts;
     const mayBeFinished = this.#finish?.mayBeDone;
@@ -336,7 +387,10 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     } else if (onCommit) onCommit();
   }
 
-  /** The slot stays taken until the result is stored, so `close` waits for that. */
+  /**
+   * Ends an attempt whose job `finish` has completed. For a job with `keepMs`, the slot stays
+   * occupied until the result is stored, so that `close` waits for it.
+   */
   #finished(returned: { readonly value: unknown } | undefined): void {
     this.#stop('completed');
     const { onEnd } = this.#parts;
@@ -367,7 +421,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
       for (const cancel of timers) cancel();
       this.#state = 'over';
       this.#endGrace = undefined;
-      // The job may have been cancelled meanwhile, so the commit has to check its key.
+      // The job may have been cancelled in the meantime, so the commit has to check its key.
       this.#parts.onEnd(this, outcome && { ...outcome, isOwned: false });
     };
     const timers = [after(graceMs, end), afterReal(graceMs, end)];

@@ -1,9 +1,19 @@
 /**
- * The jobs that a worker has. One commit at a time ends those that are done, and claims as many as
- * there are free slots. So nothing is claimed in advance, and busy workers share their commits.
+ * The main loop of a job queue worker: it claims waiting jobs, starts an `Attempt` for each, and
+ * commits their outcomes.
  *
- * It is level-triggered. An event only changes the state. After each step, `#stepInMs` derives the
- * next one from that state, so a step need not finish all that it was woken for.
+ * To claim a job is to move its key from `waiting/` to `active/WORKER/`. The loop has one commit in
+ * flight at a time. Each commit stores the outcomes of finished attempts and claims as many jobs as
+ * there are free slots. Nothing is prefetched, and jobs that finish together share a commit. This
+ * class decides when to commit and how many jobs to request, and `Exchange` builds the commit.
+ *
+ * The loop is level-triggered. Events only update its state, and after each step `#stepInMs`
+ * derives from that state when the next one is needed. A step therefore does not have to finish
+ * everything that it was woken for.
+ *
+ * Every commit is conditional on the worker's key and on the queue's _fence_ key, which is written
+ * when the queue is paused, its limits change, or a running job is cancelled. After a failed commit
+ * or watch, the loop re-reads its jobs from the store (`#reconcile`).
  */
 
 import { moved, readReplaced } from '../changes.js';
@@ -33,10 +43,13 @@ export interface ClaimParts extends Omit<AttemptParts, 'onEnd'> {
   readonly handover: Handover;
 }
 
-/** After this time, a worker looks whether the others have claimed the jobs of their tickets. */
+/**
+ * On etcd, how long to wait before checking again when the tickets of other workers cover all
+ * waiting jobs (`tickets.ts`).
+ */
 const promisedMs = 100;
 
-/** `drain` gives up on a store that fails so often in a row. */
+/** `drain` gives up after this many consecutive failed steps. */
 const drainFailuresMax = 3;
 
 export class Claims {
@@ -53,22 +66,30 @@ export class Claims {
   readonly #exchange: Exchange;
   readonly #throttle: Throttle;
   /**
-   * How long a free slot waits before it claims. Above 0, a job was added in the turn of another
-   * worker, so a read comes first.
+   * How long to wait before claiming jobs for a free slot. A value above 0 means that another
+   * worker has first pick of the new jobs, so this one checks with a read before it commits.
    *
-   * Invariant: it is `Infinity` only if the last read or claim has found no job that may start, or
-   * is still under way, and neither the watch nor the limiter has called since that began.
+   * Invariant: the value is `Infinity` only if the latest read or claim found no job that may
+   * start, or is still in flight, and neither the watch nor the limiter has called `wake` since it
+   * began.
    */
   #claimInMs = Infinity;
-  /** So many of the new jobs are for this worker. It claims them without that wait. */
+  /** How many of the new jobs are assigned to this worker. It claims those without waiting. */
   #share = 0;
-  /** The last look has left a job to another worker, and there was no claim since. */
+  /** Whether the last check left a job to another worker, with no claim since then. */
   #hasLeftJob = false;
-  /** Another worker's claim has made the last commit fail. The endings now go without a claim. */
+  /**
+   * Whether the last commit failed because of another worker's claim. If so, the pending outcomes
+   * are committed without a claim.
+   */
   #hasLostRace = false;
-  /** A commit or the watch has failed, so the store may disagree with what is kept here. */
+  /**
+   * Whether a commit or the watch failed, so that the state in memory may differ from the store.
+   */
   #isUnsure = false;
-  /** Absent until the rules are read. */
+  /**
+   * The revision of the fence key that commits must check. `undefined` until the rules are read.
+   */
   #fence: Check | undefined;
   #isPaused = false;
   #failures = 0;
@@ -110,37 +131,48 @@ export class Claims {
     presence.signal.addEventListener('abort', () => this.#isolation.listeners.delete(onFree));
   }
 
-  /** Jobs may wait. Unless it is this worker's turn, it lets the others try first. */
+  /**
+   * Signals that jobs may be waiting. The worker claims `share` of them immediately, and tries for
+   * more after `delayMs`, which lets other workers go first.
+   */
   wake(delayMs = 0, share = 0): void {
     this.#claimInMs = Math.min(this.#claimInMs, delayMs);
     this.#share += share;
     this.#task.wake(share > 0 ? 0 : delayMs);
   }
 
-  /** Anything may have changed, even the jobs of this worker. The next step reads them again. */
+  /**
+   * Signals that anything may have changed, including this worker's own jobs. The next step
+   * re-reads them.
+   */
   invalidate(): void {
     this.#isUnsure = true;
     this.#parked.mustRead = true;
     this.wake();
   }
 
-  /** A rule has changed, or a running job was cancelled. */
+  /** Handles a write to the fence key: a rule changed, or a running job was cancelled. */
   handleFence(revision: number): void {
     if (this.#fence === undefined || revision > this.#fence.revision) this.invalidate();
   }
 
-  /** Another worker has given starts back. */
+  /** Handles another worker returning unused starts to the rate limit. */
   handleRefund(): void {
     if (this.#limiter.isThrottled) this.#wakeInTurn();
   }
 
-  /** A worker has announced active jobs that do not run. */
+  /**
+   * Handles a worker announcing that some of its active jobs are not running (`limits/parked.ts`).
+   */
   handleParked(): void {
     this.#parked.mustRead = true;
     if (this.#limiter.isScarce) this.#wakeInTurn();
   }
 
-  /** For a worker that closes. Resolves when no job runs, and the store knows what has become of each. */
+  /**
+   * Winds down a closing worker. Resolves when no job is running and all outcomes are committed,
+   * except for those that a full store has no space for.
+   */
   drain(): Promise<void> {
     this.#endings.becomeClosing();
     for (const attempt of this.#slots.attempts) if (!attempt.hasBegun) attempt.giveBack();
@@ -150,7 +182,10 @@ export class Claims {
     });
   }
 
-  /** The worker counts as dead. What has ended is still written, unless others were faster. */
+  /**
+   * Aborts all attempts after the worker has lost its lease. Pending outcomes are still committed,
+   * unless another worker takes their jobs over first.
+   */
   async abandon(reason: Error): Promise<void> {
     for (const attempt of this.#slots.attempts) attempt.lose(reason);
     await this.#endings.abandon();
@@ -183,6 +218,10 @@ export class Claims {
     else if (this.#slots.taken === 0) this.#onDrained?.();
   }
 
+  /**
+   * Handles outcomes that a full store has no space for: schedules a retry and, under `activeMax`,
+   * tells the other workers that those jobs are not running.
+   */
   async #stayParked(): Promise<void> {
     this.#unparking.wake(fullStoreRetryMs);
     if (this.#isUnsure || !(this.#limiter.isScarce || this.#limiter.isAmple)) return;
@@ -190,7 +229,10 @@ export class Claims {
     await this.#parked.announce(this.#exchange.serial, running);
   }
 
-  /** When the state needs a step. `Infinity`: not before a job ends, or the watch reports one. */
+  /**
+   * How long until the current state needs another step. `Infinity` means not until an attempt
+   * finishes or the watch reports a job.
+   */
   get #stepInMs(): number {
     if (this.#isUnsure || this.#endings.pending.length > 0) return 0;
     if (this.#parts.handover.stopped.length > 0) return 0;
@@ -204,7 +246,10 @@ export class Claims {
     return isStopped ? 0 : concurrency - this.#slots.taken;
   }
 
-  /** The smaller commits after a refusal are one step, or each would reset the backoff and `#failures`. */
+  /**
+   * Commits, and immediately retries with a smaller commit each time a full store rejects it. The
+   * retries belong to one step, because each separate step would reset the backoff and `#failures`.
+   */
   async #claimWhatFits(): Promise<void> {
     for (;;) {
       const { refusals } = this.#endings;
@@ -217,17 +262,17 @@ export class Claims {
   async #claim(): Promise<void> {
     const { listeners } = this.#parts;
     if (listeners.reacting) await listeners.reacting;
-    // Only the turn of another worker delays a step.
+    // A finite delay means that another worker had first pick, so check whether any job is left.
     const delayMs = this.#stepInMs;
     if (delayMs > 0 && delayMs !== Infinity) await this.#look();
-    // Each job that ends from here on frees a slot that `wanted` does not count.
+    // An attempt that finishes after this point frees a slot that `wanted` does not include.
     const endings = this.#endings.next();
     const free = this.#free;
     let wanted = this.#wanted;
     this.#hasLostRace = false;
     const endsFirst = wanted > 0 && this.#parts.handover.mustEndFirst(endings);
     if (endsFirst && (await endsFirst)) wanted = 0;
-    // What a share leaves is for the others first.
+    // If this worker claims only its share, the other workers get first pick of the remaining jobs.
     const restMs = wanted < free ? this.#claimInMs : 0;
     if (wanted > 0) [this.#claimInMs, this.#share, this.#hasLeftJob] = [Infinity, 0, false];
     const waitingForSpace = this.#endings.waitingForSpace + this.#parts.turns.orphans;
@@ -247,7 +292,10 @@ export class Claims {
     }
   }
 
-  /** Before its turn, a worker claims only its share, unless it needs a commit anyway. */
+  /**
+   * How many jobs to claim now. While other workers have first pick, this one claims only its
+   * share, unless it has outcomes to commit anyway.
+   */
   get #wanted(): number {
     const hasEndings = this.#endings.pending.length > 0;
     if (this.#claimInMs === Infinity || (hasEndings && this.#hasLostRace)) return 0;
@@ -255,9 +303,12 @@ export class Claims {
   }
 
   /**
-   * A read costs less than a commit that finds nothing. If the watch reports a job meanwhile, the
-   * read mostly finds that one, which another worker is about to claim. So a single job is then
-   * left to the next look. It may be an older one after all, so the next look leaves none.
+   * Checks with a read whether any job is waiting, which is cheaper than a commit that finds
+   * nothing.
+   *
+   * If the watch reports a new job during the read, a single result is probably that job, which
+   * another worker is about to claim. It is therefore left for the next check. It may be an older
+   * job after all, so the next check never leaves one.
    */
   async #look(): Promise<void> {
     this.#claimInMs = Infinity;
@@ -268,7 +319,10 @@ export class Claims {
     this.#claimInMs = Math.min(this.#claimInMs, delayMs);
   }
 
-  /** The fence is read first. So it is outdated if the rules are. */
+  /**
+   * Reads the paused state, the limits and the hints. The fence is read first, so that if they are
+   * outdated, the fence revision is too, and the next commit fails.
+   */
   async #readRules(): Promise<void> {
     const { key, revision } = await this.#jobStore.read(fencePath);
     const [rules] = await Promise.all([
@@ -280,16 +334,21 @@ export class Claims {
     this.#limiter.setRules(rules);
   }
 
-  /** Makes sure that no earlier claim can still commit, and then believes the store. */
+  /**
+   * Resynchronizes with the store. Rewriting the worker's key first ensures that no earlier claim
+   * can still commit. The worker then aborts attempts whose job is gone, and starts any claimed job
+   * that it did not know about.
+   */
   async #reconcile(): Promise<void> {
     this.#isUnsure = false;
-    // A step that was under way may have used up the wake-up, and judged by the old rules.
+    // A step that was in progress may have consumed the wake-up while it still used the old rules.
     this.#claimInMs = 0;
     this.#endings.unpark();
     await this.#presence.renew();
     await this.#readRules();
     const dropReplaced = await readReplaced(this.#jobStore, this.#endings.pending);
-    // A job that finishes during the read is in its result, and must not start again.
+    // Collect the known jobs before the read. A job that finishes during the read is still in its
+    // result, and must not be started again.
     const known = new Set(this.#slots.attempts.map(({ stored }) => stored.key));
     for (const { job } of this.#endings.pending) known.add(job.key);
     const jobs = await this.#jobStore.jobs({ prefix: this.#exchange.path });
@@ -305,8 +364,11 @@ export class Claims {
   }
 
   /**
-   * Starts the jobs of a claim, and gives back those that must not begin. Resolves to the number
-   * that it has started. `isUncounted`: the claim has relied on an ample `activeMax`.
+   * Starts an attempt for each claimed job, and returns to the queue those that must not start.
+   * Resolves to the number started.
+   *
+   * `isUncounted` means that the claim did not count the active jobs, because the slots of all
+   * workers appeared to fit within `activeMax`.
    */
   async #take(jobs: readonly StoredJob[], isUncounted: boolean): Promise<number> {
     const { listeners, closing } = this.#parts;
@@ -333,7 +395,8 @@ export class Claims {
     this.#isolation.leave(attempt);
     if (outcome) this.#endings.pending.push(outcome);
     else this.#parts.handover.noteEnd(attempt.stored);
-    // The commit that makes room under a limit also takes it.
+    // When workers compete for `activeMax`, claim immediately, so that the commit that frees
+    // capacity also uses it.
     if (this.#limiter.isScarce) this.#claimInMs = 0;
     const isRemoved =
       (outcome?.isCompleted || attempt.hasFinished) && !attempt.stored.record.keepMs;

@@ -1,4 +1,15 @@
-/** The ends of attempts that a worker has yet to write, and the commits that write them. */
+/**
+ * A job queue worker's buffer of attempt outcomes (completed, failed, snoozed or requeued) that are
+ * not committed yet.
+ *
+ * The claim loop takes outcomes with `next`, packs them into a batch, and sends it through
+ * `commit`. When a commit succeeds, its outcomes leave the buffer and their events are emitted.
+ *
+ * Most of this file handles a full store. After a rejection, the commit is retried with less detail
+ * about each job (`full-store.ts`), and then with one job per commit. An outcome that still does
+ * not fit is _parked_: it stays in memory while its job stays active in the store, and is retried
+ * later.
+ */
 
 import type { MoveResult } from '../../../api/balsa-store.js';
 import { outcomeSaidBy } from '../../../api/write-outcome.js';
@@ -22,33 +33,45 @@ import { type Detail, fullStoreError, losesResult, reduced } from './full-store.
 import type { Presence } from './presence.js';
 
 interface EndingEvents {
-  /** The job is no longer active. */
+  /** Called when a job is no longer active. */
   readonly onLeave: (job: StoredJob) => void;
-  /** The store has space for parked endings again. */
+  /** Called when the store has space for parked outcomes again. */
   readonly onSpace: () => void;
 }
 
 export class Endings {
-  /** The oldest first. */
+  /** The outcomes to commit, oldest first. */
   pending: Outcome[] = [];
-  /** The reserve has no room for these. Their jobs stay active, and take no slot. */
+  /**
+   * The outcomes that do not fit even into the store's reserved space. Their jobs stay active, but
+   * do not occupy a slot.
+   */
   parked: Outcome[] = [];
-  /** How many commits a full store has refused. */
+  /** How many commits a full store has rejected. */
   refusals = 0;
-  /** Endings that are parked from then on are left to the recovery. */
+  /**
+   * Whether the worker is closing. Outcomes that are parked from then on are left to crash recovery
+   * by another worker.
+   */
   #isClosing = false;
   readonly #jobStore: JobStore;
   readonly #presence: Presence;
   readonly #events: EndingEvents;
-  /** The keys of the jobs that were in a commit whose outcome is unknown. */
+  /** The keys of jobs that were part of a commit whose outcome is unknown. */
   readonly #inDoubt = new Set<string>();
-  /** A `bare` commit ends only one job, so that the store counts it as a small call. */
+  /**
+   * How much detail the next commit stores. A `bare` commit has only one outcome, so that the store
+   * counts it as a small write, which may use more of the reserved space.
+   */
   #detail: Detail = 'whole';
-  /** The detail stays `bare` for all jobs of the commit that was rejected. */
+  /**
+   * How many more single-job commits to make before returning to full detail. The detail stays
+   * `bare` for all jobs of the rejected commit.
+   */
   #singlesLeft = 0;
-  /** Why the detail is not `whole`. */
+  /** The store's error that caused the detail to be reduced. */
   #refusal: unknown;
-  /** Endings were parked and reported, and some of them are still unwritten. */
+  /** Whether outcomes were parked and reported, and some of them are still uncommitted. */
   #isWaitingForSpace = false;
 
   constructor(jobStore: JobStore, presence: Presence, events: EndingEvents) {
@@ -57,26 +80,30 @@ export class Endings {
     this.#events = events;
   }
 
-  /** How many jobs the next commit may end, and how many it may claim. */
+  /** The maximum number of outcomes in the next commit, and of jobs that it may claim. */
   get limit(): number {
     return this.#detail === 'bare' ? 1 : Infinity;
   }
 
-  /** The number of endings that are waiting for space, including those that are being retried. */
+  /** The number of outcomes that are waiting for space, including those that are being retried. */
   get waitingForSpace(): number {
     return this.#isWaitingForSpace
       ? this.parked.length + this.pending.filter(needsSpace).length
       : 0;
   }
 
-  /** The first pending ones, as the next commit should write them. */
+  /** Returns the first pending outcomes, reduced to the level of detail for the next commit. */
   next(): Outcome[] {
-    // Those that free room must not wait behind one that needs it.
+    // Outcomes that free space must not wait behind one that needs space.
     if (this.#detail === 'bare') this.pending.sort((a, b) => needOf(a) - needOf(b));
     return this.pending.slice(0, this.limit).map((one) => reduced(one, this.#detail));
   }
 
-  /** `changes`: from `next`. Resolves to `undefined` if the store is full, and less may fit. */
+  /**
+   * Commits a batch that was built from `changes`, which must come from `next`. Resolves to
+   * `undefined` if the store is full, in which case the caller should retry, because a smaller
+   * commit may fit.
+   */
   async commit(
     batch: Batch,
     changes: readonly Outcome[],
@@ -106,7 +133,10 @@ export class Endings {
     return result;
   }
 
-  /** The next commits retry this many parked endings. If one of them fits, all others follow. */
+  /**
+   * Moves `count` parked outcomes back to the pending ones, to be retried. If one of them fits, all
+   * the others are unparked too.
+   */
   unpark(count: number = Infinity): void {
     this.pending.push(...this.parked.splice(0, count));
   }
@@ -116,7 +146,10 @@ export class Endings {
     this.unpark();
   }
 
-  /** Drops those whose job is not among the `owned` keys, and emits their events. */
+  /**
+   * Drops the outcomes whose job is not among the `owned` keys, and emits their events. Applies
+   * `update` to the rest.
+   */
   async keepOnly(owned: ReadonlySet<string>, update: (one: Outcome) => Outcome): Promise<void> {
     this.#detail = 'whole';
     const gone = this.pending.filter(({ job }) => !owned.has(job.key));
@@ -127,7 +160,10 @@ export class Endings {
     await Promise.all(events);
   }
 
-  /** For a worker that counts as dead. They are still written, unless others were faster. */
+  /**
+   * Tries to commit all outcomes after the worker has lost its lease. The commit fails if another
+   * worker takes the jobs over first.
+   */
   async abandon(): Promise<void> {
     this.unpark();
     const endings = this.pending.splice(0);
@@ -141,7 +177,10 @@ export class Endings {
     return reserveFor(batch, changes);
   }
 
-  /** Throws the error unless a smaller commit may help. */
+  /**
+   * Handles a failed commit. If the store is full, lowers the detail by one level, or parks the
+   * outcomes if it is already at the lowest. Rethrows any other error.
+   */
   #reduce(error: unknown): void {
     const detail = this.#detail;
     this.#detail = 'whole';
@@ -172,18 +211,23 @@ export class Endings {
   }
 }
 
-/** Whether even the shortest form of an ending grows the store. */
+/** Whether an outcome grows the store even in its shortest form. */
 function needsSpace(outcome: Outcome): boolean {
   return grows(reduced(outcome, 'bare'));
 }
 
-/** A snooze must use up no attempt. So its job goes back as it was, and may run early. */
+/**
+ * Turns a snooze that needs space into a plain requeue, for a closing worker. Crash recovery would
+ * count an attempt, which a snooze must not do. The job may then run early.
+ */
 function withoutSnooze(outcome: Outcome): Outcome {
   const isSnooze = needsSpace(outcome) && !isFailure(outcome) && !outcome.isCompleted;
   return isSnooze ? { ...outcome, ...passed(outcome.job, 'waiting') } : outcome;
 }
 
-/** Sorts endings that need no space first, and completions before the others of each kind. */
+/**
+ * A sort key that puts outcomes that need no space first, and completions first within each kind.
+ */
 function needOf(outcome: Outcome): number {
   return 2 * Number(needsSpace(outcome)) + Number(!outcome.isCompleted);
 }

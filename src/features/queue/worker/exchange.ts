@@ -1,4 +1,16 @@
-/** One commit of a worker: it ends jobs, and claims others. `claims.ts` says when, and how many. */
+/**
+ * Builds and sends one commit of a job queue worker. The commit stores the outcomes of finished
+ * attempts and claims waiting jobs in the same atomic write. `claims.ts` decides when to commit and
+ * how many jobs it wants.
+ *
+ * `Exchange.run` reduces that number to what the queue's limits allow and what fits into the
+ * commit. It normally claims with the store's `move`, which renames the first keys under `waiting/`
+ * to `active/WORKER/CLAIM/`. When several workers compete on etcd, they divide the jobs with
+ * tickets instead (`tickets.ts`).
+ *
+ * The commit is conditional on the worker's key and on the queue's fence key, so it fails if the
+ * worker lost its lease, the rules changed, or a running job was cancelled.
+ */
 import type { MoveResult } from '../../../api/balsa-store.js';
 import { type Batch, batchOf, isFailure } from '../changes.js';
 import type { Handover } from '../groups/handover.js';
@@ -21,28 +33,40 @@ interface Request {
   readonly endings: readonly Outcome[];
   readonly wanted: number;
   readonly fence: Check;
-  /** Starts claimed jobs, and resolves to how many. */
+  /** Starts the claimed jobs, and resolves to the number started. */
   readonly take: (jobs: readonly StoredJob[], isUncounted: boolean) => Promise<number>;
 }
 
 /**
- * Which jobs are left to claim, or why the commit has failed. `overtaken`: by the claim of another
- * worker. `outdated`: the rules or the jobs of this worker have changed.
+ * Whether jobs are left to claim (`none`, `promised` to other workers, or `more`), or why the
+ * commit failed:
+ *
+ * - `overtaken`: another worker's claim came first.
+ * - `outdated`: the queue's rules or this worker's jobs have changed.
  */
 type Result = Share['rest'] | 'overtaken' | 'outdated';
 
-/** On etcd, a claimed job takes two writes of the commit. */
+/** The number of writes that claiming one job takes on etcd. */
 const operationsOfClaim = 2;
 
-/** After so many wrong guesses in a row, the endings wait no longer for a claim. */
+/**
+ * After this many consecutive ticket claims lose their jobs to other workers, the outcomes are
+ * committed without waiting for a claim.
+ */
 const guesses = 3;
 
 export class Exchange {
-  /** Of the next claim. Each has a prefix of its own, so no key of an active job is used again. */
+  /**
+   * The number of the next claim. Each claim has its own key prefix, so the key of an active job is
+   * never reused.
+   */
   serial = 0;
-  /** The last claim has relied on an ample `activeMax`. */
+  /**
+   * Whether the last claim skipped counting the active jobs, because the slots of all workers
+   * appeared to fit within `activeMax`.
+   */
   wasUncounted = false;
-  /** Of the jobs of this worker. */
+  /** The path prefix of this worker's active jobs. */
   readonly path: string;
   readonly #parts: ExchangeParts;
   readonly #tickets: Tickets;
@@ -54,7 +78,10 @@ export class Exchange {
     this.path = `active/${parts.presence.name}/`;
   }
 
-  /** Whether the tickets of other workers cover all waiting jobs, of which there are at least `count`. */
+  /**
+   * Whether the tickets of other workers cover all waiting jobs. `count` is a lower bound on the
+   * number of those jobs.
+   */
   async isAllPromised(count: number): Promise<boolean> {
     const promised = this.#isContended ? await this.#tickets.promised() : 0;
     if (promised < count || count === 1) return promised >= count;
@@ -62,12 +89,17 @@ export class Exchange {
     return paths.length <= promised;
   }
 
+  /**
+   * Commits as many outcomes as fit, claims up to `wanted` jobs in the same commit, and starts
+   * them.
+   */
   async run(request: Request): Promise<Result> {
     const { jobStore, presence, limiter, handover } = this.#parts;
     const { endings, wanted, fence } = request;
     if (wanted === 0 && endings.length === 0 && !this.#tickets.isHeld) return 'none';
     const { length: pending } = this.#parts.endings.pending;
-    // These count as active in the store, but do not run.
+    // Parked jobs, whose outcome is waiting for space, count as active in the store but are not
+    // running.
     const { length: parked } = this.#parts.endings.parked;
     if (wanted > 0 && handover.isOpen) await handover.settle();
     const allowance =
@@ -80,8 +112,9 @@ export class Exchange {
     const allowed = allowance
       ? Math.min(allowance.starts, allowance.slots + batch.count + parked)
       : wanted;
-    // Endings that do not fit into this commit keep their slots. Otherwise they could pile up in
-    // memory, and a worker would have more active jobs than an ample limit assumes.
+    // Outcomes that do not fit into this commit keep their slots. Otherwise they could pile up in
+    // memory, and the worker would have more active jobs than slots, which the `activeMax` fast
+    // path rules out.
     const free = wanted - (pending - batch.count);
     const limit = Math.min(allowed, free, this.#capacityIn(batch, endings));
     if (limit > 0) {
@@ -91,7 +124,7 @@ export class Exchange {
     const isEmpty = batch.count === 0 && !this.#tickets.isHeld;
     this.#tickets.becomeVoid();
     if (!isEmpty && (await this.#commit(batch, endings))?.succeeded === false) return 'outdated';
-    // Jobs that this commit has parked make room under `activeMax`, and no watch tells of that.
+    // Jobs that this commit parked free up capacity under `activeMax`, and no watch reports that.
     const hasParked = wanted > 0 && this.#parts.endings.parked.length > parked;
     return allowed > 0 || hasParked ? 'more' : 'none';
   }
@@ -100,12 +133,16 @@ export class Exchange {
     return this.#parts.jobStore.traits.isEtcd && this.#parts.turns.hasPeers;
   }
 
-  /** No key may be written below the prefix of a move, and on etcd a claim sends records, too. */
+  /**
+   * How many jobs a commit with these outcomes can also claim. A commit cannot write under
+   * `waiting/` and `move` keys from there too. And on etcd a claim sends the job records, so it
+   * needs space for them.
+   */
   #capacityIn({ count, bytes, operationsLeft }: Batch, all: readonly Outcome[]): number {
     if (bytes > 0) {
       const { records, limits } = this.#parts.jobStore;
       const endings = all.slice(0, count);
-      // Claim nothing yet: a `failed` listener may remove the next job, or exit the process.
+      // Claim nothing yet, because a `failed` listener may remove the next job or exit the process.
       if (this.#parts.listeners.has('failed') && endings.some(isFailure)) return 0;
       const isWaiting = endings.some(({ to }) => to?.state === 'waiting');
       if (isWaiting || bytes > Math.min(records.spareBytes, limits.commitBytesMax / 2)) return 0;
@@ -124,7 +161,8 @@ export class Exchange {
     let result: Partial<MoveResult> | undefined;
     let count: number;
     try {
-      // Guarded claims come one after the other anyway.
+      // Guarded claims all check the same key and so run one at a time, which makes tickets
+      // unnecessary.
       if (this.#isContended && !booking?.guard) share = await this.#tickets.claim(batch, limit, to);
       else batch.write.move({ prefix: `${jobStore.prefix}waiting/`, limit }, to);
       result = await this.#commit(batch, endings);
@@ -138,7 +176,8 @@ export class Exchange {
       );
     } catch (error) {
       this.#tickets.becomeVoid();
-      // The jobs may be claimed all the same, and start when the worker has found them.
+      // The claim may have committed despite the error. Its jobs then start once the worker finds
+      // them, so count them against the rate limit.
       if (booking?.isPrepaid) await limiter.correct(booking, limit);
       throw error;
     }
@@ -159,7 +198,10 @@ export class Exchange {
     return result;
   }
 
-  /** The commit checks the guard or the jobs of the share last, so the last entries are theirs. */
+  /**
+   * Classifies a claim that did not commit. The checks of the guard key or of the ticket's jobs are
+   * added last, so the last entries of the result belong to them.
+   */
   #failureOf(result: Partial<MoveResult> | undefined, share?: Share, guard?: Check): Result {
     const { entries = [], revision = 0 } = result ?? {};
     const checks = guard ? [guard] : (share?.entries ?? []);

@@ -1,4 +1,17 @@
-/** `job.finish` of one attempt: a transaction that also completes the job. */
+/**
+ * Implements the job queue's `job.finish`, which runs the user's code in a transaction that also
+ * completes the job. An attempt creates one `Finish` on first use.
+ *
+ * The transaction reads and deletes the job's active key. That key is unique to one claim, so the
+ * transaction can commit only while this attempt still owns the job. The user's writes therefore
+ * take effect at most once across all attempts.
+ *
+ * A job with `keepMs` (a _kept_ job) also stores a result, but its handler has not returned yet
+ * when the transaction commits. The transaction writes a provisional record that names this worker,
+ * and `storeResult` later replaces it with the final one.
+ *
+ * If the store is full, the transaction is retried without the result, or waits for space.
+ */
 
 import type { BalsaTransaction } from '../../../api/balsa-store.js';
 import type { Bounds } from '../../../api/bounds/call-limit.js';
@@ -26,36 +39,36 @@ interface FinishParts {
 
 type CopiedResult = ReturnType<typeof withResult> & { readonly hasValue: boolean };
 
-/** As much of its attempt as it needs. */
+/** The part of an `Attempt` that `Finish` needs. */
 export interface FinishOwner {
   readonly stored: StoredJob;
-  /** The record of the job, with the progress of the attempt. */
+  /** The job's record, including the attempt's progress. */
   readonly record: JobRecord;
   readonly hasProgress: boolean;
   readonly signal: AbortSignal;
   /** Throws if the attempt is over. */
   checkOwned(): void;
-  /** The key of the job is gone. */
+  /** Reports that the job's key is gone. */
   missing(): Promise<void>;
-  /** Stops the attempt's timeout during `wait`, and then starts it again from the beginning. */
+  /** Stops the attempt's timeout during `wait`, and then restarts it from the beginning. */
   withoutTimeout(wait: Promise<void>): Promise<void>;
-  /** Aborts the handler. When it ends, the job goes back to the queue without losing an attempt. */
+  /** Aborts the handler. When it exits, the job returns to the queue without losing an attempt. */
   withdraw(reason: Error): void;
-  /** As `Entrant.mark`. */
+  /** Writes or deletes the key that records that the job is running alone (`isolation.ts`). */
   mark(isAlone: boolean): Promise<void>;
 }
 
 /**
- * The transaction has only a small result, so that no result can make it fail. The job stays at
- * least so long while its handler goes on.
+ * Limits for the provisional record. Its result is small, so that no result can make the
+ * transaction fail. The record lives for at least `ttlMs`, while the handler continues.
  */
 const provisional = { resultBytes: 1_024, ttlMs: 60_000 } as const;
 
 export class Finish {
-  /** The transaction that is under way. */
+  /** The transaction in progress, if any. */
   running: Promise<unknown> | undefined;
   isDone = false;
-  /** What the code has returned. */
+  /** The return value of the transaction's code. */
   value: unknown;
   readonly #jobStore: JobStore;
   readonly #presence: Presence;
@@ -65,7 +78,10 @@ export class Finish {
   #isCommitting = false;
   #isInDoubt = false;
   #detail: 'whole' | 'short' = 'whole';
-  /** Where the completed job may be. A commit whose outcome is unknown adds one. */
+  /**
+   * The keys that the completed job may have. Each commit with an unknown outcome adds another
+   * candidate.
+   */
   readonly #keys = new Set<string>();
 
   constructor({ jobStore, presence, closing, callTimeoutMs }: FinishParts, owner: FinishOwner) {
@@ -76,7 +92,7 @@ export class Finish {
     this.#owner = owner;
   }
 
-  /** The key of the job may be gone because of this. */
+  /** Whether this transaction has, or may have, deleted the job's key. */
   get mayBeDone(): boolean {
     return this.isDone || this.#isCommitting || this.#isInDoubt;
   }
@@ -101,9 +117,12 @@ export class Finish {
     }
   }
 
-  /** For a kept job. `result` waits for this as long as the worker lives, so it does not give up. */
+  /**
+   * Stores the final result of a kept job. Retries for as long as the worker is alive, because
+   * `queue.result` waits for it that long.
+   */
   async storeResult(value: unknown): Promise<void> {
-    // The value is copied before any wait, because the program may reuse it.
+    // Copy the value before any `await`, because the application may reuse it.
     const result = {
       ...withResult(this.#jobStore, this.#owner.record, value),
       hasValue: value !== undefined,
@@ -124,8 +143,9 @@ export class Finish {
     const hasOwnWrites = Boolean(record.keepMs) || record.group !== undefined;
     this.#detail = 'whole';
     for (;;) {
-      // A full store accepts a commit that frees as much as it adds. Any growth is permanent, so
-      // it is allowed only after a probe has found space in the first part of the reserve.
+      // A full store accepts a commit that frees as much as it adds. Any growth is permanent, so it
+      // is allowed only after a probe has found space in the first part of the store's reserved
+      // space.
       const mayGrow = this.#detail === 'short';
       const options = { reserveBytes: mayGrow ? 2 * headBytes : 0, ...rest } as object;
       try {
@@ -140,7 +160,8 @@ export class Finish {
             if (mayGrow) throw error;
             this.#detail = 'short';
           } else if (record.keepMs) {
-            // Only the call's own timeout limits the wait. The queue's default starts again after it.
+            // Only the call's own timeout limits the wait. The queue's default timeout restarts
+            // after it.
             await this.#waitForSpace(error, bounds.timeoutMs ? endMs : Infinity, bounds.signal);
             if (!bounds.timeoutMs) endMs = nowMs() + timeoutMs;
             this.#detail = 'whole';
@@ -152,7 +173,10 @@ export class Finish {
     }
   }
 
-  /** Rejects with `refusal` at `endMs`. A closing worker does not wait, and gives the job back. */
+  /**
+   * Waits until the store may have space, and rejects with `refusal` if `endMs` passes first. A
+   * closing worker does not wait, and returns the job to the queue.
+   */
   async #waitForSpace(refusal: unknown, endMs: number, signal?: AbortSignal): Promise<void> {
     const listeners: Disposable[] = [];
     let cancelTimeout: Cancel | undefined;
@@ -173,23 +197,27 @@ export class Finish {
     signal?.throwIfAborted();
   }
 
-  /** No later claim has the key of this one. So it commits only if nobody has taken the job away. */
+  /**
+   * The body of the transaction: completes the job and runs the user's code. No later claim reuses
+   * the job's key, so the transaction commits only if nobody has taken the job away.
+   */
   async #complete<R>(tx: BalsaTransaction, code: FinishCode<R>, keepsMark = false): Promise<R> {
     const [jobStore, owner] = [this.#jobStore, this.#owner];
     const { stored: job, hasProgress } = owner;
     this.#isCommitting = false;
     const isGone = (await tx.get(job.key)) === undefined;
-    // A run may see the time before the claim. Then it throws below, and is repeated.
+    // The transaction's snapshot may predate the claim, so confirm against the current state. If
+    // the key does exist, this run throws below and the transaction is retried.
     if (isGone && !(await jobStore.store.has(job.key))) await owner.missing();
     owner.checkOwned();
-    // An earlier call, whose outcome was unknown, may have completed it.
+    // An earlier `finish` call, whose outcome was unknown, may have completed the job.
     if (isGone) throw takenOver(job);
     const writer = JobWriter.within(tx, jobStore);
     writer.change({ job, isCompleted: true, hasProgress, keepsMark });
     writer.flush();
     const value = await code(tx);
     if (job.record.keepMs) {
-      // The code may have given the id to another job.
+      // The user's code may have added another job with this id.
       const hasId = (await tx.get(`${jobStore.prefix}id/${job.id}`)) === undefined;
       const { record, refusal } = withResult(
         jobStore,
@@ -211,6 +239,10 @@ export class Finish {
     return value;
   }
 
+  /**
+   * Replaces the provisional record at `key`, if there is one. In a full store, drops the result
+   * and reports that.
+   */
   async #storeAt(key: string, { record, refusal, hasValue }: CopiedResult): Promise<void> {
     const jobStore = this.#jobStore;
     const { store, records } = jobStore;
@@ -225,7 +257,8 @@ export class Finish {
     const write = (record: JobRecord, options: typeof reserve): Promise<unknown> => {
       const atomic = store.atomic().check(job);
       atomic.set(key, records.toValue(this.#fitted(job, record).record), { ttlMs });
-      // Whatever takes the id from the job also removes the job.
+      // The id cannot have moved on unnoticed: any write that takes it from the job also removes
+      // the job, which fails the check above.
       if (pointer.value === path) atomic.set(pointer.key, records.toValue(path), { ttlMs });
       return atomic.commit(options);
     };

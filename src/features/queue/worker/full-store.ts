@@ -1,6 +1,6 @@
 /**
- * What a worker stores of a finished attempt when the store is full. After each rejection, it
- * retries the commit with less detail:
+ * How a job queue worker records a finished attempt when the store is full. After each rejection,
+ * it retries the commit with less detail:
  *
  *     whole   everything, but only if the store has space or the commit does not grow it
  *     short   no result, no progress, and a brief error
@@ -8,6 +8,10 @@
  *             is truncated to the length of the stored one
  *
  * The job itself and its data are always stored. If they do not fit, the job waits.
+ *
+ * A full store has some reserved space for writes that request it. The first of its three parts
+ * accepts any such write, and the other two only small ones. This file also has the probe that
+ * tests the first part for space, and the errors that the worker reports.
  */
 
 import { RaftError } from '../../../base/errors.js';
@@ -22,14 +26,17 @@ import { fullStoreRetryMs } from './task.js';
 
 export type Detail = 'whole' | 'short' | 'bare';
 
-/** Why a completed job has no result. It is short because every job of a backlog may store it. */
+/**
+ * The error that a completed job stores in place of its result. It is short because every job of a
+ * backlog may store it.
+ */
 const storeFullError: JobError = {
   name: 'RaftError',
   code: 'RAFT_OVERLOADED',
   message: 'the store was full',
 };
 
-/** What a full store means for the jobs of a queue. */
+/** The consequences of a full store for a queue's jobs, as worded in the error message. */
 const consequences = {
   attempts: 'cannot record how an attempt ended, so the job stays active until there is space',
   takeover:
@@ -37,14 +44,20 @@ const consequences = {
   result: 'completed a job without storing its result',
 } as const;
 
-/** With its key, such a value is too large for the second and third parts of the reserve. */
+/**
+ * The size of the probe value. Together with its key, it is too large for the second and third
+ * parts of the reserved space.
+ */
 const probeBytes = 1_000;
 const messageLength = 80;
 
-/** The running poll of each worker whose handlers wait for space. */
+/** The poll in progress for each worker whose handlers are waiting for space. */
 const polls = new WeakMap<Presence, Promise<void>>();
 
-/** The error that a worker reports. Its cause is the store's `rejection`, which says what fills the store. */
+/**
+ * Creates the error that a worker reports. Its cause is the store's `rejection`, which says what
+ * fills the store.
+ */
 export function fullStoreError(
   { name }: JobStore,
   consequence: keyof typeof consequences,
@@ -57,7 +70,10 @@ export function fullStoreError(
   });
 }
 
-/** Whether the first part of the reserve has space. Only a write can find that out. */
+/**
+ * Whether the first part of the reserved space has any left. Only a write can find that out, so
+ * this writes a probe key and deletes it again.
+ */
 export async function hasReserve(
   { store, prefix, records, counters }: JobStore,
   { leaseId }: Presence,
@@ -75,8 +91,8 @@ export async function hasReserve(
 }
 
 /**
- * Reports the `rejection`, and resolves when the first part of the reserve may have space again or
- * the worker has stopped. All callers in a worker share one poll and one report.
+ * Reports the `rejection`, and resolves when the first part of the reserved space may be available
+ * again or the worker has stopped. All callers in a worker share one poll and one report.
  */
 export function untilReserve(
   jobStore: JobStore,
@@ -97,12 +113,16 @@ export function untilReserve(
   return running;
 }
 
-/** Of a completed job. */
+/**
+ * Strips the result and progress from a completed job's record. If a result is lost, an error says
+ * why.
+ */
 export function withoutResult(record: JobRecord): JobRecord {
   const hasLoss = record.result !== undefined || record.error !== undefined;
   return { ...without(record, 'result', 'progress'), ...(hasLoss && { error: storeFullError }) };
 }
 
+/** Returns `change` with its record reduced to the given level of detail. */
 export function reduced<C extends Change>(change: C, detail: Detail): C {
   const { to } = change;
   if (to === undefined || detail === 'whole') return change;
