@@ -1,27 +1,35 @@
 /**
- * Finds the job that kills its process. All workers of a store in this thread share one `Isolation`.
+ * Poison job detection for the job queue. A poison job crashes the process that runs it, which also
+ * costs every other job in that process an attempt. To fail only the culprit, a crash counts
+ * against a job's last attempt only if that job was running alone.
  *
- * A death fails a last attempt only if that ran alone, and a key in the store says so. The key is
- * written before the handler begins, and deleted before any other handler does.
+ * Every attempt starts through `Isolation.enter`. All workers that use the same store in this
+ * thread share one `Isolation`. If a last attempt is alone, an `alone/…` key records that for crash
+ * recovery. The key is written before the handler starts, and deleted before any other handler
+ * starts.
  *
- * Mostly a last attempt is alone by chance, or not at all. But a _suspect_, which has died often,
- * waits until it is alone, and holds the others back. Both waits are bounded, because a job may run
- * for days, or wait for another one. The bound doubles with each death, so the search ends.
+ * Usually a last attempt is alone only by coincidence. But a _suspect_, which is a job that was
+ * involved in several crashes, waits until it is alone and then holds other jobs back. Both waits
+ * have a time limit, because a job may run for days or depend on another job. The limit doubles
+ * with each crash, so the search eventually finds the culprit.
  */
 import { afterReal, type Cancel } from '../../shared/ambient.js';
 import type { JobStore } from '../job-store.js';
 import type { JobRecord } from '../records.js';
 import { mayBeSpared } from '../writer.js';
 
-/** An attempt that wants to begin. */
+/** An attempt that is waiting to start. */
 export interface Entrant {
   readonly stored: { readonly record: JobRecord };
   begin(): void;
-  /** Writes or deletes the key that says that it runs alone. Never rejects. */
+  /** Writes or deletes the key that records that the job is running alone. Never rejects. */
   mark(isAlone: boolean): Promise<void>;
 }
 
-/** A job is a suspect from so many deaths on. Then it holds the others back for `holdMs`. */
+/**
+ * A job becomes a suspect after `losses` crashes. It then holds other jobs back for `holdMs` at
+ * first.
+ */
 const suspicion = { losses: 3, holdMs: 15_000 } as const;
 
 const isolations = new WeakMap<object, Isolation>();
@@ -33,22 +41,29 @@ export function isolationOf({ traits: { client } }: JobStore): Isolation {
 }
 
 export class Isolation {
-  /** They are called when a hold ends. */
+  /** Callbacks to run when jobs are no longer held back. */
   readonly listeners: Set<() => void> = new Set();
   readonly #running = new Set<Entrant>();
   #line: Entrant[] = [];
-  /** Its key may exist, also after it has ended. */
+  /** The attempt whose `alone/…` key may exist, even if the attempt has finished. */
   #marked: Entrant | undefined;
-  /** Present while the marked one holds the others back. */
+  /** Cancels the timer of the hold. Set while the marked attempt is holding the others back. */
   #hold: Cancel | undefined;
   #isAdmitting = false;
   #onChange: (() => void) | undefined;
 
-  /** No job could begin now, so none should be claimed. */
+  /**
+   * Whether a suspect prevents other jobs from starting, in which case workers should not claim
+   * any.
+   */
   get isHeld(): boolean {
     return this.#hold !== undefined || this.#line.some(holdMsOf);
   }
 
+  /**
+   * Starts an attempt. An ordinary attempt starts immediately. A last attempt, or one that has to
+   * wait for a job that runs alone, is queued first.
+   */
   enter(entrant: Entrant): void {
     if (this.#isAdmitting || this.#marked || mayBeSpared(entrant.stored.record)) {
       this.#line.push(entrant);
@@ -56,16 +71,17 @@ export class Isolation {
     } else this.#begin(entrant);
   }
 
-  /** It has ended, or will never begin. */
+  /** Removes an attempt that has finished, or that will never start. */
   leave(entrant: Entrant): void {
     if (!this.#running.delete(entrant)) this.#leaveLine(entrant);
     if (entrant === this.#marked) this.#endHold();
     this.#onChange?.();
   }
 
+  /** Starts the queued attempts one by one, writing and deleting the `alone/…` key as needed. */
   async #admitAll(): Promise<void> {
     this.#isAdmitting = true;
-    // The jobs of one claim enter together.
+    // Yield once, so that all jobs of one claim have entered before deciding whether one is alone.
     await undefined;
     for (let hasGivenUp = false; this.#line.length > 0; ) {
       if (this.#marked) {
@@ -90,7 +106,10 @@ export class Isolation {
     this.#isAdmitting = false;
   }
 
-  /** Suspects come first. The likeliest culprit is the one that became due last before the death. */
+  /**
+   * Picks the next attempt to start. Suspects go first, beginning with the likeliest culprit: the
+   * one that became due last before the crash.
+   */
   #next(): Entrant {
     const timeOf = ({ stored: { record } }: Entrant): number => record.dueAt ?? record.addedAt;
     const suspects = this.#line.filter(holdMsOf).sort((a, b) => timeOf(b) - timeOf(a));
@@ -124,7 +143,7 @@ export class Isolation {
     if (!this.isHeld) for (const listener of this.listeners) listener();
   }
 
-  /** Resolves to false if the time has passed first. */
+  /** Waits until `isTrue` holds. Resolves to false if `ms` passes first. */
   #until(isTrue: () => boolean, ms?: number): Promise<boolean> {
     return new Promise((resolve) => {
       const end = (isInTime: boolean): void => {
@@ -139,7 +158,9 @@ export class Isolation {
   }
 }
 
-/** 0 for a job that is no suspect. */
+/**
+ * How long a job may wait to be alone, and then hold others back. 0 if the job is not a suspect.
+ */
 function holdMsOf({ stored: { record } }: Entrant): number {
   const further = (record.losses ?? 0) - suspicion.losses;
   return record.isSpared && further >= 0 ? suspicion.holdMs * 2 ** Math.min(further, 16) : 0;

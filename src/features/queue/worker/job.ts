@@ -1,4 +1,8 @@
-/** The `job` that a handler or a listener gets. */
+/**
+ * The `job` object that a job queue worker passes to handlers and event listeners. `RunningJob`
+ * exposes the job's fields, and forwards `signal`, `finish`, `progress` and `snooze` to the attempt
+ * that is running the job (`attempt.ts`).
+ */
 
 import type { BalsaTransaction } from '../../../api/balsa-store.js';
 import type { Value } from '../../../api/store.js';
@@ -8,7 +12,7 @@ import type { JobStore, StoredJob } from '../job-store.js';
 
 export type FinishCode<R> = (tx: BalsaTransaction) => Promise<R> | R;
 
-/** What the methods of a job call. */
+/** The operations that a job object delegates to its attempt. */
 export interface JobControls {
   readonly signal: AbortSignal;
   finish<R>(code: FinishCode<R>, options: unknown): Promise<R>;
@@ -17,8 +21,11 @@ export interface JobControls {
 }
 
 /**
- * The handler may take it apart, so its methods need no `this`. It may also have its own use for a
- * name that `Job` lacks. So each such member has a setter, and the worker reads none of them.
+ * The implementation of the public `BalsaJob`.
+ *
+ * Its methods are getters that return closures, so that a handler can destructure the job. User
+ * code may also assign its own values to `group`, `progress` and `snooze`, which the base `Job`
+ * type does not declare. Those members therefore have setters, and the worker never reads them.
  */
 export class RunningJob implements BalsaJob {
   readonly id: string;
@@ -77,7 +84,10 @@ function shadow(job: RunningJob, name: string, value: unknown): void {
   Object.defineProperty(job, name, { value, writable: true, enumerable: true, configurable: true });
 }
 
-/** For the event of an attempt that has died with another worker. */
+/**
+ * Creates the job object for the `failed` event of an attempt whose worker died. Its signal is
+ * already aborted, and its methods fail with `reason`.
+ */
 export function lostJob({ records }: JobStore, stored: StoredJob, reason: Error): BalsaJob {
   const refuse = (): Promise<never> => Promise.reject(reason);
   const signal = AbortSignal.abort(reason);

@@ -1,13 +1,18 @@
 /**
- * Emits the events of a worker. Code that awaits an event goes on some microtasks after the
- * listeners, and may close the worker. So no job starts until then.
+ * Emits the events of a job queue worker, and gives user code time to react to them.
+ *
+ * Code that awaits an event resumes a few microtasks after the listeners have run, and may then
+ * close the worker. The worker therefore awaits `reacting` before it claims or starts another job.
  */
 import type { EventEmitter } from 'node:events';
 import { throwLater } from '../../../base/time/real-timers.js';
 import { afterMicrotasks } from '../../shared/ambient.js';
 
 export class Listeners {
-  /** Present from an event that had a listener until all microtasks have run. */
+  /**
+   * Set when an event with a listener is emitted. Resolves, and is cleared, once all microtasks
+   * have run.
+   */
   reacting: Promise<void> | undefined;
   readonly #emitter: EventEmitter;
 
@@ -19,7 +24,10 @@ export class Listeners {
     return this.#emitter.listenerCount(event) > 0;
   }
 
-  /** A listener that throws is an uncaught exception, as anywhere. It does not end a task. */
+  /**
+   * Emits an event. An error thrown by a listener is rethrown later as an uncaught exception, so it
+   * does not interrupt the worker's own task.
+   */
   tell(event: string, ...args: unknown[]): void {
     if (this.has(event)) this.reacting ??= this.#react();
     try {

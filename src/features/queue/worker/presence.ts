@@ -1,6 +1,13 @@
 /**
- * A worker's key, which ends with its lease. Its commits require the key, and the others take its
- * jobs over when the key is gone. A worker that has lost it comes back under a new name.
+ * A job queue worker's registration in the store: the key `meta/worker/NAME`, which is attached to
+ * the worker's lease and disappears with it.
+ *
+ * The key is how other workers know that this one is alive. When it is gone, they take over the
+ * worker's jobs. The worker's own claims are conditional on the key, so it cannot claim jobs after
+ * that. A lost key is never restored. The worker rejoins with a new `Presence` and a new name
+ * instead.
+ *
+ * `signal` aborts when the registration is lost or closed, which stops all tasks that depend on it.
  */
 
 import { setMaxListeners } from 'node:events';
@@ -17,7 +24,7 @@ import type { Scope } from './task.js';
 export class Presence implements Scope {
   readonly name: string = newToken();
   readonly key: string;
-  /** Of the key. A claim that has checked an earlier one can no longer commit. */
+  /** The key's current revision. A claim that checks an earlier revision can no longer commit. */
   revision = 0;
   readonly signal: AbortSignal;
   readonly report: Scope['report'];
@@ -45,7 +52,10 @@ export class Presence implements Scope {
     return this.#lease.id;
   }
 
-  /** Writes the key: for the first time, or again. Throws if it is gone, because then it stays so. */
+  /**
+   * Writes or rewrites the key, which invalidates any claim still in flight. Throws if the key has
+   * been deleted, because a lost key must never come back.
+   */
   async renew(): Promise<void> {
     const { store, records } = this.#jobStore;
     const { key, signal } = this;
@@ -62,19 +72,22 @@ export class Presence implements Scope {
         this.revision = result.revision;
         return;
       }
-      // An earlier call, whose outcome was unknown, has written it.
+      // If the key exists at another revision, an earlier call with an unknown outcome wrote it.
       revision = result.entries?.[0]?.revision ?? 0;
       if (revision === 0) this.lose();
       signal.throwIfAborted();
     }
   }
 
-  /** For a job whose key is gone. Only the first call can tell of a `cancel`. */
+  /**
+   * Returns the error that explains why a job's key is gone: the job was cancelled or taken over.
+   * This deletes the `cancelled/…` key, so only the first call can detect a cancellation.
+   */
   async whyMissing(job: StoredJob): Promise<RaftError> {
     const { store } = this.#jobStore;
     const key = this.#jobStore.besideOf(job, 'cancelled');
     if ((await store.get(key)) === undefined) return takenOver(job);
-    // The key also ends by itself.
+    // A failure can be ignored, because the key also has a TTL.
     store
       .atomic()
       .delete(key)
@@ -84,24 +97,28 @@ export class Presence implements Scope {
     return new RaftError('RAFT_JOB_CANCELLED', `the job ${job.id} is cancelled`, { details });
   }
 
-  /** The lease has ended, or the key was deleted. */
+  /** Ends the registration because the lease expired or the key was deleted. */
   lose(): void {
     const queue = JSON.stringify(this.#jobStore.name);
     this.end(lost(`a worker of the queue ${queue} has lost its lease, and with it its jobs`));
   }
 
-  /** Stops all tasks. The first reason counts. */
+  /** Aborts `signal`, which stops all tasks. Only the first reason is kept. */
   end(reason: unknown): void {
     this.#controller.abort(reason);
   }
 
-  /** Never rejects: the lease then ends as soon as the store can be reached. */
+  /**
+   * Stops all tasks and releases the lease. Never rejects: if the release fails, the lease is
+   * dropped as soon as the store is reachable.
+   */
   async close(): Promise<void> {
     this.end(lost('the worker is closed'));
     await this.#lease.close().catch(() => {});
   }
 }
 
+/** Creates the error for a job that this worker no longer owns. */
 export function takenOver({ id }: StoredJob): RaftError {
   return lost(`this worker no longer has the job ${id}`);
 }

@@ -1,7 +1,11 @@
 /**
- * The progress of one attempt. It has a key of its own, so the job's data is not written again.
- * A token bucket lets a few calls wait for their commit, and merges the rest. Only a pause of the
- * handler fills the bucket, so a loop waits for no further commit, however slow the store is.
+ * Implements the job queue's `job.progress` for one attempt. The value is stored under its own key,
+ * so that the job's data does not have to be rewritten.
+ *
+ * Writes are throttled with a token bucket. While there are tokens, each call waits for its commit.
+ * After that, calls return without waiting for the store, and only the latest value is written,
+ * about once per interval. Tokens refill only while the handler is neither calling nor waiting, so
+ * a tight loop stops waiting for commits no matter how slow the store is.
  */
 import type { Value } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
@@ -14,34 +18,40 @@ export interface ProgressParts {
   readonly jobStore: JobStore;
   readonly presence: Presence;
   readonly job: StoredJob;
-  /** False once the job may have ended. */
+  /** Returns false once the job may have finished. */
   readonly mayWrite: () => boolean;
-  /** The key of the job is gone. */
+  /** Called when the job's key turns out to be gone. */
   readonly onMissing: () => Promise<void>;
 }
 
 const progressBytesMax = 16_384;
 
-/** A full store accepts a small value. A large one would take the room that claims need. */
+/**
+ * Lets a full store accept a small value. A large one would use up the reserved space that claims
+ * need.
+ */
 const reserve = { reserveBytes: 512 } as const;
 
-/** Once in each interval, a loop that awaits nothing else leaves this time to the event loop. */
+/**
+ * Once per interval, a call pauses for up to this long, so that a loop that awaits nothing else
+ * still yields to the event loop.
+ */
 const yieldMs = 5;
 
-/** So many calls in a row wait. Each pause of an interval earns one more. */
+/** `tokens` consecutive calls wait for their commit. Each idle interval adds one token back. */
 const bucket = { tokens: 10, intervalMs: 100 } as const;
 
-/** A write that has failed is repeated after this time: the handler may make no further call. */
+/** The delay before a failed write is retried, since the handler may never call again. */
 const againMs = 1_000;
 
 export class Progress {
-  /** The newest one. */
+  /** The latest value. */
   value: Packed | undefined;
-  /** The key may exist. */
+  /** Whether the progress key may exist in the store. */
   isWritten = false;
   readonly #parts: ProgressParts;
   #tokens: number = bucket.tokens;
-  /** Since when the handler has neither called nor waited. */
+  /** When the handler last called `report`, or finished waiting for it. */
   #idleAt = nowMs();
   #flushedAt = 0;
   #later: Cancel | undefined;
@@ -52,7 +62,10 @@ export class Progress {
     this.#parts = parts;
   }
 
-  /** Throws for a value that cannot be stored. Without a promise, it is written later. */
+  /**
+   * Records a new value, and throws if it cannot be stored. Returns a promise for the handler to
+   * wait on, or `undefined` if the write is deferred.
+   */
   report(value: Value): Promise<void> | undefined {
     const { records } = this.#parts.jobStore;
     const bytesMax = Math.min(progressBytesMax, records.bytesMax >> 1);
@@ -84,7 +97,10 @@ export class Progress {
     this.#idleAt = nowMs();
   }
 
-  /** One write at a time, so an older value never replaces a newer one. */
+  /**
+   * Writes the latest value. Writes run one at a time, so an older value never overwrites a newer
+   * one.
+   */
   #flush(): Promise<void> {
     this.stop();
     this.#flushedAt = nowMs();
@@ -96,7 +112,10 @@ export class Progress {
     return this.#nextWrite;
   }
 
-  /** Never rejects: a job must not fail because its progress was not stored. */
+  /**
+   * Commits the value if the job is still active. Never rejects, because a job must not fail just
+   * because its progress was not stored.
+   */
   async #write(): Promise<void> {
     const { jobStore, presence, job, mayWrite, onMissing } = this.#parts;
     if (!mayWrite()) return;

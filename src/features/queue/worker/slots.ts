@@ -1,12 +1,16 @@
 /**
- * The attempts that take a worker's slots. They belong to the worker, and not to its lease: a
- * handler that has called `finish` goes on when the lease is lost, and keeps its slot.
+ * Tracks the attempts that occupy the concurrency slots of a job queue worker. The claim loop uses
+ * the count to decide how many more jobs it may claim.
+ *
+ * The slots belong to the worker and outlive its lease. A handler that has called `job.finish`
+ * keeps running when the lease is lost, and must still count against `concurrency` after the worker
+ * rejoins.
  */
 
 import type { Attempt } from './attempt.js';
 
 export class Slots {
-  /** Called when a slot becomes free. The claims of the newest lease set it. */
+  /** Called when a slot becomes free. Set by the claim loop of the current lease. */
   onFree: () => void = () => {};
   readonly #attempts = new Set<Attempt>();
 
@@ -14,7 +18,7 @@ export class Slots {
     return this.#attempts.size;
   }
 
-  /** A copy, so that attempts may end during a loop. */
+  /** A copy of the attempts, so that they can finish while the caller iterates. */
   get attempts(): Attempt[] {
     return [...this.#attempts];
   }
@@ -28,7 +32,10 @@ export class Slots {
     this.onFree();
   }
 
-  /** For a worker that claims no more. Resolves when all slots are free. */
+  /**
+   * Resolves when all slots are free. Replaces `onFree`, so it is only for a worker that has
+   * stopped claiming.
+   */
   emptied(): Promise<void> {
     return new Promise((resolve) => {
       this.onFree = () => this.taken === 0 && resolve();

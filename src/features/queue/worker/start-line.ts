@@ -1,13 +1,17 @@
 /**
- * The workers of a store start a few at a time. A start makes a dozen requests, and those of a
- * thousand workers would wait for each other until they time out.
+ * Limits how many job queue workers start up concurrently on one store client, using a semaphore.
+ * Starting a worker takes about a dozen requests. If a thousand workers started together, their
+ * requests would queue up behind each other and time out.
  */
 import { Semaphore } from '../../../base/time/semaphore.js';
 import type { JobStore } from '../job-store.js';
 
 const lines = new WeakMap<object, Semaphore>();
 
-/** Resolves, when it is the worker's turn, to a function that ends the turn. */
+/**
+ * Waits for permission to start. Resolves to a function that the worker must call when its startup
+ * is over, to release the permit.
+ */
 export function turnToStart(
   { traits, limits }: JobStore,
   signal: AbortSignal,

@@ -1,10 +1,20 @@
-/** A step that runs when it is woken, one run at a time, and again after an error. */
+/**
+ * The scheduling primitive behind a job queue worker's claim loop and maintenance work.
+ *
+ * A `Task` wraps an async step, and runs it when woken, either immediately or on a timer. Runs
+ * never overlap, and any wake-ups during a run cause exactly one more. If the step throws, the
+ * error is reported and the step is retried with backoff. `persist` gives a one-off operation the
+ * same retries. Both stop when the signal of their `Scope` aborts.
+ */
 
 import { ExponentialBackoff } from '../../../base/time/backoff.js';
 import { after, afterReal, type Cancel, nowMs, pause } from '../../shared/ambient.js';
 import { isStoreFull } from '../changes.js';
 
-/** A long wait checks the wall clock at this interval, because that may jump. It calls no store. */
+/**
+ * A long wait re-reads the wall clock at this interval, because the clock may jump. The check does
+ * not call the store.
+ */
 const glanceMs = 60_000;
 const dayMs = 86_400_000;
 
@@ -13,9 +23,9 @@ const pauses = { min: 50, max: 5_000 } as const;
 /** No event announces free space, so a write that a full store rejected is retried this often. */
 export const fullStoreRetryMs = 500;
 
-/** What the tasks of a worker share. */
+/** The lifetime and error reporting that the tasks of a worker share. */
 export interface Scope {
-  /** Ends all of them. */
+  /** Stops all the tasks when aborted. */
   readonly signal: AbortSignal;
   readonly report: (error: unknown) => void;
 }
@@ -66,7 +76,10 @@ export class Task {
     });
   }
 
-  /** The step begins after this call: at once, or within about `delayMs`. */
+  /**
+   * Requests a run that starts after this call: immediately, or within about `delayMs`. If a
+   * delayed wake-up is already pending, that one is kept.
+   */
   wake(delayMs = 0): void {
     if (this.#scope.signal.aborted) return;
     if (delayMs > 0) {
@@ -77,19 +90,23 @@ export class Task {
     if (!this.#isRunning) void this.#run();
   }
 
-  /** Wakes it at a time of the program's clock, and no longer at the time given before. */
+  /**
+   * Wakes the task at a wall-clock time, replacing any time that was set before. `Infinity` only
+   * cancels.
+   */
   wakeAt(timeMs: number): void {
     for (const cancel of this.#alarms) cancel();
     if (this.#scope.signal.aborted || timeMs === Infinity) return;
     const leftMs = timeMs - nowMs();
     const look = (): void => this.wakeAt(timeMs);
-    // The real one also outlasts fake timers that are removed.
+    // The first timer follows fake timers in a user's tests. The real one still fires if those are
+    // removed.
     if (leftMs > 0)
       this.#alarms = [after(leftMs, look), afterReal(Math.min(leftMs, glanceMs), look)];
     else this.wake();
   }
 
-  /** The same, but a clock that is set back meanwhile does not lengthen the wait. */
+  /** Like `wakeAt`, but the wait does not get longer if the clock is set back in the meantime. */
   wakeBy(timeMs: number): void {
     this.wakeAt(timeMs);
     const leftMs = Math.min(timeMs - nowMs(), dayMs);
@@ -102,7 +119,8 @@ export class Task {
   async #run(): Promise<void> {
     const { signal, report } = this.#scope;
     this.#isRunning = true;
-    // Handlers that end together get one commit.
+    // Yield once, so that wake-ups in the same tick share a run. Handlers that finish together then
+    // get one commit.
     await undefined;
     while (this.#isWanted && !signal.aborted) {
       this.#isWanted = false;
@@ -121,7 +139,7 @@ export class Task {
   }
 }
 
-/** Repeats a step until it has succeeded, or the scope has ended. Never rejects. */
+/** Retries `step` with backoff until it succeeds or the scope's signal aborts. Never rejects. */
 export async function persist(
   { signal, report }: Scope,
   step: () => Promise<unknown>,

@@ -1,9 +1,11 @@
 /**
- * Limits the jobs that a worker starts while many others are waiting for space in a full store.
+ * Limits how many jobs a job queue worker starts while many others are stuck in a full store. A job
+ * is stuck if there is no space to record its outcome, such as a failure, so that it stays active.
  *
- * Starting jobs at full speed would leave the whole backlog active during an outage. Starting none
- * would stall the queue after the outage, because only a completed job frees space. So the worker
- * starts one job at a growing interval, and two more for each job that frees its space.
+ * Starting jobs at full speed would leave the whole backlog active during an outage that makes them
+ * fail. Starting none would stall the queue after the outage, because only a completed job frees
+ * space. The worker therefore starts one job at a growing interval, and two more for each job that
+ * frees its space.
  */
 
 import { ExponentialBackoff } from '../../../base/time/backoff.js';
@@ -12,7 +14,10 @@ import { afterReal, type Cancel } from '../../shared/ambient.js';
 /** The throttle applies when this many jobs are waiting for space. */
 const stuckJobs = 32;
 
-/** The maximum is long because each job that stays active takes a few bytes of the reserve. */
+/**
+ * The maximum is long because each job that stays active takes a few bytes of the store's reserved
+ * space.
+ */
 const intervalsMs = { min: 1_000, max: 300_000 } as const;
 
 interface ThrottleOptions {

@@ -1,15 +1,19 @@
 /**
- * Claims on etcd, which cannot choose keys for a commit. If all workers read the first waiting jobs,
- * one would win, and the others would repeat. So etcd's log shares the jobs out.
+ * How job queue workers divide waiting jobs among themselves on etcd.
  *
- * A worker writes a _ticket_ with the number of jobs that it wants. No other worker writes that key.
- * At the revision of that write, it reads which jobs the earlier tickets get, and claims those
- * behind them. The claim deletes the ticket.
+ * On etcd, a commit must name its keys, so a worker has to read the waiting jobs before it claims
+ * them. If all workers read the same first jobs, one would win and the others would have to retry.
+ * Instead, they use the order of etcd's log to give each worker different jobs.
+ *
+ * A worker writes a _ticket_ with the number of jobs that it wants, under a key that no other
+ * worker writes. Reading at the revision of that write, it works out which jobs the earlier tickets
+ * will get, and claims the ones after them. The claim deletes the ticket.
  *
  *     tickets by revision:   a wants 2    b wants 1    this worker wants 2
  *     waiting jobs:          1  2         3            4  5                  6  7 …
  *
- * A claim still checks each of its jobs. So a wrong guess costs a commit, and never doubles a job.
+ * The claim is still conditional on each of its jobs. A wrong guess therefore costs a commit, but
+ * never gives a job to two workers.
  */
 import type { StoreEntry } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
@@ -24,25 +28,38 @@ interface Ticket extends Check {
 
 type State =
   | { readonly kind: 'none' }
-  /** Its key may exist, and is of no use. */
+  /** The ticket's key may exist, but cannot be used and has to be deleted. */
   | { readonly kind: 'void' }
-  /** The jobs are read at `readAt`. After a wrong guess, that is later than the ticket. */
+  /**
+   * The ticket is written, and jobs are read at revision `readAt`. After a wrong guess, that is
+   * later than the ticket's revision.
+   */
   | { readonly kind: 'drawn'; readonly ticket: Ticket; readonly readAt: number };
 
-/** The jobs that a commit claims, with their new keys. */
+/** The jobs that a ticket gets. `Tickets.claim` returns them with their new, active keys. */
 export interface Share {
   readonly entries: readonly StoreEntry[];
-  /** `promised`: jobs are left, but all of them are for other tickets. */
+  /**
+   * Whether other jobs are waiting. `promised` means that there are some, but other tickets cover
+   * them all.
+   */
   readonly rest: 'none' | 'promised' | 'more';
 }
 
 const ticketPath = 'ticket/';
 const prefix = 'waiting/';
 
-/** A ticket that was read so often belongs to a worker that has stalled. It gets no jobs. */
+/**
+ * A ticket that was seen in this many reads belongs to a stalled worker, and is no longer allotted
+ * any jobs.
+ */
 const staleReads = 4;
 
-/** etcd counts all keys of a range for each read. So reads end at a key some way behind the head. */
+/**
+ * etcd counts all keys in a range on every read, even with a limit. Reads therefore stop at a key
+ * about `keys` jobs from the front. If the queue is too short for that, the end is looked up again
+ * after `reads` reads.
+ */
 const range = { keys: 1_000, reads: 32 } as const;
 
 export class Tickets {
@@ -50,10 +67,10 @@ export class Tickets {
   readonly #presence: Presence;
   readonly #key: string;
   #state: State = { kind: 'none' };
-  /** How often each ticket of the last read was seen, by its revision. */
+  /** How many times each ticket in the last read has been seen, by the ticket's revision. */
   #reads = new Map<number, number>();
   #range: { end?: string | undefined; readsLeft: number } = { readsLeft: 0 };
-  /** So many jobs like the last ones fit into a commit. */
+  /** How many jobs fit into one commit, estimated from the size of the most recent ones. */
   #fitting = Infinity;
 
   constructor(jobStore: JobStore, presence: Presence) {
@@ -72,7 +89,10 @@ export class Tickets {
     return sumOf(await this.#others(this.#jobStore));
   }
 
-  /** Adds the claim of up to `limit` jobs to a batch. `to` replaces the prefix of their keys. */
+  /**
+   * Adds a claim of up to `limit` jobs to a batch, writing a ticket first if needed. `to` replaces
+   * the `waiting/` prefix of the jobs' keys.
+   */
   async claim({ write }: Batch, limit: number, to: string): Promise<Share> {
     if (this.#state.kind !== 'drawn') await this.#draw(Math.min(limit, this.#fitting));
     const { entries, rest } = await this.#share(limit).catch((error: unknown): Share => {
@@ -87,7 +107,7 @@ export class Tickets {
     return { entries: claimed, rest };
   }
 
-  /** Lets the commit of a batch delete the ticket. */
+  /** Adds the deletion of the ticket, if there is one, to a batch. */
   handIn({ write }: Batch): void {
     if (this.isHeld) write.delete(this.#key);
   }
@@ -100,7 +120,10 @@ export class Tickets {
     if (this.isHeld) this.#state = { kind: 'void' };
   }
 
-  /** A job was gone. The ticket keeps its place, so it soon is the first, and guesses nothing. */
+  /**
+   * Prepares a retry after a wrong guess, when one of the jobs was already gone. The ticket keeps
+   * its place, so it soon becomes the oldest one and no longer has to guess.
+   */
   readAgainAt(readAt: number): void {
     assert(this.#state.kind === 'drawn', 'only a claim with a ticket checks waiting jobs');
     this.#state = { ...this.#state, readAt };
@@ -115,6 +138,7 @@ export class Tickets {
     this.#state = { kind: 'drawn', ticket: { key, revision, count }, readAt: revision };
   }
 
+  /** Works out which waiting jobs this worker's ticket gets. */
   async #share(limit: number): Promise<Share> {
     assert(this.#state.kind === 'drawn', 'a share belongs to a ticket');
     const { ticket, readAt } = this.#state;
@@ -123,12 +147,13 @@ export class Tickets {
     const head = await this.#head(view, sumOf(earlier) + ticket.count + 1);
     const free = earlier.reduce(withoutShare, head);
     const entries = this.#thatFit(free.slice(0, Math.min(limit, ticket.count)));
-    // After a wrong guess, the read is older than the events that this claim answers.
+    // After a wrong guess, the read is older than the events that triggered this claim, so more
+    // jobs may be waiting.
     if (free.length > entries.length || readAt > ticket.revision) return { entries, rest: 'more' };
     return { entries, rest: head.length > free.length ? 'promised' : 'none' };
   }
 
-  /** In the order of the log. */
+  /** Reads the other workers' tickets in log order, leaving out stalled ones. */
   async #others(view: JobStore): Promise<Ticket[]> {
     const tickets: Ticket[] = [];
     const reads = new Map<number, number>();
@@ -142,6 +167,7 @@ export class Tickets {
     return tickets.sort((a, b) => a.revision - b.revision);
   }
 
+  /** Reads the first `limit` waiting jobs. */
   async #head(view: JobStore, limit: number): Promise<StoreEntry[]> {
     const { end } = this.#range;
     const entries: StoreEntry[] = [];
@@ -160,7 +186,7 @@ export class Tickets {
     return entries;
   }
 
-  /** The first always fits. */
+  /** Returns the leading entries that fit into one commit. The first one always does. */
   #thatFit(entries: readonly StoreEntry[]): StoreEntry[] {
     const { records, limits } = this.#jobStore;
     const capacity = Math.min(limits.commitBytesMax, records.bytesMax);
@@ -174,7 +200,10 @@ export class Tickets {
   }
 }
 
-/** A ticket gets the first jobs that were waiting when it was written. */
+/**
+ * Removes the jobs that an earlier ticket gets: the first `count` of those that were already
+ * waiting when it was written.
+ */
 function withoutShare(jobs: StoreEntry[], { revision, count }: Ticket): StoreEntry[] {
   let left = count;
   return jobs.filter((job) => job.revision > revision || left-- <= 0);

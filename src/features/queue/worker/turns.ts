@@ -1,17 +1,22 @@
 /**
- * A worker's place among the living workers. Each waits a little longer than the one before it, so
- * they seldom do the same work. Nobody is elected, and a frozen worker costs the others a moment.
+ * A job queue worker's position among the queue's live workers, and the delays derived from it.
+ *
+ * Every worker is notified of every new job and every maintenance task. To keep them from all doing
+ * the same work, each one waits a little longer than the one before it in the list of workers.
+ * Nobody is elected, so a frozen worker only delays the others briefly. The fields are refreshed
+ * whenever the list of workers is read (`maintenance/recovery.ts`).
  */
 
-/** The time between the turns of two workers: a few commits. */
+/** The delay between one worker and the next, which is long enough for a few commits. */
 export const turnMs = { claim: 5, maintenance: 25 } as const;
 
 export class Turns {
+  /** This worker's position in the list of `count` live workers, which is sorted by name. */
   index = 0;
   count = 1;
-  /** Of all workers together. */
+  /** The total concurrency of all workers. */
   slots = 0;
-  /** Another worker understands tickets. */
+  /** Whether another worker uses tickets to claim jobs on etcd (`tickets.ts`). */
   hasPeers = false;
   /** The number of jobs of dead workers that stay active because a full store rejects their takeover. */
   orphans = 0;
@@ -21,22 +26,27 @@ export class Turns {
     this.#turnsMax = turnsMax;
   }
 
-  /** Before a step of the upkeep. */
+  /** How long this worker waits before a maintenance step. */
   get waitMs(): number {
     return Math.min(this.index, this.#turnsMax) * turnMs.maintenance;
   }
 
-  /** Before a step that has to run again. Whoever has lost a race leaves the winner some time. */
+  /**
+   * How long to wait before repeating a step. A worker that lost a race gives the winner some time.
+   */
   againMs(hasWon: boolean): number {
     return hasWon ? 0 : 4 * this.waitMs;
   }
 
-  /** Before a claim of the job with this number. So single jobs go to all workers alike. */
+  /**
+   * How long to wait before claiming the job with this serial number. The first pick rotates with
+   * the number, so single jobs are spread evenly across the workers.
+   */
   claimMs(serial: number): number {
     return Math.min((this.index + serial) % this.count, this.#turnsMax) * turnMs.claim;
   }
 
-  /** For how many of the jobs after `from`, up to `to`, this worker comes first. */
+  /** For how many of the jobs numbered `from + 1` to `to` this worker has first pick. */
   shareOf(from: number, to: number): number {
     const upTo = (serial: number): number => Math.floor((this.index + serial) / this.count);
     return upTo(to) - upTo(from);

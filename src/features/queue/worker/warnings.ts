@@ -1,4 +1,8 @@
-/** Turns the errors of a worker that has no `error` listener into process warnings. */
+/**
+ * Turns the errors of a job queue worker that has no `error` listener into process warnings. To
+ * keep an outage from flooding the log, similar messages are deduplicated and the number of
+ * warnings per minute is limited.
+ */
 
 import { nowMs } from '../../shared/ambient.js';
 import { isStoreFull } from '../changes.js';
@@ -9,7 +13,10 @@ const intervalMs = 60_000;
 /** The number of different warnings per interval. Messages often contain addresses or names. */
 const warningsPerInterval = 10;
 
-/** A generated job id, a UUID, a long hexadecimal token, or a run of digits. */
+/**
+ * The parts of a message that are ignored when comparing warnings: a generated job id, a UUID, a
+ * long hexadecimal token, or a run of digits.
+ */
 const variablePart =
   /\b[\da-z]{7}-[\da-z]+-[\da-z]+-[\da-f]{12}(?:_[\da-f]{16})?(?:-[\da-z]{9})?|\b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|\b[\da-f]{12,}|\d+/gi;
 

@@ -1,4 +1,19 @@
-/** The life of a worker: it joins the queue, joins again if it loses its lease, and closes. */
+/**
+ * `QueueWorker`, the job queue worker that `queue.work` returns. This file manages its lifecycle.
+ *
+ * The worker acquires a lease, registers a key under it (`Presence`), and serves the queue until it
+ * is closed or loses the lease. After a lost lease, it aborts its jobs and rejoins under a new
+ * name. For each lease, `#serve` assembles these parts:
+ *
+ * - `Maintenance` watches the queue, wakes the claim loop, and runs the background tasks.
+ * - `Claims` is the claim loop. It claims jobs for the free `Slots`, and runs the handler in one
+ *   `Attempt` per job.
+ * - `Endings` buffers the outcomes of attempts, and `Exchange` commits them together with the next
+ *   claim.
+ *
+ * `close` stops claiming and waits for the running handlers. If its timeout or signal fires first,
+ * the handlers are aborted and their attempts count as failed.
+ */
 
 import { AsyncResource } from 'node:async_hooks';
 import { EventEmitter } from 'node:events';
@@ -40,14 +55,14 @@ export interface WorkerParts {
   readonly callTimeoutMs: number | undefined;
 }
 
-/** For its last writes, a worker that has to stop waits so long. */
+/** How long a stopping worker waits for its last writes. */
 const graceMs = 1_000;
 
 export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   readonly #parts: WorkerParts;
   /** Aborted by `close`, or because the store is closed. */
   readonly #closing = new AbortController();
-  /** Aborted when `close` waits no longer for the handlers. */
+  /** Aborted when `close` stops waiting for the handlers. */
   readonly #hurry = new AbortController();
   readonly #warnings: Warnings;
   readonly #slots = new Slots();
@@ -88,7 +103,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     const retries = new Retries();
     const report = (error: unknown): void => this.#storeFailed(error);
     const startedAt = nowMs();
-    // The program adds its listeners first.
+    // Yield once, so that the application can add its listeners first.
     await undefined;
     while (!signal.aborted) {
       this.#presence = undefined;
@@ -109,7 +124,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
       await retries.pause(signal);
     }
     if (this.#slots.taken > 0 && !this.#isStoreClosed && !this.#hasInterrupted) {
-      // These handlers have called `finish`, and have outlasted the last lease.
+      // These handlers called `finish`, and are still running after the last lease was lost.
       const emptied = this.#slots.emptied();
       await Promise.race([emptied, aborted(this.#hurry.signal)]);
       await this.#interrupt(emptied);
@@ -117,7 +132,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     this.#listeners.tell('close');
   }
 
-  /** Returns when the worker is closed, or has lost its lease. */
+  /** Runs jobs under one lease. Returns when the worker is closed or loses the lease. */
   async #serve(presence: Presence, onStart: () => void): Promise<void> {
     const { jobStore } = this.#parts;
     const report = (error: unknown): void => this.#report(error);
@@ -138,7 +153,8 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     if (presence.signal.aborted) {
       const { reason } = presence.signal;
       const written = claims.abandon(reason).catch(() => {});
-      // The lease also ends when the store is closed. Then a call rejects at once.
+      // Closing the store also ends the lease. To tell the two apart, make a call, which a closed
+      // store rejects immediately.
       const asked = await jobStore.store
         .has(presence.key, { timeoutMs: 50 })
         .catch((error) => error);
@@ -147,7 +163,10 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     } else if (this.#hurry.signal.aborted) await this.#interrupt(drained);
   }
 
-  /** Aborts the handlers that still run, and gives their last writes the grace. */
+  /**
+   * Aborts the handlers that are still running, and waits up to `graceMs` for their outcomes to be
+   * written.
+   */
   #interrupt(written: Promise<void>): Promise<void> {
     this.#hasInterrupted = true;
     const why = 'the worker was closed before the job had ended';
@@ -156,7 +175,10 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     return briefly(written);
   }
 
-  /** A store that is closed stays so. All else may pass, and the worker tries again. */
+  /**
+   * Handles an error from the store. A closed store never reopens, so that stops the worker. Any
+   * other error may be transient, so the worker reports it and retries.
+   */
   #storeFailed(error: unknown): void {
     if (this.#isStoreClosed) return;
     if (isRaftError(error, 'RAFT_STOPPED')) this.#stop(error);
@@ -173,7 +195,10 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     this.#report(reason);
   }
 
-  /** An event `error` without a listener would end the process. */
+  /**
+   * Emits `error`, or a process warning if there is no listener. An unhandled `error` event would
+   * crash the process.
+   */
   #report(error: unknown): void {
     if (this.#listeners.has('error')) this.#listeners.tell('error', error);
     else this.#warnings.emit(error);
@@ -181,8 +206,9 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
 }
 
 /**
- * Each job begins with the `AsyncLocalStorage` of the call of `work`. It would else inherit that of
- * the job before it, whose end has caused its claim.
+ * Wraps the handler so that each job starts with the `AsyncLocalStorage` context of the `work`
+ * call. Otherwise a job would inherit the context of the previous job, whose completion triggered
+ * its claim.
  */
 function inOwnContext(handler: BalsaJobHandler): BalsaJobHandler {
   const origin = new AsyncResource('BalsaWorker');
@@ -192,7 +218,7 @@ function inOwnContext(handler: BalsaJobHandler): BalsaJobHandler {
     );
 }
 
-/** Resolves when one of the signals is aborted. Then it leaves no listener on the others. */
+/** Resolves when any of the signals aborts, and then removes its listeners from the others. */
 function aborted(...signals: AbortSignal[]): Promise<void> {
   const listeners: Disposable[] = [];
   return new Promise<void>((resolve) => {
@@ -202,7 +228,7 @@ function aborted(...signals: AbortSignal[]): Promise<void> {
   });
 }
 
-/** Waits for a step that never rejects, but not beyond the grace. The step goes on. */
+/** Waits up to `graceMs` for `step`, which must never reject. The step itself is not cancelled. */
 async function briefly(step: Promise<unknown>): Promise<void> {
   const done = new AbortController();
   void step.then(() => done.abort());
