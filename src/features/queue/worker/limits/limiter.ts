@@ -1,15 +1,22 @@
 /**
- * How many jobs a worker may claim under the limits of its queue. A claim shares no key with those
- * of other workers if each limit allows it in one of these ways:
+ * Enforces a job queue's limits across all its workers: `activeMax` (jobs running at the same time)
+ * and `startsMax` (job starts per time window). Each worker has one `Limiter`. For each claim, it
+ * calls `allowance` to learn how many jobs it may take, `book` to add the necessary checks and
+ * writes to the commit, and `correct` once the jobs have started.
  *
- *     startsMax   its starts are prepaid (`prepaid.ts`)
- *     activeMax   it ends as many jobs as it takes, or the slots of all workers fit the limit
+ * In the general case a claim is _guarded_: it reads the current usage, and then checks and writes
+ * the shared key `starts`. Guarded claims therefore commit one at a time, and each has counted all
+ * those before it.
  *
- * Any other claim is _guarded_: it checks and writes the key `starts`. So such claims come one after
- * the other, and each has counted those before it.
+ * A claim avoids the shared key if each limit has a fast path for it:
  *
- * A worker whose slots no longer fit writes the key `joined` before it counts. A claim that relies on
- * the slots checks that key, so it either fails or is counted.
+ *     startsMax   the worker has reserved the starts in advance (`prepaid.ts`)
+ *     activeMax   the commit finishes at least as many jobs as it claims, or the slots of all
+ *                 workers together fit within the limit
+ *
+ * The last case is called _ample_, and its opposite _scarce_. A new worker whose slots make the
+ * limit scarce writes the key `meta/joined` before it counts the active jobs. A claim that relies
+ * on an ample limit checks that key, so it either fails or is included in the new worker's count.
  */
 import { isRaftError } from '../../../../base/errors.js';
 import { assert } from '../../../../raft/assert.js';
@@ -35,18 +42,27 @@ import {
   withoutNoted,
 } from './start-log.js';
 
-/** What was read for one claim. */
+/** What the limits allow for one claim. */
 export interface Allowance {
-  /** How many jobs may start. */
+  /** The maximum number of jobs that may start. */
   readonly starts: number;
-  /** How many more may be active. It may be negative after the limit was lowered. */
+  /**
+   * How many more jobs may be active under `activeMax`. May be negative after the limit was
+   * lowered.
+   */
   readonly slots: number;
   readonly isPrepaid: boolean;
-  /** Absent if the claim needs no guard, however many jobs it takes. */
+  /**
+   * The `starts` key as it was read. Absent if the claim needs no guard, however many jobs it
+   * takes.
+   */
   readonly reading?: Reading;
 }
 
-/** How a claim is accounted for. */
+/**
+ * How a claim is charged to the limits: the guard that it checks, and the entry that it adds to the
+ * start log.
+ */
 export interface Booking {
   readonly isPrepaid: boolean;
   readonly guard?: Check;
@@ -54,14 +70,14 @@ export interface Booking {
 }
 
 interface Callbacks {
-  /** A limit may allow more. */
+  /** Called when a limit may allow more jobs. */
   readonly onCapacity: () => void;
-  /** `mustSettle` has become true. */
+  /** Called when `mustSettle` becomes true. */
   readonly onDue: () => void;
 }
 
 export class Limiter {
-  /** The last allowance has found the rate limit used up, or is still reading it. */
+  /** Whether the latest `allowance` call found the rate limit used up, or is still reading it. */
   isThrottled = false;
   readonly #jobStore: JobStore;
   readonly #presence: Presence;
@@ -74,11 +90,17 @@ export class Limiter {
   readonly #prepaid: Prepaid;
   #rules: Rules = {};
   #rate: Rate | undefined;
-  /** `ample`: at the last read, `activeMax` had room for all slots of all workers. */
+  /**
+   * The state of `activeMax`. It is `ample` if, at the last read, it covered the slots of all
+   * workers.
+   */
   #capacity: 'unlimited' | 'ample' | 'scarce' = 'unlimited';
-  /** As it was before that read. */
+  /** The key `meta/joined`, as it was just before that read. */
   #joined: Check | undefined;
-  /** Other workers may rely on a sum of slots that this worker has made wrong. */
+  /**
+   * Whether this worker has yet to write `meta/joined`. Until it does, other workers may rely on a
+   * slot total that does not include it.
+   */
   #isNewcomer = true;
   #watching: AbortController | undefined;
 
@@ -107,7 +129,7 @@ export class Limiter {
     return this.#capacity !== 'unlimited' || this.#rate !== undefined;
   }
 
-  /** Whether the workers compete for the room under `activeMax`. */
+  /** Whether the workers compete for capacity under `activeMax`. */
   get isScarce(): boolean {
     return this.#capacity === 'scarce';
   }
@@ -120,22 +142,32 @@ export class Limiter {
     this.#setCapacity(activeMax === undefined ? 'unlimited' : 'scarce');
   }
 
-  /** Whether prepaid starts have to be given back. */
+  /** Whether unused prepaid starts have to be returned to the rate limit. */
   mustSettle(isClosing: boolean): boolean {
     const { state } = this.#prepaid;
     return state === 'ended' || (state === 'open' && isClosing);
   }
 
-  /** A worker that goes on, and has been busy, prepays again in the same commit. */
+  /**
+   * Returns unused prepaid starts. If the worker continues (`goesOn`) and has been busy, the same
+   * commit reserves new ones.
+   */
   async settle(goesOn: boolean): Promise<void> {
     if (this.#rate) await this.#prepaid.renew(this.#rate, goesOn && this.#prepaid.isBusy ? 1 : 0);
   }
 
-  /** The key is read first: a guarded claim that the other reads miss has changed it. */
+  /**
+   * Computes what the limits allow for a claim of `wanted` jobs, in a commit that also finishes
+   * `ending` jobs.
+   *
+   * The `starts` key is read first. Any guarded claim that the later reads miss has changed that
+   * key, and so makes this claim fail.
+   */
   async allowance(claim: { wanted: number; ending: number }, mayPrepay = true): Promise<Allowance> {
     const [rate, prepaid] = [this.#rate, this.#prepaid];
     const { wanted, ending } = claim;
-    // Else its claim would fail, or be given back beside a new worker of 0.5.0.
+    // More slots have joined than the limit covers. A fast-path claim would fail, or would have to
+    // be undone if the new worker runs 0.5.0.
     if (this.isAmple && this.#turns.slots > (this.#rules.activeMax ?? 0))
       this.#setCapacity('scarce');
     if (prepaid.state !== 'none' && prepaid.left <= 0) await this.settle(true);
@@ -164,10 +196,11 @@ export class Limiter {
     return { starts, slots: this.isScarce ? slots : Infinity, isPrepaid, reading };
   }
 
-  /** Adds to a batch what the limits need for a claim of `count` jobs. */
+  /** Adds the checks and writes to a batch that the limits require for a claim of `count` jobs. */
   book({ write, count: ended }: Batch, { isPrepaid, reading }: Allowance, count: number): Booking {
     const rate = isPrepaid ? undefined : this.#rate;
-    // The end of an announced job makes no room that others do not already see.
+    // Finishing a job that was announced as parked frees no capacity, because other workers already
+    // leave it out of their count.
     const isAdding = count > ended || this.#parked.isAnnounced;
     if (this.isAmple && isAdding) write.check(this.#joined as Check);
     if (!rate && !(this.isScarce && isAdding)) return { isPrepaid };
@@ -181,8 +214,9 @@ export class Limiter {
   }
 
   /**
-   * For jobs that a claim may have added to the active ones without a guard. They must not begin if
-   * a worker of 0.5.0 has joined, which may have counted without them.
+   * Whether jobs that were claimed on the ample fast path may start. They must not if a 0.5.0
+   * worker has joined: it does not write `meta/joined`, and may have counted the active jobs
+   * without them.
    */
   async mayBegin(): Promise<boolean> {
     if (this.#capacity === 'unlimited' || (await this.#jobStore.workers()).every(isCurrent))
@@ -191,14 +225,18 @@ export class Limiter {
     return false;
   }
 
-  /** Whether such a claim needs `mayBegin`. */
+  /**
+   * Whether `activeMax` covers the slots of all workers. If so, a claim that adds active jobs needs
+   * no guard, but must call `mayBegin`.
+   */
   get isAmple(): boolean {
     return this.#capacity === 'ample';
   }
 
   /**
-   * For a claim whose jobs have begun. If it has taken longer than the slack, their time is
-   * corrected, or the next window would have too many. So is their number, if it has got fewer.
+   * Corrects the start log after `count` claimed jobs have started. If the claim took longer than
+   * its timestamp allowed for, the time is moved forward, or the next window would allow too many
+   * starts. If fewer jobs started than were booked, the rest are refunded.
    */
   async correct({ isPrepaid, noted }: Booking, count: number): Promise<void> {
     const rate = this.#rate;
@@ -212,11 +250,14 @@ export class Limiter {
     }));
   }
 
-  /** For a scarce limit. It also finds out whether that has become ample. */
+  /**
+   * Reads how many more jobs may be active under a scarce limit. Also detects that the limit has
+   * become ample.
+   */
   async #readSlots(): Promise<number> {
     const jobStore = this.#jobStore;
     const { activeMax = Infinity } = this.#rules;
-    // It is always safe to stay scarce, so an older list of the workers is enough for that.
+    // Staying scarce is always safe, so a possibly stale slot total is enough to skip this check.
     if (this.#turns.slots <= activeMax) {
       const { key, revision } = await jobStore.read(joinedPath);
       const [active, workers] = await Promise.all([this.#countActive(), jobStore.workers()]);
@@ -247,7 +288,10 @@ export class Limiter {
     else if (!this.#watching || this.#watching.signal.aborted) this.#watcher.wake();
   }
 
-  /** Under `activeMax`, the end of any job makes room. Each one changes a counter. */
+  /**
+   * While `activeMax` is scarce, wakes the claim loop whenever any worker finishes a job, which
+   * frees capacity. Each such commit changes one of the watched counters.
+   */
   async #watch(): Promise<void> {
     if (!this.isScarce || this.#presence.signal.aborted) return;
     const { store, prefix } = this.#jobStore;
@@ -265,7 +309,10 @@ export class Limiter {
   }
 }
 
-/** The active jobs of living workers. A worker has its key before its jobs, so those are read first. */
+/**
+ * Lists the paths of the active jobs of live workers. The jobs are read first, because a worker
+ * writes its key before it claims any job.
+ */
 async function readOwned(jobStore: JobStore): Promise<string[]> {
   const active = await jobStore.paths({ prefix: 'active/' });
   const living = new Set((await jobStore.workers()).map(({ name }) => name));

@@ -1,6 +1,13 @@
 /**
- * A parked job is active in the store, but does not run. If others counted it against `activeMax`,
- * they might never start the jobs that would free room for it. So its worker announces it.
+ * Keeps parked jobs from counting against a job queue's concurrency limit, `activeMax`.
+ *
+ * A job is _parked_ when its handler has finished but a full store has no space for the outcome.
+ * The job stays active in the store, although it is not running. If other workers counted it
+ * against `activeMax`, they might never start the jobs that would free space for it.
+ *
+ * Its worker therefore publishes an announcement in `meta/parked/WORKER`, which says how many of
+ * its active jobs are really running. The other workers use the announcements to correct their
+ * count.
  */
 import { isStoreFull, reserve } from '../../changes.js';
 import type { JobStore, StoredJob } from '../../job-store.js';
@@ -8,16 +15,22 @@ import { parkedPath } from '../../keys.js';
 import type { Endings } from '../endings.js';
 import type { Presence } from '../presence.js';
 
-/** At most `running` jobs of the claims before `nextClaim` run. That stays true for ever. */
+/**
+ * States that at most `running` jobs are running among those from the worker's claims numbered
+ * below `nextClaim`. Once true, the statement stays true forever.
+ */
 type Announcement = readonly [nextClaim: number, running: number];
 
 export class Parked {
-  /** An announcement may cover active jobs. Set it at each new one, and after a failed step. */
+  /**
+   * Whether an announcement may cover some active jobs, so that a count has to read them. Must be
+   * set for each new announcement, and after a failed step.
+   */
   mustRead = true;
   readonly #jobStore: JobStore;
   readonly #presence: Presence;
   readonly #endings: Endings;
-  /** The `nextClaim` of the last write, whatever its outcome. */
+  /** The `nextClaim` of the last attempted write, whether or not it succeeded. */
   #tried = 0;
   #written: Announcement = [0, 0];
 
@@ -27,14 +40,20 @@ export class Parked {
     this.#endings = endings;
   }
 
-  /** Whether other workers may leave an ended job of this one out of their count. */
+  /**
+   * Whether other workers may already be leaving one of this worker's finished jobs out of their
+   * count.
+   */
   get isAnnounced(): boolean {
     if (this.#tried === 0) return false;
     const { pending, parked } = this.#endings;
     return [...pending, ...parked].some(({ job }) => this.#claimOf(job) < this.#tried);
   }
 
-  /** For a worker that has no claim in doubt. It writes only what is news. */
+  /**
+   * Publishes an announcement, unless the previous one is still accurate. The worker must have no
+   * claim whose outcome is unknown.
+   */
   async announce(nextClaim: number, running: readonly StoredJob[]): Promise<void> {
     const runningBefore = (claim: number): number =>
       running.filter((job) => this.#claimOf(job) < claim).length;
@@ -54,7 +73,7 @@ export class Parked {
     }
   }
 
-  /** How many of the active jobs may run, by the announcements of other workers. */
+  /** Counts the active jobs, less those that other workers have announced as not running. */
   async countRunning(readActivePaths: () => Promise<string[]>): Promise<number> {
     const jobStore = this.#jobStore;
     this.mustRead = false;
@@ -76,6 +95,7 @@ export class Parked {
   }
 }
 
+/** Parses the worker and the claim number from a path `active/WORKER/CLAIM/RANK`. */
 function originOf(activePath: string): { worker: string; claim: number } {
   const [, worker = '', claim = ''] = activePath.split('/');
   return { worker, claim: Number.parseInt(claim, 36) };

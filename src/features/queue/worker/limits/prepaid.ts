@@ -1,9 +1,11 @@
 /**
- * Starts that a busy worker notes in advance, so that its claims need no shared key.
+ * The fast path of the job queue's rate limit: a busy worker reserves job starts in advance, so
+ * that its claims do not contend for the shared log of recent starts (`start-log.ts`).
  *
- * It notes a part of what the limit has left, with a time one second ahead. Every worker counts
- * that entry, also one of 0.5.0. When the starts are used or the second is over, the worker replaces
- * the entry with the starts that it has made.
+ * The worker adds one entry to the log for a part of the remaining quota, with a timestamp one
+ * second in the future. This reservation is called a _grant_. All workers, including those of
+ * release 0.5.0, count the entry like real starts. When the grant is used up or the second is over,
+ * the worker _settles_ it: it replaces the entry with the starts that it actually made.
  */
 
 import { assert } from '../../../../raft/assert.js';
@@ -20,21 +22,27 @@ import {
   withoutNoted,
 } from './start-log.js';
 
-/** Invariant: no window has more `used` starts than are `noted`. */
+/**
+ * A reservation of starts. Invariant: no window contains more `used` starts than the count in
+ * `noted`, the grant's entry in the log.
+ */
 interface Grant {
-  /** `ended`: it allows no more starts, and has to be settled. */
+  /** An `ended` grant allows no more starts, and has to be settled. */
   state: 'open' | 'ended';
   rate: Rate;
   readonly noted: Start;
-  /** Counts by time. */
+  /** The number of starts made, by timestamp. */
   readonly used: Map<number, number>;
   readonly cancel: Cancel;
 }
 
-/** Fewer starts are not worth the two commits. */
+/** The smallest grant that is worth its two commits. */
 const countMin = 4;
 
-/** A worker asks for so many times what it has used, or wants. A crash loses those for one window. */
+/**
+ * A worker reserves this many times the starts that it last used or now wants. If it crashes, they
+ * are lost for one window.
+ */
 const growth = 4;
 
 export class Prepaid {
@@ -57,7 +65,10 @@ export class Prepaid {
     return sumOf([...(this.#grant?.used ?? [])]) >= countMin;
   }
 
-  /** How many jobs may start now. In a short window, a start can be used again. */
+  /**
+   * How many jobs may start now. If the window is shorter than the grant, a start that has left the
+   * window can be used again.
+   */
   get left(): number {
     if (this.#grant?.state !== 'open') return 0;
     const {
@@ -70,7 +81,7 @@ export class Prepaid {
     return count - sumOf([...used].filter(([time]) => time + rate.windowMs > atMs));
   }
 
-  /** For jobs that have just begun, or may have. */
+  /** Charges the grant for `count` jobs that have just started, or may have. */
   use(count: number): void {
     assert(this.#grant !== undefined, 'a prepaid claim has a grant');
     const { used, rate } = this.#grant;
@@ -87,15 +98,22 @@ export class Prepaid {
     }
   }
 
-  /** How many starts a worker would note in advance. 0 if the limit is too close. */
+  /**
+   * How many starts the worker would reserve, given the recent `starts`. 0 if too little of the
+   * quota is left.
+   */
   countFor(starts: readonly Start[], { startsMax }: Rate, demand: number): number {
     const part = Math.floor((startsMax - sumOf(starts)) / (this.#turns.count + 1));
     return part < countMin ? 0 : Math.min(part, growth * demand);
   }
 
-  /** One commit settles the grant, and takes the next one, unless `wanted` is 0. */
+  /**
+   * Settles the current grant and reserves the next one, in a single commit. Reserves nothing if
+   * `wanted` is 0.
+   */
   async renew(rate: Rate, wanted: number, known?: Reading): Promise<void> {
-    // After an unknown outcome, a second refund would take the starts of others.
+    // Drop the grant before the commit. If the outcome were unknown and it were refunded again,
+    // that would remove the starts of other workers.
     const old = this.#drop();
     const used = [...(old?.used ?? [])];
     const demand = wanted && Math.max(wanted, sumOf(used));

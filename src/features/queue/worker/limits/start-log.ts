@@ -1,4 +1,14 @@
-/** The key `starts`: when the latest jobs of a queue with a rate limit have started. */
+/**
+ * The sliding-window log behind the job queue's rate limit.
+ *
+ * The key `starts`, which all workers of a queue share, holds a list of `[time, count]` entries for
+ * recently started jobs. A job may start if the entries within the last `windowMs` add up to less
+ * than `startsMax`. An entry can also lie slightly in the future, when a worker reserves starts in
+ * advance (`prepaid.ts`).
+ *
+ * Updates are compare-and-swap writes. The list has a maximum length, above which close entries are
+ * merged. A copy is kept outside the queue's prefix, so that `clear` does not reset the rate limit.
+ */
 
 import type { BalsaAtomic } from '../../../../api/balsa-store.js';
 import { nowMs } from '../../../shared/ambient.js';
@@ -7,10 +17,10 @@ import type { Check, JobStore } from '../../job-store.js';
 import { refundPath, startsCopyOf } from '../../keys.js';
 import { type RulesEntry, rulesEntryOf } from '../../rules.js';
 
-/** So many jobs have started up to this time, or may do so. */
+/** A log entry: `count` jobs started, or may start, no later than `atMs`. */
 export type Start = readonly [atMs: number, count: number];
 
-/** The starts within the window, the oldest first. */
+/** The log as it was read: its revision, and the entries within the window, oldest first. */
 export interface Reading extends Check {
   readonly starts: readonly Start[];
 }
@@ -20,17 +30,26 @@ export interface Rate {
   readonly windowMs: number;
 }
 
-/** A worker notes a start at most so far ahead. */
+/** The furthest into the future that a worker dates an entry. */
 export const aheadMs = 1_000;
 
-/** A start that lies further ahead than this, and than the window, comes from a wrong clock. */
+/**
+ * An entry that is further in the future than both this and the window comes from a wrong clock,
+ * and is ignored.
+ */
 const skewMsMax = 60_000;
 
 export class StartLog {
   readonly #jobStore: JobStore;
-  /** `update` checks them, because nobody deletes a copy that is written after its limit is gone. */
+  /**
+   * The cached rules (the queue's limits). `update` checks their revision, because nobody would
+   * delete a copy that is written after the rate limit was removed.
+   */
   #rules: RulesEntry | undefined;
-  /** For noted times that a clock has put too far ahead: the latest time that they can stand for. */
+  /**
+   * Maps each timestamp that a wrong clock put too far in the future to the latest time that it can
+   * represent.
+   */
   #latest = new Map<number, number>();
 
   constructor(jobStore: JobStore) {
@@ -44,7 +63,10 @@ export class StartLog {
     return { ...check, starts: this.#inWindow(copy ? records.fromValue(copy) : value, rate) };
   }
 
-  /** Lets a commit replace the starts that were read. */
+  /**
+   * Adds a write to `write` that replaces the log, provided that the log is unchanged since it was
+   * read.
+   */
   set(
     write: BalsaAtomic,
     { key, revision }: Check,
@@ -58,8 +80,9 @@ export class StartLog {
   }
 
   /**
-   * Writes what `change` makes of the starts, unless that is `undefined`. If they become fewer, the
-   * workers that wait for the limit have to look again.
+   * Applies `change` to the log, retrying on conflicts. Writes nothing if `change` returns
+   * `undefined`. A refund also writes `meta/refund`, which wakes the workers that are waiting for
+   * the rate limit.
    */
   async update(
     rate: Rate,
@@ -83,14 +106,14 @@ export class StartLog {
         this.#rules = undefined;
         continue;
       }
-      // Without the key, the queue was cleared.
+      // If the key is gone, the queue was cleared.
       if (entry === undefined) return;
       const starts = this.#inWindow(records.fromValue(entry.value), rate);
       reading = { key, revision: entry.revision, starts };
     }
   }
 
-  /** When so many starts have left the window that one more is allowed. */
+  /** Returns the time at which enough starts will have left the window to allow one more. */
   nextStartAt(starts: readonly Start[], { startsMax, windowMs }: Rate): number {
     let left = startsMax - sumOf(starts);
     const ends = starts.map(([time, n]): Start => [this.#timeOf(time) + windowMs, n]);
@@ -101,11 +124,14 @@ export class StartLog {
     return 0;
   }
 
-  /** A merged entry has the later time, so it errs on the side of fewer starts. */
+  /**
+   * Sorts the entries, and merges neighbours until at most `startTimesMax` are left. A merged entry
+   * gets the later time, which errs on the side of allowing fewer starts.
+   */
   #merged(starts: readonly Start[]): Start[] {
     const next = starts.filter(([, count]) => count > 0).sort(byTime);
     while (next.length > this.#jobStore.limits.startTimesMax) {
-      // Its weight keeps a large entry from being moved on again and again.
+      // Weighting the gap by the count keeps a large entry from being moved later again and again.
       const costs = next.slice(1).map(([time], at) => {
         const [before, count] = next[at] as Start;
         return (time - before) * count;
@@ -117,6 +143,7 @@ export class StartLog {
     return next;
   }
 
+  /** Returns the entries that are still within the window, correcting for clocks that are ahead. */
   #inWindow(starts: readonly Start[] = [], rate: Rate | undefined): Start[] {
     if (rate === undefined) return [];
     const { windowMs } = rate;
@@ -140,7 +167,10 @@ export function sumOf(starts: readonly Start[]): number {
   return starts.reduce((sum, [, count]) => sum + count, 0);
 }
 
-/** Takes back what a worker has noted, unless that has left the window. A merge may have moved it on. */
+/**
+ * Subtracts an entry that a worker added earlier, unless it has left the window. A merge may have
+ * moved its count to a later entry.
+ */
 export function withoutNoted(starts: readonly Start[], [atMs, count]: Start, rate: Rate): Start[] {
   let left = atMs + rate.windowMs > nowMs() ? count : 0;
   return starts.map(([time, own]) => {
@@ -150,7 +180,10 @@ export function withoutNoted(starts: readonly Start[], [atMs, count]: Start, rat
   });
 }
 
-/** A start may be noted this much late: at most a 50th of the window. */
+/**
+ * How much later than the actual start its timestamp may be: a 50th of the window, and at most 25
+ * ms.
+ */
 export function slackMsOf({ windowMs }: Rate): number {
   return Math.min(25, Math.ceil(windowMs / 50));
 }
