@@ -1,6 +1,14 @@
 /**
- * The clock, timers and random numbers of a feature that stands on the public store. It uses the
- * global ones, as the user's program does. So `simulate` makes them follow the seed.
+ * The clock, timers and random numbers for the features that are built on the public store API,
+ * such as the job queue and the cache.
+ *
+ * These functions use the process's global clock and random source, just as application code does.
+ * Inside `simulate`, balsa's deterministic simulator, they therefore follow virtual time and the
+ * seed.
+ *
+ * There are two kinds of timer. `after` is for durations that the user chose, and obeys fake timers
+ * in the user's tests. `afterReal` is for a feature's internal waits, which fake timers must not
+ * stall.
  */
 import { randomBytes } from 'node:crypto';
 import timers from 'node:timers';
@@ -8,7 +16,7 @@ import { mainProcess, unfaked } from '../../base/time/real-timers.js';
 
 export type Cancel = () => void;
 
-/** `simulate` makes these virtual all the same. */
+/** These bypass fake timers, but `simulate` still makes them virtual. */
 const setRealTimeout = unfaked(timers, 'setTimeout');
 const clearRealTimeout = unfaked(timers, 'clearTimeout');
 const realNextTick = unfaked(mainProcess, 'nextTick');
@@ -20,30 +28,31 @@ export function nowMs(): number {
   return Date.now();
 }
 
-/** From 0 up to, but not including, 1. */
+/** A random number from 0 up to, but not including, 1. */
 export function random(): number {
   return Math.random();
 }
 
-/** A name that nobody else has, such as that of a worker. */
+/** A random, practically unique name of 12 hex digits, for example for a worker. */
 export function newToken(): string {
   return randomBytes(6).toString('hex');
 }
 
-/** For a time that the user has chosen. Fake timers control it. */
+/** Starts a timer for a duration that the user chose. Fake timers control it. */
 export function after(ms: number, callback: () => void): Cancel {
-  // Fakes may come or go before the timer is cancelled.
+  // Capture the matching `clearTimeout`, because fake timers may be installed or removed before
+  // this one is cancelled.
   const [timer, clear] = [setTimeout(callback, Math.min(ms, timerMsMax)), clearTimeout];
   return () => clear(timer);
 }
 
-/** For a pause of the feature's own. Fake timers must not stall it. */
+/** Starts a timer for a feature's internal wait. Fake timers do not affect it. */
 export function afterReal(ms: number, callback: () => void): Cancel {
   const timer = setRealTimeout(callback, ms);
   return () => clearRealTimeout(timer);
 }
 
-/** As `afterReal`, but it does not keep the thread alive. */
+/** Like `afterReal`, but the timer does not keep the thread alive. */
 export function afterInBackground(ms: number, callback: () => void): Cancel {
   const timer = setRealTimeout(callback, ms);
   timer.unref();
@@ -51,17 +60,22 @@ export function afterInBackground(ms: number, callback: () => void): Cancel {
 }
 
 /**
- * Resolves when all microtasks have run, also those that they queue. Each `await` of a bluebird
- * promise takes a turn of the event loop instead, and nothing tells when the last has run. So it
- * also outlasts four of those in a row.
+ * Resolves when all pending microtasks have run, including any that they queue.
+ *
+ * If the global `Promise` is Bluebird's, each `await` takes an event-loop iteration instead, and
+ * there is no way to detect the last one. The function therefore also outlasts four such awaits in
+ * a row.
  */
 export async function afterMicrotasks(): Promise<void> {
   for (let turn = 0; turn < 4; turn += 1) await Promise.resolve();
-  // Only a tick that a microtask has queued comes after the others.
+  // A `nextTick` callback runs after the other microtasks only if it was queued from a microtask.
   await new Promise((resolve) => realNextTick(resolve));
 }
 
-/** Keeps the thread alive, which a watch does not do for a client of `connect`. */
+/**
+ * Keeps the thread alive until the returned function is called. A watch alone does not do that for
+ * a client created with `connect`.
+ */
 export function keepAlive(): Cancel {
   const renew = (): Cancel =>
     afterReal(timerMsMax, () => {
@@ -71,7 +85,10 @@ export function keepAlive(): Cancel {
   return () => cancel();
 }
 
-/** Resolves after a time, or earlier if the signal is aborted. */
+/**
+ * Resolves after `ms` milliseconds, or earlier if the signal aborts. Never rejects, and ignores
+ * fake timers.
+ */
 export function pause(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

@@ -1,4 +1,8 @@
-/** The arguments that the queue and the cache have in common: a store, a name, a transaction. */
+/**
+ * Validation of the arguments that the job queue and the cache have in common: the store, the
+ * instance's name, a transaction, and the `timeoutMs` and `signal` options of a call. Invalid
+ * arguments throw an error that says what was expected.
+ */
 import type { BalsaStore, BalsaTransaction } from '../../api/balsa-store.js';
 import { type Bounds, callTimeout } from '../../api/bounds/call-limit.js';
 import { toldBy } from '../../api/write-limits.js';
@@ -18,6 +22,7 @@ export interface CheckedChange extends Required<Bounds> {
   readonly tx: BalsaTransaction | undefined;
 }
 
+/** An option that accepts a non-empty, well-formed string of at most `bytesMax` UTF-8 bytes. */
 export function shortText(bytesMax: number): Option<string> {
   const fits = (value: string): boolean =>
     value !== '' && Buffer.byteLength(value) <= bytesMax && !/\p{Surrogate}/u.test(value);
@@ -27,10 +32,13 @@ export function shortText(bytesMax: number): Option<string> {
   };
 }
 
-/** Of a queue, a schedule or a cache. */
+/** The name of a queue, a schedule or a cache. */
 export const nameOption: Option<string> = shortText(128);
 
-/** A name as a part of a key. A slash is escaped, so no prefix is the beginning of another one. */
+/**
+ * Escapes a name for use as one segment of a key. Slashes are escaped, so that one name's key
+ * prefix is never a prefix of another's.
+ */
 export function escapedName(name: string): string {
   return name.replace(/[%/]/g, encodeURIComponent);
 }
@@ -50,7 +58,10 @@ export const callOptions: OptionTable<Required<Bounds>> = {
 
 const anyCall = group(callOptions);
 
-/** The options of a call that has no others. An index, as `map` adds it, is none. */
+/**
+ * Validates the options of a call that takes only `timeoutMs` and `signal`. A non-object, such as
+ * the index that `Array.map` passes, counts as no options.
+ */
 export function boundsOf(options: unknown): Bounds {
   return isObject(options) ? checkOption(anyCall, '', options) : {};
 }
@@ -62,12 +73,15 @@ export const changeOptions: OptionTable<CheckedChange> = {
 
 const anyChange = group(changeOptions, {});
 
-/** As `boundsOf`, with `tx`. */
+/** Like `boundsOf`, but also accepts `tx`. */
 export function changeOf(options: unknown): CheckedChange {
   return checkOption(anyChange, '', isObject(options) ? options : undefined);
 }
 
-/** Accepts any wrapper. One that hides `info` gets limits that hold on every engine. */
+/**
+ * Validates the `store` argument and returns its traits. Any wrapper around a store is accepted.
+ * One that hides `info` gets conservative limits that hold on every engine.
+ */
 export function checkStore(store: BalsaStore): StoreTraits {
   if (has(store, 'lease') && has(store, 'atomic') && has(store.atomic(), 'commit')) {
     return traitsOf(store);
@@ -78,10 +92,15 @@ export function checkStore(store: BalsaStore): StoreTraits {
   throw invalidValue('store', store, expected);
 }
 
-/** The write would go to the store of the transaction, where nobody looks for it. */
+/**
+ * Throws if `tx` belongs to a different store. The write would otherwise go to that store, where
+ * the feature never looks for it. `opener` is the function to name in the error, such as
+ * `openQueue`.
+ */
 export function checkOwn(traits: StoreTraits, tx: BalsaTransaction, opener: string): void {
   const client = toldBy(tx)?.client;
-  // A wrapper that hides `info` stands for itself, and cannot tell.
+  // If a wrapper hides `info`, `traits.client` is the wrapper itself, and the stores cannot be
+  // compared.
   if (client === undefined || client === traits.client || 'atomic' in traits.client) return;
   const expected = `a transaction of the store that was given to ${opener}`;
   throw invalidOption('tx', 'belongs to another store', expected);

@@ -1,16 +1,26 @@
-/** Finds the names of a feature's instances, such as its queues, in their keys `ROOT/NAME/…`. */
+/**
+ * Lists the queues or caches that exist in a store. There is no registry of their names, so the
+ * names are derived from their keys, which have the form `ROOT/NAME/…`. The scan skips from one
+ * name to the next instead of reading every key.
+ */
 import type { BalsaStore } from '../../api/balsa-store.js';
 import { escapedName } from './arguments.js';
 
-/** It sorts behind every path of an instance, because each begins with a letter. */
+/**
+ * Sorts after every key of an instance, because the part after `NAME/` always begins with a letter.
+ */
 const afterPaths = '~';
 
+/** Extracts the unescaped name from a key under `root`. */
 export function nameBelow(root: string, key: string): string {
   const [escaped = ''] = key.slice(root.length).split('/');
   return escaped.replace(/%25|%2F/g, decodeURIComponent);
 }
 
-/** In the order of their keys, from `first` on. It reads at most one page of keys of each. */
+/**
+ * Yields the names under `root` in key order, starting at `first`. Reads at most one page of keys
+ * per name.
+ */
 export async function* namesBelow(
   store: BalsaStore,
   { root, pageKeys, first }: { root: string; pageKeys: number; first?: string | undefined },

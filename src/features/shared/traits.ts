@@ -1,18 +1,31 @@
-/** What a feature has to know of its store. The adapters do without it, and so without the codecs. */
+/**
+ * Determines the _traits_ of a store that the job queue and the cache depend on: its codec, its
+ * size limits, and whether it is etcd.
+ *
+ * The traits normally come from `store.info()`. If the user passes a wrapper that hides that
+ * method, conservative limits are assumed and the codec is guessed. The adapters do not import this
+ * file, which keeps them from loading the codecs.
+ */
 import type { StoreInfo } from '../../api/balsa-store.js';
 import type { Store } from '../../api/store.js';
 import { infoOf, type WriteLimits } from '../../api/write-limits.js';
 import { orNothing } from '../../base/errors.js';
 import { type CodecName, codecs } from '../../protocol/codecs.js';
 
-/** `info`, with the codec itself. */
+/** The result of `store.info()`, with the codec object instead of its name. */
 export interface StoreTraits extends Omit<WriteLimits, 'outstanding'> {
   readonly isEtcd: boolean;
-  /** That of `info`. A wrapper that hides `info` stands for itself. */
+  /**
+   * The identity of the store's client, for comparing with `===`. For a wrapper that hides `info`,
+   * this is the wrapper itself.
+   */
   readonly client: object;
 }
 
-/** What works on every engine with default options. On etcd, `exactlyOnce` takes one operation. */
+/**
+ * Limits that hold on every engine with default options. On etcd, `exactlyOnce` uses up one of the
+ * 128 operations.
+ */
 const assumed: Omit<StoreInfo, 'codec' | 'client'> = {
   engine: 'etcd',
   valueBytesMax: 2 ** 19,
@@ -20,7 +33,9 @@ const assumed: Omit<StoreInfo, 'codec' | 'client'> = {
   operationsMax: 127,
 };
 
-/** For code that has to stay within the limits. Without an answer, it gives what is `assumed`. */
+/**
+ * Returns the traits of a store, falling back to the `assumed` limits if it does not report them.
+ */
 export function traitsOf(store: Store): StoreTraits {
   const info = infoOf(store) ?? { ...assumed, codec: likelyCodecOf(store), client: store };
   const { valueBytesMax, writeBytesMax, operationsMax, client } = info;
@@ -29,8 +44,11 @@ export function traitsOf(store: Store): StoreTraits {
 }
 
 /**
- * The default codec, unless the store shows that it has `json`, which would change bytes in silence.
- * (`bytes` refuses what it cannot store.) A value is encoded within `set`, and nothing is committed.
+ * Guesses the codec of a store that hides `info`. The guess is the default codec, unless the store
+ * turns out to use `json`, which would silently corrupt binary data. (`bytes` needs no detection,
+ * because it rejects what it cannot store.)
+ *
+ * The probe relies on `set` encoding its value immediately. Nothing is committed.
  */
 function likelyCodecOf(store: Store): CodecName {
   const seen = { toJSON: false, field: false };
@@ -42,6 +60,6 @@ function likelyCodecOf(store: Store): CodecName {
     },
   );
   orNothing(() => store.atomic().set('codec', probe));
-  // A wrapper that logs values calls `toJSON`, too.
+  // `toJSON` alone is not proof, because a wrapper that logs values calls it too.
   return seen.toJSON && !seen.field ? 'json' : 'balsa';
 }

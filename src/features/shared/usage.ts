@@ -1,4 +1,7 @@
-/** How full a store is, for the features that give way to the application's data. */
+/**
+ * Reads how full a store is. The cache and the socket.io adapter use this to limit their own data,
+ * so that it does not crowd out the application's.
+ */
 import type { Store } from '../../api/store.js';
 
 export interface Usage {
@@ -6,7 +9,10 @@ export interface Usage {
   readonly storeFreeBytes: number;
 }
 
-/** A cluster and a shared store have `status`. A client from `connect` has only `storeSize`. */
+/**
+ * The optional methods that report usage. A cluster and a shared store have `status`, and a client
+ * from `connect` has only `storeSize`.
+ */
 interface Source {
   status?(
     options?: object,
@@ -14,7 +20,10 @@ interface Source {
   storeSize?(): Usage | undefined;
 }
 
-/** `undefined` if the store does not tell, as on etcd. It wakes no node. */
+/**
+ * Returns the store's used and free bytes, without waking idle nodes. Returns `undefined` if the
+ * store does not report them, as on etcd, or if the request fails.
+ */
 export async function usageOf(
   store: Store,
   options?: { signal: AbortSignal },
@@ -27,7 +36,7 @@ export async function usageOf(
       : await source.storeSize?.();
     return usage?.storeFreeBytes === undefined ? undefined : usage;
   } catch {
-    // The other calls of the feature report a store that does not answer.
+    // If the store is unavailable, the feature's other calls report it.
     return undefined;
   }
 }
