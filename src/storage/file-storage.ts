@@ -88,27 +88,18 @@ class FileStorage implements Storage {
   readonly #snapshotBytesMax: number;
   readonly #wal: Wal;
   #snapshotBytes = 0;
-  /**
-   * Caches `usage`, which is read many times per loop iteration. Cleared when the log or the
-   * snapshot changes.
-   */
+  /** Caches the frequently read `usage`. Cleared when the log or the snapshot changes. */
   #usage: StorageUsage | undefined;
   /** The size of the log in bytes at the time the newest snapshot was completed. */
   #intervalBytes = Number.POSITIVE_INFINITY;
   #writer: SnapshotFileWriter | undefined;
   /** False if `#writer` is receiving a snapshot from the leader, which may never be completed. */
   #isOwnSnapshot = false;
-  /**
-   * The log after this index is kept on disk, in case the newest snapshot turns out to be damaged.
-   */
+  /** The log after this index stays on disk, in case the newest snapshot is damaged. */
   #fallbackIndex = 0;
-  /**
-   * Whether obsolete files may exist. Initially true, because an earlier run may have left some.
-   */
+  /** Whether obsolete files may exist. Initially true, as an earlier run may have left some. */
   #hasGarbage = true;
-  /**
-   * Whether a term, vote or configuration entry is unsynced. These are synced under every policy.
-   */
+  /** Whether a term, vote or configuration entry awaits a sync, which every policy requires. */
   #mustSync = false;
   #syncedAtMs: number;
   /**

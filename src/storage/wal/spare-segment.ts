@@ -126,7 +126,7 @@ export class SpareSegment implements Disposable {
 
   #makerFor(request: SegmentRequest): SegmentMaker {
     const { lengthOfNext } = this.#options;
-    // Discard a missing or undersized spare first, so that its space counts as free when the new
+    // Remove an undersized or leftover file first, so that its space counts as free when the new
     // size is chosen.
     if (lengthOfNext && this.byteLength < Math.max(1, request.bytesMin)) this.discard();
     if (this.#maker !== undefined) return this.#maker;
