@@ -24,9 +24,11 @@ import { openAfterCommands, refuseShared, warnInClusterWorker } from './other-pr
  * `RAFT_SNAPSHOT_FOREIGN`, `RAFT_SNAPSHOT_NEWER`, `RAFT_STORAGE_CORRUPT` or `RAFT_WRONG_MACHINE`,
  * and creates no directory.
  *
- * ```
- * @@EX@@
- * ```
+ * @example
+ *
+ * await using cluster = await createCluster({ size: 3 });
+ *
+ * await cluster.set('answer', 42);
  */
 export async function createCluster(options: ClusterOptions = {}): Promise<Cluster> {
   const simulated = simulatedStore<Cluster>(options);

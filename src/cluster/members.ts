@@ -1,6 +1,14 @@
 /**
- * The members of a cluster: its nodes, with everything that outlives their threads, and its
- * clients. This is the owner of the table of members, which all threads read (`base/memory/member-table.ts`).
+ * The registry of a running cluster's nodes and clients, kept on the supervisor's thread.
+ *
+ * For each node it allocates the shared memory that survives restarts of the node's thread: the
+ * keys and values, the gauges (status counters), and the log and snapshots if there is no
+ * `dataDir`. Each node also has an actor id, which addresses its mailbox, and a slot, which is its
+ * index in per-node shared arrays. Slots of removed nodes are reused.
+ *
+ * `ClusterMembers` is the only writer of the member table (`base/memory/member-table.ts`), the copy
+ * of the membership in shared memory that all threads read. It also maps client names to actor ids,
+ * so that faults can refer to clients by name.
  */
 
 import { RaftError } from '../base/errors.js';
@@ -26,45 +34,57 @@ import type { ResolvedOptions } from './options.js';
 import { reservationOf } from './reservation.js';
 import { StoreMemories } from './store-memories.js';
 
-/** One node: its name, its actor, and the shared memory that all its incarnations use. */
+/** A node's name and actor id, and the shared memory that it keeps across restarts. */
 export interface MemberNode extends MemberRow {
-  /** Absent where the node keeps its data on disk. */
+  /** The buffers for the node's log and snapshots, or `undefined` if it keeps them on disk. */
   memory: MemoryStorageBuffers | undefined;
   readonly gaugeMemory: SharedArrayBuffer;
   readonly board: Pick<GaugeBoard, 'isDiverged'>;
-  /** The keys of its store. Every thread may read them. */
+  /** The node's keys and values. Any thread may read them. */
   storeMemory: SharedArrayBuffer;
-  /** The newest gauges that could be read. */
+  /** Reads the node's gauges. Returns the previous values if no consistent read is possible. */
   gauges(): Gauges;
 }
 
-/** What a new node needs of the supervisor. */
+/** The part of the supervisor that assigns an actor id to a new node. */
 interface ActorSource {
   allocateActor(): number;
   incarnationsOf(actor: number): number;
 }
 
-/** The names of actors: nodes have their own names, clients have theirs, or `c` and a number. */
+/**
+ * Tracks the nodes and clients of a cluster by name. A client without an id of its own is named `c`
+ * followed by a number.
+ */
 export class ClusterMembers {
   readonly table: MemberTable;
-  /** The memory of the store of each slot, for readers in all threads. */
+  /** The keys and values of the node in each slot, for readers in all threads. */
   readonly stores: StoreMemories;
-  /** Where each node tells the others that it is short of space: a word for each slot. */
+  /** One 32-bit word per slot, in which a node signals to the others that it is short of space. */
   readonly shortages: SharedArrayBuffer = new SharedArrayBuffer(4 * slotsMax);
-  /** Which nodes are down for good, as `FailureBoard` reads it: a row for each slot. */
+  /**
+   * The shared memory of the `FailureBoard`: one row per slot, set if that node is down and will
+   * not restart automatically.
+   */
   readonly failures: SharedArrayBuffer = allocateFailures(slotsMax);
-  /** The memory of the `SizeBoard`. */
+  /** The shared memory in which the leader publishes the size of the store for clients. */
   readonly storeSize: SharedArrayBuffer = allocateSize();
-  /** Change it through this class, so that the table follows. */
+  /**
+   * The membership. Change its nodes and configuration through this class, which keeps `table` in
+   * sync.
+   */
   readonly list: MemberList;
-  /** Nodes whose threads are being ended, because they are no members any longer. */
+  /** Nodes that are being stopped because they were removed from the cluster. */
   readonly leaving: Set<NodeId> = new Set();
   readonly #options: ResolvedOptions;
   readonly #nodes = new Map<NodeId, MemberNode>();
   readonly #clients = new Map<number, string>();
   readonly #clientActors = new Map<string, number>();
 
-  /** `membershipRecord` is what an earlier run has left. Without it, all nodes are founders. */
+  /**
+   * `membershipRecord` is the membership stored by an earlier run. Without it, all nodes are
+   * initial members.
+   */
   constructor(
     options: ResolvedOptions,
     allocateActor: () => number,
@@ -80,23 +100,26 @@ export class ClusterMembers {
     if (membershipRecord !== undefined) this.#publish();
   }
 
-  /** Voters and learners, the oldest first. */
+  /** All voters and learners, oldest first. */
   get nodes(): readonly MemberNode[] {
     return [...this.#nodes.values()];
   }
 
-  /** Throws `RAFT_UNKNOWN_NODE`. */
+  /** Looks up a node. Throws `RAFT_UNKNOWN_NODE`. */
   node(id: NodeId): MemberNode {
     const node = this.#nodes.get(id);
     if (node !== undefined) return node;
     throw unknownNode(id, this.table.ids);
   }
 
-  /** Gives a tentative node the lowest free slot, its memory and its actor. */
+  /**
+   * Registers a node that a membership change is adding, and allocates its memory, its actor id and
+   * the lowest free slot.
+   */
   add(id: NodeId, actors: ActorSource): MemberNode {
     let slot = 0;
     while (this.table.atSlot(slot) !== undefined) slot += 1;
-    // The memory comes first, because the process may lack the address space for it.
+    // Allocate the memory first, because that can fail if the process lacks address space.
     const unborn = createNode({ id, slot, actor: -1 }, this.table, this.#options);
     const actor = actors.allocateActor();
     const node = { ...unborn, actor, incarnationsBefore: actors.incarnationsOf(actor) };
@@ -107,12 +130,14 @@ export class ClusterMembers {
     return node;
   }
 
-  /** Clears the shortage that a node has reported. Call it whenever the node's thread has ended. */
+  /**
+   * Clears the space shortage that a node has reported. Call this whenever the node's thread exits.
+   */
   clearShortage({ slot }: MemberRow): void {
     Atomics.store(new Int32Array(this.shortages), slot, 0);
   }
 
-  /** Call it when the thread of the node has ended. */
+  /** Unregisters a node and releases its memory. Its thread must have exited. */
   remove(id: NodeId, options: { readonly mayHaveVoted: boolean }): void {
     const node = this.node(id);
     for (const names of [this.#nodes, this.leaving]) names.delete(id);
@@ -122,7 +147,10 @@ export class ClusterMembers {
     collector.atRest(releaseMemoryOf(node));
   }
 
-  /** True if the table shows another configuration now. An older report is ignored. */
+  /**
+   * Records and publishes the configuration that a leader reported. Returns true if it has changed.
+   * Outdated reports are ignored.
+   */
   noteConfiguration(reported: ReportedMembership): boolean {
     if (!this.list.noteConfiguration(reported)) return false;
     this.#publish();
@@ -136,7 +164,10 @@ export class ClusterMembers {
     publishMembership(this.table.memory, { members, configuration: this.list.configuration });
   }
 
-  /** Lets go of logs, snapshots and keys, once no node runs. The gauges stay. */
+  /**
+   * Releases the memory of all logs, snapshots and keys. Call this once no node is running. The
+   * gauges remain readable.
+   */
   release(): void {
     let usedBytes = 0;
     for (const node of this.#nodes.values()) usedBytes += releaseMemoryOf(node);
@@ -144,12 +175,12 @@ export class ClusterMembers {
     collector.now(usedBytes);
   }
 
-  /** The actor of each client, by its name. */
+  /** The actor id of each open client, by name. */
   get clients(): ReadonlyMap<string, number> {
     return this.#clientActors;
   }
 
-  /** Throws `RAFT_INVALID_OPTION` for a name that means somebody else in a fault. */
+  /** Throws `RAFT_INVALID_OPTION` if a client name is taken or would be ambiguous in a fault. */
   checkClientName(name: string): void {
     const refuse = (what: string): RaftError =>
       invalidValue('id', name, `a name that is not ${what}`);
@@ -176,12 +207,12 @@ export class ClusterMembers {
     return name;
   }
 
-  /** The name of an actor, for the network's rules. */
+  /** Returns the name of an actor, as network fault rules use it for one end of a link. */
   endOf(actor: number): string {
     return this.table.withActor(actor)?.id ?? this.#clients.get(actor) ?? `actor ${actor}`;
   }
 
-  /** Every name and its actor. */
+  /** Returns the actor id of every node and client, by name. */
   ends(): ReadonlyMap<string, number> {
     const ends = new Map<string, number>(this.nodes.map(({ id, actor }) => [id, actor]));
     for (const [actor, name] of this.#clients) ends.set(name, actor);
@@ -193,7 +224,7 @@ export class ClusterMembers {
   }
 }
 
-/** Returns how many bytes the node had in use. */
+/** Drops the references to a node's shared memory, and returns how many bytes it was using. */
 function releaseMemoryOf(node: MemberNode): number {
   const { log, snapshots = [] } = node.memory ?? {};
   const memories = [node.storeMemory, log, ...snapshots];

@@ -1,11 +1,16 @@
 /**
- * What a cluster takes of the memory of its process. Under a limit, as in a container, the kernel
- * kills a process that exceeds it, so the store must be full before that (`fitting.ts`).
+ * A model of how much memory a cluster uses, for sizing it under a process memory limit.
  *
- *     limit = the program's eighth + Node.js + calls in flight + nodes × (thread + log + store)
+ * In a container, the kernel kills a process that exceeds its limit, so the store must report that
+ * it is full before that happens. `fitting.ts` uses these functions to lower the default limits on
+ * the store, the log, the history of recent changes, and the clients' calls in flight. The budget
+ * is:
  *
- * The sizes are peaks of resident memory, after every node has restarted and caught up. The limits
- * do not depend on what the process uses at its start, so each start gets the same ones.
+ *     limit = 1/8 for the application + Node.js + calls in flight + nodes × (thread + log + store)
+ *
+ * The constants are peaks of resident memory after every node has restarted and caught up. The
+ * results do not depend on how much memory the process uses at startup, so every start gets the
+ * same limits.
  */
 import { RaftError } from '../base/errors.js';
 import { collector } from '../base/memory/collection.js';
@@ -14,34 +19,43 @@ import type { ReplicaLimits } from '../replica/parts.js';
 import { slotsMax } from '../state-machine/memory/published.js';
 
 const mebi = 2 ** 20;
-/** The rest stays with the program. */
+/** The share of the limit that this budget covers. The rest is left to the application. */
 const usedShare = 7 / 8;
-/** Node.js, and the garbage of a main thread that writes all the time. V8 has less in a small limit. */
+/**
+ * The allowance for Node.js itself and for the garbage of a main thread that writes constantly. V8
+ * uses less under a small limit.
+ */
 const runtime = { bytesMax: 128 * mebi, share: 1 / 4 } as const;
-/** What the log, and the history, may have of the limit, for all nodes together. */
+/**
+ * The share of the limit for the logs of all nodes together. Their histories get the same share.
+ */
 const shareOfLog = 3 / 64;
-/** The heap and the code of a node, and the index of its log. */
+/** The memory for a node's heap, code and log index. */
 const nodeBytes = 22 * mebi;
-/** The newest entries of a log on disk, and the buffers of its files. */
+/** The memory that an on-disk log uses for its newest entries and its file buffers. */
 const fileBytes = 8 * mebi;
 /**
- * How often a node holds the store. Its keys have gaps, and during a snapshot the history keeps up
- * to an eighth more. Without a disk, one whole snapshot is in memory, too.
+ * A node's memory use as a multiple of the store size. The key memory has gaps, and during a
+ * snapshot the history retains up to an eighth more. Without a disk, a full snapshot is in memory
+ * too.
  */
 const copies = { onDisk: 1.3, inMemory: 2.3 } as const;
-/** The same for a store with the least favourable keys, and what its node has besides. */
+/** The same multiples for the least favourable keys, and a node's worst-case fixed overhead. */
 const worst = { onDisk: 4, inMemory: 6, nodeBytes: 36 * mebi, cacheBytes: 4 * mebi } as const;
-/** However small a limit is, a cluster starts, and its store takes this much. */
+/** The minimum store size. A cluster starts with at least this much, however small the limit is. */
 export const storeBytesMin: number = 4 * mebi;
 
-/** Present if `storeBytesMax` follows a memory limit. */
+/** The process memory limit. Present only if `storeBytesMax` was derived from it. */
 export interface MemoryLimit {
   readonly bytes: number;
-  /** What `storeBytesMax` would be without it. So much can be opened and restored. */
+  /**
+   * The value of `storeBytesMax` without the memory limit. A store of this size can still be opened
+   * or restored.
+   */
   readonly storeBytesMax: number;
 }
 
-/** The limits that may be lowered. */
+/** The options whose defaults may be lowered. */
 export interface Limits {
   readonly storeBytesMax: number;
   readonly snapshotBytesMax: number;
@@ -61,25 +75,32 @@ export interface Sizes extends Limits {
   readonly memoryLimit?: MemoryLimit;
 }
 
-/** What the history of a node may have, and its log. */
+/** Returns the memory budget for one node's log, which is also the budget for its history. */
 export function partBytesOf({ nodes }: Sizes, limitBytes: number): number {
   return wholeMebibytes((shareOfLog * limitBytes) / nodes.length);
 }
 
-/** What the store may have, if its keys count what they take in memory. */
+/**
+ * Returns the store size limit for `size` nodes, assuming that keys are counted at their real
+ * memory cost.
+ */
 export function storeBytesOf(
   options: Sizes,
   limitBytes: number,
   size: number = options.nodes.length,
 ): number {
   const leastBytes = leastBytesOf(options, limitBytes, size);
-  // A burst is short. If it meets a full store at its peak, it takes half its room from the program.
+  // Bursts of calls are brief, so reserve only half of their budget. If a burst coincides with a
+  // full store at its peak, the other half comes out of the application's share.
   const callBytes = Math.min(callBytesFor(limitBytes), leastBytes) / 2;
   const bytes = (capacityOf(options, limitBytes, size) - callBytes) / size / copiesOf(options);
   return Math.max(leastBytes, wholeMebibytes(bytes));
 }
 
-/** What the calls in flight may have. They get what a store of a stated size leaves free. */
+/**
+ * Returns the memory budget for calls in flight. If the application set the store size
+ * (`storeBytes`), the calls can use the memory that such a store leaves free.
+ */
 export function callBytesOf(
   options: Sizes,
   limitBytes: number,
@@ -91,14 +112,18 @@ export function callBytesOf(
   return Math.min(callBytesFor(limitBytes), bytes);
 }
 
-/** `storeBytesMax`, as it would be without a memory limit. */
+/** Returns `storeBytesMax` as it would be without a memory limit. */
 export function unconstrainedStoreBytes(
   options: Pick<Sizes, 'storeBytesMax' | 'memoryLimit'>,
 ): number {
   return (options.memoryLimit ?? options).storeBytesMax;
 }
 
-/** The limits of the store with one node, with two, and so on. Empty: they are always the same. */
+/**
+ * Returns the store size limits for a cluster of one node, two nodes and so on, so that the limit
+ * can follow membership changes. The result is empty if the limit does not depend on the node
+ * count.
+ */
 export function limitsBySize(
   options: Sizes,
 ): Pick<ReplicaLimits, 'storeBytesBySize' | 'leastBytesBySize'> {
@@ -111,15 +136,18 @@ export function limitsBySize(
   return { storeBytesBySize: bySize(storeBytesOf), leastBytesBySize: bySize(leastBytesOf) };
 }
 
-/** Throws `RAFT_OVERLOADED` unless so many more nodes fit, each with the present store. */
+/**
+ * Throws `RAFT_OVERLOADED` unless `count` more nodes fit in memory, each with a store of
+ * `storeBytes`.
+ */
 export function assertMemoryForNodes(
   options: Sizes,
   { count, storeBytes }: { readonly count: number; readonly storeBytes: number },
 ): void {
   if (options.memoryLimit === undefined) return;
-  // Tiny keys take twice what they count.
+  // Allow one extra copy, because tiny keys use twice their counted size.
   const byteLength = Math.ceil(count * (worst.nodeBytes + (1 + copiesOf(options)) * storeBytes));
-  // Removed nodes may still hold theirs.
+  // The memory of removed nodes may not have been garbage-collected yet.
   if (byteLength > memoryLeft()) collector.now(0);
   if (byteLength <= memoryLeft()) return;
   throw new RaftError(
@@ -131,20 +159,22 @@ export function assertMemoryForNodes(
   );
 }
 
-/** What the stores of all nodes and the calls in flight may have together. */
+/** Returns the memory left for the stores of all nodes and the calls in flight together. */
 function capacityOf(options: Sizes, limitBytes: number, size: number): number {
   const { dataDir, logBytesMax, historyBytesMax, entryBytesMax } = options;
-  // The rings between nodes start again when they are empty, so they mostly hold a few entries.
+  // The ring buffers between nodes rewind when they are empty, so usually only a few entries' worth
+  // is resident.
   const ringBytes = size > 1 ? 10 * entryBytesMax : 0;
-  // A log in memory is trimmed before it is half full. The history shares its room with the gaps.
+  // An in-memory log is trimmed before it is half full. The history shares its space with the gaps
+  // in the key memory.
   const partsBytes = (dataDir ? fileBytes : logBytesMax / 2) + historyBytesMax / 2;
   const runtimeBytes = Math.min(runtime.bytesMax, runtime.share * limitBytes);
   return usedShare * limitBytes - runtimeBytes - size * (nodeBytes + ringBytes + partsBytes);
 }
 
 /**
- * What the store takes whatever its keys are: so much fits even if every size is at its worst. It
- * is the default of 0.3.0, so it must never get lower.
+ * Returns the store size that is guaranteed whatever the keys are, because it fits even under
+ * worst-case assumptions. This is the default of release 0.3.0, so it must never decrease.
  */
 function leastBytesOf(options: Sizes, limitBytes: number, size: number): number {
   const { dataDir, logBytesMax, historyBytesMax, entryBytesMax } = options;

@@ -1,18 +1,29 @@
 /**
- * Which preloaded modules of the program run in the threads of its nodes: none, unless a custom
- * machine cannot be loaded without them.
+ * Decides which of the application's preloaded modules (`--require`, `--import`) also run in the
+ * threads of the nodes.
+ *
+ * Nodes inherit as few as possible. Without user code, they get only the preloads that are
+ * essential for reading packages, such as Yarn Plug'n'Play. With a custom state machine or the
+ * `worker` option, they also get known module loaders, such as one for TypeScript. Any other
+ * preload is inherited only if a custom state machine cannot be imported without it.
  */
 import { type Inheritance, type Preload, Preloads } from '../actor/supervisor/preloads.js';
 import { canImport, isTrial } from '../actor/supervisor/trial-import.js';
 import type { ResolvedOptions } from './options.js';
 
+/**
+ * Returns the worker options that pass the chosen preloads on. If necessary, imports the state
+ * machines in trial threads: with the loaders only, then with each other preload added, then with
+ * all.
+ */
 export async function inheritanceOf(options: ResolvedOptions): Promise<Inheritance> {
   const preloads = Preloads.ofThisThread();
   const { all, essential, loaders } = preloads;
   const urls = Object.values(options.machines);
   if (urls.length === 0) return preloads.only(options.worker === undefined ? essential : loaders);
   const others = all.filter((preload) => !loaders.includes(preload));
-  // A preload that creates a cluster must not begin trials of its own in a trial.
+  // A preload may itself create a cluster. Inside a trial thread, that must not start further
+  // trials.
   if (others.length === 0 || options.threads === 0 || isTrial) return preloads.only(loaders);
   const choices: Preload[][] = [loaders, ...others.map((one) => [...loaders, one])];
   if (others.length > 1) choices.push(all);
@@ -20,6 +31,6 @@ export async function inheritanceOf(options: ResolvedOptions): Promise<Inheritan
     const inheritance = preloads.only(choice);
     if (await canImport(urls, inheritance, options.startTimeoutMs)) return inheritance;
   }
-  // The nodes will say what is wrong with the machine.
+  // No choice works. The nodes will report why the state machine does not load.
   return preloads.only(loaders);
 }

@@ -1,4 +1,10 @@
-/** What the thread of each node is started with, from the options of the cluster. */
+/**
+ * Builds the specification from which the supervisor starts, and restarts, the thread of a node.
+ *
+ * `specOf` translates the cluster's options into the node's startup data (`NodeRecord`): its shared
+ * memory, its storage (memory or files), its Raft options and its limits. The storage part is
+ * computed again for every start.
+ */
 
 import { statSync } from 'node:fs';
 import type { Host } from '../actor/host.js';
@@ -20,42 +26,57 @@ import { limitsBySize } from './memory-limit.js';
 import type { ResolvedOptions } from './options.js';
 import { threadLimits } from './reservation.js';
 
-/** Whether all nodes start empty and at the same time. */
+/**
+ * Whether all nodes start empty and at the same time: the cluster is in memory and starts
+ * automatically.
+ */
 export function isNew({ autostart, dataDir }: ResolvedOptions): boolean {
   return autostart && dataDir === undefined;
 }
 
-/** Bytes of entries that a replica applies in one turn before it looks at its mailbox again. */
+/**
+ * How many bytes of entries a node applies in one loop iteration before it checks its mailbox
+ * again.
+ */
 const applyBytesMax = 2 ** 18;
-/** Fewer bytes of keys are quickly copied into a snapshot. */
+/**
+ * The smallest size of the keys for which an in-memory node takes a partial checkpoint, which
+ * leaves the keys in place. Anything smaller is quick to copy into a full snapshot.
+ */
 export const partialBytesMin: number = 2 ** 16;
-/** Client batches that one follower may pass on at the same time. */
+/** How many client batches a follower may be forwarding to the leader at the same time. */
 export const forwardsMax = 65_536;
 
-/** Commands that a client may have under way in one session. The nodes remember as many. */
+/**
+ * Returns how many commands a client may have in flight in one session. The nodes remember the same
+ * number, to detect duplicates.
+ */
 export function serialWindowOf({ outstandingMax }: ResolvedOptions): number {
   return outstandingMax;
 }
 
-/** What all nodes share. */
+/** The inputs to `specOf` that are the same for all nodes. */
 export interface SharedParts {
   readonly members: ClusterMembers;
   readonly data: NodeDirectories | undefined;
   readonly hosts: readonly Host[];
-  /** What their threads run. */
+  /** The script that the nodes' threads run. */
   readonly worker: URL;
-  /** The calendar minus the clock of the nodes. */
+  /** The wall clock minus the nodes' monotonic clock. */
   readonly calendarOffsetMs?: number;
   readonly gateway?: GatewayThread | undefined;
   readonly inheritance?: Inheritance;
-  /** Default: that of the options. */
+  /** The log and entry sizes that the storage must support. Default: those in the options. */
   readonly capacity?: LogCapacity;
-  /** Whether the cluster is still starting its nodes, and has called no election. */
+  /**
+   * Whether the cluster is still starting its nodes and has not yet triggered the first election.
+   */
   isOpening?(): boolean;
   /** Default: digests are not compared. */
   readonly corruption?: Pick<CorruptionMonitor, 'schedule' | 'refusalOf'>;
 }
 
+/** Returns the supervisor's child specification for one node. */
 export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedOptions): ChildSpec {
   const {
     members,
@@ -102,7 +123,8 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
       applyBytesMax,
       checkpointBytes: options.checkpointBytes,
       boundsReplay: options.statedCheckpointBytes === undefined,
-      // An input log must not depend on memory that its playback does not have.
+      // No partial checkpoints while recording: an input log must not depend on memory that is
+      // unavailable during playback.
       ...(node.memory && recordTo === undefined && { partialBytesMin }),
       storeBytesMax: options.storeBytesMax,
       ...limitsBySize(options),
@@ -119,15 +141,18 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
     ...(inheritance && { inheritance }),
     ...(host && { host }),
     restart: 'permanent',
-    // Somebody may repair the directory of a node that is down before its next start.
+    // Evaluated at every start, because the directory of a node that is down may have been
+    // repaired.
     data: (): NodeRecord => ({
       ...record,
-      // A node that is ready first may be an old copy. The newest log must get the first election.
+      // Delay campaigns during startup. The first node to be ready may run on a stale copy of its
+      // directory, and the node with the newest log must get the first election.
       ...(shared.isOpening?.() && { raft: { ...record.raft, startTicks } }),
       storage: storageOf(node, shared, options),
       startedAtMs: wallClockMs(),
     }),
-    // A thread with a large heap takes longer to end, and a new election starts only after that.
+    // Keep the heap small: a thread with a large heap takes longer to exit, which delays the next
+    // election.
     resourceLimits: { maxYoungGenerationSizeMb: 8, ...threadLimits() },
     startTimeoutMs: options.startTimeoutMs,
     shutdownTimeoutMs: 1000,
@@ -139,11 +164,15 @@ function sessionLimitsOf(options: ResolvedOptions): InitialLimits {
   return { sessionsMax, serialWindowMax: serialWindowOf(options), sessionTtlMs };
 }
 
-/** Data formats 1 and 2 record no limits. So those of the first start count, for ever. */
+/**
+ * Returns the session limits that apply at the start of the log. Data formats 1 and 2 do not record
+ * them, so the limits of the first start apply permanently.
+ */
 function initialLimitsIn(data: NodeDirectories, options: ResolvedOptions): InitialLimits {
   return data.initialLimits ?? sessionLimitsOf(options);
 }
 
+/** Describes a node's storage: memory, files, or the error that keeps the node from serving. */
 function storageOf(
   node: MemberNode,
   { data, capacity, corruption }: SharedParts,
@@ -174,14 +203,15 @@ function storageOf(
       logBytesMax,
       logGrows: options.statedLogBytesMax === undefined,
       entryBytesMax,
-      // Whatever a store holds can be saved. Its limit is kept where writes come in.
+      // Any store that exists must be saveable. The size limit is enforced when writes are
+      // admitted.
       snapshotBytesMax: Number.MAX_SAFE_INTEGER,
       nodesOnDisk: nodesOnDisk(id, data?.directories ?? {}),
     },
   };
 }
 
-/** How many nodes have their directories on the same disk as this one. */
+/** Counts the nodes whose directories are on the same device as this node's, including itself. */
 function nodesOnDisk(id: string, dataDir: Readonly<Record<string, string>>): number {
   const own = deviceOf(dataDir[id] ?? '');
   return Math.max(1, Object.values(dataDir).filter((path) => deviceOf(path) === own).length);
@@ -191,14 +221,14 @@ function deviceOf(directory: string): number | undefined {
   try {
     return statSync(directory).dev;
   } catch {
-    // Its node says what is wrong with it.
+    // The node will report what is wrong with its directory.
     return undefined;
   }
 }
 
 type Derived = 'preVote' | 'checkQuorum' | 'leaseDriftTicks' | 'inflightEntriesMax';
 
-/** The options of the Raft core, with times converted to ticks. */
+/** Returns the options of the Raft core, with times converted to ticks. */
 export function raftOptionsOf(
   options: ResolvedOptions,
 ): NodeRecord['raft'] & Required<Pick<NodeRecord['raft'], Derived>> {

@@ -1,4 +1,11 @@
-/** Decides which threads run the nodes of a cluster, and which code those threads load. */
+/**
+ * Decides which threads run the nodes of a cluster, and which code those threads load.
+ *
+ * By default each node has its own worker thread. With a lower `threads` option, several nodes
+ * share a host thread, and with `threads: 0` they all run on the application's thread. The code
+ * comes from the `worker` option, from the package's script file, or, in a bundled application,
+ * from source text embedded in the package.
+ */
 
 import { existsSync } from 'node:fs';
 import type { StartActor } from '../actor/behavior.js';
@@ -9,10 +16,15 @@ import { compileWhile, loadNode, scriptPath } from '../replica/node/node-script.
 import type { ResolvedOptions } from './options.js';
 import { threadText } from './thread-text.js';
 
-/** The thread of a node. It is CommonJS, because the loader of modules takes long to start. */
+/**
+ * The entry file of a node's thread. It is CommonJS because the ES module loader is slow to start.
+ */
 const threadFile = 'workers/replica-start.cjs';
 
-/** A bundled program may lack the thread's files. Then the thread starts from their text. */
+/**
+ * Returns the URL that the nodes' threads load. If a bundler has dropped the script files, this is
+ * a `data:` URL with their source text.
+ */
 export function threadOf({ worker }: ResolvedOptions): URL {
   if (worker !== undefined) return new URL(worker);
   const file = builtFile(threadFile);
@@ -20,7 +32,10 @@ export function threadOf({ worker }: ResolvedOptions): URL {
   return text === undefined ? file : new URL(`data:text/javascript,${encodeURIComponent(text)}`);
 }
 
-/** Calls `start`. If that starts threads with the usual script, they share its compilation. */
+/**
+ * Calls `start`. If that starts threads with the default script, the script is compiled once and
+ * the threads share the bytecode.
+ */
 export function startNodes<Result>(
   { threads, autostart }: ResolvedOptions,
   worker: URL,
@@ -30,7 +45,10 @@ export function startNodes<Result>(
   return runsScript ? compileWhile(start) : start();
 }
 
-/** The hosts of the nodes, in turn. If there are none, each node has its own thread. */
+/**
+ * Creates the host threads, to which nodes are assigned round-robin. Returns an empty list if each
+ * node has its own thread.
+ */
 export function hostsOf(
   { threads, nodes }: ResolvedOptions,
   worker: URL,
@@ -41,9 +59,10 @@ export function hostsOf(
   return Array.from({ length: threads }, (_, index) => new HostThread(worker, loop.space, index));
 }
 
-/** All nodes in this thread share their code. */
+/** The node code, loaded once for all nodes that run on this thread. */
 let startNode: StartActor<never> | undefined;
 
+/** Loads the node code into the current thread, for `threads: 0`. */
 async function loadHere({ href }: URL): Promise<StartActor<never>> {
   if (href !== builtFile(threadFile).href) {
     return (await importHere<{ startHere: StartActor<never> }>(`${href}#here`)).startHere;

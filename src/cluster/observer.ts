@@ -1,6 +1,10 @@
 /**
- * Observes a cluster and changes nothing: status, counters, digests and logs of its nodes. The
- * methods of the same names in `Cluster` describe the results.
+ * Read-only inspection of a running cluster: its status and metrics, and the digests, leases and
+ * logs of its nodes.
+ *
+ * `status` and `traffic` are synchronous, because they read only shared memory and the supervisor's
+ * own state. The asynchronous methods call into the nodes' threads. The public methods of the same
+ * names in `Cluster` delegate to this class and document the results.
  */
 
 import type { ChildState } from '../actor/supervisor/child.js';
@@ -49,7 +53,8 @@ export class ClusterObserver {
       const failure = this.#assembly.failures.get(node.id);
       const diskFaults = this.#assembly.diskFaults.get(node.id);
       const starts = startsOf(node, this.#assembly.supervisor.incarnationsOf(node.actor));
-      // A node that is being added exists a moment before its first start.
+      // A node that is being added exists briefly before its first start. Show it as starting, not
+      // down.
       const isNew = starts === 0 && this.#assembly.members.list.tentative.has(node.id);
       const isPaused = this.#assembly.supervisor.space.isPaused(node.actor);
       const facts: NodeFacts = {
@@ -110,7 +115,7 @@ export class ClusterObserver {
     return prometheusText(this.#assembly.options.name, this.status(), metrics);
   }
 
-  /** What `console.log(cluster)` prints. */
+  /** Returns the summary that `console.log(cluster)` prints. */
   describe(): string {
     const { leaderId, currentTerm, nodes } = this.status();
     const assembly = this.#assembly;
@@ -136,7 +141,7 @@ export class ClusterObserver {
   async leases(node: NodeId, options: WaitOptions = {}): Promise<ReadonlyMap<LeaseId, number>> {
     const leases = new Map<LeaseId, number>();
     for (const piece of (await this.#call(node, 'leases', options)) as Float64Array[]) {
-      // Nodes may live in this thread.
+      // Yield between chunks, because the nodes may run on this thread.
       if (leases.size > 0) await nextTurn();
       for (let at = 0; at < piece.length; at += 2) {
         leases.set((piece[at] ?? 0).toString(16), piece[at + 1] ?? 0);
@@ -166,7 +171,7 @@ export class ClusterObserver {
     return (await this.#call(node, 'report', options, call)) as Reports[Name];
   }
 
-  /** Calls a control method of a node. */
+  /** Calls a control method on a node's thread. */
   async #call(
     node: NodeId,
     method: string,

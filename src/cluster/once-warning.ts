@@ -1,4 +1,11 @@
-/** The process warning for idempotency records that take half of the space available to them. */
+/**
+ * Emits the `BALSA_ONCE_RECORDS` process warning.
+ *
+ * A write with the `once` option stores an idempotency record, so that a retry is not applied
+ * twice. The leader notifies the supervisor when these records use half of the space available to
+ * them. This file turns the notice into a warning, so that the application can act before writes
+ * start to fail.
+ */
 import type { OnceNotice } from '../replica/usage-warning.js';
 import { onceSizingAdvice } from '../state-machine/once-sizing.js';
 import type { ResolvedOptions } from './options.js';
@@ -8,7 +15,8 @@ export class OnceWarning {
   #isPending: boolean;
 
   constructor({ isRaw, layout }: ResolvedOptions) {
-    // The advice is for applications, not CLI commands. A trial start is followed by the real one.
+    // The advice is meant for applications, so stay silent in CLI commands (`isRaw`). Also stay
+    // silent in a trial start on a temporary copy, which is followed by the real start.
     this.#isPending = !isRaw && !layout?.isTemporary;
   }
 

@@ -1,4 +1,12 @@
-/** How `createCluster` starts the nodes, and what it does before and after. */
+/**
+ * The startup sequence of a cluster, used by `createCluster` and by the host of a shared store.
+ *
+ * - `openWith` is the outer step. It completes the options from the data directory, rehearses a
+ *   data format upgrade on a copy if necessary, opens the cluster, and warns about nodes that
+ *   cannot serve.
+ * - `startParts` is the inner step. It builds the parts behind the `Cluster` class, and starts the
+ *   nodes and the client.
+ */
 
 import { isRaftError } from '../base/errors.js';
 import type { EmbeddedClient } from '../client/embedded-client.js';
@@ -19,21 +27,24 @@ import { ClusterObserver } from './observer.js';
 import { OperatorSessions } from './operators/operator-sessions.js';
 import type { ClusterOptions, ResolvedOptions } from './options.js';
 
-/** What a running cluster is made of. */
+/** The parts that the `Cluster` class delegates to. */
 export interface ClusterParts {
   readonly assembly: Assembly;
   readonly observer: ClusterObserver;
   readonly changes: MemberChanges;
-  /** The client on the thread of the cluster. */
+  /** The client on the thread that created the cluster. */
   readonly client: EmbeddedClient;
 }
 
-/** Whether a `connect` without a name finds the cluster. */
+/** Whether `connect` finds the cluster when it is called without a name. */
 export interface Listing {
   readonly isListed: boolean;
 }
 
-/** `open` starts the cluster. A node that cannot serve is reported as a warning of the process. */
+/**
+ * Resolves the options and passes them to `open`, which starts the cluster. Emits a process warning
+ * for each on-disk node that cannot serve.
+ */
 export async function openWith<T extends Pick<ClusterObserver, 'status'>>(
   given: ClusterOptions,
   open: (options: ResolvedOptions) => Promise<T>,
@@ -44,7 +55,8 @@ export async function openWith<T extends Pick<ClusterObserver, 'status'>>(
   try {
     cluster = await open(options);
   } catch (error) {
-    // Another process may have changed the members before this one had the locks.
+    // Another process may have changed the membership before this one got the locks. If so, read
+    // the directories again and retry.
     const versionOf = ({ layout }: ResolvedOptions): number => layout?.version ?? 0;
     const isLocked = isRaftError(error, 'RAFT_STORAGE_LOCKED');
     if (!isLocked || versionOf(resolveStored(given)) === versionOf(options)) throw error;
@@ -59,7 +71,10 @@ export async function openWith<T extends Pick<ClusterObserver, 'status'>>(
   return cluster;
 }
 
-/** Starts the nodes and the client. If it rejects, nothing is left behind. */
+/**
+ * Builds the parts of a cluster, and starts the nodes and the client. If it rejects, nothing is
+ * left behind.
+ */
 export async function startParts(
   options: ResolvedOptions,
   access: Access,
@@ -81,7 +96,8 @@ export async function startParts(
       openClient(port, { keepAlive: assembly.supervisor.keepAlive }),
     ]);
     await changes.coordinator.resume();
-    // Only a later run and custom machines look at the calendar.
+    // The wall clock matters only to custom state machines and to a later run on the same
+    // `dataDir`.
     const hasMachines = Object.keys(options.machines).length > 0;
     if (options.dataDir !== undefined || hasMachines) client.watchWallClock();
     openClusters().announce({ name: options.name, port, client, isListed });
@@ -95,8 +111,8 @@ export async function startParts(
 }
 
 /**
- * An upgrade cannot be taken back, and only running nodes can tell whether the program's own
- * modules load and fit the data.
+ * Whether to rehearse the start on a copy of the data. A data format upgrade is irreversible, and
+ * only running nodes can tell whether the application's own modules load and match the data.
  */
 function needsTrial({ layout, machines, worker, restoreFrom }: ResolvedOptions): boolean {
   const hasModules = Object.keys(machines).length > 0 || worker !== undefined;
@@ -105,17 +121,21 @@ function needsTrial({ layout, machines, worker, restoreFrom }: ResolvedOptions):
   return formats.length > 0 && formats.every((format) => format < dataFormat);
 }
 
-/** Starts the cluster on a copy of its directories, and rejects as that start does. */
+/**
+ * Starts the cluster on a temporary copy of its directories. Rejects if that start fails for any
+ * reason other than a disk error.
+ */
 async function tryOnCopy(options: ResolvedOptions): Promise<void> {
   const { dataDir = {} } = options;
   refuseNewerFiles(readOnlyFileSystem, Object.values(dataDir));
-  // Without room for a copy, the data must still open.
+  // The data must still open if there is no space for a copy.
   await using copy = await copyDirectories(dataDir).catch(unlessOfDisk);
   if (copy === undefined) return;
   await using trial = new Assembly(onCopy(options, copy.directories), () => undefined);
   await trial.start().catch((error: unknown) => unlessOfDisk(copy.aboutOriginals(error)));
 }
 
+/** Ignores `RAFT_STORAGE_FAILED`, and rethrows any other error. */
 function unlessOfDisk(error: unknown): undefined {
   if (!isRaftError(error, 'RAFT_STORAGE_FAILED')) throw error;
 }

@@ -1,5 +1,10 @@
 /**
- * Every option of a cluster: its documentation, its default and its range.
+ * The options of `createCluster`: their documentation, ranges and defaults.
+ *
+ * `ClusterOptions` is what the application passes. The `clusterOptions` table validates each
+ * option, and an entry that is a function can depend on the options above it. `resolveOptions`
+ * applies the table, lowers the size defaults to fit the process's memory limits, and returns the
+ * `ResolvedOptions` that the rest of the cluster uses.
  */
 
 import { join, resolve } from 'node:path';
@@ -35,21 +40,23 @@ export type { SyncPolicy };
 
 /** The range of `electionTimeout`, in ms. Both bounds are inclusive. */
 export interface TimeoutRange {
-  /** The shortest time. At least two heartbeats. Default 150 ms. */
+  /** The shortest timeout. Must be at least two heartbeat intervals. Default 150 ms. */
   readonly minMs: number;
-  /** The longest time, above `minMs`. Default: twice `minMs`. */
+  /** The longest timeout, greater than `minMs`. Default: twice `minMs`. */
   readonly maxMs: number;
 }
 
 /** How often a node's thread may die before it is no longer restarted, as in OTP. */
 export interface RestartOptions {
-  /** Deaths within `periodMs` that lead to a restart. Whole number >= 0, default 100. */
+  /** How many deaths within `periodMs` still lead to a restart. Whole number >= 0, default 100. */
   readonly intensity?: number;
-  /** The time in which deaths are counted. Whole ms > 0, default 10,000. */
+  /** The time window in which deaths are counted. Whole ms > 0, default 10,000. */
   readonly periodMs?: number;
 }
 
-/** The options of `createCluster`. All have defaults: without any, it is three nodes in memory. */
+/**
+ * The options of `createCluster`. All are optional, and without any you get three nodes in memory.
+ */
 export interface ClusterOptions {
   /**
    * The name by which other threads find the cluster: `connect({ name })`. Default: none. A process
@@ -57,16 +64,19 @@ export interface ClusterOptions {
    */
   readonly name?: string;
   /**
-   * Number of nodes. An even size is allowed, but survives no more failures than the odd size below
-   * it. 1 to 9, default 3.
+   * Number of nodes. An even size is allowed, but tolerates no more failures than the odd size
+   * below it. 1 to 9, default 3.
    */
   readonly size?: number;
   /**
-   * Names of the nodes, unique and not empty. This also sets the size. A number is the same as
-   * `size`. Default: `n1`, `n2` and so on.
+   * The names of the nodes, which must be unique and non-empty. This also sets the size. Passing a
+   * number is the same as setting `size`. Default: `n1`, `n2` and so on.
    */
   readonly nodes?: readonly string[] | number;
-  /** Whether the nodes start at once. Otherwise each is down until `restart`. Default true. */
+  /**
+   * Whether the nodes start immediately. If false, each stays down until you call `restart`.
+   * Default true.
+   */
   readonly autostart?: boolean;
   /**
    * How long a follower waits for a leader before it campaigns. Each timeout is picked at random
@@ -75,41 +85,47 @@ export interface ClusterOptions {
   readonly electionTimeout?: Partial<TimeoutRange>;
   /** Time between heartbeats of an idle leader. Whole ms >= 10, default 50. */
   readonly heartbeatMs?: number;
-  /** The unit of all timers of a node. Whole ms >= 1, default 10. */
+  /** The resolution of all timers of a node. Whole ms >= 1, default 10. */
   readonly tickMs?: number;
   /**
-   * A node asks whether it could win before it raises its term (dissertation §9.6). Default true.
+   * Whether a node checks that it could win an election before it raises its term. This is the
+   * PreVote phase (dissertation §9.6). Default true.
    */
   readonly preVote?: boolean;
   /**
-   * A leader that hears no quorum for an election timeout resigns (dissertation §6.2). Default
-   * true.
+   * Whether a leader steps down after an election timeout without contact with a quorum. See
+   * dissertation §6.2. Default true.
    */
   readonly checkQuorum?: boolean;
   /**
-   * How far clocks may drift apart during an election timeout, in ms. The leader answers lease
-   * reads for this much less time. Whole ms >= 0, default 20.
+   * How far clocks may drift apart during an election timeout, in ms. The leader's lease for
+   * serving reads is shortened by this much. Whole ms >= 0, default 20.
    */
   readonly leaseDriftMs?: number;
-  /** The timeout of a call without `timeoutMs`. Whole ms > 0, default 5,000. */
+  /** The timeout for calls that do not set `timeoutMs`. Whole ms > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
   /**
-   * Retries calls through transient faults, such as an election or a takeover. Each takes effect
-   * exactly once. Only their own `signal` or `timeoutMs` ends them. A burst above `outstandingMax`
-   * waits. Default false.
+   * Whether to retry calls through transient faults, such as an election or a host failover. Each
+   * call takes effect exactly once, and only its own `signal` or `timeoutMs` stops the retries.
+   * Calls beyond `outstandingMax` wait. Default false.
    */
   readonly retry?: boolean;
-  /** Operations that one client may have in flight. 1 to 1,048,576, default 65,536. */
+  /**
+   * The maximum number of operations that one client may have in flight. 1 to 1,048,576, default
+   * 65,536.
+   */
   readonly outstandingMax?: number;
   /**
-   * Encoded bytes of the writes that one client may have in flight. Further ones reject with
-   * `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB. In a container, the default is at most an eighth
-   * of the memory limit, and all clients of the cluster share that eighth.
+   * The maximum encoded size of the writes that one client may have in flight. Further writes
+   * reject with `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB. In a container, the default is at
+   * most an eighth of the memory limit, and all clients of the cluster share that eighth.
    */
   readonly outstandingBytesMax?: number;
-  /** Watches that one client may have open. 1 to 8,388,608, default 250,000. */
+  /**
+   * The maximum number of watches that one client may have open. 1 to 8,388,608, default 250,000.
+   */
   readonly watchesMax?: number;
-  /** Client sessions that the nodes keep. 1 to 1,000,000, default 10,000. */
+  /** The maximum number of client sessions that the nodes keep. 1 to 1,000,000, default 10,000. */
   readonly sessionsMax?: number;
   /** The maximum encoded size of a value. 64 bytes to half of `entryBytesMax`; default 512 KiB. */
   readonly valueBytesMax?: number;
@@ -126,131 +142,137 @@ export interface ClusterOptions {
    */
   readonly inflightBytesMax?: number;
   /**
-   * Log bytes that one node may hold. Default: 256 MiB; with a `dataDir`, twice the size of its
-   * snapshot if that is more. Memory is used only as the log grows, and with a `dataDir` only for
-   * its newest entries. A quarter of it is kept for followers that lag; those that lag further get
-   * a snapshot. Writes wait while it is full, until a snapshot has made room. Without a
-   * `dataDir`, a container's memory limit lowers the default.
+   * The maximum size of one node's log, in bytes. Default: 256 MiB; with a `dataDir`, twice the
+   * size of its snapshot if that is more. Memory is used only as the log grows, and with a
+   * `dataDir` only for its newest entries. A quarter of the log is retained for lagging followers;
+   * those that lag further receive a snapshot. While the log is full, writes wait until a snapshot
+   * has freed space. Without a `dataDir`, a container's memory limit lowers the default.
    */
   readonly logBytesMax?: number;
   /**
-   * Log bytes after which a node takes a snapshot and trims its log. Default 16 MiB. A large state
-   * on disk is saved less often, and one in memory more often. If you do not set it, a small state
-   * is saved sooner, so that a start has little to replay, and a high write rate postpones snapshots.
+   * How many bytes of log trigger a snapshot, after which the node trims its log. Default 16 MiB. A
+   * large state is saved less often on disk, and more often in memory. If you do not set this
+   * option, a small state is saved sooner so that a start has little to replay, and a high write
+   * rate postpones snapshots.
    */
   readonly checkpointBytes?: number;
   /**
-   * The size limit of the store. Keys, values, leases, locks and custom state machines count, and
-   * each key adds 32 bytes. 4 KiB to 2 GiB. Keys and values can use at most 1.75 GiB, which is also
-   * the default. A container or `ulimit -v` can lower that default. In a container, keys then count
-   * what they take in memory. The store takes memory only as it grows.
+   * The size limit of the store. Keys, values, leases, locks and custom state machines count
+   * towards it, and each key adds 32 bytes. 4 KiB to 2 GiB. Keys and values can use at most 1.75
+   * GiB, which is also the default. A container or `ulimit -v` can lower that default. In a
+   * container, keys are then counted at their real memory cost. The store uses memory only as it
+   * grows.
    *
-   * A full store refuses writes that add data with `RAFT_OVERLOADED`. All other calls still work.
-   * The limit may differ at each start, and may be less than the store has.
+   * A full store rejects writes that add data with `RAFT_OVERLOADED`. All other calls still work.
+   * The limit may differ from one start to the next, and may be less than the current size of the
+   * store.
    */
   readonly storeBytesMax?: number;
-  /** @deprecated Use `storeBytesMax`, whose default this sets. */
+  /** @deprecated Use `storeBytesMax`. This option only sets its default. */
   readonly snapshotBytesMax?: number;
   /**
-   * Bytes of history that each node always keeps, for watches and reads at a revision. 0 to 256
+   * How many bytes of history each node always keeps for watches and reads at a revision. 0 to 256
    * MiB, default 4 MiB.
    */
   readonly historyBytes?: number;
   /**
-   * The most bytes of history that each node keeps for a watch or a scan that lags. A reader that
-   * lags further gets `RAFT_COMPACTED`. From `historyBytes` to 512 MiB, default 256 MiB. A
+   * The maximum history that each node keeps for a lagging watch or scan, in bytes. A reader that
+   * lags further fails with `RAFT_COMPACTED`. From `historyBytes` to 512 MiB, default 256 MiB. A
    * container's memory limit lowers the default.
    */
   readonly historyBytesMax?: number;
   /**
-   * Where the nodes keep their data. One directory, in which each node gets its own; or a directory
-   * for each node by its name, so that they can be on different disks. Missing ones are created. A
-   * relative path starts at the current working directory, even if the process changes it later.
+   * Where the nodes keep their data. Pass one directory, in which each node gets a subdirectory, or
+   * a directory for each node name, so that the nodes can use different disks. Missing directories
+   * are created. A relative path is resolved against the current working directory, and is not
+   * affected if the process changes that later.
    *
    * Default: none. Without it, the nodes keep their data in memory, and lose it when the process
    * exits. See `docs/operations/durability.md`.
    */
   readonly dataDir?: string | Readonly<Record<string, string>>;
   /**
-   * A file of `exportSnapshot`, whose state the new cluster begins with. Directories that have data
-   * are refused: to open them again, leave this option out. Default: the cluster begins empty.
+   * A file written by `exportSnapshot`, which provides the new cluster's initial state. Directories
+   * that already contain data are rejected: to reopen them, omit this option. Default: the cluster
+   * starts empty.
    */
   readonly restoreFrom?: string;
   /**
-   * When a node calls fsync: `always` (default) before it answers; `interval` and `none` may lose
-   * acknowledged writes when the power of a majority fails at once.
+   * When a node calls fsync. With `always` (default), it does so before it acknowledges a write.
+   * `interval` and `none` may lose acknowledged writes if a majority of the nodes loses power at
+   * the same time.
    */
   readonly syncPolicy?: SyncPolicy;
   /**
-   * The time between two fsyncs with the `syncPolicy` `interval`. Whole ms from 1 to 60,000,
-   * default 100.
+   * The time between two fsyncs when `syncPolicy` is `interval`. Whole ms from 1 to 60,000, default
+   * 100.
    */
   readonly syncIntervalMs?: number;
   /** Seeds election timeouts, backoff and random network faults. Default: a random one. */
   readonly seed?: number;
-  /** How often a node that dies is restarted. */
+  /** Limits how often a node is restarted after its thread dies. */
   readonly restart?: RestartOptions;
   /**
-   * A directory in which each node records all its input, one log for each start. The command
-   * `balsa sim playback` plays it back. This costs a write for every turn of a node, and works for
-   * key-value stores in memory only. Default: no input logs.
+   * A directory in which each node records all of its input, in one log per start. The command
+   * `balsa sim playback` replays such a log. Recording costs one write per loop iteration of a
+   * node, and works only for in-memory key-value stores. Default: no input logs.
    */
   readonly recordTo?: string;
   /** The startup timeout of a node's thread. Whole ms > 0, default 30,000. */
   readonly startTimeoutMs?: number;
   /**
-   * Custom state machines beside the store, in the same log. Each has a name in the cluster, and
-   * the URL of a module that exports `createStateMachine` (`Machine`). Every node imports it in its
-   * own thread. `cluster.machine(name)` talks to it. Default: none.
+   * Custom state machines that run alongside the store and share its log. Each entry maps a name to
+   * the URL of a module that exports `createStateMachine` (see `Machine`). Every node imports the
+   * module in its own thread. Use `cluster.machine(name)` to access a state machine. Default: none.
    */
   readonly machines?: Readonly<Record<string, URL>>;
-  /** One custom state machine without a name: `cluster.submit` and `query` talk to it. */
+  /** One unnamed custom state machine, accessed through `cluster.submit` and `query`. */
   readonly stateMachine?: URL;
   /**
-   * How values are stored: `balsa` (default) accepts whatever `structuredClone` does; programs in
-   * other languages read `json` and `bytes`. A `dataDir` and an export record their codec. Then it
-   * is the default, and another one is refused.
+   * How values are encoded. `balsa` (default) accepts whatever `structuredClone` does, while `json`
+   * and `bytes` can be read by applications in other languages. A `dataDir` and an export record
+   * their codec, which then becomes the default; any other codec is rejected.
    */
   readonly codec?: CodecName;
   /** A client session expires after this time without a write. Default: a day. */
   readonly sessionTtlMs?: number;
   /**
    * How often the nodes compare their states while clients write, in ms. A node that differs from
-   * the majority is stopped. Above 2 MiB the time doubles whenever the store does. 0 turns the
-   * check off. Default 5,000.
+   * the majority is stopped. Above 2 MiB, the interval doubles each time the store size doubles. 0
+   * disables the check. Default 5,000.
    */
   readonly corruptionCheckMs?: number;
   /**
-   * Number of worker threads for the nodes, 0 to `size`. If there are fewer threads than nodes,
-   * nodes share them. Single calls are quicker with `1`. They are quickest with `0`: the nodes run
-   * on the thread of the caller, and are blocked while it is busy. docs/guide/cluster.md says which
-   * to choose. Default: one thread for each node.
+   * Number of worker threads for the nodes, 0 to `size`. If there are fewer threads than nodes, the
+   * nodes share them. Individual calls are faster with `1`. They are fastest with `0`, where the
+   * nodes run on the caller's thread and are blocked while it is busy. See docs/guide/cluster.md
+   * for how to choose. Default: one thread for each node.
    */
   readonly threads?: number;
   /**
-   * A copy of the file `balsa/worker`, which the threads of the nodes then run. Default: they run
-   * the same code from this package.
+   * A copy of the file `balsa/worker` for the nodes' threads to run. Default: they run the same
+   * code from this package.
    */
   readonly worker?: URL;
 }
 
-/** Options that have another meaning after the check. */
+/** The options whose type changes during validation. */
 interface ChangedOptions {
   /** The name by which other threads find the cluster. */
   readonly name: string | undefined;
   /** The minimum and maximum election timeout. */
   readonly electionTimeout: TimeoutRange;
-  /** How often a node that dies is restarted. */
+  /** Limits how often a node is restarted after its thread dies. */
   readonly restart: Required<RestartOptions>;
-  /** The directory of each node. Absent: the data is in memory. */
+  /** The directory of each node, or `undefined` if the data is in memory. */
   readonly dataDir: Readonly<Record<string, string>> | undefined;
-  /** Absent: the cluster begins empty. */
+  /** The backup file to start from, or `undefined` if the cluster starts empty. */
   readonly restoreFrom: string | undefined;
-  /** Absent: no input logs. */
+  /** The directory for input logs, or `undefined` if none are recorded. */
   readonly recordTo: string | undefined;
-  /** The URLs of their modules. The one of `stateMachine` has the empty name. */
+  /** The module URL of each custom state machine. The `stateMachine` option has the empty name. */
   readonly machines: Readonly<Record<string, string>>;
-  /** The URL of the option `worker`. */
+  /** The URL given as the `worker` option. */
   readonly worker: string | undefined;
 }
 
@@ -264,25 +286,28 @@ type CheckedOptions = Required<
 
 /** The options of a running cluster, with every default filled in. */
 export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMachine'> {
-  /** The names of the nodes at the start. */
+  /** The names of the nodes at startup. */
   readonly nodes: readonly string[];
-  /** The id that the cluster gets if it is new. It is random, whatever the seed. */
+  /** The id that the cluster gets if it is new. It is random, regardless of the seed. */
   readonly newClusterId: string;
   /** The codec of the values, if the caller or the stored data sets it. */
   readonly statedCodec: CodecName | undefined;
-  /** `logBytesMax`, if the caller has set it. Otherwise a log on disk grows with its snapshot. */
+  /** `logBytesMax`, if the caller set it. Otherwise an on-disk log grows with its snapshot. */
   readonly statedLogBytesMax: number | undefined;
-  /** @internal `checkpointBytes`, if the caller says it. If not, a small state is saved sooner. */
+  /** @internal `checkpointBytes`, if the caller set it. Otherwise a small state is saved sooner. */
   readonly statedCheckpointBytes: number | undefined;
-  /** Whether clients get values as their stored bytes, whatever codec these have. */
+  /** Whether clients get values as their raw stored bytes, regardless of the codec. */
   readonly isRaw: boolean;
-  /** @internal In a shared store: the version of each custom machine that has one. */
+  /** @internal In a shared store, the version of each custom state machine that has one. */
   readonly machineVersions?: Readonly<Record<string, string>>;
-  /** @internal */
+  /** @internal The process memory limit, if `storeBytesMax` was derived from it. */
   readonly memoryLimit?: MemoryLimit;
-  /** @internal What the calls in flight of all clients may take. Absent: each has its own limit. */
+  /**
+   * @internal The memory budget that all clients share for calls in flight. If `undefined`, each
+   * client has its own limit.
+   */
   readonly callBudget: CallBudget | undefined;
-  /** @internal Absent: the data is in memory. */
+  /** @internal Where the cluster's files are, or `undefined` if the data is in memory. */
   readonly layout: Layout | undefined;
   /** @deprecated Read `dataDir`, `syncPolicy` and `syncIntervalMs`. */
   readonly durability: ResolvedDurability | undefined;
@@ -290,13 +315,13 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
   readonly stateMachine: string | undefined;
 }
 
-/** Where the nodes keep their data, and when they wait for their disks. */
+/** Where the nodes keep their data, and when they call fsync. */
 interface ResolvedDurability {
   /** The directory of each node. */
   readonly directories: Readonly<Record<string, string>>;
-  /** The option of that name. */
+  /** The value of the `syncPolicy` option. */
   readonly syncPolicy: SyncPolicy;
-  /** The option of that name. */
+  /** The value of the `syncIntervalMs` option. */
   readonly syncIntervalMs: number;
 }
 
@@ -375,26 +400,26 @@ export const clusterOptions: OptionTable<CheckedOptions> = {
     ),
 };
 
-/** Resolves to the text of the URL. */
+/** Defines an option that accepts a `URL` object and converts it to a string. */
 function urlSuchAs(example: string): Option<string> {
-  // In parts, because Nitro replaces these words even in a string.
+  // Assembled from parts, because Nitro replaces this expression even inside a string.
   const base = ['import', 'meta', 'url'].join('.');
   return {
     expected: `a URL, such as new URL('${example}', ${base})`,
-    // Under jsdom, the global class is not that of Node.js.
+    // Avoid `instanceof`: under jsdom, the global `URL` class is not the one from Node.js.
     accept: (url) => (Object(url)[Symbol.toStringTag] === 'URL' ? (url as URL).href : undefined),
   };
 }
 
 /**
- * Checks all options at once and fills in the defaults. Throws `RAFT_INVALID_OPTION`, and
- * `RAFT_OVERLOADED` if the address space of the process is too small for them.
+ * Validates all options, fills in the defaults, and lowers them to fit the process's limits. Throws
+ * `RAFT_INVALID_OPTION`, or `RAFT_OVERLOADED` if the process has too little address space.
  */
 export function resolveOptions(options: ClusterOptions = {}): ResolvedOptions {
   return withinProcess(withDefaults(options), options);
 }
 
-/** The same with the defaults of a process that has no limits. */
+/** Like `resolveOptions`, but ignores the process's memory and address space limits. */
 export function withDefaults(options: ClusterOptions): ResolvedOptions {
   const { stateMachine, ...checked } = checkOptions(clusterOptions, options);
   const machines =
@@ -449,7 +474,7 @@ function nodeNames(): Option<readonly string[]> {
   };
 }
 
-/** The size of a cluster whose nodes are named. */
+/** Defines the `size` option when `nodes` is given: it must match the number of names. */
 function sizeOf({ length }: readonly string[]): Option<number> {
   return {
     expected: `${length}, as many as nodes are named, or nothing`,
@@ -481,7 +506,10 @@ function electionTimeout(heartbeatMs: number): Option<TimeoutRange> {
   );
 }
 
-/** The directory of each node, from one directory for all of them or one for each. */
+/**
+ * Defines the `dataDir` option. It accepts one parent directory or a path per node, and yields the
+ * absolute path of each node's directory.
+ */
 function directories(nodes: readonly string[]): Option<Readonly<Record<string, string>>> {
   return {
     expected: `a path, or a path of its own for each of ${nodes.join(', ')}`,
@@ -499,13 +527,16 @@ function directories(nodes: readonly string[]): Option<Readonly<Record<string, s
   };
 }
 
-/** Throws `RAFT_INVALID_OPTION` unless the name of a node can be the name of a directory. */
+/** Throws `RAFT_INVALID_OPTION` unless a node's name is usable as a directory name. */
 export function checkFolderName(option: string, name: string): void {
   if (/^\w[\w.-]{0,63}$/.test(name)) return;
   throw invalidValue(option, name, 'letters, digits, _, - and . beside one dataDir');
 }
 
-/** Only the seed of a run comes from outside; all other random values follow from it. */
+/**
+ * Returns 32 bits of real randomness, for the seed and the cluster id. All other random choices
+ * derive from the seed.
+ */
 function randomSeed(): number {
   return Number.parseInt(randomHex(4), 16);
 }

@@ -1,4 +1,11 @@
-/** What a cluster that is not shared does about other processes. */
+/**
+ * Handles the cases in which a cluster that is not shared, as `createCluster` opens it, meets other
+ * processes:
+ *
+ * - The caller passed `shared`, which only `openStore` supports.
+ * - A balsa CLI command currently holds the data directory, and can be asked to release it.
+ * - The process is a `node:cluster` worker, whose sibling workers will not see its store.
+ */
 
 import { existsSync } from 'node:fs';
 import { isRaftError, RaftError } from '../base/errors.js';
@@ -9,16 +16,25 @@ import { askToYield, SocketFolder, socketPlacesOf } from '../sharing/socket/sock
 import type { ResolvedOptions } from './options.js';
 
 const askEveryMs = 20;
-/** ES modules and CommonJS load a copy of this package each. */
+/**
+ * A global symbol, because the ES module and CommonJS builds of this package can both be loaded.
+ */
 const hasWarned = Symbol.for('balsa has warned of node:cluster');
 
-/** A process that joins has no nodes to look at or to hurt, so it cannot have a `Cluster`. */
+/**
+ * Throws if the options include `shared`. A client process of a shared store has no nodes to
+ * inspect or inject faults into, so it cannot have a `Cluster`.
+ */
 export function refuseShared(options: unknown): void {
   if (!Object.hasOwn(Object(options), 'shared')) return;
   throw invalidOption('shared', 'is no option of createCluster', 'openStore({ dataDir, shared })');
 }
 
-/** A command of balsa gives a directory up to a program. Any other process keeps it. */
+/**
+ * Calls `open`. If a CLI command has locked the directory, asks it to release the directory and
+ * retries, for up to `startTimeoutMs`. Rejects with `RAFT_STORAGE_LOCKED` if another kind of
+ * process holds it.
+ */
 export async function openAfterCommands<T>(
   { layout, startTimeoutMs }: ResolvedOptions,
   open: () => Promise<T>,
@@ -47,10 +63,13 @@ function withAdvice({ code, message, details }: RaftError): RaftError {
   return new RaftError(code, [found, advice, ...rest].join('. '), { details });
 }
 
-/** Under node:cluster, which PM2 also uses, each worker would silently have its own store. */
+/**
+ * Warns once per process under `node:cluster`, which PM2 also uses, because each worker would
+ * otherwise silently have its own store.
+ */
 export function warnInClusterWorker(): void {
   const noted = mainProcess as NodeJS.Process & { [hasWarned]?: boolean };
-  // Only a forked process can be a worker. The others need not load the module.
+  // Only a forked process can be a worker, so other processes skip loading the module.
   if (noted[hasWarned] || noted.send === undefined) return;
   const processes = process.getBuiltinModule('node:cluster') as { readonly isWorker?: boolean };
   if (!processes.isWorker) return;

@@ -1,6 +1,9 @@
 /**
- * Nodes apply their log only once they have a leader, and no call is answered before the end. A
- * long log takes longer than the time limit of a call, so the start waits for it.
+ * Makes the start of a cluster wait while the nodes replay a long log from the previous run.
+ *
+ * Nodes apply their logs only once they have a leader, and they serve no call until the replay is
+ * done. A long log can take longer than a call's timeout, so without this wait the application's
+ * first calls would time out.
  */
 
 import { type Clock, sleep } from '../base/time/clock.js';
@@ -8,13 +11,19 @@ import type { Gauges } from '../replica/gauges.js';
 
 type Progress = Pick<Gauges, 'role' | 'lastApplied' | 'lastLogIndex' | 'logBytes'>;
 
-/** A shorter log takes only a small part of a time limit. */
+/** A log shorter than this replays in a small fraction of a call's timeout, so it needs no wait. */
 const longLogBytes = 2 ** 24;
 const lookEveryMs = 5;
-/** Nodes that apply nothing for so long have another problem, and the first call reports it. */
+/**
+ * If no node applies anything for this long, something else is wrong. The wait ends, and the first
+ * call reports the problem.
+ */
 const stallMsMax = 3_000;
 
-/** Resolves when a leader has applied the log that it began with, or when all stand still. */
+/**
+ * Polls the nodes' progress through `look`. Resolves when a leader has applied the log that it
+ * started with, or when all nodes have stalled.
+ */
 export async function waitForReplay(look: () => readonly Progress[], clock: Clock): Promise<void> {
   const first = look();
   if (first.every(({ logBytes }) => logBytes < longLogBytes)) return;

@@ -1,7 +1,10 @@
 /**
- * The address space that a cluster reserves. Shared memory cannot move, so each node reserves the
- * most that it may ever need. That costs nothing, unless the process has a limit (`ulimit -v`).
- * Then the defaults shrink until they fit (`fitting.ts`).
+ * Computes how much virtual address space a cluster reserves, and checks that it fits the process.
+ *
+ * Shared memory cannot be moved when it grows, so each node reserves up front the most that it
+ * could ever need. A reservation costs nothing unless the address space is limited (`ulimit -v`).
+ * In that case nodes reserve only what their options require, and the default size limits are
+ * lowered until they fit (`fitting.ts`).
  */
 import { collector } from '../base/memory/collection.js';
 import { addressSpaceLeft, noAddressSpace } from '../base/memory/lazy-memory.js';
@@ -10,34 +13,43 @@ import { memoryBytesMax } from '../state-machine/memory/memory.js';
 import { type Sizes, storeBytesMin, unconstrainedStoreBytes } from './memory-limit.js';
 
 const mebi = 2 ** 20;
-/** V8 reserves 512 MiB for the code of each thread. A node has a few MiB. */
+/** V8 normally reserves 512 MiB for each thread's code, but a node needs only a few MiB. */
 const codeRangeSizeMb = 32;
-/** What a thread reserves: its code, its stack, its heap, and an arena of `malloc`. */
+/** The address space that a thread reserves for its code, stack, heap and `malloc` arena. */
 const threadBytes = 160 * mebi;
-/** The rest of the address space stays with the program. */
+/**
+ * The share of the free address space that a cluster may take. The rest is left to the application.
+ */
 const shareOfCluster = 2 / 3;
 
-/** The longest that the shared memories of a node can get. */
+/** The maximum sizes, in bytes, to which a node's shared memory buffers can grow. */
 export interface Reservation {
+  /** The maximum size of the buffer that holds the keys and values. */
   readonly memoryBytes: number;
-  /** For each of the three snapshots of a node without a disk. */
+  /** The maximum size of each of the three snapshot buffers of an in-memory node. */
   readonly snapshotBytes: number;
 }
 
-/** Without a limit a node can hold any store, even one that has more than its options allow. */
+/**
+ * Returns the sizes to reserve for one node. With unlimited address space, they are enough for any
+ * store, even one that is larger than the options allow.
+ */
 export function reservationOf(options: Sizes): Reservation {
   if (isLimited()) return leastFor(options);
   return { memoryBytes: memoryBytesMax, snapshotBytes: snapshotBytesFor(2 ** 31) };
 }
 
-/** What the threads of the nodes need besides. */
+/**
+ * Returns the extra `resourceLimits` that a worker thread needs if the address space is limited.
+ */
 export function threadLimits(): { readonly codeRangeSizeMb?: number } {
   return isLimited() ? { codeRangeSizeMb } : {};
 }
 
 /**
- * The options as they are, or as `lowered` makes them with a half, a quarter, … of the store. Throws
- * `RAFT_OVERLOADED` if none fits: V8 ends the process if a thread finds no room.
+ * Returns the options unchanged if they fit. Otherwise calls `lowered` with a half, a quarter and
+ * so on of the store size until they do. Throws `RAFT_OVERLOADED` if nothing fits, because V8 would
+ * abort the process when a thread runs out of address space.
  */
 export function withinAddressSpace<Options extends Sizes>(
   options: Options,
@@ -57,19 +69,21 @@ export function withinAddressSpace<Options extends Sizes>(
   return fitted;
 }
 
-/** Throws `RAFT_OVERLOADED` unless so many more nodes fit, each with its own thread. */
+/** Throws `RAFT_OVERLOADED` unless `count` more nodes fit, each with its own thread. */
 export function assertSpaceForNodes(options: Sizes, count: number): void {
   const bytes = bytesOf({ ...options, nodes: Array(count).fill(''), threads: count });
   const fits = (): boolean => bytes <= addressSpaceLeft() - threadBytes;
-  // Removed nodes may still hold theirs.
+  // The memory of removed nodes may not have been garbage-collected yet.
   if (!fits()) collector.now(0);
   if (!fits()) throw noAddressSpace(bytes);
 }
 
+/** Whether the process has a limit on its address space. */
 export function isLimited(): boolean {
   return addressSpaceLeft() < Number.POSITIVE_INFINITY;
 }
 
+/** Returns the smallest reservation that supports the given options. */
 function leastFor(options: Sizes): Reservation {
   const storeBytesMax = withReserve(unconstrainedStoreBytes(options));
   const sessionBytes = Math.max(16 * mebi, Math.floor(storeBytesMax / 4));
@@ -79,10 +93,11 @@ function leastFor(options: Sizes): Reservation {
   };
 }
 
+/** Estimates the address space that all nodes and their threads need together. */
 function bytesOf(options: Sizes): number {
   const { nodes, threads, dataDir, logBytesMax, entryBytesMax } = options;
   const { memoryBytes, snapshotBytes } = leastFor(options);
-  // A ring to each other node, and two for a client. Then the rows of the log.
+  // One ring buffer to each other node and two for a client, plus the log's index rows.
   const otherBytes = 4 * entryBytesMax * (nodes.length + 1) + 8 * mebi;
   const ofNode = memoryBytes + logBytesMax + otherBytes + (dataDir ? 0 : 3 * snapshotBytes);
   return nodes.length * ofNode + threads * threadBytes;

@@ -1,12 +1,19 @@
 /**
- * The memory of the store of each slot, for readers in all threads (`state-machine/reader.ts`).
+ * Keeps the list of shared memory buffers that hold each node's keys and values, and distributes it
+ * to clients. Clients in any thread read these buffers directly (`state-machine/reader.ts`).
  *
- * A slot keeps a memory for ever. All nodes that ever had the slot look like incarnations of one
- * node: the promised term and the newest revision never go back. A deposed leader may still count
- * the slot, and a removed node may have shown a newer revision than the leader has.
+ * The list is indexed by slot, a small number that each node has and that is reused after the node
+ * is removed. Each buffer also publishes the highest term that its node has promised and its newest
+ * revision, which readers check to prove that a read is linearizable.
  *
- * The new list is on the port of every client before the counter is raised. So a reader that sees
- * the counter can take the list without a turn of its event loop (`client/reads/memory-feed.ts`).
+ * Invariant: a slot always keeps a buffer, and its promised term and newest revision never
+ * decrease. All nodes that ever had the slot therefore look like restarts of a single node. This
+ * matters because a deposed leader may still count the slot towards its majority, and a removed
+ * node may have exposed a newer revision than the leader has.
+ *
+ * A new list is posted to every client's message port before the version counter is incremented. A
+ * reader that sees the new version can therefore receive the list synchronously, without returning
+ * to its event loop (`client/reads/memory-feed.ts`).
  */
 
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
@@ -23,7 +30,7 @@ export class StoreMemories implements MemorySource {
   readonly #counter = new Int32Array(new SharedArrayBuffer(4));
   readonly #ports = new Map<number, MessagePort>();
 
-  /** `memories` are those of the first nodes, by slot. */
+  /** `memories` are the buffers of the nodes present at startup, by slot. */
   constructor(memories: readonly SharedArrayBuffer[]) {
     this.#memories = memories;
   }
@@ -32,12 +39,12 @@ export class StoreMemories implements MemorySource {
     return this.#counter[0] ?? 0;
   }
 
-  /** By slot, without gaps. A change makes a new list. */
+  /** The buffers by slot, without gaps. Each change replaces the array instead of modifying it. */
   get memories(): readonly SharedArrayBuffer[] {
     return this.#memories;
   }
 
-  /** Gives a free slot to a new node. Call this before the node starts. */
+  /** Assigns a free slot to a new node's buffer. Call this before the node starts. */
   occupy(slot: number, memory: SharedArrayBuffer): void {
     const memories = [...this.#memories];
     while (memories.length <= slot) memories.push(new SharedArrayBuffer(publishedBytes));
@@ -46,13 +53,19 @@ export class StoreMemories implements MemorySource {
     this.#publish(memories);
   }
 
-  /** Lets all threads free the keys of a removed node. Call this after its thread has ended. */
+  /**
+   * Replaces a removed node's buffer with a small placeholder, so that all threads can free its
+   * keys. Call this after the node's thread has exited.
+   */
   vacate(slot: number): void {
     this.#vacatedBytes += this.#memories[slot]?.byteLength ?? 0;
     this.occupy(slot, new SharedArrayBuffer(publishedBytes));
   }
 
-  /** Makes what a client needs for a `MemoryFeed`. Its `port` must be transferred. */
+  /**
+   * Subscribes a client to changes, and returns the data for its `MemoryFeed`. The result's `port`
+   * must be transferred to the client's thread.
+   */
   subscribe(actor: number): FeedRecord {
     const { port1, port2 } = new MessageChannel();
     port1.unref();
@@ -65,7 +78,7 @@ export class StoreMemories implements MemorySource {
     this.#ports.delete(actor);
   }
 
-  /** Lets go of all memories, once no node and no client runs. */
+  /** Drops all buffers and subscriptions. Call this once no node or client is running. */
   release(): void {
     for (const actor of this.#ports.keys()) this.unsubscribe(actor);
     this.#memories = [];

@@ -1,18 +1,29 @@
+/**
+ * Locates the code of the cluster's worker threads: the nodes, the gateway and the router.
+ *
+ * A thread normally starts from a script file in this package. A bundler may drop those files, so
+ * the package build also embeds their source text, from which a thread can start through a `data:`
+ * URL.
+ */
+
 import { existsSync } from 'node:fs';
 import { builtFile, embeddedText } from '../built-file.js';
 
-/** The build of the package defines them (`build/embedded.js`). */
+/** These constants are defined by the package build (`build/embedded.js`). */
 declare const NODE_THREAD: string | undefined;
 declare const GATEWAY_THREAD: string;
 declare const ROUTER_THREAD: string;
 
-/** The code of a thread as text, for a bundled program, which has lost the files. */
+/** Returns the embedded source text of a thread, or `undefined` if this build has none. */
 export function threadText(name: 'node' | 'gateway' | 'router'): string | undefined {
   if (typeof NODE_THREAD === 'undefined') return undefined;
   return embeddedText({ node: NODE_THREAD, gateway: GATEWAY_THREAD, router: ROUTER_THREAD }[name]);
 }
 
-/** The file of a thread, or its text if a bundled program lacks the file. */
+/**
+ * Returns the URL of a thread's script file, or a `data:` URL with its source if the file is
+ * missing.
+ */
 export function threadUrl(name: 'gateway' | 'router'): URL {
   const file = builtFile(`workers/${name}-bundle.cjs`);
   const text = existsSync(file) ? undefined : threadText(name);

@@ -1,6 +1,10 @@
 /**
- * Waits for a leader, and for the progress of nodes. The methods of the same names in `Cluster`
- * describe the results.
+ * Waits for a running cluster to reach a state: a leader exists, an index is applied, or all nodes
+ * have converged.
+ *
+ * The waits poll the cluster's status, and reject on a timeout, an abort signal or the closing of
+ * the cluster. The public methods of the same names in `Cluster` delegate to this class and
+ * document the results.
  */
 import { isRaftError, RaftError } from '../base/errors.js';
 import {
@@ -26,9 +30,9 @@ import type { ClusterObserver } from './observer.js';
 
 /** Which leader to wait for, and how long. */
 export interface LeaderOptions extends WaitOptions {
-  /** A leader of this term, or of an earlier one, does not count. Default 0. */
+  /** Accept only a leader whose term is higher than this. Default 0. */
   readonly afterTerm?: number;
-  /** Only these nodes count. Default: all. */
+  /** Accept only one of these nodes as the leader. Default: all. */
   readonly among?: readonly NodeId[];
 }
 
@@ -66,7 +70,7 @@ export class Waits {
       const { leaderId, nodes } = this.#observer.status();
       const leader = nodes.find(({ id }) => id === leaderId);
       const isWanted = leader !== undefined && (among?.includes(leader.id) ?? true);
-      // The leader's own term, because another node may campaign in a later one.
+      // Compare the leader's own term, because another node may be campaigning in a later one.
       return isWanted && leader.currentTerm > afterTerm ? leader.id : undefined;
     });
   }
@@ -96,7 +100,8 @@ export class Waits {
       const timeoutMs = Math.max(1, deadlineMs - clock.nowMs());
       await this.until('all nodes to converge', { ...limit, timeoutMs }, () => {
         const { nodes } = this.#observer.status();
-        // A node that is starting may have the longest log, and runs when the caller looks.
+        // Wait for starting nodes too. One of them may have the longest log, and may be running by
+        // the time the caller checks.
         if (nodes.some(({ state }) => state === 'starting')) return undefined;
         return isLevel(running(nodes)) || undefined;
       });
@@ -104,7 +109,7 @@ export class Waits {
       const seen = await Promise.all(ids.map((id) => this.#inspectIfUp(id, { timeoutMs })));
       const [first] = seen;
       if (first === undefined || seen.some((one) => one?.lastApplied !== first.lastApplied)) {
-        // Under constant writes the nodes may never be at one index when they are asked.
+        // Under constant writes, the nodes may never be at the same index when they are inspected.
         if (clock.nowMs() < deadlineMs) continue;
         throw timedOut('all nodes to converge', limit.timeoutMs);
       }
@@ -114,13 +119,18 @@ export class Waits {
     }
   }
 
-  /** Checks every few ms until `look` returns a value. */
+  /**
+   * Polls `look` every few ms until it returns a value. `what` describes the wait in a timeout
+   * error.
+   */
   until<T>(what: string, limit: WaitLimit, look: () => T | undefined): Promise<T> {
     const { closing, clock } = this.#assembly;
     return waitUntil({ clock, what, look, closing, ...limit });
   }
 
-  /** `undefined` for a node that went down, was removed, or did not answer in time. */
+  /**
+   * Inspects a node. Returns `undefined` if it went down, was removed or did not respond in time.
+   */
   async #inspectIfUp(node: NodeId, options: WaitOptions): Promise<Inspection | undefined> {
     try {
       return await this.#observer.inspect(node, options);

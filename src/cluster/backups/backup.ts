@@ -1,4 +1,14 @@
-/** Backups of a running cluster: a file with every write that was acknowledged before the call. */
+/**
+ * Implements `Cluster.exportSnapshot`, which backs up a running cluster to a file.
+ *
+ * The export first gets a read index (ReadIndex), so that the file contains every write
+ * acknowledged before the call. It then asks the leader for a snapshot that covers that index, and
+ * streams it to the file part by part (`export-file.ts`). If the leader fails or is busy, the
+ * export starts over, possibly with a new leader, until the timeout.
+ *
+ * The other files of this directory validate the destination (`backup-path.ts`) and load a backup
+ * into a new cluster (`restore.ts`) or a running one (`import.ts`).
+ */
 import { resolve } from 'node:path';
 import { isRaftError } from '../../base/errors.js';
 import { checkOption, checkOptions, text, whole } from '../../base/options/options.js';
@@ -19,7 +29,7 @@ export type { ExportedSnapshot };
 export interface BackupOptions {
   /** Whole ms > 0, default 60,000. The timeout of the call. */
   readonly timeoutMs?: number;
-  /** Aborts the call with the signal's reason. A file that is already complete stays. */
+  /** Aborts the call with the signal's reason. A file that is already complete is kept. */
   readonly signal?: AbortSignal;
 }
 
@@ -35,10 +45,10 @@ export const exportOptions: typeof waitOptions = {
   ...waitOptions,
   timeoutMs: whole({ min: 1, default: 60_000 }),
 };
-/** As long as a piece of the file. */
+/** The size of each part fetched from the leader, which equals the size of a piece in the file. */
 const partBytesMax = 2 ** 20;
 const pauseMs = { min: 1, max: 100 } as const;
-/** The leader died, stopped or is busy with other exports: it or another one can do it later. */
+/** Retryable errors: the leader died, stopped or is busy with other exports. */
 const passing = [
   'RAFT_NODE_DOWN',
   'RAFT_CONTROL_FAILED',
@@ -46,22 +56,24 @@ const passing = [
   'RAFT_OVERLOADED',
 ] as const;
 
-/** The exports of this thread so far. */
+/** The number of exports that this thread has started, used to give each one a unique id. */
 let exportsCount = 0;
 
+/** Writes a backup of the cluster to `file`, retrying through leader failures. */
 export async function exportSnapshot(
   parts: BackupParts,
   file: string,
   options: BackupOptions,
 ): Promise<ExportedSnapshot> {
-  // The working directory may change while the file is written.
+  // Resolve the path now, because the working directory may change while the file is written.
   const target = resolve(checkOption(path, 'path', file));
   const { timeoutMs, signal } = checkOptions(exportOptions, options);
   checkBackupPath('path', target);
   const late = (): Error => timedOut('the export', timeoutMs);
   using deadline = new CallDeadline({ clock: limitClock, signals: [signal], timeoutMs, late });
   const endMs = limitClock.nowMs() + timeoutMs;
-  // These waits say themselves why their time was over.
+  // These waits get the remaining time instead of the deadline's signal, so that their own timeout
+  // errors explain the cause.
   const left = (): WaitOptions => ({
     timeoutMs: Math.max(1, Math.ceil(endMs - limitClock.nowMs())),
     ...(signal && { signal }),
@@ -77,7 +89,8 @@ export async function exportSnapshot(
     }
     const failure = parts.assembly.failures.get(nodeId);
     if (failure?.code === 'RAFT_MACHINE_FAILED') {
-      // That node has stopped. Unlike the wait for a leader, a read fails fast if too few are left.
+      // That node has stopped. Probe with a read, which unlike the wait for a leader fails fast if
+      // too few nodes are left.
       await parts.client.readIndex(left()).catch(() => {
         signal?.throwIfAborted();
         throw failure.error;
@@ -87,6 +100,7 @@ export async function exportSnapshot(
   }
 }
 
+/** Makes one attempt to stream a snapshot from the given node to the target file. */
 async function exportAt(
   { supervisor, codec }: Assembly,
   { nodeId, minIndex, target }: { nodeId: NodeId; minIndex: number; target: string },
@@ -102,7 +116,7 @@ async function exportAt(
     const read = () => call(['readExport', id]);
     return await writeExport(target, { description: { machines, codec }, read, signal });
   } finally {
-    // A leader that stands still hears of it later.
+    // Do not await this: a stalled leader handles the call when it resumes.
     child.call('endExport', [id]).catch(() => undefined);
   }
 }

@@ -1,4 +1,10 @@
-/** Writes the parts of an export to a file. The thread never waits for the disk. */
+/**
+ * Writes a backup file from the snapshot parts that a node streams. Both `Cluster.exportSnapshot`
+ * and the CLI's export command use it.
+ *
+ * The parts go to a temporary file, which is renamed once it is complete, and removed on an error,
+ * an abort or process exit. Writes are asynchronous, so they do not block the calling thread.
+ */
 
 import { atExit } from '../../base/runtime/exit.js';
 import { untilAborted } from '../../base/time/call-deadline.js';
@@ -12,18 +18,18 @@ import { QueuedFileSystem } from '../../storage/file-system/queued-file-system.j
 import { BackupWriter, pathsOfBackup } from '../../storage/snapshot/backup-file.js';
 import { attempt, storageFailure } from '../../storage/storage-error.js';
 
-/** The file that was written. */
+/** Describes the backup file that was written. */
 export interface ExportedSnapshot {
-  /** The last log entry that is in the file. */
+  /** The index of the last log entry that the file contains. */
   readonly index: number;
-  /** Bytes of the state. */
+  /** The size of the exported state, in bytes. */
   readonly byteLength: number;
 }
 
-/** An export that a node has begun. */
+/** An export in progress on a node, from which the parts are read. */
 export interface ExportSource {
   readonly description: BackupDescription;
-  /** Resolves to the next part. It rejects when the signal aborts. */
+  /** Resolves to the next part. Rejects when the signal aborts. */
   read(): Promise<ExportPart>;
   readonly signal: AbortSignal;
 }
@@ -31,8 +37,9 @@ export interface ExportSource {
 const exporting = 'exporting a snapshot';
 
 /**
- * Rejects with `RAFT_STORAGE_FAILED`, as `read` does, and with the reason of the signal unless the
- * file has its name already. No partial file remains, once the disk answers.
+ * Writes the export to `path`. Rejects with `RAFT_STORAGE_FAILED`, with the error of `read`, or
+ * with the signal's reason unless the file has already been renamed into place. A partial file is
+ * removed as soon as the disk responds.
  */
 export async function writeExport(path: string, source: ExportSource): Promise<ExportedSnapshot> {
   const { signal } = source;

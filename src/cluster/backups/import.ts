@@ -1,4 +1,8 @@
-/** `Cluster.importSnapshot`: checks that an export fits the cluster, and has it imported. */
+/**
+ * Implements the deprecated `Cluster.importSnapshot`, which replaces the state of a running cluster
+ * with a backup. This file checks that the backup's codec and custom state machines match the
+ * cluster's. `importState` then sends the contents through the Raft log.
+ */
 import { resolve } from 'node:path';
 import { isRaftError, RaftError } from '../../base/errors.js';
 import { checkOption, checkOptions, text, whole } from '../../base/options/options.js';
@@ -27,13 +31,14 @@ export async function importSnapshot(
   const path = resolve(checkOption(text('the path of a file'), 'path', file));
   const { timeoutMs, signal } = checkOptions(importOptions, options);
   using backup = await openBackup(path, 'path').catch((error: unknown) => {
-    // This call tells a file that cannot be read by the code of the storage.
+    // This method reports an unreadable file as `RAFT_STORAGE_FAILED`, not as an invalid option.
     const { cause } = error as Error;
     throw isRaftError(cause, 'RAFT_STORAGE_FAILED') ? cause : error;
   });
   const { machines, codec } = backup.description;
   checkCodec(codec, cluster.codec, path);
-  // Both have the same slots. Only the nodes know the names of their machines.
+  // Check only that both have the same slots (the keys of the `machines` option). The names that
+  // the state machines declare are known only to the nodes.
   const own = Object.keys(cluster.machines).map((slot) => [slot, machines[slot] ?? '']);
   checkMachines(machines, Object.fromEntries(own), path);
   const missing = Object.keys(cluster.machines).find((slot) => !Object.hasOwn(machines, slot));
