@@ -1,4 +1,14 @@
-/** A new cluster that begins with the state of a backup. */
+/**
+ * Loads a backup file (written by `exportSnapshot`) into the storage of nodes that are not running.
+ *
+ * - `restoreCluster` implements the `restoreFrom` option, for a new cluster in memory or on disk.
+ * - `foundFrom` creates the directories of a new cluster from a backup.
+ * - `replaceFrom` overwrites an existing, closed cluster, for `balsa snapshot import`.
+ *
+ * Every node gets the backup as its snapshot, and then starts as it would after a crash. One log
+ * entry follows the snapshot. It skips ahead in the revision numbers, so that revisions and fencing
+ * tokens issued after the backup was taken are not issued again.
+ */
 
 import { isRaftError, RaftError } from '../../base/errors.js';
 import { invalidOption } from '../../base/options/options.js';
@@ -38,9 +48,9 @@ import type { ResolvedOptions } from '../options.js';
 import { isLimited } from '../reservation.js';
 
 /**
- * Puts the state of `restoreFrom` where the nodes will find it: into their directories, or into
- * their memory. It checks the whole file before it makes anything. Resolves to the last index of
- * their logs.
+ * Writes the state in `restoreFrom` to the nodes' directories or, without a `dataDir`, to
+ * `memories`. Validates the whole file before it creates anything. Resolves to the last index of
+ * the new logs.
  */
 export async function restoreCluster(
   { restoreFrom = '', ...options }: ResolvedOptions,
@@ -50,13 +60,16 @@ export async function restoreCluster(
   const storeBytesMax = unconstrainedStoreBytes(options);
   using backup = await openBackup(restoreFrom);
   checkCodec(backup.description.codec, statedCodec, restoreFrom);
-  // Only the nodes load the machines and know their own names.
+  // Check only the slots (the keys of the `machines` option). The names that the state machines
+  // declare are known only to the nodes, which load them.
   const own = Object.keys(machines).map((slot) => [slot, backup.description.machines[slot] ?? '']);
   checkMachines(backup.description.machines, Object.fromEntries(own), restoreFrom);
-  // An export is longer than its store. If it is a little too large, the store opens full.
+  // An export is larger than the store's counted size, so allow some slack. If the backup is
+  // slightly too large, the store opens full.
   const sessionBytes = Math.ceil(storeBytesMax / 4);
   const { reserveStart, commandBytes = 0 } = headerIn(backup.parts());
-  // In a limited address space the records have little room, and a snapshot has none to spare.
+  // With limited address space, the idempotency records of commands get no extra allowance: they
+  // have little space there, and a snapshot has none to spare.
   const recordsBytesMax = isLimited() ? 0 : commandCapacityOf(storeBytesMax, { isTight: false });
   const keysBytes = reserveStart === undefined ? storeBytesMax : withReserve(storeBytesMax);
   const availableBytes = keysBytes + Math.min(commandBytes, recordsBytesMax);
@@ -71,8 +84,9 @@ export async function restoreCluster(
 }
 
 /**
- * Makes the directories of a new cluster. Rejects as `restoreDirectories` throws, and with
- * `RAFT_STORAGE_LOCKED` if a cluster uses one of them.
+ * Creates the directories of a new cluster from a backup. Rejects with the errors of
+ * `restoreDirectories`, and with `RAFT_STORAGE_LOCKED` if a cluster is using one of the
+ * directories.
  */
 export async function foundFrom(backup: RestoredState, cluster: NewCluster): Promise<void> {
   const directories = Object.values(cluster.directories);
@@ -83,15 +97,15 @@ export async function foundFrom(backup: RestoredState, cluster: NewCluster): Pro
 }
 
 interface ReplacedCluster extends NewCluster {
-  /** Default: the members have never changed. */
+  /** Where the existing cluster's files are. Default: its membership has never changed. */
   readonly layout?: Layout | undefined;
   readonly segmentBytes?: number;
 }
 
 /**
- * Replaces the state of a closed cluster by that of a backup. After a crash the cluster has one of
- * the two states, on all nodes. The caller locks the directories, and `directories/in-steps.ts`
- * runs it.
+ * Replaces the state of a closed cluster with a backup. After a crash, all nodes have the old state
+ * or all have the new one. The caller must lock the directories and run this generator with
+ * `inSteps`.
  */
 export function* replaceFrom(
   fs: FileSystem,
@@ -127,7 +141,10 @@ export function* replaceFrom(
   );
 }
 
-/** The nodes of a change that was cut off are removed at the next start, unless they vote. */
+/**
+ * Turns the record of an interrupted membership change into one without a joint configuration. The
+ * non-voters of that change become tentative, so the next start removes them.
+ */
 function withoutJoint(membershipRecord: MembershipRecord): MembershipRecord {
   const { voters, learners: known } = membershipRecord.configuration;
   const learners = membershipRecord.nodes.filter((id) => !voters.includes(id));
@@ -139,10 +156,11 @@ function withoutJoint(membershipRecord: MembershipRecord): MembershipRecord {
 }
 
 /**
- * Opens a backup of any format, and reads all of it once. `option` names where the path came from.
+ * Opens a backup of any format, and validates it by reading it completely. `option` is the name of
+ * the option that the path came from, for error messages.
  *
- * Rejects with `RAFT_INVALID_OPTION` if the file cannot be opened, with `RAFT_SNAPSHOT_FOREIGN`,
- * `RAFT_SNAPSHOT_NEWER` and `RAFT_STORAGE_CORRUPT`.
+ * Rejects with `RAFT_INVALID_OPTION` if the file cannot be opened, and with
+ * `RAFT_SNAPSHOT_FOREIGN`, `RAFT_SNAPSHOT_NEWER` or `RAFT_STORAGE_CORRUPT` if it is invalid.
  */
 export async function openBackup(
   file: string,
@@ -152,7 +170,7 @@ export async function openBackup(
   const close = (): void => reader[Symbol.dispose]();
   try {
     const snapshot = readableSnapshot(reader);
-    // The state goes to another cluster, which has its own members.
+    // Strip the membership, because the state goes to a cluster with its own members.
     const parts = (): Iterable<Uint8Array> => withoutMembership(snapshot.parts());
     let byteLength = 0;
     await inSteps(function* () {

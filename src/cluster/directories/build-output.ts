@@ -1,13 +1,22 @@
-/** A framework deletes its output at the next build, together with any store that is in it. */
+/**
+ * Warns if a data directory is inside the build output of a web framework. The framework's next
+ * build would delete that output, and the store with it.
+ */
 import { existsSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 
-/** Of Next.js, SvelteKit, Nuxt and Nitro. `dist` and `build` are the names of too many others. */
+/**
+ * The output directories of Next.js, SvelteKit, Nuxt and Nitro. `dist` and `build` are omitted
+ * because too many other directories have these names.
+ */
 const outputNames: readonly string[] = ['.next', '.svelte-kit', '.nuxt', '.output'];
-/** Next.js may be told another name. Its output always has this file. */
+/**
+ * Next.js can be configured to use another directory name, but its output always contains this
+ * file.
+ */
 const outputMark = 'required-server-files.json';
 
-/** Warns once, also for several nodes. */
+/** Emits at most one process warning, even if the directories of several nodes are affected. */
 export function warnOfBuildOutput(directories: readonly string[]): void {
   for (const directory of directories) {
     const output = buildOutputAround(resolve(directory));
@@ -20,6 +29,7 @@ export function warnOfBuildOutput(directories: readonly string[]): void {
   }
 }
 
+/** Returns the nearest build output directory at or above `path`, if there is one. */
 function buildOutputAround(path: string): string | undefined {
   if (outputNames.includes(basename(path)) || existsSync(join(path, outputMark))) return path;
   return dirname(path) === path ? undefined : buildOutputAround(dirname(path));

@@ -1,8 +1,15 @@
-/** Nodes such as `a` and `A` get one directory on the usual disks of Windows and macOS. */
+/**
+ * Part of validating the `dataDir` option: rejects node directories whose paths differ only in
+ * case. On the default file systems of Windows and macOS, nodes such as `a` and `A` would share one
+ * directory.
+ */
 import { invalidOption } from '../../base/options/options.js';
 import { differOnlyInCase } from '../../storage/directory/real-directories.js';
 
-/** Throws `RAFT_INVALID_OPTION` if two of these absolute paths name one directory by their case. */
+/**
+ * Throws `RAFT_INVALID_OPTION` if two of these absolute paths are the same directory spelled in
+ * different case.
+ */
 export function checkCase(nodes: readonly (readonly [node: string, path: string])[]): void {
   for (const [at, [node, path]] of nodes.entries()) {
     const [twin] = nodes.slice(0, at).find(([, other]) => differOnlyInCase(path, other)) ?? [];

@@ -1,8 +1,16 @@
 /**
- * What becomes of the directories of a cluster. One function decides it from a survey, for every
- * start and every command. It uses no disk.
+ * Decides what to do with a cluster's data directories: bootstrap a new cluster, open the existing
+ * one, require a recovery, or fail. Every start and every CLI command uses the same function,
+ * `decide`.
  *
- * Where the evidence is unclear, it refuses: it never guesses, and never starts empty.
+ * The input is a survey (`survey.ts`), a plain-data description of what is on disk: each
+ * directory's identity file, which names its cluster and node, its membership record
+ * (`members.json`), and possibly its log. This file does no I/O. A "signpost" is an extra copy of
+ * the membership record on a path that the options name, which shows that a cluster exists even if
+ * its nodes are elsewhere.
+ *
+ * If the evidence is unclear, the decision is to fail. It never guesses, and never starts an empty
+ * cluster where one may have run.
  */
 import { basename } from 'node:path';
 import { RaftError } from '../../base/errors.js';
@@ -27,32 +35,42 @@ import {
 import { rivalRecoveries } from './rival-recoveries.js';
 import { type Finding, findingIn, membershipRecordIn, type Survey } from './survey.js';
 
-/** The directory that a node is given, and why the node may not use it, if so. */
+/** A node's directory, with the error that keeps the node from using it, if any. */
 export interface NodeVerdict extends Finding {
   readonly nodeId: NodeId;
   readonly refusal: RaftError | undefined;
 }
 
 export type Decision =
-  /** No cluster has left a trace. `clusterId` is that of a founding that was cut off. */
+  /**
+   * There is no trace of a cluster that has run. `clusterId` is set if an earlier bootstrap was
+   * interrupted.
+   */
   | { readonly kind: 'bootstrap'; readonly clusterId: string | undefined }
-  /** A majority can serve. */
+  /** A majority of the voters can serve. */
   | ({ readonly kind: 'open' } & Verdicts)
-  /** Some nodes are left, and `balsa member recover` can make a cluster of them. */
+  /**
+   * The cluster cannot open, but `balsa member recover` can form a new one from the remaining
+   * nodes.
+   */
   | ({ readonly kind: 'recover'; readonly error: RaftError } & Verdicts)
   | { readonly kind: 'refuse'; readonly error: RaftError };
 
+/** The existing cluster, and whether each of its nodes can use its directory. */
 export interface Verdicts {
   readonly clusterId: string;
-  /** The directories that have this id. */
+  /** The directories whose identity has this `clusterId`. */
   readonly leading: readonly Known[];
   readonly nodes: readonly NodeVerdict[];
 }
 
-/** Why a directory could not be locked or changed, by the name of its node. */
+/** The errors from locking or updating directories, by node name. */
 export type Failures = ReadonlyMap<NodeId, RaftError>;
 
-/** It judges the logs that the survey has. A node checks its own log when it starts. */
+/**
+ * Decides how to proceed with the directories in `places`. Logs are considered only if the survey
+ * includes them, since each node also checks its own log when it starts.
+ */
 export function decide(survey: Survey, places: Places, failures: Failures = new Map()): Decision {
   const { stored, directories } = places;
   const rivalry = rivalRecoveries(survey, Object.keys(places.founders));
@@ -81,7 +99,8 @@ export function decide(survey: Survey, places: Places, failures: Failures = new 
     return { kind: 'open', clusterId, leading, nodes };
   }
   const refusals = hasMajority ? [] : nodes.flatMap(({ refusal }) => refusal ?? []);
-  // The nodes of format 1 are refused only because of the others.
+  // Report the root cause. A data format 1 node gets `RAFT_STORAGE_FAILED` only because too few of
+  // the other nodes are available to upgrade it.
   const cause = refusals.find(({ code }) => code !== 'RAFT_STORAGE_FAILED') ?? refusals[0];
   const error = cause
     ? (withRecovery(cause) as RaftError)
@@ -89,14 +108,18 @@ export function decide(survey: Survey, places: Places, failures: Failures = new 
   return { kind: 'recover', error, clusterId, leading, nodes };
 }
 
-/** What a cluster that is known expects of its directories. */
+/** What the directories of an existing cluster are checked against. */
 export interface Expectation {
   readonly clusterId: string;
   readonly founders: readonly NodeId[];
-  /** Absent: it is not known for certain. */
+  /** The current configuration, or `undefined` if it is not known for certain. */
   readonly present: Configuration | undefined;
 }
 
+/**
+ * Returns a node's initial verdict, which is an error only if its directory could not be locked,
+ * updated or read.
+ */
 export function look(
   survey: Survey,
   nodeId: NodeId,
@@ -109,6 +132,10 @@ export function look(
   return { ...finding, nodeId, refusal, ...(refusal && { identity: undefined }) };
 }
 
+/**
+ * Completes the verdicts. Rejects directories that are empty, damaged or belong to another node,
+ * and stale copies that could elect a second leader.
+ */
 export function evaluate(
   survey: Survey,
   found: readonly NodeVerdict[],
@@ -128,6 +155,7 @@ export function evaluate(
 
 const strangerAdvice = 'Put the right directory there, or replace the node';
 
+/** Returns the reason why a directory cannot serve as this node of the expected cluster, if any. */
 function objectionTo(
   survey: Survey,
   { nodeId, directory, identity, logError }: NodeVerdict,
@@ -156,7 +184,7 @@ function objectionTo(
   return logError && (withRepair(logError, directory) as RaftError);
 }
 
-/** No directory has a node of a cluster that has run. */
+/** Decides the case in which no directory holds a node of a cluster that has run. */
 function withoutNodes(survey: Survey, places: Places, found: readonly NodeVerdict[]): Decision {
   if (places.stored !== undefined) return refuse(allLost(places));
   // An unreadable directory may belong to an earlier cluster.
@@ -174,7 +202,10 @@ function withoutNodes(survey: Survey, places: Places, found: readonly NodeVerdic
 
 const dataFile = /^(?:\d{10}\.wal|\d{16}-\d{16}\.snapshot)$/;
 
-/** A founding writes the identity first. So data without one is that of a cluster that has run. */
+/**
+ * Looks for evidence that a cluster has run here, and returns it as an error. A bootstrap writes
+ * the identity first, so data files without an identity are such evidence.
+ */
 function traceOf(
   survey: Survey,
   { founders: initialMembers }: Places,
@@ -192,7 +223,8 @@ function traceOf(
   if (signpost?.error !== undefined) return traceIn(root, `a damaged ${basename(signpost.path)}`);
   if (survey.isPerNode) return undefined;
   if (home.identity !== undefined) return traceIn(root, `the files of ${home.identity.nodeId}`);
-  // It may be a successor of the founders, if nothing says whose it is.
+  // A log with no identity and no membership record may belong to a node that replaced the initial
+  // members.
   const nameless = foldersOf(survey).find((folder) => {
     const isNamed = folder.identity ?? membershipRecordIn(folder)?.record;
     return !isNamed && folder.names.some((name) => dataFile.test(name));
@@ -213,7 +245,7 @@ function isOfNode(name: string): boolean {
 function hasOneOf(ids: readonly NodeId[]): (folder: Known) => boolean {
   return (folder) => {
     const { identity, directory } = folder;
-    // A cluster that is at home elsewhere may have put a node here.
+    // Ignore a node that a cluster with a different `dataDir` has placed here.
     const isGuest = Object.values(membershipRecordIn(folder)?.record?.paths ?? {}).includes(
       directory,
     );
@@ -233,7 +265,9 @@ function traceIn(directory: string, found: string): RaftError {
   return new RaftError('RAFT_STORAGE_LOST', message, { details: { directory } });
 }
 
-/** No node is left from which this one could be replaced or rebuilt. */
+/**
+ * Adds advice for the case that no other node is left from which to replace or rebuild this one.
+ */
 function withoutOthers(error: RaftError): RaftError {
   const message =
     `${error.message}. No node has its files. If a cluster has run there, bring its disks back, ` +
@@ -241,7 +275,7 @@ function withoutOthers(error: RaftError): RaftError {
   return new RaftError(error.code, message, { cause: error, details: error.details });
 }
 
-/** Only signposts are left of a cluster. */
+/** The error for a cluster of which only signposts are left. */
 export function allLost({ founders: initialMembers, directories }: Places): RaftError {
   const directory = homeOf(initialMembers);
   const places = Object.entries(directories).map(([id, path]) => `${id} in ${path}`);
@@ -251,6 +285,7 @@ export function allLost({ founders: initialMembers, directories }: Places): Raft
   return new RaftError('RAFT_STORAGE_LOST', message, { details: { directory } });
 }
 
+/** The error for a membership record that contradicts the newest log. */
 function atOdds(membershipRecord: MembershipRecord, { directory, log }: Known): RaftError {
   const logged = listOf(votersOf(log?.configuration ?? membershipRecord.configuration));
   const message =
@@ -285,7 +320,7 @@ function notUpgraded(directory: string): RaftError {
   );
 }
 
-/** The options name other nodes than the cluster in `where` has. */
+/** The error for options that name different nodes than the cluster in `where` has. */
 export function otherNodes(
   named: readonly NodeId[],
   where: string,

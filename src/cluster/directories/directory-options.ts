@@ -1,4 +1,7 @@
-/** What the directories of a cluster are opened with, from the options of the cluster. */
+/**
+ * Translates a cluster's options into the options of `NodeDirectories`, which locks, bootstraps and
+ * upgrades the nodes' data directories at startup.
+ */
 import type { Machine } from '../../protocol/custom-machine.js';
 import { loadMachine } from '../../replica/node/machine-module.js';
 import { serialWindowOf } from '../node-spec.js';
@@ -10,7 +13,7 @@ export function directoryOptionsOf(
   directories: NodeDirectoryOptions['directories'],
 ): NodeDirectoryOptions {
   const { newClusterId, statedCodec, isRaw, machines, sessionsMax, restoreFrom } = options;
-  // The values of a backup may have any codec.
+  // Do not assume the default codec for a restored backup, whose values may use any codec.
   const hasDefault = !isRaw && restoreFrom === undefined;
   return {
     directories,
@@ -23,7 +26,7 @@ export function directoryOptionsOf(
     upgrade: {
       sessionsMax,
       serialWindowMax: serialWindowOf(options),
-      // The fragment gives it a module of its own, as each node has.
+      // The URL fragment gives the upgrade its own instance of the module, as each node has.
       loadMachine: (): Promise<Machine> => loadMachine(`${machines['']}#upgrade`),
     },
   };

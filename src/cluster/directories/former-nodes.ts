@@ -1,4 +1,10 @@
-/** Removes what a process that was killed has left of nodes that the cluster no longer has. */
+/**
+ * Startup cleanup of directories that belong to no current node of the cluster.
+ *
+ * A process that is killed while it adds or removes a node can leave a directory that contains only
+ * its ownership claim (lock file). This file removes the claims of dead processes from such
+ * directories, and then the directories themselves if they are empty.
+ */
 import { removeIfEmpty } from '../../storage/directory/real-directories.js';
 import { isClaimName } from '../../storage/owner/claim.js';
 import { removeDeadClaims } from '../../storage/owner/lock.js';
@@ -7,15 +13,18 @@ import type { Places } from './layout.js';
 import { findingIn, type Survey } from './survey.js';
 
 /**
- * No roster names a folder in which a node was about to be founded, or that an earlier release was
- * about to remove. It has nothing but a claim. Never rejects.
+ * Removes the leftover directories. Never rejects.
+ *
+ * Some of them appear in no membership record: a node was about to be created there, or an earlier
+ * release was about to remove the directory. These are recognized by containing nothing but claims.
  */
 export async function sweepFormerNodes(survey: Survey, places: Places): Promise<void> {
   const { founders: initialMembers, directories, leaving = {} } = places;
   const unnamed = foldersOf(survey).filter(({ names }) => {
     return names.length > 0 && names.every(isClaimName);
   });
-  // The directory of a founder may stay, for its signpost.
+  // The directory of a removed initial member may still hold a signpost (a copy of the membership
+  // record), so it can have other files besides the claim.
   const named = Object.values(initialMembers)
     .map((directory) => findingIn(survey, directory))
     .filter(({ identity, names }) => identity === undefined && names.some(isClaimName));

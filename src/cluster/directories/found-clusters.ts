@@ -1,9 +1,19 @@
 /**
- * The clusters in a survey, and where their nodes are. It uses no disk.
+ * Works out which clusters exist in a data directory, and where the directory of each node is.
  *
- * The directories that the options name have rosters, and these lead to the nodes elsewhere, which
- * may have newer ones. A copy of a `dataDir` has the same rosters. It must leave those nodes to the
- * original, so it expects every node at home. A cluster without a roster has its founders.
+ * The input is a survey (`survey.ts`), a plain-data description of what is on disk. This file does
+ * no I/O. `clustersIn` proceeds as follows:
+ *
+ * 1. It collects the "seeds": the node directories that the options lead to, and the signposts,
+ *    which are extra copies of the membership record (`members.json`) in the `dataDir`.
+ * 2. It groups them by their initial members, because several clusters can share a directory.
+ * 3. It follows their membership records to nodes on other paths, which may hold newer records. The
+ *    newest record determines the nodes. A cluster without a record consists of its initial
+ *    members.
+ *
+ * A copy of a `dataDir` contains the same records as the original, but must not use the original's
+ * nodes on other paths. For a copy, every node is therefore expected at "home", inside the
+ * `dataDir`.
  */
 import { isAbsolute, join, resolve } from 'node:path';
 import type { NodeId } from '../../raft/index.js';
@@ -21,17 +31,26 @@ import {
 
 export interface FoundCluster extends Places {
   readonly clusterId: string;
-  /** The names of its founders, in their order. */
+  /** The names of the initial members, in their original order. */
   readonly names: readonly NodeId[];
-  /** Every folder with its id: also those of former nodes, and copies under other names. */
+  /** Every directory with this cluster id, including those of removed nodes and renamed copies. */
   readonly folders: readonly Known[];
-  /** Whether its small files contradict each other, so that only the logs can name its nodes. */
+  /**
+   * Whether the identity files and membership records contradict each other, so that only the logs
+   * can tell who the members are.
+   */
   readonly isDisputed: boolean;
-  /** The highest version of its rosters, or 0. It grows with each change of members. */
+  /**
+   * The highest version among the membership records, or 0. It increases with each membership
+   * change.
+   */
   readonly version: number;
 }
 
-/** The largest comes first. Throws `RAFT_STORAGE_NEWER` for a roster of a later release. */
+/**
+ * Returns the clusters in a survey, the one with the most directories first. Throws
+ * `RAFT_STORAGE_NEWER` for a membership record written by a later release.
+ */
 export function clustersIn(survey: Survey): FoundCluster[] {
   const files = [...survey.findings.values()].flatMap(({ membershipRecords }) => membershipRecords);
   const newer = files.find(({ error }) => error?.code === 'RAFT_STORAGE_NEWER');
@@ -48,14 +67,15 @@ export function clustersIn(survey: Survey): FoundCluster[] {
     const [first] = [...leadingNodes(family.filter(isKnown)), ...family];
     return clusterOf(survey, family, namesOf(first as Finding));
   });
-  // Clusters whose founders have different names can share a directory. Others are strangers in it.
+  // Clusters can share a directory only if their initial members have different names. If names
+  // overlap, keep the cluster with more directories.
   const ranked = all.toSorted((a, b) => b.folders.length - a.folders.length);
   return ranked.filter(({ names }, at) => {
     return ranked.slice(0, at).every((one) => !one.names.some((id) => names.includes(id)));
   });
 }
 
-/** The folders in the `dataDir`, or those that the options name. */
+/** Returns the entries of the `dataDir`, and the node directories that the options name. */
 export function foldersOf(survey: Survey): Finding[] {
   const { root, given } = survey;
   const listed = root === undefined ? [] : findingIn(survey, root).names;
@@ -63,7 +83,10 @@ export function foldersOf(survey: Survey): Finding[] {
   return [...new Set(paths)].map((path) => findingIn(survey, path));
 }
 
-/** The nodes and signposts to which the options lead. Each has one roster at most. */
+/**
+ * Returns the node directories and signposts that the options lead to directly. Each result has at
+ * most one membership record.
+ */
 export function seedsOf(survey: Survey): Finding[] {
   const { root, given } = survey;
   const folders = foldersOf(survey).filter((folder) => {
@@ -74,7 +97,7 @@ export function seedsOf(survey: Survey): Finding[] {
       return directory === join(root, id);
     });
     if (name === undefined) return false;
-    // A cluster that is at home elsewhere may have put a node here.
+    // Ignore a node that a cluster with a different `dataDir` has placed here.
     return pathIn(record?.paths ?? {}, name) !== directory || pathIn(given, name) === directory;
   });
   const home = root === undefined ? undefined : findingIn(survey, root);
@@ -92,7 +115,7 @@ function withOwnMembershipRecord(folder: Finding): Finding {
   return { ...folder, membershipRecords: [membershipRecordIn(folder) ?? []].flat() };
 }
 
-/** `seeds` have these founders. */
+/** Builds the cluster for a group of seeds, all of which have the initial members `names`. */
 function clusterOf(
   survey: Survey,
   seeds: readonly Finding[],
@@ -128,7 +151,10 @@ function clusterOf(
   };
 }
 
-/** A founder for which the options have no path is left out. */
+/**
+ * Locates the nodes of a cluster without a membership record. Initial members for which the options
+ * give no path are omitted.
+ */
 function initialMembersIn({ root, given }: Survey, names: readonly NodeId[]): Places {
   const paths = names.flatMap((id) => {
     const path = pathIn(given, id) ?? (root && join(root, id));
@@ -138,11 +164,14 @@ function initialMembersIn({ root, given }: Survey, names: readonly NodeId[]): Pl
   return { founders: initialMembers, directories: initialMembers, leaving: {} };
 }
 
-/** Adds the directories to which the rosters of this cluster lead. */
+/**
+ * Returns the seeds plus all directories that this cluster's membership records lead to,
+ * transitively.
+ */
 function follow(survey: Survey, seeds: readonly Finding[], clusterId: string): Finding[] {
   const findings = [...seeds];
   const seen = new Set(seeds.map(({ directory }) => directory));
-  // The list grows meanwhile.
+  // The loop also visits the findings that it appends.
   for (const { membershipRecords } of findings) {
     const record = membershipRecords[0]?.record;
     if (record === undefined) continue;
@@ -160,6 +189,10 @@ function follow(survey: Survey, seeds: readonly Finding[], clusterId: string): F
   return findings;
 }
 
+/**
+ * Returns the cluster id that most of these directories have, ignoring superseded ids. Falls back
+ * to the id in the newest membership record.
+ */
 function leadingIdOf(findings: readonly Finding[]): string {
   const all = findings.flatMap(({ membershipRecords }) => membershipRecords[0]?.record ?? []);
   const superseded = all.flatMap(({ supersedes }) => supersedes);
@@ -184,7 +217,10 @@ function isOf(
   return file?.record?.clusterId === clusterId;
 }
 
-/** A write that was cut off may have left a version in a few places, which was used again. */
+/**
+ * Returns the record with the highest version. An interrupted write may have left a version number
+ * in a few places that was later reused, so a tie goes to the record with more copies.
+ */
 function newestOf(records: readonly StoredMembership[]): StoredMembership | undefined {
   const texts = records.map((record) => JSON.stringify(record));
   const copiesOf = (record: StoredMembership): number =>
@@ -192,6 +228,7 @@ function newestOf(records: readonly StoredMembership[]): StoredMembership | unde
   return records.toSorted((a, b) => b.version - a.version || copiesOf(b) - copiesOf(a))[0];
 }
 
+/** Resolves the directory of every node that a membership record names. */
 function placesOf(
   survey: Survey,
   record: StoredMembership,
@@ -199,7 +236,8 @@ function placesOf(
 ): Places {
   const { given, root, isPerNode } = survey;
   const [firstGiven = record.home] = Object.values(given);
-  // Nodes with paths of their own may lie side by side, and still be away from home.
+  // Nodes with per-node paths may happen to share a parent directory that is not the cluster's
+  // home.
   const isHome = !isPerNode || Object.keys(given).some((id) => !pathIn(record.paths, id));
   const base = (isHome ? root : undefined) ?? (isCopy ? firstGiven : record.home);
   const placeOf = (id: NodeId): string => {
@@ -207,7 +245,7 @@ function placesOf(
     const own = !isPerNode && record.founders.includes(id) ? undefined : pathIn(record.paths, id);
     if (own === undefined || (isCopy && isAbsolute(own))) return pathIn(given, id) ?? atHome;
     const recorded = resolve(base, own);
-    // Somebody may have moved the directory of the node into the `dataDir`.
+    // The node's directory may have been moved into the `dataDir` by hand.
     const hasNode = (path: string): boolean => findingIn(survey, path).identity?.nodeId === id;
     return pathIn(given, id) ?? (!hasNode(recorded) && hasNode(atHome) ? atHome : recorded);
   };
@@ -217,7 +255,10 @@ function placesOf(
   return { founders: all(initialMembers), directories: all(nodes), leaving: all(leaving) };
 }
 
-/** Whether the options name none of the recorded places, and the cluster is still in those. */
+/**
+ * Whether the surveyed directory is a copy: the options name none of the recorded locations, and
+ * the cluster still exists at those locations.
+ */
 function isCopyOf(survey: Survey, record: StoredMembership): boolean {
   const { given, root, isPerNode } = survey;
   const { home, paths, founders: initialMembers, nodes, clusterId } = record;

@@ -1,13 +1,22 @@
-/** Does long disk work in steps. The caller's thread is free between them. */
+/**
+ * Runs long disk operations, such as bootstrapping, upgrading or restoring a cluster's directories,
+ * without blocking the application's thread.
+ *
+ * The operations are generators that use a synchronous `FileSystem` interface. `inSteps` gives them
+ * an implementation that queues the slow work, and waits for the queue asynchronously at each
+ * `yield`.
+ */
 
 import { nextTurn } from '../../base/time/clock.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { QueuedFileSystem } from '../../storage/file-system/queued-file-system.js';
 
 /**
- * Runs a generator that uses the disk. At each `yield`, the thread does other work until the disk
- * has caught up. If the disk has failed, the `yield` throws its error. A `yield` of a promise waits
- * for that as well, and gives its result. If `check` throws before a step, the work ends there.
+ * Runs the generator that `work` returns to completion.
+ *
+ * Each `yield` returns to the event loop until the queued disk work has finished, and throws if
+ * that work failed. Yielding a promise also waits for the promise and evaluates to its result.
+ * `check` runs before every step, and aborts the work if it throws.
  */
 export async function inSteps(
   work: (fs: FileSystem) => Generator<unknown>,

@@ -1,9 +1,15 @@
 /**
- * Where the files of a cluster are, apart from the directories of its present nodes.
+ * Types and path helpers that describe where the files of an on-disk cluster are.
  *
- * The options of a program name the directories of the founders for ever. So the folder of sockets
- * follows from those. A copy of the roster on each path that the options name leads to the present
- * nodes: a signpost. It also keeps a start from founding a new cluster there.
+ * Each node has one directory: either `dataDir/NAME` or a path given per node. Members can change,
+ * but the application's options keep naming the directories of the initial members (`founders`).
+ * Two things are therefore tied to those paths:
+ *
+ * - The "home" directory, which contains the sockets for other processes. It is the `dataDir` or,
+ *   with per-node paths, the directory of the first initial member.
+ * - The "signposts": a copy of the membership record (`members.json`) on each path that the options
+ *   name. A signpost leads to the current nodes, and keeps a start from bootstrapping a new cluster
+ *   there.
  */
 
 import { dirname, join, relative, sep } from 'node:path';
@@ -12,43 +18,57 @@ import { socketPlacesOf } from '../../sharing/socket/socket-folder.js';
 import { membersFilePath, type StoredMembership } from '../../storage/directory/members-file.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 
-/** The absolute path of a directory, by the name of its node. */
+/** The absolute path of each node's directory, by node name. */
 export type Directories = Readonly<Record<NodeId, string>>;
 
-/** Where the nodes of a cluster are. */
+/** The locations of a cluster's nodes. */
 export interface Places {
-  /** The directories of the founders, also of those that are gone. */
+  /** The directories of the initial members, including those that have since been removed. */
   readonly founders: Directories;
-  /** Those of the present nodes. */
+  /** The directories of the current nodes. */
   readonly directories: Directories;
-  /** Those of `stored.leaving`. */
+  /**
+   * The directories of removed nodes whose files may not have been deleted yet (`stored.leaving`).
+   */
   readonly leaving?: Directories | undefined;
-  /** Absent: the nodes are the founders. */
+  /** The stored membership record. If there is none, the nodes are the initial members. */
   readonly stored?: StoredMembership | undefined;
 }
 
-/** What the options of a cluster keep of the survey that came before them. */
+/** What was found on disk when the options were resolved, before the directories were locked. */
 export interface Layout extends Omit<Places, 'directories'> {
-  /** Whether the option `dataDir` has a path for each node. */
+  /** Whether the `dataDir` option gives a separate path for each node. */
   readonly isPerNode: boolean;
-  /** The highest version of a roster. If the locked directories have another, it is out of date. */
+  /**
+   * The highest membership record version that was found. If the directories have a higher one once
+   * they are locked, this layout is out of date.
+   */
   readonly version?: number;
-  /** The identities in the directories of the present nodes. */
+  /** The identity files found in the directories of the current nodes. */
   readonly known?: readonly KnownDirectory[];
-  /** Whether the directories are a temporary copy. Their rosters lead to the originals. */
+  /**
+   * Whether the directories are a temporary copy, whose membership records still point to the
+   * originals.
+   */
   readonly isTemporary?: boolean;
 }
 
+/**
+ * Formats node names as a sorted, comma-separated list, for messages and for comparing sets of
+ * nodes.
+ */
 export function listOf(nodes: readonly NodeId[]): string {
   return [...nodes].sort().join(', ');
 }
 
-/** The `dataDir` of these founders. With a path for each, the directory of the first. */
+/** Returns the home directory of the cluster with these initial members. */
 export function homeOf(initialMembers: Directories): string {
   return dirname(socketPlacesOf(initialMembers)[0]);
 }
 
-/** The directory in which each of these has the name of its node, if there is one. */
+/**
+ * Returns the parent directory if every path has the form `parent/NAME`, and otherwise `undefined`.
+ */
 export function commonParentOf(directories: Directories): string | undefined {
   const entries = Object.entries(directories);
   const parent = dirname(entries[0]?.[1] ?? '');
@@ -56,12 +76,18 @@ export function commonParentOf(directories: Directories): string | undefined {
   return isOne && entries.length > 0 ? parent : undefined;
 }
 
-/** A node may have a name that every object inherits. */
+/**
+ * Looks up a node's path. Checks own properties only, because a node may have a name like
+ * `constructor`.
+ */
 export function pathIn(directories: Directories, id: NodeId): string | undefined {
   return Object.hasOwn(directories, id) ? directories[id] : undefined;
 }
 
-/** What a roster records of these nodes. Paths inside one `dataDir` move with it. */
+/**
+ * Returns the location fields of a membership record. Paths inside a single `dataDir` are stored as
+ * relative paths, so that the `dataDir` can be moved.
+ */
 export function recordedPlaces(
   initialMembers: Directories,
   nodes: Directories,
@@ -77,7 +103,10 @@ export function recordedPlaces(
   return { home, paths: Object.fromEntries(paths) };
 }
 
-/** The signpost in a `dataDir`. Clusters whose nodes have different names can share that. */
+/**
+ * Returns the path of the signpost in a `dataDir`. The file name depends on the initial members,
+ * because clusters with different node names can share a `dataDir`.
+ */
 export function signpostIn(home: string, initialMembers: readonly NodeId[]): string {
   const [first] = initialMembers.toSorted();
   return first === 'n1' ? membersFilePath(home) : join(home, `members-${first}.json`);
@@ -87,7 +116,10 @@ export function isSignpostName(name: string): boolean {
   return /^members(?:-.+)?\.json$/.test(name);
 }
 
-/** The files that lead from the options of the founding to the nodes: one on each of their paths. */
+/**
+ * Returns the paths of all signposts: one in the `dataDir`, or one in each initial member's
+ * directory.
+ */
 export function signpostsOf(initialMembers: Directories): string[] {
   const parent = commonParentOf(initialMembers);
   if (parent !== undefined) return [signpostIn(parent, Object.keys(initialMembers))];

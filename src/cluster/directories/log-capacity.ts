@@ -1,6 +1,9 @@
 /**
- * What the logs and links of a run must be able to hold. Options may be lower than those under
- * which the stored entries were written, and a node that lags must still get these entries.
+ * Computes how large the nodes' logs, and the ring buffers between them, must be for this run.
+ *
+ * The options `entryBytesMax` and `logBytesMax` may be lower than when the stored entries were
+ * written. Those entries must still be loaded and sent to lagging nodes, so the capacity is raised
+ * to fit them.
  */
 
 import { orNothing } from '../../base/errors.js';
@@ -11,12 +14,18 @@ import type { ResolvedOptions } from '../options.js';
 
 export type LogCapacity = Pick<ResolvedOptions, 'entryBytesMax' | 'logBytesMax'>;
 
-/** That of a directory which records nothing else. */
+/** The capacity assumed for a directory that records none. */
 const standard: LogCapacity = { entryBytesMax: 2 ** 20, logBytesMax: 2 ** 28 };
-/** Entries of the largest size for which a log has room, as the options require. */
+/**
+ * The number of maximum-size entries that a log must have space for, as option validation also
+ * requires.
+ */
 const entriesMin = 16;
 
-/** It only looks, and reads the logs only if the capacity is not that of the last start. */
+/**
+ * Returns the required capacity. Writes nothing, and scans the logs only if the options may not
+ * cover the capacity of the last start.
+ */
 export function logCapacityOf(options: ResolvedOptions): LogCapacity {
   const directories = Object.values(options.dataDir ?? {});
   let { entryBytesMax, logBytesMax } = options;
@@ -38,6 +47,7 @@ export function logCapacityOf(options: ResolvedOptions): LogCapacity {
   return { entryBytesMax, logBytesMax };
 }
 
+/** Whether a node's last start used the same maximum entry size and a log no larger than now. */
 function hadCapacity(identity: Identity, { entryBytesMax, logBytesMax }: LogCapacity): boolean {
   const { capacity, limits } = identity;
   const last = { ...standard, ...limits, ...capacity };

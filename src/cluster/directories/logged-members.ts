@@ -1,9 +1,13 @@
 /**
- * What the logs of a cluster say about its members. Logs and snapshots are the truth, and a roster
- * only helps to find them. It uses no disk.
+ * Pure functions that compare a cluster's membership record (`members.json`) with the
+ * configurations in its nodes' logs. They are used when a data directory is opened or recovered, to
+ * rebuild a missing record and to detect directories that are stale copies.
  *
- * Every change of voters passes through a joint configuration. So two configurations that are at
- * most one step apart share a list of voters. If two share none, a change between them is committed.
+ * Logs and snapshots are authoritative. The membership record only helps to find them.
+ *
+ * The comparisons rely on joint consensus. Every change of voters passes through a joint
+ * configuration, so two configurations that are at most one step apart have a voter list in common
+ * (`isNear`). If they have none in common, a change between them has been committed.
  */
 import type { Configuration, NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
@@ -14,9 +18,9 @@ import type { MembershipRecord } from '../membership/membership-record.js';
 import { listOf } from './layout.js';
 import type { Finding, StoredLog } from './survey.js';
 
-/** A folder whose identity can be read. */
+/** A directory whose identity file could be read. */
 export type Known = Finding & { readonly identity: Identity };
-/** One whose log can be read, too. */
+/** A directory whose identity file and log could both be read. */
 export type Readable = Known & StoredLog;
 
 export function isKnown<T extends Finding>(folder: T): folder is T & Known {
@@ -31,7 +35,7 @@ export function votersOf({ voters, outgoing = [] }: Configuration): NodeId[] {
   return [...new Set([...outgoing, ...voters])];
 }
 
-/** The roster of a cluster whose members have never changed. */
+/** Returns the membership record of a cluster whose members have never changed. */
 export function initialMembershipRecord(initialMembers: readonly NodeId[]): MembershipRecord {
   const configuration = { voters: initialMembers, learners: [] };
   return {
@@ -44,7 +48,7 @@ export function initialMembershipRecord(initialMembers: readonly NodeId[]): Memb
   };
 }
 
-/** Whether a change of members has ever begun. */
+/** Whether a membership change has ever been started. */
 export function hasChanged(membershipRecord: MembershipRecord | undefined): boolean {
   if (membershipRecord === undefined) return false;
   const { founders: initialMembers, nodes, former, isSettled } = membershipRecord;
@@ -52,8 +56,8 @@ export function hasChanged(membershipRecord: MembershipRecord | undefined): bool
 }
 
 /**
- * A roster in place of one that is missing, or that lacks a member of the most up-to-date log.
- * `undefined` if no log can be read, or if `newest` will do.
+ * Rebuilds the membership record from the most up-to-date log, if the record is missing or lacks a
+ * member of that log. Returns `undefined` if no log can be read or `newest` is adequate.
  */
 export function recordFromLogs(
   nodes: readonly Known[],
@@ -92,7 +96,7 @@ export function recordFromLogs(
   };
 }
 
-/** Whether the roster has seen the removal of one of these nodes committed. */
+/** Whether the record shows that the removal of at least one of these nodes was committed. */
 export function hasRemoved(
   { former, configuration }: MembershipRecord,
   ids: readonly NodeId[],
@@ -100,19 +104,23 @@ export function hasRemoved(
   return ids.some((id) => former.includes(id) && !votersOf(configuration).includes(id));
 }
 
-/** Whether the roster and the most up-to-date log cannot be of the same time. */
+/** Whether the membership record and the most up-to-date log cannot date from the same time. */
 export function contradicts(
   membershipRecord: MembershipRecord,
   { configuration }: Readable,
 ): boolean {
-  // A joint configuration may still name a node that has ended after the final one was committed.
+  // Check only the new voters. A joint configuration's outgoing voters may include a node that was
+  // deleted after the final configuration was committed.
   if (configuration.voters.some((id) => !membershipRecord.nodes.includes(id))) return true;
   return membershipRecord.isSettled && !isNear(membershipRecord.configuration, configuration);
 }
 
 /**
- * The nodes that must be old copies. A committed change has reached a majority of the voters
- * before it. So nodes that lack it can be no such majority, and they could elect a second leader.
+ * Returns the nodes whose directories must be stale copies.
+ *
+ * A committed change has reached a majority of the previous voters, so the nodes that lack it
+ * cannot legitimately form such a majority. If they do, they are stale copies and could elect a
+ * second leader.
  */
 export function oldCopiesAmong(nodes: readonly Readable[], present: Configuration): Readable[] {
   return nodes.filter((node) => {
@@ -129,6 +137,7 @@ function listsOf({ voters, outgoing = voters }: Configuration): string[] {
   return [voters, outgoing].map(listOf);
 }
 
+/** Whether two configurations have a voter list in common, as adjacent configurations do. */
 function isNear(one: Configuration, other: Configuration): boolean {
   return listsOf(one).some((list) => listsOf(other).includes(list));
 }

@@ -1,4 +1,11 @@
-/** Surveys a `dataDir`, and names the clusters in it. It only looks. */
+/**
+ * Read-only discovery of the clusters in a `dataDir`, for starts and CLI commands.
+ *
+ * `lookUp` combines two steps: `survey.ts` reads the directories into plain data (a survey), and
+ * `found-clusters.ts` works out the clusters and their nodes from it. The first lookup happens
+ * before the directories are locked, so a start checks the result again afterwards with
+ * `assertUnchanged`.
+ */
 
 import { RaftError } from '../../base/errors.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
@@ -12,8 +19,8 @@ export interface Lookup {
 }
 
 /**
- * Reads logs only if the small files do not say who the members are, or `withLogs`. Throws as
- * `clustersIn` does.
+ * Surveys `dataDir` and returns the clusters in it. Reads logs only if `withLogs` is set, or if the
+ * identity files and membership records contradict each other. Throws the errors of `clustersIn`.
  */
 export function lookUp(
   fs: FileSystem,
@@ -31,14 +38,17 @@ export function lookUp(
   return { survey: step.value, clusters: clustersIn(step.value) };
 }
 
-/** The survey of a cluster whose options are known. */
+/** Surveys the directories of a cluster whose layout and nodes are already known. */
 export function surveyAt(fs: FileSystem, layout: Layout, nodes: Directories): Survey {
   const { founders: initialMembers, isPerNode } = layout;
   const dataDir = isPerNode ? { ...initialMembers, ...nodes } : homeOf(initialMembers);
   return surveyOf(fs, dataDir, Object.values(nodes));
 }
 
-/** Throws `RAFT_STORAGE_LOCKED` if another process has changed the members since the options. */
+/**
+ * Throws `RAFT_STORAGE_LOCKED` if another process has changed the membership since `layout` was
+ * read.
+ */
 export function assertUnchanged(survey: Survey, layout: Layout): void {
   const { founders: initialMembers, stored, version = stored?.version ?? 0, isTemporary } = layout;
   if (isTemporary) return;

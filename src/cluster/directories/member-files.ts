@@ -1,4 +1,12 @@
-/** The files of a node that joins a cluster, or leaves it. */
+/**
+ * The file operations for a single node that joins or leaves an on-disk cluster: choosing and
+ * validating its directory, creating its initial files, and deleting them.
+ *
+ * A node's directory holds its identity (`identity.json`, which names the cluster and the node), a
+ * copy of the membership record (`members.json`), its log and its snapshots. The files that show
+ * ownership are written first and deleted last, so that leftovers can be attributed after a crash.
+ * The generators yield wherever earlier writes must be durable (see `in-steps.ts`).
+ */
 
 import { basename, dirname, join, resolve } from 'node:path';
 import { orNothing } from '../../base/errors.js';
@@ -26,7 +34,9 @@ import { checkFolderName } from '../options.js';
 import { type Directories, homeOf, isSignpostName, type Layout } from './layout.js';
 
 const logFile = /^(?:(?:\d{10}|next)\.wal|\d{16}-\d{16}\.snapshot|unfinished\.snapshot-part)/;
-/** What follows the name of a draft, and of a staged file. */
+/**
+ * The suffixes of temporary files: drafts that are being written, and files staged as replacements.
+ */
 const draftEnding = /^(?:\.new)?(?:\.staged)?(?:~\d+)?$/;
 const jsonFile = /^(?:identity|members)\.json/;
 
@@ -35,7 +45,10 @@ function isNodeFile(name: string): boolean {
   return stem !== undefined && draftEnding.test(name.slice(stem.length));
 }
 
-/** The directory that a new node gets. Throws `RAFT_INVALID_OPTION` if it may not have it. */
+/**
+ * Returns the directory for a new node. Throws `RAFT_INVALID_OPTION` if it is taken, reserved or
+ * not usable.
+ */
 export function newDirectoryOf(
   { nodeId, dataDir }: { readonly nodeId: NodeId; readonly dataDir: string | undefined },
   { founders: initialMembers, isPerNode }: Layout,
@@ -46,7 +59,8 @@ export function newDirectoryOf(
     const expected = 'a path for addNode or replaceNode, because each node has one of its own';
     throw invalidOption('dataDir', 'is missing', expected);
   }
-  // Its directory may be moved into the `dataDir` one day.
+  // Check the name even if a path is given, because the directory may later be moved into the
+  // `dataDir`.
   if (!isPerNode) checkFolderName('name', nodeId);
   const directory = resolve(checkOption(text('a path'), 'dataDir', dataDir ?? join(home, nodeId)));
   const taken = Object.entries({ ...initialMembers, ...nodes });
@@ -64,7 +78,7 @@ export function newDirectoryOf(
   return directory;
 }
 
-/** Throws `RAFT_INVALID_OPTION` if a directory has files of a node, or is no directory. */
+/** Throws `RAFT_INVALID_OPTION` if the path is not a directory or already contains node files. */
 export function assertUnused(directory: string): void {
   if (isOtherFile(directory)) throw refusal(directory, 'is a file');
   const names = orNothing(() => readOnlyFileSystem.list(directory)) ?? [];
@@ -75,7 +89,10 @@ function refusal(directory: string, why: string): Error {
   return invalidOption('dataDir', `names ${directory}, which ${why}`, 'a new directory');
 }
 
-/** Makes the files of a new node. The roster comes first: it says whose the others are. */
+/**
+ * Creates the files of a new node. The membership record is written first, because it shows which
+ * cluster the other files belong to.
+ */
 export function* foundNode(
   fs: FileSystem,
   { directory, identity }: KnownDirectory,
@@ -93,8 +110,9 @@ export function* foundNode(
 }
 
 /**
- * Deletes the files of a node, if they say that they are its own. Those that say it go last. The
- * roster stays if it is one of the `signposts`.
+ * Deletes a node's files, provided that its identity or membership record confirms that they are
+ * this node's. Those two files are deleted last. The record is kept if it is one of the
+ * `signposts`, the copies through which the application's options lead to the cluster.
  */
 export function* deleteNode(
   fs: FileSystem,
@@ -111,7 +129,7 @@ export function* deleteNode(
     .filter((name) => isNodeFile(name) || name === ballastName)
     .map((name) => join(directory, name))
     .filter((path) => !signposts.includes(path));
-  // A founding that was cut off may have left nothing but the draft of the roster.
+  // An interrupted creation may have left nothing but the draft of the membership record.
   const isDraft = paths.join() === `${membersFilePath(directory)}.new`;
   if (!isDraft && (owner?.clusterId !== clusterId || owner.nodeId !== nodeId)) return;
   for (const path of paths) if (!last.includes(path)) fs.remove(path);

@@ -1,13 +1,18 @@
 /**
- * Keeps the roster of an open cluster on disk, and the directories in step with it.
+ * Writes the membership record (`members.json`) of an open cluster to disk, and creates and deletes
+ * node directories in step with it. The record lists the nodes and their paths, so that a start can
+ * find them before it reads any log.
  *
- *     a node joins    roster with it ──> its files
- *     a node leaves   roster in which it is leaving ──> its files go ──> roster without it
+ *     adding a node     record that lists it ──> create its files
+ *     removing a node   record that marks it as leaving ──> delete its files ──> record without it
  *
- * So after a crash the roster names every directory that has files. A roster counts as written when
- * a majority of the voters has it. Every start finds a majority, and so it finds that roster.
+ * With this order, the record names every directory that has files, even after a crash.
  *
- * The caller holds the locks, and `in-steps.ts` runs the generators of this file.
+ * Every node's directory holds a copy, and a record counts as written once a majority of the voters
+ * has it. A start needs a majority, so it always finds that record. Further copies, called
+ * signposts, go to the paths that the application's options name.
+ *
+ * The caller must hold the directory locks and run the generators with `inSteps` (`in-steps.ts`).
  */
 
 import { dirname } from 'node:path';
@@ -34,7 +39,7 @@ import { failureOf } from './upgrade.js';
 
 export class MembershipRecorder {
   clusterId = '';
-  /** Called when the files of a node are gone, while the roster still leads to its directory. */
+  /** Called after a node's files have been deleted, while the record still lists its directory. */
   onDeleted: (nodeId: NodeId, directory: string) => void = () => {};
   readonly initialMembers: readonly NodeId[];
   readonly #layout: Layout;
@@ -42,7 +47,7 @@ export class MembershipRecorder {
   readonly #nodes: Map<NodeId, string>;
   readonly #leaving: Map<NodeId, string>;
   #record: StoredMembership | undefined;
-  /** The highest version that may be in a directory. */
+  /** The highest version that may exist in any directory, including that of a failed write. */
   #version: number;
 
   constructor(layout: Layout, nodes: Directories, storage?: Partial<FileStorageOptions>) {
@@ -55,7 +60,7 @@ export class MembershipRecorder {
     this.#version = layout.stored?.version ?? 0;
   }
 
-  /** The last record that a majority has. */
+  /** The last record that was written to a majority. */
   get recorded(): StoredMembership | undefined {
     return this.#record;
   }
@@ -65,18 +70,23 @@ export class MembershipRecorder {
   }
 
   /**
-   * At a start: ends a removal that was cut off, records a move of the directories, and gives the
-   * roster to those that have missed it. A disk that fails here is left to its node.
+   * Rewrites the current record at startup. This finishes an interrupted removal, records moved
+   * directories, and updates nodes that missed the record. Disk errors are left for the affected
+   * node to report.
    */
   *refresh(fs: FileSystem): Generator<void> {
     if (this.#record === undefined || this.#layout.isTemporary) return;
     yield* failureOf(this.record(fs, this.#record));
   }
 
-  /** Throws `RAFT_STORAGE_FAILED` unless a majority of the voters has it afterwards. */
+  /**
+   * Writes a record, and then deletes the files of removed nodes. Throws `RAFT_STORAGE_FAILED`
+   * unless a majority of the voters has stored the record.
+   */
   *record(fs: FileSystem, membershipRecord: MembershipRecord): Generator<void> {
     yield* this.#write(fs, membershipRecord);
-    // Files may go only when no start can find a roster that has their node.
+    // A node's files may be deleted only now, when no start can find a record that lists it as a
+    // member.
     if (this.#leaving.size === 0) return;
     const kept = signpostsOf(this.#layout.founders);
     for (const [nodeId, directory] of this.#leaving) {
@@ -87,7 +97,10 @@ export class MembershipRecorder {
     yield* failureOf(this.#write(fs, membershipRecord));
   }
 
-  /** Records the founders of a cluster that has no roster yet. A disk that fails is passed over. */
+  /**
+   * Writes a first record, listing the initial members, if the cluster has none. Ignores disk
+   * errors.
+   */
   *showInitialMembers(fs: FileSystem): Generator<void> {
     if (this.#record !== undefined || this.#layout.isTemporary) return;
     yield* failureOf(this.#write(fs, initialMembershipRecord(this.initialMembers)));
@@ -112,7 +125,10 @@ export class MembershipRecorder {
     this.#record = record;
   }
 
-  /** Throws `RAFT_STORAGE_FAILED`. Then the node is taken out again, as far as the disks allow. */
+  /**
+   * Records a new node and creates its files. On failure, removes the node again as far as the
+   * disks allow, and throws `RAFT_STORAGE_FAILED`.
+   */
   *add(
     fs: FileSystem,
     { nodeId, directory }: Place,
@@ -128,7 +144,8 @@ export class MembershipRecorder {
     try {
       yield* this.record(fs, membershipRecord);
       const record = this.#record as StoredMembership;
-      // Without its signpost, a `dataDir` would found an empty cluster once its nodes are gone.
+      // The signpost must be written. Without it, a start would bootstrap an empty cluster in the
+      // `dataDir` once the nodes there are gone.
       const signposts = this.#layout.isPerNode ? [] : signpostsOf(this.#layout.founders);
       for (const signpost of signposts) yield* putSignpost(fs, signpost, record);
       yield* foundNode(fs, { directory, identity: { ...model, nodeId } }, record, this.#storage);
@@ -144,7 +161,10 @@ export class MembershipRecorder {
     }
   }
 
-  /** Throws as `record` does. Files that cannot be deleted stay, and disturb nothing. */
+  /**
+   * Records the removal of a node and deletes its files. Throws as `record` does. Files that cannot
+   * be deleted are left behind and do no harm.
+   */
   *remove(fs: FileSystem, nodeId: NodeId, membershipRecord: MembershipRecord): Generator<void> {
     const directory = this.#nodes.get(nodeId);
     if (directory !== undefined) this.#leaving.set(nodeId, directory);
@@ -152,7 +172,10 @@ export class MembershipRecorder {
     yield* this.record(fs, membershipRecord);
   }
 
-  /** The version stays if nothing has changed, so that a start writes nothing. */
+  /**
+   * Builds the stored form of a record. The version is incremented only if something has changed,
+   * so that a normal start writes nothing.
+   */
   #recordOf(membershipRecord: MembershipRecord): StoredMembership {
     const nodes = Object.fromEntries([...this.#leaving, ...this.#nodes]);
     const record = {
@@ -173,7 +196,10 @@ export class MembershipRecorder {
     yield* update(fs, membersFilePath(node.directory), record);
   }
 
-  /** `undefined` unless the directory is that of this node. */
+  /**
+   * Reads the identity in a directory. Returns `undefined` unless it is that of this node and
+   * cluster.
+   */
   #identityAt(fs: FileSystem, { nodeId, directory }: Place): Identity | undefined {
     const identity = orNothing(() => readIdentity(fs, directory));
     const isOwn = identity?.clusterId === this.clusterId && identity.nodeId === nodeId;
@@ -189,8 +215,9 @@ interface Place {
 const writing = 'recording the members';
 
 /**
- * Makes its directory if that is gone. A node of another cluster keeps its own roster, unless that
- * cluster was superseded: then the signpost keeps it from ever serving again.
+ * Writes a signpost, creating its directory if necessary. A node of another cluster keeps its own
+ * record, unless that cluster was superseded. In that case, the signpost prevents the old node from
+ * ever serving again.
  */
 export function* putSignpost(
   fs: FileSystem,
@@ -204,6 +231,7 @@ export function* putSignpost(
   yield* update(fs, path, record);
 }
 
+/** Writes the record to `path` unless the file already has the same contents. */
 function* update(fs: FileSystem, path: string, record: StoredMembership): Generator<void> {
   if (
     isEqual(

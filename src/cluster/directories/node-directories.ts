@@ -1,7 +1,21 @@
 /**
- * The directories of a cluster's nodes. This locks them, founds the cluster when they are new,
- * upgrades them when they are old, and compares them, so that no node begins anew while the others
- * remember the cluster.
+ * Owns the data directories of a cluster's nodes for as long as the cluster is open.
+ *
+ * Each directory has an identity file that names its cluster and node, and an ownership claim (lock
+ * file) that keeps other processes out. At startup, `NodeDirectories.open`:
+ *
+ * 1. locks every directory, and reads them into plain data, a "survey" (`survey.ts`)
+ * 2. finishes any interrupted file replacement, and upgrades old data formats (`upgrade.ts`)
+ * 3. carries out the result of `decide` (`decision.ts`): bootstrap a new cluster, open the existing
+ *    one, or fail
+ *
+ * The directories are compared with each other, so that a node that lost its files never starts
+ * empty while the others remember the cluster. Such a node gets an error (`refusal`) and stays
+ * down.
+ *
+ * While the cluster runs, this class creates and deletes directories for membership changes
+ * (through `MembershipRecorder`), and reports lost claims. The generator methods yield wherever
+ * earlier writes must be durable, and are run by `inSteps`.
  */
 
 import { isRaftError, RaftError } from '../../base/errors.js';
@@ -53,10 +67,10 @@ import {
   upgradeNodes,
 } from './upgrade.js';
 
-/** A node's directory, and why the node cannot use it, if so. */
+/** A node's directory, with the error that keeps the node from using it, if any. */
 export interface NodeDirectory {
   readonly directory: string;
-  /** The number that marks the files of this directory. */
+  /** A checksum of the cluster and node ids, which marks the files in this directory. */
   readonly directoryId: number;
   readonly refusal: RaftError | undefined;
 }
@@ -64,30 +78,35 @@ export interface NodeDirectory {
 export interface NodeDirectoryOptions {
   /** Where each node keeps its files. */
   readonly directories: Readonly<Record<NodeId, string>>;
-  /** Default: the nodes are the founders, and each has a path of its own. */
+  /**
+   * Where the cluster's files are. Default: the nodes are the initial members, each with its own
+   * path.
+   */
   readonly layout?: Layout | undefined;
-  /** The name of a cluster that is founded now, drawn at random. */
+  /** The random id to use if a new cluster is bootstrapped. */
   readonly newClusterId: string;
   /** The options for new logs. */
   readonly storage?: Partial<FileStorageOptions>;
-  /** The codec that the values have. Absent: any will do, and none is recorded. */
+  /** The codec of the values. If `undefined`, any codec is accepted and none is recorded. */
   readonly codec?: StoredCodec | undefined;
-  /** Whether the codec is only the default. Then it is recorded only in a new cluster. */
+  /** Whether `codec` is only the default, in which case it is recorded only for a new cluster. */
   readonly isDefaultCodec?: boolean;
-  /** The slots of the custom state machines. Default: none. */
+  /** The slots (keys of the `machines` option) of the custom state machines. Default: none. */
   readonly machineSlots?: readonly string[];
-  /** Whether a backup is put into the directories before they are opened. Default: false. */
+  /** Whether a backup is restored into the directories before they are opened. Default: false. */
   readonly isRestored?: boolean;
-  /** How a log of data format 1 is read. Absent: its nodes are refused. */
+  /** How to convert a log of data format 1. If `undefined`, nodes with such a log are rejected. */
   readonly upgrade?: Omit<UpgradeOptions, 'segmentBytes'>;
 }
 
-/** All directories of one cluster, held by this process until `close`. */
+/** All directories of one cluster, locked by this process from `open` until `close`. */
 export class NodeDirectories {
-  /** What the directories record, once they are open. */
+  /** This field and `replayFormat` are read from the identity files, and are set by `open`. */
   initialLimits: Identity['initialLimits'];
   replayFormat: Identity['replayFormat'];
-  /** Called once when the claim on the directory of a node was removed, or could not be renewed. */
+  /**
+   * Called once when the ownership claim on a node's directory was removed or could not be renewed.
+   */
   onLost: (nodeId: NodeId, error: RaftError) => void = () => {};
   readonly #options: NodeDirectoryOptions;
   readonly #layout: Layout;
@@ -96,9 +115,9 @@ export class NodeDirectories {
   readonly #nodes = new Map<NodeId, NodeDirectory>();
   readonly #locks = new Map<NodeId, DirectoryLock>();
   readonly #taking = new Map<NodeId, Promise<void>>();
-  /** Why a directory could not be locked, or not be brought up to date. */
+  /** The error of each directory that could not be locked or brought up to date. */
   readonly #failures = new Map<NodeId, RaftError>();
-  /** The last change of members. They take turns, and it never rejects. */
+  /** The tail of the queue that runs changes to the directories one at a time. Never rejects. */
   #changing: Promise<unknown> = Promise.resolve();
   #isClosed = false;
   #codec: StoredCodec | undefined;
@@ -113,7 +132,7 @@ export class NodeDirectories {
     this.#keeper.onDeleted = (nodeId, directory) => this.#forget(nodeId, directory);
   }
 
-  /** Where each node keeps its files now. */
+  /** The directories of the current nodes. */
   get directories(): Directories {
     return this.#keeper.directories;
   }
@@ -126,44 +145,50 @@ export class NodeDirectories {
     return { ...this.#layout, directories: this.directories };
   }
 
-  /** The name of the cluster in the directories, once they are open. */
+  /** The id of the cluster, available once the directories are open. */
   get clusterId(): string {
     return this.#keeper.clusterId;
   }
 
-  /** The codec that the directories record. */
+  /** The codec that is recorded in the directories. */
   get codec(): StoredCodec | undefined {
     return this.#codec;
   }
 
-  /** Remembers what is on disk before anything is written, for `refuse`. */
+  /**
+   * Records what is on disk before anything is written, so that a failed start can be rolled back.
+   */
   noteFootprint(): void {
     const { directories, newClusterId } = this.#options;
     this.#footprint = new Footprint(Object.values(directories), newClusterId);
   }
 
-  /** The cluster does not start, because of this error. `close` takes back what was written. */
+  /**
+   * Marks the start as failed, so that `close` rolls back what was written. `hadPeers` means that
+   * other processes could have written to the cluster in the meantime.
+   */
   refuse(error: unknown, { hadPeers }: { readonly hadPeers: boolean }): void {
     this.#hadPeers = hadPeers;
-    // The holder of the lock may be founding a cluster in these directories.
+    // Never roll back after a lock conflict: the lock holder may be bootstrapping a cluster here.
     this.#isRefused = !isRaftError(error, 'RAFT_STORAGE_LOCKED');
   }
 
   /**
-   * Locks all directories, and founds the cluster if there is none. `restoredIndex` is the end of
-   * the log that this start has made of a backup.
+   * Locks all directories, and bootstraps a cluster if there is none. `restoredIndex` is the last
+   * index of the log that this start has restored from a backup.
    *
    * Rejects with `RAFT_STORAGE_NEWER` if a later release wrote a file, with `RAFT_STORAGE_LOCKED`
    * if another process uses a directory, with `RAFT_INVALID_OPTION` if the cluster has other nodes
-   * or another codec, and with the first refusal if no majority of the nodes can be served.
+   * or another codec, and with the first node's error if no majority of the nodes can serve.
    */
   async open(restoredIndex: number = 0): Promise<void> {
-    // A lock is a change, too.
+    // Check this before locking, because taking a lock already modifies the directory.
     refuseNewerFiles(readOnlyFileSystem, Object.values(this.directories));
     const survey = surveyAt(readOnlyFileSystem, this.#layout, this.directories);
     const early = decide(survey, this.#places);
     if (early.kind === 'refuse' && early.error.details.option === 'nodes') throw early.error;
-    // A missing directory is made only when nobody else has the others.
+    // Lock existing directories first, so that a missing one is created only if no other process
+    // holds them.
     const isMissing = (id: NodeId): number =>
       Number(!isKnown(findingIn(survey, this.directories[id] ?? '')));
     for (const nodeId of this.#names.toSorted((a, b) => isMissing(a) - isMissing(b))) {
@@ -177,32 +202,38 @@ export class NodeDirectories {
   }
 
   /**
-   * The nodes have started. If they have paths of their own, a roster on each leads to the others,
-   * so a lost disk hides nothing from a command.
+   * If the nodes have separate paths, writes a membership record to each of them. A CLI command can
+   * then find all nodes from any one, even if a disk is lost. Call this after the nodes have
+   * started.
    */
   async showPaths(): Promise<void> {
     if (commonParentOf(this.#layout.founders) !== undefined) return;
     await this.#inTurn(() => this.#asOwner((fs) => this.#keeper.showInitialMembers(fs)));
   }
 
-  /** Checks the directory of a node that is down again: somebody may have repaired it. */
+  /**
+   * Locks and checks the directory of a node that is down once more, because it may have been
+   * repaired.
+   */
   async retry(nodeId: NodeId): Promise<void> {
     refuseNewerFiles(readOnlyFileSystem, [this.directories[nodeId] ?? '']);
     const admit = (): Promise<void> => inSteps((fs) => this.#admitAgain(fs, nodeId));
-    // Two attempts at once would lock each other out.
+    // Share an attempt that is in progress, because two concurrent attempts would lock each other
+    // out.
     const taking = this.#taking.get(nodeId) ?? this.#take(nodeId).then(admit);
     this.#taking.set(nodeId, taking);
     await taking.finally(() => this.#taking.delete(nodeId));
   }
 
-  /** Throws `RAFT_INVALID_OPTION` unless a new node can have this directory. It only looks. */
+  /** Throws `RAFT_INVALID_OPTION` unless a new node can use this directory. Writes nothing. */
   checkNew(nodeId: NodeId, dataDir: string | undefined): void {
     newDirectoryOf({ nodeId, dataDir }, this.#layout, this.directories);
   }
 
   /**
-   * Records the roster, which has the new node, and founds the directory of that node. Rejects as
-   * `checkNew` and `record` do, and with `RAFT_STORAGE_LOCKED`. Then the node has no directory.
+   * Stores the membership record, which must include the new node, and creates that node's
+   * directory. Rejects as `checkNew` and `record` do, or with `RAFT_STORAGE_LOCKED`. After a
+   * failure, the node has no directory.
    */
   add(
     nodeId: NodeId,
@@ -224,12 +255,18 @@ export class NodeDirectories {
     });
   }
 
-  /** Rejects with `RAFT_STORAGE_FAILED` unless a majority of the voters has stored the roster. */
+  /**
+   * Stores the membership record. Rejects with `RAFT_STORAGE_FAILED` unless a majority of the
+   * voters has it.
+   */
   record(membershipRecord: MembershipRecord): Promise<void> {
     return this.#inTurn(() => this.#asOwner((fs) => this.#keeper.record(fs, membershipRecord)));
   }
 
-  /** Records the roster, and deletes the files of a node that has ended. Rejects as `record`. */
+  /**
+   * Stores the membership record, and deletes the files of a stopped node. Rejects as `record`
+   * does.
+   */
   remove(nodeId: NodeId, membershipRecord: MembershipRecord): Promise<void> {
     return this.#inTurn(async () => {
       await Promise.allSettled([this.#taking.get(nodeId)]);
@@ -242,7 +279,10 @@ export class NodeDirectories {
     });
   }
 
-  /** No later start uses the files of this node, which has ended. Rejects if its disk fails. */
+  /**
+   * Marks a stopped node's directory as diverged from the majority, so that no later start uses it.
+   * Rejects if the disk fails.
+   */
   markDiverged(nodeId: NodeId, divergedAt: number): Promise<void> {
     const mark = function* (fs: FileSystem, directory: string | undefined): Generator<void> {
       const identity = directory && readIdentity(fs, directory);
@@ -258,7 +298,10 @@ export class NodeDirectories {
     removeIfEmpty(directory);
   }
 
-  /** Without any of its claims this process may have a successor, whose files it must not change. */
+  /**
+   * Runs disk work, and aborts it if this process has lost all of its ownership claims. Another
+   * process may then own the directories, and its files must not be changed.
+   */
   #asOwner(work: (fs: FileSystem) => Generator<unknown>): Promise<void> {
     return inSteps(work, () => {
       this.checkClaims();
@@ -267,6 +310,9 @@ export class NodeDirectories {
     });
   }
 
+  /**
+   * Runs a change after all earlier ones have finished. Rejects once the directories are closed.
+   */
   #inTurn(change: () => Promise<void>): Promise<void> {
     if (this.#isClosed) return Promise.reject(closed());
     const done = this.#changing.then(change);
@@ -278,16 +324,17 @@ export class NodeDirectories {
     return this.#nodes.get(nodeId);
   }
 
-  /** The file that makes this process the owner of a node's directory. */
+  /** Returns the path of the ownership claim that this process has on a node's directory. */
   claimFileOf(nodeId: NodeId): string | undefined {
     return this.#locks.get(nodeId)?.file;
   }
 
+  /** Whether a node's claim file exists but no longer protects its directory. */
   hasVoidClaim(nodeId: NodeId): boolean {
     return this.#locks.get(nodeId)?.state() === 'void';
   }
 
-  /** Calls `onLost` now for each such file that is gone. Its watch would be later. */
+  /** Calls `onLost` now for each claim file that is gone, without waiting for the file watcher. */
   checkClaims(): void {
     for (const lock of this.#locks.values()) lock.check();
   }
@@ -313,7 +360,10 @@ export class NodeDirectories {
     footprint?.removeDirectories();
   }
 
-  /** Locks a directory, unless the old lock covers it: a successor could get in between the two. */
+  /**
+   * Locks a node's directory, and records a failure instead of throwing. An intact lock is kept,
+   * because another process could get in between releasing it and locking again.
+   */
   async #take(nodeId: NodeId): Promise<void> {
     const directory = this.directories[nodeId] ?? '';
     const old = this.#locks.get(nodeId);
@@ -332,7 +382,10 @@ export class NodeDirectories {
     }
   }
 
-  /** Does what `open` does, but locks nothing. */
+  /**
+   * The part of `open` that follows the locking: bootstraps or upgrades the cluster, and decides
+   * for each node whether it can use its directory.
+   */
   *admitAll(fs: FileSystem): Generator<unknown> {
     refuseNewerFiles(fs, Object.values(this.directories));
     let survey = this.#survey(fs);
@@ -358,7 +411,8 @@ export class NodeDirectories {
     this.replayFormat = replayFormatOf(leading.map(({ identity }) => identity));
     this.#codec = recordedCodec(leading) ?? this.#provenCodec(fs, leading);
     survey = yield* this.#catchUp(fs, survey, this.#names);
-    // A founder may lack its files because it was removed, and all rosters may be lost since.
+    // Read the logs also if a node lacks its files: it may be an initial member that was removed,
+    // with all membership records lost since.
     const known = Object.values(this.directories).map((path) => isKnown(findingIn(survey, path)));
     if (hasChanged(this.#layout.stored) || known.includes(false)) {
       survey = yield* readLogs(fs, survey, Object.values(this.directories));
@@ -367,12 +421,14 @@ export class NodeDirectories {
     if (decision.kind === 'recover') throw decision.error;
     for (const node of decision.nodes) yield* this.#admit(fs, node);
     yield* this.#keeper.refresh(fs);
-    // Release 0.2.0 cannot read the names of the nodes in a later identity. Unless one is `n1`, it
-    // would found an empty cluster beside them. A roster leads it to this one.
+    // Release 0.2.0 cannot read the node names in a newer identity file. Unless a node is named
+    // `n1`, it would bootstrap an empty cluster next to them. A membership record directs it to
+    // this cluster.
     const isUpgrade = leading.some(({ identity }) => identity.format === sharedFormat);
     if (isUpgrade && !this.#names.includes('n1')) yield* this.#keeper.showInitialMembers(fs);
   }
 
+  /** Repeats the checks of `admitAll` for a single node while the cluster is running. */
   *#admitAgain(fs: FileSystem, nodeId: NodeId): Generator<void> {
     const directory = this.directories[nodeId] ?? '';
     let survey = yield* this.#resume(fs, this.#survey(fs), [nodeId]);
@@ -380,7 +436,7 @@ export class NodeDirectories {
     const { clusterId, initialMembers, recorded } = this.#keeper;
     const present =
       hasChanged(recorded) && recorded?.isSettled ? recorded.configuration : undefined;
-    // Old copies are a danger together, so those that are still down count, too.
+    // Stale copies are dangerous only as a group, so include the other nodes that are still down.
     const down = this.#names.filter((id) => id === nodeId || this.of(id)?.refusal !== undefined);
     const paths = down.map((id) => this.directories[id] ?? '');
     if (present !== undefined) survey = yield* readLogs(fs, survey, paths);
@@ -393,31 +449,39 @@ export class NodeDirectories {
     return surveyAt(fs, this.#layout, this.directories);
   }
 
-  /** The directories that could be locked. */
+  /** Returns the nodes whose directories could be locked. */
   #usable(survey: Survey): NodeVerdict[] {
     const ids = this.#names.filter((id) => !this.#failures.has(id));
     return ids.map((id) => look(survey, id, this.directories[id] ?? '', this.#failures));
   }
 
-  /** Throws unless the options fit the cluster of these nodes. */
+  /** Throws unless the codec and the custom state machines in the options match these nodes. */
   #checkOptions(nodes: readonly KnownDirectory[]): void {
     const { codec, machineSlots = [] } = this.#options;
     for (const { directory, identity } of nodes) {
       checkCodec(identity.codec, codec, directory);
       if (identity.format1Log === undefined) continue;
-      // Only the nodes load the machines and know their own names.
+      // Check only the slots. The names that the state machines declare are known only to the
+      // nodes.
       const own = machineSlots.map((slot) => [slot, identity.machines?.[slot] ?? '']);
       checkMachines(identity.machines, Object.fromEntries(own), directory);
     }
   }
 
+  /**
+   * For data without a recorded codec, returns the codec that the caller set if sample values
+   * confirm it.
+   */
   #provenCodec(fs: FileSystem, nodes: readonly KnownDirectory[]): StoredCodec | undefined {
     const { codec, isDefaultCodec } = this.#options;
     if (codec === undefined || isDefaultCodec) return undefined;
     return nodes.every((node) => isCodecOf(fs, node, codec)) ? codec : undefined;
   }
 
-  /** Ends a replacement of files that was interrupted. An error concerns its node only. */
+  /**
+   * Finishes interrupted file replacements, and returns an updated survey. An error affects only
+   * its own node.
+   */
   *#resume(fs: FileSystem, survey: Survey, ids: readonly NodeId[]): Generator<void, Survey> {
     const nodes = this.#usable(survey);
     const chosen = nodes.filter(({ nodeId }) => ids.includes(nodeId));
@@ -429,7 +493,10 @@ export class NodeDirectories {
     return results.size === 0 ? survey : this.#survey(fs);
   }
 
-  /** Upgrades nodes that have missed the upgrade of the others. An error concerns its node only. */
+  /**
+   * Upgrades nodes that missed the upgrade of the others, and returns an updated survey. An error
+   * affects only its own node.
+   */
   *#catchUp(fs: FileSystem, survey: Survey, ids: readonly NodeId[]): Generator<void, Survey> {
     const known = this.#usable(survey).filter(isKnown);
     let hasWritten = false;
@@ -451,7 +518,10 @@ export class NodeDirectories {
     return hasWritten ? this.#survey(fs) : survey;
   }
 
-  /** Founds a new cluster. Every directory is marked before the first one counts as founded. */
+  /**
+   * Bootstraps a new cluster in two passes. Every directory gets a `founding` identity and an empty
+   * log before any of them is marked as `founded`.
+   */
   *#found(fs: FileSystem, clusterId = this.#options.newClusterId): Generator<void> {
     const { codec } = this.#options;
     this.#keeper.clusterId = clusterId;
@@ -474,12 +544,17 @@ export class NodeDirectories {
     }
   }
 
+  /**
+   * Records a node's verdict and, if the node may use its directory, brings the directory up to
+   * date.
+   */
   *#admit(fs: FileSystem, { nodeId, directory, identity, refusal }: NodeVerdict): Generator<void> {
     const codec = this.#codec;
     if (refusal === undefined && identity !== undefined) {
-      // The node goes on with its old files, so staged ones would fall behind.
+      // The node continues with its old files, so any staged replacements would become outdated.
       yield* untilDurable(directory, discardStaged(fs, directory));
-      // Founding may have been interrupted between two nodes, when all directories were complete.
+      // A bootstrap may have been interrupted in its second pass, when all directories were already
+      // complete.
       if (identity.state !== 'founded' || identity.codec !== codec) {
         writeIdentity(fs, directory, { ...identity, state: 'founded', codec });
         yield* untilDurable(directory);
@@ -490,6 +565,7 @@ export class NodeDirectories {
   }
 }
 
+/** Yields until the queued writes are durable, and converts a failure into a storage error. */
 function* untilDurable(directory: string, steps: Iterable<void> = [undefined]): Generator<void> {
   try {
     for (const _ of steps) yield;
@@ -498,7 +574,7 @@ function* untilDurable(directory: string, steps: Iterable<void> = [undefined]): 
   }
 }
 
-/** Throws unless the directories have a cluster. */
+/** Returns a decision about an existing cluster, and throws for any other decision. */
 function verdictsOf(decision: Decision): Decision & Verdicts {
   if ('nodes' in decision) return decision;
   if (decision.kind === 'refuse') throw decision.error;

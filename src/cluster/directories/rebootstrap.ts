@@ -1,11 +1,15 @@
 /**
- * Makes a new cluster in the directories of a closed one, with members that are not its founders.
+ * Rewrites the directories of a closed cluster as a new cluster with a given log and membership,
+ * which may differ from the initial members. `balsa member recover` uses this, as does a backup
+ * import into a cluster whose members have changed.
  *
- * The founders stay, so the options of the program still open it. Every node gets the same log,
- * which ends with a configuration entry in a new term: no election or commit needs a node outside
- * of that. The id of the cluster is new, so an old directory never serves together with a new one.
+ * - The recorded initial members stay the same, so the application's options still open the
+ *   cluster.
+ * - Every node gets the same log, ending with a configuration entry in a new term. No election or
+ *   commit therefore needs a node outside that configuration.
+ * - The cluster id is new, so an old directory can never serve together with a new one.
  *
- * `upgrade.ts` says why a crash leaves the old cluster or the new one.
+ * A crash leaves either the old cluster or the new one, as `upgrade.ts` explains.
  */
 import { encodeConfiguration } from '../../protocol/configuration-entry.js';
 import type { Configuration, Entry } from '../../raft/index.js';
@@ -21,11 +25,17 @@ import { failureOf, type NodeReplacement, replaceNodes } from './upgrade.js';
 export interface Refounding {
   readonly layout: Pick<Layout, 'founders' | 'stored'>;
   readonly membershipRecord: MembershipRecord;
-  /** One for each node of the roster. All have the new id, and the old one as the former. */
+  /**
+   * One entry per node in the membership record. Each has the new cluster id, with the old one as
+   * `formerClusterId`.
+   */
   readonly nodes: readonly NodeReplacement[];
 }
 
-/** The caller locks the directories. Throws `RAFT_STORAGE_FAILED`. */
+/**
+ * Replaces the files of all nodes with `contents` plus a configuration entry. The caller must hold
+ * the directory locks. Throws `RAFT_STORAGE_FAILED`.
+ */
 export function* refound(
   fs: FileSystem,
   { layout: { founders: initialMembers, stored }, membershipRecord, nodes }: Refounding,
@@ -54,7 +64,8 @@ export function* refound(
   });
   const entry = configurationEntry(contents, membershipRecord.configuration);
   yield* replaceNodes(fs, replacements, endingWith(contents, entry));
-  // The old signposts lead to the same directories, and the next start writes these again.
+  // Update the signposts (the record's copies on the paths that the options name). Errors are
+  // harmless: the old ones lead to the same directories, and the next start rewrites them.
   for (const signpost of signpostsOf(initialMembers)) {
     yield* failureOf(putSignpost(fs, signpost, record));
   }
@@ -69,7 +80,9 @@ function configurationEntry(
   return { ...place, kind: 'configuration', byteLength: payload.length, payload };
 }
 
-/** No node may know a later term than that of the entry. */
+/**
+ * Returns `contents` with `entry` appended. No node may have seen a later term than the entry's.
+ */
 export function endingWith(contents: NodeContents, entry: Entry): NodeContents {
   return {
     currentTerm: entry.term,

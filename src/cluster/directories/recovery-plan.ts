@@ -1,4 +1,10 @@
-/** What is left of a closed cluster, and which cluster its survivors would be. It only looks. */
+/**
+ * Plans `balsa member recover`, which forms a new cluster from the surviving nodes of a closed
+ * cluster that has lost its majority. This file only reads, and `recovery.ts` carries out the plan.
+ *
+ * `remainsIn` reads what is left of the cluster, including the logs. `planRecovery` then picks the
+ * most up-to-date log as the source for all survivors, and determines the new membership.
+ */
 import { RaftError } from '../../base/errors.js';
 import { invalidOption } from '../../base/options/options.js';
 import type { Configuration, NodeId } from '../../raft/index.js';
@@ -16,29 +22,32 @@ import { rivalRecoveries } from './rival-recoveries.js';
 import { type Finding, findingIn, type Survey } from './survey.js';
 import { isInterrupted } from './upgrade.js';
 
-/** The directories of a cluster, as far as they are known. */
+/** What is left of a cluster on disk. */
 export interface Remains extends FoundCluster {
   readonly survey: Survey;
-  /** The files of the nodes were being replaced, and one node has committed to the new ones. */
+  /**
+   * Whether a replacement of the nodes' files was interrupted after one node had committed to the
+   * new files.
+   */
   readonly isUnfinished: boolean;
 }
 
 export interface RecoveryPlan {
   readonly remains: Remains;
   readonly survivors: readonly Readable[];
-  /** The folder whose log all get. It may be a copy, or that of a former node. */
+  /** The directory whose log all survivors get. It may be a copy, or belong to a removed node. */
   readonly source: Readable;
-  /** Why each of the others cannot take part. */
+  /** For each node that is not a survivor, the reason why it cannot take part. */
   readonly lost: ReadonlyMap<NodeId, string>;
-  /** Whether the cluster opens and elects a leader as it is. */
+  /** Whether the cluster can open and elect a leader without a recovery. */
   readonly hasMajority: boolean;
   /** The members of the new cluster. */
   readonly membershipRecord: MembershipRecord;
 }
 
 /**
- * A plan needs the logs. Throws `RAFT_INVALID_OPTION` unless `dataDir` leads to one cluster, and
- * `RAFT_STORAGE_NEWER`.
+ * Reads the remains of the cluster in `dataDir`. `planRecovery` requires `withLogs`. Throws
+ * `RAFT_INVALID_OPTION` unless `dataDir` leads to exactly one cluster, and `RAFT_STORAGE_NEWER`.
  */
 export function remainsIn(
   fs: FileSystem,
@@ -64,7 +73,10 @@ export function remainsIn(
   return { ...cluster, survey, isUnfinished: nodes.some((node) => isInterrupted(node, nodes)) };
 }
 
-/** It uses no disk. Throws `RAFT_STORAGE_LOST` if no node has a log, and as `rivalRecoveries`. */
+/**
+ * Computes the plan without any I/O. Throws `RAFT_STORAGE_LOST` if no node has a readable log, and
+ * the error of `rivalRecoveries` if the cluster was recovered twice.
+ */
 export function planRecovery(remains: Remains): RecoveryPlan {
   const { survey, names: initialMembers, directories, folders, stored } = remains;
   const old = folders.find(({ identity }) => identity.format1Log !== undefined);
@@ -95,7 +107,10 @@ function idOf({ identity }: Known): NodeId {
   return identity.nodeId;
 }
 
-/** Voters stay voters. Learners get a vote only if no voter is left. */
+/**
+ * Assigns roles to the survivors. Voters remain voters, and learners are promoted only if no voter
+ * is left.
+ */
 function membersOf(
   nodes: readonly NodeId[],
   { voters: incoming, outgoing = [] }: Configuration,
@@ -113,8 +128,10 @@ function membersOf(
   };
 }
 
+/** Describes why a directory has no usable node. */
 function absenceOf({ directory, identity, error, logError = error }: Finding): string {
-  // The advice to repair a single node does not help here.
+  // Keep only the first sentence. The rest is advice on repairing a single node, which does not
+  // help here.
   if (logError !== undefined) return logError.message.split('. ')[0] ?? '';
   if (identity === undefined) return `${directory} is missing or empty`;
   return `${directory} belongs to ${identity.nodeId} of cluster ${identity.clusterId}`;
@@ -133,7 +150,10 @@ function noSurvivor(directories: Directories): RaftError {
   return new RaftError('RAFT_STORAGE_LOST', message, { details: { outcome: 'rejected' } });
 }
 
-/** A start looks for a founder only where the options put it. */
+/**
+ * The error for a sole log in the wrong place. A start looks for an initial member only at the path
+ * that the options give.
+ */
 function misplaced({ directory, identity: { nodeId } }: Known, expected: string): RaftError {
   const message =
     `the only log that can be read is in ${directory}, where no start looks for ${nodeId}. ` +

@@ -1,4 +1,12 @@
-/** Makes a new cluster of the survivors of one that has lost its majority for good. */
+/**
+ * Carries out `balsa member recover`: forms a new cluster from the survivors of a closed cluster
+ * that has permanently lost its majority.
+ *
+ * `recovery-plan.ts` chooses the survivors and the source, the node with the most up-to-date log.
+ * This file checks that the cluster is closed, locks its directories, and rewrites them under a new
+ * cluster id. Writes that only the lost nodes had are gone, so the new log ends with an entry that
+ * skips ahead in the revision numbers to avoid reusing theirs.
+ */
 import { RaftError } from '../../base/errors.js';
 import { skipEntry } from '../../state-machine/commands/revision-skip.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
@@ -7,10 +15,10 @@ import { whyLocked } from '../../storage/owner/lock.js';
 import { endingWith, refound } from './rebootstrap.js';
 import type { RecoveryPlan, Remains } from './recovery-plan.js';
 
-/** Rejects with `RAFT_STORAGE_LOCKED` while a process runs one of the nodes. It changes nothing. */
+/** Rejects with `RAFT_STORAGE_LOCKED` if a process is running one of the nodes. Writes nothing. */
 export async function assertClosed({ folders }: Remains): Promise<void> {
   for (const { directory } of folders) {
-    // A directory that cannot be listed is lost.
+    // A directory that cannot be listed is treated as lost.
     const locked = await whyLocked(directory).catch(() => undefined);
     if (locked === undefined) continue;
     if (locked.details['isUnproven']) throw locked;
@@ -21,7 +29,10 @@ export async function assertClosed({ folders }: Remains): Promise<void> {
   }
 }
 
-/** Locks the directories that can be locked. Rejects with `RAFT_STORAGE_LOCKED`. */
+/**
+ * Locks the cluster's directories, skipping those that fail. Rejects with `RAFT_STORAGE_LOCKED` if
+ * another process holds one.
+ */
 export async function lockRemains({ folders }: Remains): Promise<Disposable> {
   const locks: Disposable[] = [];
   const unlock = (): void => {
@@ -41,21 +52,22 @@ export async function lockRemains({ folders }: Remains): Promise<Disposable> {
 
 interface NewIdentity {
   readonly clusterId: string;
-  /** The present. Its revisions go on from a number that grows with it. */
+  /** The current time. The new cluster's revisions continue from a number that grows with it. */
   readonly wallClockMs: number;
   readonly segmentBytes?: number;
 }
 
 /**
- * Gives all survivors the log of the source. It touches no log of a lost node. The caller holds
- * the locks, and `in-steps.ts` runs it. Throws `RAFT_STORAGE_FAILED`.
+ * Gives all survivors the log of the source. The logs of lost nodes are not touched. The caller
+ * must hold the locks and run this generator with `inSteps`. Throws `RAFT_STORAGE_FAILED`.
  */
 export function* recover(
   fs: FileSystem,
   { remains, survivors, source, membershipRecord }: RecoveryPlan,
   { clusterId, wallClockMs, segmentBytes }: NewIdentity,
 ): Generator<void> {
-  // A node that has missed a start may lack a machine, or its name.
+  // Merge the state machine names of all survivors, because a node that missed a start may lack a
+  // state machine or its name.
   const named = survivors.flatMap(({ identity }) => Object.entries(identity.machines ?? {}));
   const cluster = {
     ...source.identity,

@@ -1,6 +1,10 @@
 /**
- * A cluster can be recovered twice, each time while the disks of the other recovery were away.
- * Nothing orders the two, and each may have writes that the other lacks.
+ * Detects that a cluster was recovered twice independently, so that opening it fails.
+ *
+ * `balsa member recover` forms a new cluster from the surviving nodes, and records which cluster
+ * ids it supersedes. It can be run twice, each time while the disks of the other recovery are
+ * unavailable. The two resulting clusters supersede the same id but not each other. Neither is
+ * newer, and each may have writes that the other lacks, so an operator must choose one.
  */
 import { RaftError } from '../../base/errors.js';
 import type { NodeId } from '../../raft/index.js';
@@ -8,7 +12,10 @@ import { seedsOf } from './found-clusters.js';
 import { listOf } from './layout.js';
 import type { Survey } from './survey.js';
 
-/** The refusal, if the options lead to both. `details.rivals` has the paths of each by its id. */
+/**
+ * Returns a `RAFT_STORAGE_CORRUPT` error if the surveyed directories contain rival recoveries, and
+ * otherwise `undefined`. `details.rivals` lists the paths of each one by cluster id.
+ */
 export function rivalRecoveries(
   survey: Survey,
   initialMembers: readonly NodeId[],

@@ -1,4 +1,11 @@
-/** What a command must know to open a directory without its program. It only looks. */
+/**
+ * Reconstructs from a data directory the options that a CLI command needs to open or join its
+ * cluster. This file only reads.
+ *
+ * A command has just the `--data-dir` path, and neither the application's options nor its code. The
+ * node names, limits and codec are therefore taken from the nodes' identity files and membership
+ * records, and each custom state machine is replaced with a placeholder.
+ */
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import type { CodecName } from '../../api/codec.js';
 import { RaftError } from '../../base/errors.js';
@@ -21,22 +28,31 @@ import { recordedLimits } from './stored-limits.js';
 import { type Finding, findingIn, membershipRecordIn, type Survey } from './survey.js';
 
 export interface StoredCluster {
-  /** Its founders and limits, and a stand-in for each custom machine (`absent-machine.ts`). */
+  /**
+   * The initial members, the recorded limits, and a placeholder for each custom state machine
+   * (`absent-machine.ts`).
+   */
   readonly options: ClusterOptions;
-  /** Absent: the directory does not record it. */
+  /** The codec of the values, or `undefined` if the directory does not record one. */
   readonly codec: CodecName | undefined;
-  /** The newest data format of its nodes. Opening an earlier one upgrades it. */
+  /** The newest data format among the nodes. Opening an older format upgrades it. */
   readonly format: number;
   readonly hasMachines: boolean;
-  /** The directory of one of its nodes. */
+  /** The directory of one of the nodes. */
   readonly directory: string;
-  /** Its nodes whose identity can be read. */
+  /** The nodes whose identity file could be read. */
   readonly nodes: readonly Known[];
-  /** Only that directory is known. So the cluster can be joined while it runs, but not opened. */
+  /**
+   * Whether `directory` is the only known node directory. If so, the cluster can be joined while it
+   * is running, but not opened.
+   */
   readonly isPartial: boolean;
 }
 
-/** What `--data-dir` leads to. If each node has a path of its own, any of them leads to all. */
+/**
+ * Finds the clusters that a `--data-dir` path leads to. If each node has its own path, any one of
+ * those paths leads to all nodes.
+ */
 export function lookUpForCommand(path: string): Lookup & { dataDir: string | Directories } {
   const direct = lookUp(fs, path);
   const own = findingIn(direct.survey, resolve(path));
@@ -49,8 +65,8 @@ export function lookUpForCommand(path: string): Lookup & { dataDir: string | Dir
 }
 
 /**
- * Throws `RAFT_INVALID_OPTION` if the directory holds no cluster or several, `RAFT_ACCESS_DENIED`,
- * and as `readIdentity` does if no identity can be read.
+ * Describes the cluster at `path`. Throws `RAFT_INVALID_OPTION` if the directory holds no cluster
+ * or several, `RAFT_ACCESS_DENIED`, or the error of `readIdentity` if no identity can be read.
  */
 export function storedClusterIn(path: string): StoredCluster {
   const cluster = clusterIn(path);
@@ -58,7 +74,7 @@ export function storedClusterIn(path: string): StoredCluster {
   throw noCluster(path, fs.exists(path) ? 'holds no cluster' : 'does not exist');
 }
 
-/** The same, but `undefined` if no cluster has left a trace. */
+/** Like `storedClusterIn`, but returns `undefined` if there is no trace of a cluster. */
 export function clusterIn(path: string): StoredCluster | undefined {
   const { survey, clusters, dataDir } = lookUpForCommand(path);
   const own = findingIn(survey, resolve(path));
@@ -78,7 +94,8 @@ export function clusterIn(path: string): StoredCluster | undefined {
   const nodes = leadingNodes(found);
   const [first] = nodes;
   if (first === undefined) throw damageIn(survey) ?? allLost(cluster);
-  // A node that has missed a start may lack a machine, or its name.
+  // Merge the state machine names of all nodes, because a node that missed a start may lack a state
+  // machine or its name.
   const recorded = nodes.flatMap(({ identity }) => Object.entries(identity.machines ?? {}));
   const machines = Object.fromEntries(recorded.toSorted(([, a], [, b]) => a.length - b.length));
   return {
@@ -97,7 +114,11 @@ export function clusterIn(path: string): StoredCluster | undefined {
   };
 }
 
-/** An earlier release records no paths, but has its sockets in the directory of the first node. */
+/**
+ * Handles a `path` that is the directory of a single node. An earlier release does not record the
+ * other nodes' paths, but keeps its sockets in the first node's directory, which is enough to join
+ * it. Throws in any other case.
+ */
 function joinedAt(path: string, node: Finding): StoredCluster {
   const { directory } = node;
   if (isKnown(node)) {
@@ -122,7 +143,9 @@ function placeholdersFor({ '': unnamed, ...named }: MachineNames): ClusterOption
   };
 }
 
-/** Throws if something in the directory cannot be read, or is a node under another name. */
+/**
+ * Throws if something in the directory cannot be read, or if a node's directory has the wrong name.
+ */
 function assertEmpty(path: string, survey: Survey): undefined {
   const { listError } = findingIn(survey, resolve(path));
   if (listError?.code === 'EACCES') throw denied(path, listError);
@@ -141,7 +164,7 @@ function assertEmpty(path: string, survey: Survey): undefined {
 
 function damageIn(survey: Survey): RaftError | undefined {
   const folders = foldersOf(survey);
-  // To another user, the directory of a node seems to have no identity.
+  // To a user without access, a node's directory appears to have no identity.
   const closed = folders.find(({ listError }) => listError?.code === 'EACCES');
   const error = folders.find(({ error }) => error !== undefined)?.error;
   return error ?? (closed && denied(closed.directory, closed.listError));

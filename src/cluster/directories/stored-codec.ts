@@ -1,4 +1,10 @@
-/** Which codec the values of a cluster have, as its directories or its backup record it. */
+/**
+ * Determines which codec (value encoding) a cluster's existing data uses.
+ *
+ * Node directories and backups normally record their codec, which then becomes the default for the
+ * cluster. Data in format 2 has no such record, so `isCodecOf` tests a candidate codec on sample
+ * values from the log before it is recorded.
+ */
 
 import { type CodecName, codecs } from '../../api/codec.js';
 import { orNothing } from '../../base/errors.js';
@@ -9,10 +15,10 @@ import { readContents } from '../../storage/node-contents.js';
 import { BackupReader, type KnownDirectory } from '../../storage/snapshot/backup-file.js';
 import type { ResolvedOptions } from '../options.js';
 
-/** Values that are tried before a codec is recorded for data that has none. */
+/** How many values are decoded as a test before a codec is recorded for data that has none. */
 const samplesMax = 100;
 
-/** The options, with the recorded codec if they name none. */
+/** Returns the options with the recorded codec filled in, unless the caller has set a codec. */
 export function withStoredCodec(options: ResolvedOptions): ResolvedOptions {
   if (options.statedCodec !== undefined) return options;
   const stored = storedCodecOf(options);
@@ -20,7 +26,9 @@ export function withStoredCodec(options: ResolvedOptions): ResolvedOptions {
   return { ...options, statedCodec: stored, codec: options.isRaw ? options.codec : stored };
 }
 
-/** It only looks. Whoever opens the files reports what is wrong with them. */
+/**
+ * Reads the recorded codec. Errors are ignored here, and reported later when the files are opened.
+ */
 function storedCodecOf({ layout, restoreFrom }: ResolvedOptions): CodecName | undefined {
   if (restoreFrom !== undefined) {
     return orNothing(() => {
@@ -36,19 +44,19 @@ export function recordedCodec(nodes: readonly KnownDirectory[]): CodecName | und
 }
 
 /**
- * Whether the values in the log of a node show that this is their codec. Data of format 2 has no
- * record of it, and a wrong record would lock out the program that owns the data.
+ * Whether the values in a node's log confirm that they use this codec. The check matters because
+ * recording the wrong codec would lock out the application that owns the data.
  */
 export function isCodecOf(fs: FileSystem, node: KnownDirectory, codec: CodecName): boolean {
   const samples = orNothing(() => samplesOf(fs, node));
   if (samples === undefined) return false;
   const reads = (name: CodecName): boolean =>
     samples.every((bytes) => orNothing(() => codecs[name].decode(bytes)) !== undefined);
-  // `bytes` reads everything.
+  // `bytes` can decode anything, so it is confirmed only if the other codecs fail.
   return codec === 'bytes' ? !reads('balsa') && !reads('json') : reads(codec);
 }
 
-/** Some stored values; `undefined` if all of them are in the snapshot. */
+/** Collects sample values from the log. Returns `undefined` if all values are in the snapshot. */
 function samplesOf(fs: FileSystem, { directory, identity }: KnownDirectory): Buffer[] | undefined {
   const contents = readContents(fs, directory, identity);
   const reader = new BatchReader();

@@ -1,4 +1,15 @@
-/** The limits that a directory records: those of its last start, and those of its first entries. */
+/**
+ * Chooses which settings to record in each node's identity file, and reconciles them across nodes
+ * when they are read back.
+ *
+ * - `limits` are the non-default limits of the last start. A CLI command uses them to open the
+ *   cluster as the application did.
+ * - `initialLimits` are the session limits that apply at the start of the log.
+ * - `replayFormat` identifies the earlier release whose behaviour a replay of the log must
+ *   reproduce.
+ *
+ * Nodes can disagree if one of them missed a start, so each reader picks a single value for all.
+ */
 
 import { checkOptions } from '../../base/options/options.js';
 import { storeBytesDefault } from '../../state-machine/capacity.js';
@@ -18,10 +29,11 @@ const names: readonly (keyof ResolvedOptions & string)[] = [
   'corruptionCheckMs',
 ];
 
-/** Those that differ from the defaults; `undefined` if none does. */
+/** Returns the limits that differ from the defaults, or `undefined` if none does. */
 export function limitsToRecord(options: ResolvedOptions): StoredLimits | undefined {
   const standard: Partial<Record<string, unknown>> = { ...checkOptions(clusterOptions, {}) };
-  // Keys and values never have more than the default. The next process may have more memory.
+  // Keys and values never exceed the default. Ignore this process's memory limit, because the next
+  // process may have more memory.
   const storeBytesMax = Math.min(unconstrainedStoreBytes(options), storeBytesDefault);
   const own = { ...options, storeBytesMax };
   const changed = names.filter((name) => own[name] !== standard[name]);
@@ -29,15 +41,18 @@ export function limitsToRecord(options: ResolvedOptions): StoredLimits | undefin
   return Object.fromEntries(changed.map((name) => [name, own[name] as number]));
 }
 
-/** The options with which a command opens these nodes. */
+/** Returns the limits with which a CLI command should open these nodes. */
 export function recordedLimits(nodes: readonly { readonly identity: Identity }[]): StoredLimits {
   const records = leadingNodes(nodes).map(({ identity }) => identity.limits ?? {});
   const limits = Object.entries(mostCommon(records) ?? {});
-  // A later release may record more.
+  // Drop unknown names, because a later release may record more limits.
   return Object.fromEntries(limits.filter(([name]) => names.some((known) => known === name)));
 }
 
-/** One answer for all nodes. A node that was upgraded has it already. */
+/**
+ * Picks the initial limits for all nodes. Upgraded nodes take precedence, because they already have
+ * the agreed value.
+ */
 export function initialLimitsOf(identities: readonly Identity[]): InitialLimits | undefined {
   const among = (some: readonly Identity[]): InitialLimits | undefined =>
     mostCommon(some.flatMap(({ initialLimits }) => initialLimits ?? []));
@@ -45,8 +60,9 @@ export function initialLimitsOf(identities: readonly Identity[]): InitialLimits 
 }
 
 /**
- * One answer for all nodes. A node that was upgraded has it already. Otherwise the newest release
- * counts, because a node may have missed its start.
+ * Picks the replay format for all nodes. Upgraded nodes take precedence, because they already have
+ * the agreed value. Otherwise the newest format wins, because a node may have missed the start of
+ * that release.
  */
 export function replayFormatOf(identities: readonly Identity[]): number | undefined {
   const newest = (some: readonly Identity[]): number =>
@@ -55,7 +71,10 @@ export function replayFormatOf(identities: readonly Identity[]): number | undefi
   return newest(upgraded) || newest(identities) || undefined;
 }
 
-/** A node that has missed the last start has the limits of an earlier one. */
+/**
+ * Returns the most frequent record. A node that missed the last start has the limits of an earlier
+ * one.
+ */
 function mostCommon<T>(records: readonly T[]): T | undefined {
   const count = (record: T): number =>
     records.filter((other) => JSON.stringify(other) === JSON.stringify(record)).length;

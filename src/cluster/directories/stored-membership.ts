@@ -1,13 +1,23 @@
-/** The roster with which a cluster on disk starts. */
+/**
+ * Extracts the plain `MembershipRecord` (the nodes and their roles) from its stored form in
+ * `members.json`, which also has paths, a version and the cluster id. An on-disk cluster starts
+ * with this membership.
+ */
 import type { MembershipRecord } from '../membership/membership-record.js';
 import type { ResolvedOptions } from '../options.js';
 
-/** `undefined` if the members have never changed. `resolveStored` has read it. */
+/**
+ * Returns the membership that `resolveStored` read from disk, or `undefined` if the members have
+ * never changed.
+ */
 export function storedMembershipRecord({ layout }: ResolvedOptions): MembershipRecord | undefined {
   return layout?.stored && membershipRecordOf(layout.stored);
 }
 
-/** Only the members of a roster, in a fixed order. */
+/**
+ * Copies only the `MembershipRecord` fields, in a fixed order so that records can be compared as
+ * JSON.
+ */
 export function membershipRecordOf(record: MembershipRecord): MembershipRecord {
   const { founders: initialMembers, nodes, tentative, former, configuration, isSettled } = record;
   return { founders: initialMembers, nodes, tentative, former, configuration, isSettled };

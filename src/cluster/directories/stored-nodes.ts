@@ -1,4 +1,11 @@
-/** The options of a cluster, with the nodes that its directories record. It only looks. */
+/**
+ * Resolves a cluster's options against its data directory, so that an existing cluster opens with
+ * the nodes that it actually has. This file only reads.
+ *
+ * An application usually keeps passing the options that it first created the cluster with, even
+ * after nodes were added, removed or replaced. `resolveStored` finds the stored cluster that those
+ * options refer to, and substitutes its current nodes and their directories.
+ */
 import { orNothing } from '../../base/errors.js';
 import { checkOption, whole } from '../../base/options/options.js';
 import type { StoredMembership } from '../../storage/directory/members-file.js';
@@ -19,14 +26,18 @@ import { findingIn } from './survey.js';
 
 type ChangedCluster = FoundCluster & { readonly stored: StoredMembership };
 
-/** A cluster has no more nodes. A program may state the threads of a size that it once had. */
+/**
+ * The maximum number of nodes in a cluster. `threads` may be this high regardless of the current
+ * size, because the option may date from when the cluster was larger.
+ */
 const threadsMax = 16;
 
 /**
- * Does what `resolveOptions` does. If the members of the cluster in `dataDir` have changed, the
- * result has its present nodes. The options may name these, or the founders.
+ * Resolves the options like `resolveOptions`. If the members of the cluster in `dataDir` have
+ * changed, the result has its current nodes. The options may name either the current nodes or the
+ * initial members.
  *
- * Throws `RAFT_INVALID_OPTION` for other nodes, and as `lookUp` does.
+ * Throws `RAFT_INVALID_OPTION` if they name other nodes, and the errors of `lookUp`.
  */
 export function resolveStored(
   given: ClusterOptions = {},
@@ -47,6 +58,7 @@ export function resolveStored(
   return { ...options, layout: options.layout && { ...options.layout, known, version } };
 }
 
+/** Validates the options against the initial members, and then substitutes the current nodes. */
 function withPresentNodes(given: ClusterOptions, changed: ChangedCluster): ResolvedOptions {
   const { stored, founders: initialMembers, directories, leaving } = changed;
   if (given.restoreFrom != null) throw hasData(homeOf(initialMembers));
@@ -71,13 +83,16 @@ function withPresentNodes(given: ClusterOptions, changed: ChangedCluster): Resol
   return withinProcess({ ...options, ...present }, given);
 }
 
-/** The same options for a temporary copy of the directories. Nothing leads to the originals. */
+/**
+ * Redirects the options to a temporary copy of the directories, with no paths left that lead to the
+ * originals.
+ */
 export function onCopy(options: ResolvedOptions, dataDir: Directories): ResolvedOptions {
   const layout = { ...options.layout, founders: dataDir, leaving: {}, isPerNode: true };
   return { ...options, dataDir, layout: { ...layout, isTemporary: true } };
 }
 
-/** The cluster that the options mean, if its members have changed. */
+/** Returns the cluster that the options refer to, if it has a stored membership record. */
 function changedClusterOf(
   given: ClusterOptions,
   clusters: readonly FoundCluster[],
@@ -101,7 +116,8 @@ function changedClusterOf(
   }).nodes;
   const bootstrapped = all.find(({ stored }) => listOf(stored.founders) === listOf(named));
   if (bootstrapped !== undefined) return bootstrapped;
-  // Clusters whose nodes have different names can share a directory.
+  // Clusters whose nodes have different names can share a directory, so only an overlap is an
+  // error.
   const near = all.find(({ stored }) => {
     return [...stored.founders, ...stored.nodes].some((id) => named.includes(id));
   });
@@ -110,13 +126,13 @@ function changedClusterOf(
   throw otherNodes(named, homeOf(near.founders), near.stored.nodes);
 }
 
-/** The lists by which a program may name the present nodes. */
+/** Returns the lists of names that the `nodes` option may use for the current nodes. */
 function namingsOf({ stored }: ChangedCluster): (readonly string[])[] {
   const { nodes, tentative, configuration } = stored;
   return [nodes, nodes.filter((id) => !tentative.includes(id)), configuration.voters];
 }
 
-/** The options, with the recorded nodes if they have a `dataDir` and neither `size` nor `nodes`. */
+/** Fills in the stored node names if the options set none of `size`, `nodes` and `restoreFrom`. */
 function withStoredNodes(
   options: ClusterOptions,
   clusters: readonly FoundCluster[],
@@ -125,12 +141,16 @@ function withStoredNodes(
     return [options.size, options.nodes, options.restoreFrom].every((given) => given == null);
   });
   const bootstrapped = clusters.filter(({ folders }) => folders.length > 0);
-  // Clusters whose nodes have different names can share a directory. The default names come first.
+  // Clusters whose nodes have different names can share a directory. Prefer the one with the
+  // default names.
   const meant = bootstrapped.find(({ names }) => names.includes('n1')) ?? bootstrapped[0];
   return isOpen && meant ? overlaid(options, { nodes: meant.names }) : options;
 }
 
-/** The options may have getters, and may inherit from others. */
+/**
+ * Returns the options with `changes` applied. A spread would not do, because the options may have
+ * getters or inherited properties.
+ */
 function overlaid(options: ClusterOptions, changes: object): ClusterOptions {
   const members = {
     ...Object.getOwnPropertyDescriptors(options),

@@ -1,9 +1,16 @@
 /**
- * The one reader of a `dataDir`. It turns what is there into plain data, errors included. It
- * changes nothing, and judges nothing: `found-clusters.ts` and `decision.ts` do that, without a disk.
+ * Reads a cluster's data directories into a `Survey`: plain data that describes everything found,
+ * including errors. This is the first step of every start and every CLI command that opens a
+ * `dataDir`.
  *
- * It reads the folders in the `dataDir`, the paths that the options name, and every place to which
- * a roster in one of them could lead.
+ * The survey has one `Finding` per directory, with its file names, its identity (`identity.json`,
+ * which names the cluster and the node) and its membership records (`members.json`). It covers the
+ * entries of the `dataDir`, the paths that the options name, and every path that a membership
+ * record in one of them could lead to. Logs are slow to read, so `readLogs` adds them only on
+ * request.
+ *
+ * This file neither changes nor interprets anything. `found-clusters.ts` and `decision.ts`
+ * interpret the survey, without any I/O of their own.
  */
 import { basename, join, resolve } from 'node:path';
 import { orNothing, type RaftError } from '../../base/errors.js';
@@ -24,50 +31,58 @@ import { type NodeContents, readContents } from '../../storage/node-contents.js'
 import { storageFailure } from '../../storage/storage-error.js';
 import { commonParentOf, type Directories, isSignpostName, pathIn } from './layout.js';
 
-/** A `members.json`, in the folder of a node or as a signpost. */
+/**
+ * A membership record file: in a node's directory, or as a signpost (an extra copy) in the
+ * `dataDir`.
+ */
 export interface MembersFile {
   readonly path: string;
-  /** Absent: `error` says why. */
+  /** The contents of the file, or `undefined` if `error` says why it could not be read. */
   readonly record?: StoredMembership | undefined;
   readonly error?: RaftError;
 }
 
-/** What a folder has. One that does not exist has nothing. */
+/**
+ * What was found in one directory. A directory that does not exist has no names and no identity.
+ */
 export interface Finding {
   readonly directory: string;
-  /** Equal for two paths of one folder. */
+  /** Identifies the physical directory: it is equal for two paths that lead to the same one. */
   readonly place: string;
   readonly names: readonly string[];
-  /** Why it cannot be listed. */
+  /** The error from listing the directory. */
   readonly listError?: NodeJS.ErrnoException | undefined;
   readonly identity?: Identity | undefined;
-  /** Why its identity cannot be read. */
+  /** The error from reading the identity file. */
   readonly error?: RaftError | undefined;
-  /** The identity of a complete replacement of its files that is not committed. */
+  /** The identity in a set of replacement files that is fully staged but not yet committed. */
   readonly staged?: Identity | undefined;
   readonly membershipRecords: readonly MembersFile[];
-  /** Present after `readLogs`, if it has an identity: one of the two. */
+  /** After `readLogs`, a directory with an identity has either `log` or `logError`. */
   readonly log?: StoredLog;
   readonly logError?: RaftError;
 }
 
 export interface StoredLog {
   readonly contents: NodeContents;
-  /** The one with which the node counts: the newest in its log, committed or not. */
+  /** The configuration that the node uses: the newest in its log, committed or not. */
   readonly configuration: Configuration;
 }
 
 export interface Survey {
-  /** The paths that the options name for single nodes. */
+  /** The per-node paths given in the options. Empty if `dataDir` is a single path. */
   readonly given: Directories;
-  /** The directory in which nodes are found by their names. */
+  /** The parent directory in which nodes are found by name, if there is one. */
   readonly root: string | undefined;
   readonly isPerNode: boolean;
-  /** By their absolute paths. */
+  /** The findings by absolute path. */
   readonly findings: ReadonlyMap<string, Finding>;
 }
 
-/** `dataDir` may not be checked yet. `more` are further folders to read. Never throws. */
+/**
+ * Surveys `dataDir`, which need not have been validated yet, and the directories in `more`. Never
+ * throws.
+ */
 export function surveyOf(
   fs: FileSystem,
   dataDir: string | Directories,
@@ -87,14 +102,17 @@ export function surveyOf(
   if (root !== undefined) for (const name of read(root).names) read(join(root, name));
   for (const directory of [...Object.values(given), ...more]) read(directory);
   const bases = [root ?? [], Object.values(given)[0] ?? []].flat();
-  // The map grows meanwhile.
+  // The loop also visits the findings that it adds.
   for (const { membershipRecords } of findings.values()) {
     for (const { record } of membershipRecords) if (record) leadsOf(record, bases).forEach(read);
   }
   return { given, root, isPerNode, findings };
 }
 
-/** Adds the logs of these folders. It pauses after each, because that takes a while. */
+/**
+ * Returns the survey with the logs of these directories added. Yields after each log, because
+ * reading one takes a while.
+ */
 export function* readLogs(
   fs: FileSystem,
   survey: Survey,
@@ -118,13 +136,14 @@ export function* readLogs(
   return { ...survey, findings };
 }
 
+/** Returns the finding for a directory, or an empty one if the directory was not surveyed. */
 export function findingIn({ findings }: Survey, directory: string): Finding {
   return (
     findings.get(directory) ?? { directory, place: directory, names: [], membershipRecords: [] }
   );
 }
 
-/** The `members.json` of a folder. */
+/** Returns the directory's own `members.json`, if it has one. */
 export function membershipRecordIn({
   directory,
   membershipRecords,
@@ -166,7 +185,10 @@ function membershipRecordAt(fs: FileSystem, path: string): MembersFile {
   }
 }
 
-/** Where its nodes are, or would be if the `dataDir` had been moved or copied to one of `bases`. */
+/**
+ * Returns the paths where a record's nodes are, or would be if the `dataDir` had been moved or
+ * copied to one of `bases`.
+ */
 function leadsOf(record: StoredMembership, bases: readonly string[]): string[] {
   const { home, paths, founders: initialMembers, nodes, leaving } = record;
   return [home, ...bases].flatMap((base) => [
@@ -179,7 +201,8 @@ function leadsOf(record: StoredMembership, bases: readonly string[]): string[] {
 }
 
 function configurationOf(contents: NodeContents, identity: Identity): Configuration {
-  // Members could not change in data format 1, whose snapshots have another header.
+  // Skip a data format 1 snapshot: it has a different header, and members could not change in that
+  // format.
   const snapshot = identity.format1Log ? undefined : contents.snapshot;
   let newest = snapshot && membershipIn(snapshot.parts())?.configuration;
   for (const { kind, payload } of contents.entries()) {

@@ -1,14 +1,19 @@
 /**
- * Gives all nodes of a cluster new files, after an upgrade from data format 1 or for an import.
+ * Replaces the files of all nodes of a closed cluster in a crash-safe way (`replaceNodes`), and
+ * uses that to upgrade a cluster from data format 1 (`upgradeNodes`). Backup imports and recoveries
+ * use the same replacement.
  *
  *     every node: stage ──> every node: mark ──> every node: commit
  *
- * `storage/directory/replacement.ts` has the steps of one node. The mark is the old identity in the
- * present format. Until the first mark, the earlier release still opens the cluster. It never runs
- * a marked node, so the staged files cannot fall behind. The first commit decides: after a crash,
- * the other nodes follow it.
+ * 1. Stage: write the new files next to the old ones. The earlier release can still open the
+ *    cluster.
+ * 2. Mark: rewrite the node's old identity file in the current format. The earlier release never
+ *    runs a marked node, so the staged files cannot become outdated.
+ * 3. Commit: switch to the staged files. The first commit decides the outcome: after a crash, the
+ *    other nodes follow it (`resumeAll`).
  *
- * `in-steps.ts` runs the generators of this file.
+ * `storage/directory/replacement.ts` implements the steps for one node. The generators yield
+ * wherever earlier writes must be durable, and are run by `inSteps` (`in-steps.ts`).
  */
 
 import { type ConversionOptions, convertFormat1 } from '../../legacy/format-1-log.js';
@@ -35,10 +40,13 @@ export interface UpgradeOptions extends Omit<ConversionOptions, 'isStore' | 'isM
   readonly segmentBytes?: number | undefined;
 }
 
-/** `former` is the identity that a node has now, if it can be read. */
+/** The replacement for one node. `former` is the node's current identity, if it could be read. */
 export type NodeReplacement = Replacement & { readonly former: Identity | undefined };
 
-/** Throws `RAFT_STORAGE_FAILED`. An error while it stages leaves all directories as they were. */
+/**
+ * Gives every node the same `contents`. Throws `RAFT_STORAGE_FAILED`. An error during staging
+ * leaves all directories as they were.
+ */
 export function* replaceNodes(
   fs: FileSystem,
   nodes: readonly NodeReplacement[],
@@ -59,8 +67,8 @@ export function* replaceNodes(
 }
 
 /**
- * Ends the replacements that were cut off after one node had committed. Returns an entry for each
- * directory that needed it, with its error if it has failed.
+ * Finishes replacements that were interrupted after one node had committed. Returns an entry for
+ * each directory that needed this, with the error if it failed.
  */
 export function* resumeAll(
   fs: FileSystem,
@@ -77,13 +85,17 @@ export function* resumeAll(
   return results;
 }
 
+/**
+ * Whether a node is partway through its commit, or has staged files that another node has already
+ * committed.
+ */
 export function isInterrupted({ identity, staged }: Finding, all: readonly Finding[]): boolean {
   if (identity?.state === 'replacing') return true;
   if (staged === undefined || staged.clusterId === identity?.clusterId) return false;
   return all.some((other) => other.identity?.clusterId === staged.clusterId);
 }
 
-/** The same for a command, which gives up at the first error. */
+/** Like `resumeAll`, but for a CLI command: throws the first error. */
 export function* finishReplacement(fs: FileSystem, directories: Directories): Generator<void> {
   const survey = surveyOf(fs, directories);
   const nodes = Object.values(directories).map((path) => findingIn(survey, path));
@@ -96,12 +108,12 @@ function* mark(fs: FileSystem, directory: string, identity: Identity): Generator
 }
 
 /**
- * Upgrades the nodes of a cluster of format 1 whose files can be read. `size` counts all nodes.
- * Without a majority of them it changes nothing, and throws the first damage if there is any.
+ * Upgrades the readable nodes of a data format 1 cluster. `size` is the total number of nodes.
+ * Without a readable majority, it changes nothing and throws the first read error, if there is one.
  *
- * A majority has every committed entry, so its most up-to-date log has all of them (§5.4.1). Every
- * node gets that log, as if its owner had been elected. One source is needed because format 1 has
- * no revisions: nodes with different snapshots would count different ones.
+ * A majority contains every committed entry, so its most up-to-date log has all of them (§5.4.1).
+ * Every node gets that log, as if its owner had been elected. A single source is needed because
+ * format 1 has no revisions: nodes with different snapshots would number them differently.
  */
 export function* upgradeNodes(
   fs: FileSystem,
@@ -132,7 +144,8 @@ export function* upgradeNodes(
   const conversion = convertFormat1(source.contents, { ...options, ...format1Log, loadMachine });
   const converted = yield* at(source.directory, conversion);
   const { last, snapshot } = source.contents;
-  // Equal ids mean equal files, so two attempts that began with the same log fit together.
+  // Derive the id from the log, so that equal ids mean equal files and two attempts that started
+  // from the same log are compatible.
   const clusterId = [kept.clusterId, snapshot?.name.index ?? 0, last.index, last.term].join('-');
   const replacements = readable.map(({ directory, identity: former }) => ({
     directory,
@@ -144,15 +157,16 @@ export function* upgradeNodes(
   yield* replaceNodes(fs, replacements, { ...converted, currentTerm });
 }
 
-/** Whether a node was away or damaged while the cluster of `upgraded` was upgraded. */
+/** Whether a node was missing or damaged while the cluster of `upgraded` was upgraded. */
 export function hasMissedUpgrade(identity: Identity, upgraded: Identity): boolean {
   const isOld = identity.format < sharedFormat || identity.format1Log !== undefined;
   return isOld && identity.clusterId === upgraded.formerClusterId;
 }
 
 /**
- * Gives such a node a copy of the log of an upgraded one, which may be running. That is safe: every
- * upgraded node has all that was committed in format 1, and this node has never voted among them.
+ * Gives a node that missed the upgrade a copy of the log of an upgraded node, which may be running.
+ * This is safe because every upgraded node has all that was committed in format 1, and this node
+ * has never voted in the upgraded cluster.
  */
 export function* catchUp(
   fs: FileSystem,
@@ -174,7 +188,7 @@ export function* catchUp(
   throw failure;
 }
 
-/** Runs steps to their end or to an error, and returns the error. */
+/** Runs a generator to completion, and returns its error instead of throwing it. */
 export function* failureOf(steps: Generator<void>): Generator<void, unknown> {
   try {
     yield* steps;
@@ -184,6 +198,7 @@ export function* failureOf(steps: Generator<void>): Generator<void, unknown> {
   }
 }
 
+/** Runs a generator, and converts any error into a storage error for this directory. */
 function* at<Y, T>(directory: string, steps: Generator<Y, T>): Generator<Y, T> {
   try {
     return yield* steps;
