@@ -1,4 +1,8 @@
-/** A fault accepts a client wherever it accepts the id of one. */
+/**
+ * Lets the fault injection methods, such as `partition` and `isolate`, accept a `Client` object
+ * wherever they accept a client id. The types widen a fault's options accordingly, and `withIds`
+ * replaces the objects with their ids at run time.
+ */
 
 import { copyFields, fieldNames, isRecord } from '../../base/options/fields.js';
 import { invalidOption } from '../../base/options/options.js';
@@ -9,7 +13,7 @@ export type WithClients<T> = {
   [Key in keyof T]: Key extends ClientField ? OrClient<T[Key]> : T[Key];
 };
 
-/** Names and lists of them, where each name may be a client. */
+/** A name, or a structure of names, in which each name may also be a client object. */
 export type OrClient<T> = T extends string
   ? string extends T
     ? T | Client
@@ -22,7 +26,7 @@ export type OrClient<T> = T extends string
 
 type ClientField = (typeof fields)[number];
 
-/** The options of faults that may name a client. */
+/** The fault options that may name a client. */
 const fields = [
   'between',
   'from',
@@ -35,16 +39,21 @@ const fields = [
   'destination',
 ] as const;
 
-/** Nothing that is valid lies deeper than `between[0].source` or `groups[0][0]`. */
+/**
+ * The recursion limit. No valid name is nested deeper than `between[0].source` or `groups[0][0]`.
+ */
 const depthMax = 3;
 
-/** The name that the leases of an open client have; `undefined` for any other id. */
+/**
+ * Returns the unique lease owner name of the open client with this id, or `undefined` if there is
+ * none.
+ */
 type OwnerOf = (id: string) => string | undefined;
 
 /**
- * Replaces clients by their ids, and leaves mistakes to the checks that follow. Throws
- * `RAFT_INVALID_OPTION` for a client that is closed or of another cluster: its id may be that of
- * somebody else.
+ * Replaces client objects with their ids, and leaves other mistakes to later validation. Throws
+ * `RAFT_INVALID_OPTION` for a client that is closed or belongs to another cluster, because its id
+ * may now refer to a different client.
  */
 export function withIds(given: unknown, ownerOf: OwnerOf, depth = 0): unknown {
   if (typeof given !== 'object' || given === null || depth > depthMax) return given;
@@ -57,7 +66,7 @@ export function withIds(given: unknown, ownerOf: OwnerOf, depth = 0): unknown {
   }
   const names = [...fields, 'bothWays', 'kinds', 'content'];
   if (!isRecord(given, names) || !names.some((name) => name in given)) return given;
-  // Later steps spread an object with such fields, which would lose what it inherits.
+  // Copy inherited properties too, because later steps spread this object and would lose them.
   const copy = copyFields(given, [...names, ...fieldNames(given)]);
   for (const field of fields) {
     if (field in copy) copy[field] = withIds(copy[field], ownerOf, depth + 1);

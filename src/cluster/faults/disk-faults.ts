@@ -1,4 +1,8 @@
-/** Checks the disk faults that a caller asks for. */
+/**
+ * Validates the argument of `Cluster.disk`, which injects faults such as I/O errors, flipped bits
+ * and stalls into the disks of nodes. Besides checking ranges, it rejects combinations that would
+ * have no effect.
+ */
 import {
   checkOptions,
   decimal,
@@ -14,7 +18,7 @@ export type { DiskFaults };
 const chance = optional(decimal({ min: 0, max: 1 }));
 
 export const diskFaultOptions: OptionTable<DiskFaults> = {
-  // Each disk has its own seed, counted from this one.
+  // Each disk gets its own seed, counting up from this one.
   seed: optional(whole({ min: 0, max: 2 ** 32 - 1 })),
   errorChance: chance,
   fullChance: chance,
@@ -26,14 +30,16 @@ export const diskFaultOptions: OptionTable<DiskFaults> = {
   stallMs: optional(decimal({ min: 0, max: 86_400_000 })),
 };
 
-/** Options that have no effect without one of some others. */
+/**
+ * Pairs of an option and its partners. The option has no effect unless one of the partners is set.
+ */
 const companions: readonly (readonly [keyof DiskFaults, readonly (keyof DiskFaults)[]])[] = [
   ['stallChance', ['stallMs']],
   ['stallMs', ['stallChance']],
   ['silentMax', ['flipChance', 'misdirectChance']],
 ];
 
-/** Returns valid faults. Throws `RAFT_INVALID_OPTION` for others. */
+/** Returns the validated faults. Throws `RAFT_INVALID_OPTION`. */
 export function checkFaults(faults: DiskFaults): DiskFaults {
   const checked = checkOptions(diskFaultOptions, faults, 'faults');
   const { seed: _, ...effects } = checked;

@@ -1,6 +1,9 @@
 /**
- * Turns a fault as a user writes it into one for the network: it replaces roles and clients by ids,
- * and refuses a fault that could do nothing. Live and simulated clusters share it.
+ * Converts a network fault (a partition, a link fault or a rule) from the form that a user writes
+ * into the form that the network installs. Live and simulated clusters both use it.
+ *
+ * It replaces roles such as `'leader'` with the nodes that have them right now, replaces `Client`
+ * objects with their ids, and rejects a fault that could have no effect.
  */
 
 import { isRecord } from '../../base/options/fields.js';
@@ -14,16 +17,21 @@ import { isRole, resolve, type Selector, type SelectorContext } from '../../netw
 import { type WithClients, withIds } from './client-objects.js';
 import { checkCut, checkLinkScope, checkRuleScope, withPresentKinds } from './fault-scope.js';
 
-/** The cluster as it is at the moment of each question. */
+/**
+ * Accessors for the current state of the cluster, which are called each time a fault is resolved.
+ */
 export interface FaultResolverParts {
   readonly nodes: () => readonly string[];
-  /** Those of the nodes that have no vote. Default: none. */
+  /** The nodes that have no vote. Default: none. */
   readonly learners?: () => readonly string[];
   readonly clients: () => readonly string[];
   readonly leaderId: () => string | undefined;
-  /** The name that the leases of a client have; `undefined` if no open client has this id. */
+  /**
+   * Returns the unique lease owner name of the open client with this id, or `undefined` if there is
+   * none.
+   */
   readonly ownerOf: (id: string) => string | undefined;
-  /** Draws the nodes of random roles. */
+  /** Picks the nodes for roles that are chosen at random. */
   readonly prng: Prng;
 }
 
@@ -34,7 +42,10 @@ export class FaultResolver {
     this.#parts = parts;
   }
 
-  /** The nodes that a selector means. `leaderId`: the caller has just seen it. */
+  /**
+   * Returns the nodes that a selector refers to. Pass `leaderId` to use a leader that the caller
+   * has just observed.
+   */
   nodes(who: Selector, leaderId?: string): string[] {
     return resolve(who, { ...this.#context, ...(leaderId !== undefined && { leaderId }) });
   }
@@ -76,7 +87,7 @@ export class FaultResolver {
     return checkOption({ expected: 'an object with options', accept }, name, given).value;
   }
 
-  /** Replaces roles in a rule by the nodes that have them now. */
+  /** Replaces the roles in a rule with the nodes that currently have them. */
   #withoutRoles<T extends Pick<Rule, 'between' | 'kinds'>>(name: string, given: T): T {
     const accept = (rule: unknown): T => withPresentKinds(this.#resolveRoles(rule as T));
     return checkOption({ expected: 'an object with options', accept }, name, given);
@@ -100,7 +111,7 @@ export class FaultResolver {
     const list = typeof ends === 'string' ? [ends] : ends;
     if (!Array.isArray(list) || !list.some(isRole)) return ends;
     const ids = list.flatMap((end) => (isRole(end) ? this.nodes(end) : [end]));
-    // A single node has no followers, and no link to another node either.
+    // Only a single-node cluster has no followers, and there `'nodes'` matches no link either.
     return ids.length > 0 ? ids : 'nodes';
   }
 }

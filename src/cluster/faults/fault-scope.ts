@@ -1,6 +1,10 @@
 /**
- * Refuses a network fault that cannot mean what it says. A test whose fault hits nothing passes
- * without having tested anything, and a fault whose name is `undefined` would hit everything.
+ * Validates the scope of an injected network fault: the nodes, clients, message kinds and message
+ * fields that it targets.
+ *
+ * A fault that matches nothing is rejected, because the test that installs it would pass without
+ * testing anything. A name that is `undefined` is rejected too, because the fault would then match
+ * everything.
  */
 
 import {
@@ -20,19 +24,19 @@ import { fieldsOf, frameName } from '../../replica/wire.js';
 
 const raftKinds: readonly string[] = Object.keys(fieldsOf);
 
-/** Nodes never send these to each other. */
+/** The message kinds that only travel between a client and a node, never between two nodes. */
 const { write, read, leaderHint, lockNews: leaseUpdates, watch, hold } = clientFrame;
 const clientKinds: readonly string[] = [write, read, leaderHint, leaseUpdates, watch, hold].map(
   frameName,
 );
 
-/** What `kinds` may name. */
+/** The valid entries of a rule's `kinds`. */
 const kindOption = oneOf([...raftKinds, ...Object.values(clientFrame).map(frameName)]);
 
-/** The first release had this name for a kind. */
+/** Maps the names that the first release used for message kinds to their current names. */
 const formerKinds: ReadonlyMap<unknown, string> = new Map([['read-reply', 'part-of-reply']]);
 
-/** The same rule, with the present names of its kinds. */
+/** Returns the rule with old kind names replaced by the current ones. */
 export function withPresentKinds<T extends Pick<Rule, 'kinds'>>(rule: T): T {
   const kinds = rule?.kinds;
   if (!Array.isArray(kinds) || !kinds.some((kind) => formerKinds.has(kind))) return rule;
@@ -44,7 +48,7 @@ export function refuseNobody(name: string, who: unknown): void {
   if (Array.isArray(who) && who.length === 0) throw invalidValue(name, who, 'at least one name');
 }
 
-/** Each of these options may be left out. If it is there, it must name somebody. */
+/** Checks that each of these optional fields, if present, names at least one node or client. */
 function checkNames(name: string, options: object, fields: readonly string[]): void {
   for (const [field, who] of Object.entries(options).filter(([key]) => fields.includes(key))) {
     if (who === undefined || who === null) {
@@ -54,25 +58,29 @@ function checkNames(name: string, options: object, fields: readonly string[]): v
   }
 }
 
-/** `links` are those that the shape cuts among `size` nodes. Throws `RAFT_INVALID_OPTION`. */
+/**
+ * Throws `RAFT_INVALID_OPTION` for a partition that cuts nothing or has an empty list of names.
+ * `links` are the links that the shape cuts in a cluster of `size` nodes.
+ */
 export function checkCut(shape: PartitionShape, links: readonly Link[], size: number): void {
   checkNames('partition', shape, ['from', 'to', 'nodes', 'minority', 'bridge', 'groups', 'links']);
   if (shape.kind === 'symmetric') {
     for (const [at, group] of shape.groups.entries())
       refuseNobody(`partition.groups[${at}]`, group);
   }
-  // A test may try one shape on clusters of all sizes, also on those that are too small for it.
+  // A test may apply one shape to clusters of every size, so allow it on those that are too small
+  // for it.
   const sizeMin = shape.kind === 'bridge' || shape.kind === 'majorities-ring' ? 4 : 2;
   if (links.length > 0 || size < sizeMin) return;
   throw invalidOption('partition', 'cuts no link', 'different nodes on its two sides');
 }
 
-/** Throws `RAFT_INVALID_OPTION` and `RAFT_UNKNOWN_NODE`. */
+/** Validates a rule and its scope. Throws `RAFT_INVALID_OPTION` or `RAFT_UNKNOWN_NODE`. */
 export function checkRuleScope(rule: Rule, ends: Participants): void {
   checkScope('rule', rule, checkRule(rule, ends), ends);
 }
 
-/** Throws `RAFT_INVALID_OPTION` and `RAFT_UNKNOWN_NODE`. */
+/** Validates a link fault and its scope. Throws `RAFT_INVALID_OPTION` or `RAFT_UNKNOWN_NODE`. */
 export function checkLinkScope(options: LinkOptions, ends: Participants): void {
   const [first] = checkLink(options, ends);
   if (first === undefined) {
@@ -82,6 +90,7 @@ export function checkLinkScope(options: LinkOptions, ends: Participants): void {
   checkScope('link', options, first, ends);
 }
 
+/** Throws unless the fault covers at least one link that can carry the messages that it targets. */
 function checkScope(
   name: string,
   { between, content }: Pick<Rule, 'between' | 'content'>,
@@ -110,6 +119,10 @@ function checkScope(
   throw invalidOption(`${name}.between`, 'has no link that the fault can act on', expected);
 }
 
+/**
+ * Checks that a `content` filter names only fields that the targeted Raft messages have, with
+ * values of the right type.
+ */
 function checkContent(
   name: string,
   content: object,
@@ -133,7 +146,7 @@ function checkContent(
   }
 }
 
-/** The fields that messages of these kinds have, with what `typeof` says of each. */
+/** Returns the fields of the given message kinds, each with its `typeof` type. */
 function typesOf(kinds: readonly string[]): Map<string, string> {
   const types = new Map(
     Object.entries({ kind: 'string', from: 'string', to: 'string', term: 'number' }),

@@ -1,6 +1,9 @@
 /**
- * The wait of a fault that names the leader. On a busy machine an election can begin at any moment,
- * also right after a write, so a program cannot know that there is a leader when it calls.
+ * Waits for a leader on behalf of a node fault that targets one, such as `cluster.crash('leader')`.
+ *
+ * On a busy machine an election can start at any moment, even right after a write, so the caller
+ * cannot know that a leader exists. The fault therefore waits for the next leader, and fails early
+ * if the running and connected nodes cannot elect one.
  */
 import { isRaftError, RaftError } from '../../base/errors.js';
 import type { NodeId } from '../../raft/index.js';
@@ -18,8 +21,8 @@ export interface LeaderWaitParts {
 }
 
 /**
- * Resolves to the next leader. Rejects with `RAFT_NO_LEADER` as soon as none can be elected, or
- * after `requestTimeoutMs`, and with `RAFT_STOPPED`.
+ * Resolves to the leader as soon as there is one. Rejects with `RAFT_NO_LEADER` if none can be
+ * elected or after `requestTimeoutMs`, and with `RAFT_STOPPED` if the cluster closes.
  */
 export async function nextLeader({ assembly, observer, waits }: LeaderWaitParts): Promise<NodeId> {
   const timeoutMs = assembly.options.requestTimeoutMs;
@@ -36,7 +39,10 @@ export async function nextLeader({ assembly, observer, waits }: LeaderWaitParts)
   }
 }
 
-/** Only partitions count as cuts. */
+/**
+ * Describes which nodes can reach each other. Only partitions count as cuts, not rules or lossy
+ * links.
+ */
 export function reachOf({ networkFaults }: Assembly, nodes: readonly NodeStatus[]): Reach {
   const cut = networkFaults.all.flatMap(({ effect }) =>
     effect.kind === 'partition' ? effect.links : [],

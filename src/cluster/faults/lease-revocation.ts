@@ -1,4 +1,10 @@
-/** Ends the leases of a client on demand. `Cluster.endLeases` describes it. */
+/**
+ * Implements `Cluster.endLeases`, a fault that revokes all leases and locks of one client.
+ *
+ * The revocation is recorded in shared memory (`actor/silences.ts`), and the nodes and the client
+ * are woken so that each acts on it. The call then polls the leader until the client has no revoked
+ * leases left.
+ */
 
 import { isRaftError } from '../../base/errors.js';
 import { checkOption, checkOptions, text, unknownNode } from '../../base/options/options.js';
@@ -10,7 +16,7 @@ import type { LeaderWaitParts } from './leader-wait.js';
 type Parts = Pick<LeaderWaitParts, 'assembly' | 'observer'>;
 
 const askEveryMs = 2;
-/** A leader that takes longer may be paused, or no longer the leader. */
+/** The timeout for one query. A leader that takes longer may be paused or deposed. */
 const answerMsMax = 500;
 const clientOption = text('a client, or its id');
 
@@ -39,8 +45,11 @@ export async function endLeases(parts: Parts, who: unknown, options: WaitOptions
 }
 
 /**
- * Asks the leader, if it has applied all that may be committed. A new leader may not know that the
- * grant of a lease is (§5.4.2). So `logEnds` keeps, by term, where its log ended at the first look.
+ * Whether the leader confirms that the leases are gone.
+ *
+ * The leader is queried only once it has applied everything that may be committed, because a new
+ * leader may not know yet that a lease grant is committed (§5.4.2). `logEnds` stores, for each
+ * term, the leader's last log index at the first check, which the leader must have applied.
  */
 async function haveEnded(
   { assembly, observer }: Parts,

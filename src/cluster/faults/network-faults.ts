@@ -1,5 +1,15 @@
 /**
- * The network faults of a live cluster: it installs them in the router and reports them as events.
+ * Network fault injection for a live (not simulated) cluster. `NetworkFaults` implements the
+ * `Cluster` methods `partition`, `link`, `rule`, `heal`, `slowMotion`, `onMessage`, `held` and
+ * `inject`.
+ *
+ * Nodes and clients normally send frames (encoded messages) straight to each other's mailboxes in
+ * shared memory. When a fault covers a link, its frames detour through a router, which drops,
+ * delays, holds or alters them. This class resolves each fault's targets, installs the fault in the
+ * router, returns a `Fault` handle that heals it, and reports both steps as events.
+ *
+ * The other files in this directory handle node and disk faults (`node-faults.ts`), validation
+ * (`fault-resolver.ts`), and the effect of faults on clients' leases (`silent-clients.ts`).
  */
 
 import { throwUncaught } from '../../actor/actor.js';
@@ -41,17 +51,15 @@ import { FaultResolver } from './fault-resolver.js';
 import { SilentClients } from './silent-clients.js';
 import { SlowMotion, type SlowMotionOptions, slowMotionOptions } from './slow-motion.js';
 
-/**
- * A network fault that is in force. Disposing it heals it and delivers the messages that it held.
- */
+/** An installed network fault. Disposing it heals it and delivers the messages that it held. */
 export interface Fault extends Disposable {
-  /** What events and lists call it. */
+  /** The name under which the fault appears in events and lists. */
   readonly name: string;
-  /** What it does. */
+  /** What the fault does. */
   readonly effect: FaultEffect;
-  /** False once it is healed. */
+  /** False once the fault is healed. */
   readonly isInstalled: boolean;
-  /** Heals it; `deliver: false` drops the messages that it held. */
+  /** Heals the fault. With `deliver: false`, the messages that it held are dropped. */
   release(options?: ReleaseOptions): void;
 }
 
@@ -59,7 +67,7 @@ export interface Fault extends Disposable {
 export interface InjectedMessage extends MessageRecord {
   /** The node that the message claims to come from. */
   readonly source: NodeId;
-  /** The node that gets it. */
+  /** The node that receives the message. */
   readonly destination: NodeId;
 }
 
@@ -77,10 +85,10 @@ export const messageOptions: OptionTable<InjectedMessage> = {
 export interface NetworkFaultsOptions {
   readonly supervisor: Supervisor;
   readonly members: ClusterMembers;
-  /** From `Supervisor.allocateRouter`. */
+  /** The router's actor id, from `Supervisor.allocateRouter`. */
   readonly router: ActorId;
   readonly options: ResolvedOptions;
-  /** The current leader, for selectors that are resolved when the fault happens. */
+  /** Returns the current leader, for selectors that are resolved when a fault is installed. */
   readonly leaderId: () => NodeId | undefined;
   readonly onInstalled: (name: string) => void;
   readonly onHealed: (name: string) => void;
@@ -91,12 +99,15 @@ export class NetworkFaults {
   readonly #network: LiveNetwork;
   readonly #resolver: FaultResolver;
   readonly #faults = new Set<Fault>();
-  /** For each partition: what cuts the links of the nodes that were added after it. */
+  /** For each partition, the extra cuts that extend it to nodes added later. */
   readonly #additions = new WeakMap<Fault, Installed[]>();
   readonly #viewers = new Set<(message: SeenMessage) => void>();
   readonly #slowMotion: SlowMotion;
   readonly #silent: SilentClients;
-  /** What the last call of `slowMotion` returned, until the cluster closes. */
+  /**
+   * The handle from the latest `slowMotion` call, which is the only one that can end it. Cleared on
+   * close.
+   */
   #slowMotionHandle: Disposable | undefined;
 
   constructor(options: NetworkFaultsOptions) {
@@ -125,18 +136,24 @@ export class NetworkFaults {
     this.#slowMotion = new SlowMotion(this.#network, supervisor.space.clock, options.options);
   }
 
-  /** The faults that are in force, oldest first. */
+  /** The installed faults, oldest first. */
   get all(): readonly Fault[] {
     return [...this.#faults];
   }
 
-  /** Whether a client is cut off also depends on the state of the nodes that it reaches. */
+  /**
+   * Handles a cluster event. Whether a client is cut off also depends on the state of the nodes
+   * that it can reach, so that is evaluated again.
+   */
   notice(event: ClusterEvent): void {
     if (event.kind === 'leader-elected') this.#silent.leaderId = event.nodeId;
     if ('nodeId' in event || 'configuration' in event) this.#silent.review(this.#network);
   }
 
-  /** The name that the leases of a client have; `undefined` if no open client has this id. */
+  /**
+   * Returns the unique lease owner name of the open client with this id, or `undefined` if there is
+   * none.
+   */
   readonly ownerOf = (id: string): string | undefined => {
     const { members, supervisor, options } = this.#options;
     const actor = members.clients.get(id);
@@ -157,7 +174,10 @@ export class NetworkFaults {
     if (name !== undefined) this.#network.removeEnd(name);
   }
 
-  /** Call it when the links of a new node exist. Each partition treats it as it treats `twin`. */
+  /**
+   * Registers a new node, once its links exist. In each installed partition, the node is placed on
+   * the same side as `twin`.
+   */
   addNode(id: NodeId, twin?: NodeId): void {
     const network = this.#network;
     const { members } = this.#options;
@@ -180,12 +200,15 @@ export class NetworkFaults {
     this.#network.removeEnd(id);
   }
 
-  /** The nodes that a selector means at this moment. `leaderId`: the caller has just seen it. */
+  /**
+   * Returns the nodes that a selector refers to right now. Pass `leaderId` to use a leader that the
+   * caller has just observed.
+   */
   resolve(who: Selector, leaderId?: NodeId): NodeId[] {
     return this.#resolver.nodes(who, leaderId);
   }
 
-  /** `standardName` is the name of a partition whose options have none. */
+  /** Installs a partition. `standardName` is its name if the options do not set one. */
   partition(
     given: WithClients<PartitionShape>,
     options: PartitionOptions = {},
@@ -242,7 +265,7 @@ export class NetworkFaults {
   }
 
   onMessage(viewer: (message: SeenMessage) => void): Disposable {
-    // The same function may be given twice.
+    // Wrap the function, because the same one may be registered twice.
     const own = (message: SeenMessage): void => viewer(message);
     const remove = (): void => {
       this.#viewers.delete(own);
@@ -286,8 +309,8 @@ export class NetworkFaults {
   }
 
   /**
-   * Puts a message into a node's mailbox, past every rule and partition. Returns false, and does
-   * nothing, for a type that nodes do not know, and for a node that is down.
+   * Puts a message into a node's mailbox, bypassing every rule and partition. Returns false, and
+   * does nothing, if the message type is unknown or the node is down.
    *
    * Throws `RAFT_UNKNOWN_NODE`, `RAFT_INVALID_OPTION` for invalid fields, and `RAFT_OVERLOADED`
    * when the mailbox is full.
@@ -307,7 +330,7 @@ export class NetworkFaults {
       sourceIncarnation: supervisor.space.incarnation(from),
       destinationIncarnation,
       kind: bare.kind,
-      // No sender waits for an answer, and the source never uses this id.
+      // No sender is waiting for a response, and the source never uses this id.
       correlationId: 0,
     });
     bytes.set(bare.body, envelopeBytes);
@@ -318,7 +341,7 @@ export class NetworkFaults {
     });
   }
 
-  /** What happened to routed frames, over all links. */
+  /** The counters of what the router did with frames, summed over all links. */
   get totals(): TrafficCounters {
     return this.#network.router.call('totals');
   }
@@ -353,15 +376,22 @@ export class NetworkFaults {
     return fault;
   }
 
-  /** While a fault is in force, and in slow motion, the nodes are never quiescent. */
+  /**
+   * Keeps the nodes from becoming quiescent (idle, without heartbeats) while a fault or slow motion
+   * is active.
+   */
   #keepWatch(): void {
     const isOdd = this.#faults.size > 0 || this.hopMs > 0;
     this.#options.supervisor.space.setWaiting(supervisorId, isOdd);
   }
 }
 
+/**
+ * Describes a dedicated thread for the router, or returns `undefined` to keep it on this thread.
+ */
 function routerThread(): ThreadSpec | undefined {
-  // Under `ulimit -v` the cluster was fitted to the address space. The rest is for nodes and program.
+  // Under `ulimit -v`, the cluster was sized to fit the address space, and what remains is for
+  // nodes and the application.
   if (isLimited()) return undefined;
   const preloads = Preloads.ofThisThread();
   const resourceLimits = { maxYoungGenerationSizeMb: 8 };
@@ -380,14 +410,18 @@ function frameOf(routed: RoutedFrame): Frame {
   };
 }
 
+/** Wraps a rule's `content` predicate, so that an exception in it counts as no match. */
 function guarded<T extends Pick<Rule, 'content'>>(rule: T): T {
-  // The network refuses whatever is not a rule.
+  // Anything that is not a rule is passed on, and the network rejects it.
   const isMeant = isObject(rule) ? rule.content : undefined;
   if (typeof isMeant !== 'function') return rule;
   return { ...rule, content: (message: unknown) => callGuarded(isMeant, message) ?? false };
 }
 
-/** An error of the program's function is reported as uncaught. It must not stop the router. */
+/**
+ * Calls an application callback. An error is reported as an uncaught exception, so that it cannot
+ * stop the router.
+ */
 function callGuarded<Message, Result>(
   call: (message: Message) => Result,
   message: Message,

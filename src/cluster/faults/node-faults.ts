@@ -1,6 +1,10 @@
 /**
- * Faults of nodes: crashes, pauses and failing disks. The methods of the same names in `Cluster`
- * describe them.
+ * Injects faults into the nodes of a live cluster: crashes, pauses and failing disks, along with
+ * the restarts and resumes that undo them.
+ *
+ * Each method takes a selector, which is a node name, a list of names or a role such as `'leader'`,
+ * and returns the selected nodes. The public methods of the same names in `Cluster` delegate to
+ * this class and document the behaviour.
  */
 
 import { RaftError } from '../../base/errors.js';
@@ -13,13 +17,14 @@ import { checkFaults, type DiskFaults } from './disk-faults.js';
 import { refuseNobody } from './fault-scope.js';
 import { type LeaderWaitParts, nextLeader } from './leader-wait.js';
 
-/** What follows a crash. */
+/** What happens after a crash. */
 export interface CrashOptions {
-  /** Whether the nodes restart by themselves. Default true. */
+  /** Whether the nodes restart automatically. Default true. */
   readonly restart?: boolean;
   /**
-   * Whether the other nodes are told at once. Default true. If false, they find a dead leader by
-   * their election timeout, as on a network. Clients and the event `node-down` still see the death.
+   * Whether the other nodes are notified immediately. Default true. If false, they detect a dead
+   * leader through their election timeout, as on a real network. Clients and the `node-down` event
+   * still see the crash.
    */
   readonly announce?: boolean;
 }
@@ -88,14 +93,17 @@ export class NodeFaults {
     });
   }
 
-  /** As `#select`, for a method that hurts nodes. It refuses an empty list. */
+  /** Like `#select`, but for methods that inject a fault: it rejects an empty list of nodes. */
   #hurt(who: Selector, act: Act): Promise<NodeId[]> {
     this.#assembly.assertOpen();
     refuseNobody('selector', who);
     return this.#select(who, act);
   }
 
-  /** Calls `act` before it returns, unless it has to wait for a leader. */
+  /**
+   * Resolves the selector and calls `act` with the nodes. The call is synchronous unless the
+   * selector has to wait for a leader.
+   */
   async #select(who: Selector, act: Act): Promise<NodeId[]> {
     const { members, networkFaults } = this.#assembly;
     this.#assembly.assertOpen();

@@ -1,4 +1,11 @@
-/** Keeps the clients silent that the faults of the network cut off (`actor/silences.ts`). */
+/**
+ * Tracks which clients are cut off from the cluster by injected network faults, and marks them as
+ * "silent" in shared memory (`actor/silences.ts`).
+ *
+ * In-process clients read the nodes' memory directly and never renew their leases, so cutting their
+ * links would not affect them on its own. A silent client stops reading shared memory and loses its
+ * leases, as it would on a real network.
+ */
 import type { Space } from '../../actor/space.js';
 import type { LiveNetwork } from '../../network/live/live-network.js';
 import { LinkSet } from '../../network/partition.js';
@@ -7,7 +14,7 @@ import type { NodeId } from '../../raft/index.js';
 import type { ClusterMembers } from '../members.js';
 
 export class SilentClients {
-  /** The node that was elected last. */
+  /** The most recently elected leader. */
   leaderId: NodeId | undefined;
   readonly #space: Space;
   readonly #members: ClusterMembers;
@@ -18,7 +25,10 @@ export class SilentClients {
     this.#members = members;
   }
 
-  /** Call it when a fault, a client or a node has come or gone. */
+  /**
+   * Recomputes which clients are silent. If that has changed, wakes the affected clients and all
+   * nodes. Call this whenever a fault, a client or a node is added or removed.
+   */
   review(network: LiveNetwork): void {
     if (!network.hasFaults && !this.#isAnySilent) return;
     const space = this.#space;
@@ -38,7 +48,8 @@ export class SilentClients {
     });
     this.#isAnySilent = cutOff.size > 0;
     const changed = [...clients].filter(([id, actor]) => {
-      // The row of a client that has just ended is clear, and must stay so for the next one.
+      // Skip a client that has just closed. Its row was cleared, and must stay clear for the next
+      // client with that actor id.
       return space.incarnation(actor) > 0 && space.silences.of(actor).setSilent(cutOff.has(id));
     });
     if (changed.length === 0) return;

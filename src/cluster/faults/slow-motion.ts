@@ -1,7 +1,9 @@
 /**
- * Slow motion: messages between nodes take long enough to be seen, and the clock of the cluster
- * runs slower by the same factor. So for the nodes hardly anything has changed, and the leader
- * stays.
+ * Implements `Cluster.slowMotion`, which makes messages between nodes slow enough to watch.
+ *
+ * It delays every message by `hopMs` and slows the cluster's shared clock in proportion. Measured
+ * on that clock, the delay stays well within the election timeout, so the nodes behave normally and
+ * the leader keeps its role.
  */
 import type { SharedClock } from '../../actor/shared-clock.js';
 import { decimal, type OptionTable } from '../../base/options/options.js';
@@ -9,9 +11,9 @@ import type { Installed } from '../../network/installed.js';
 import type { Installer } from '../../network/installer.js';
 import type { ResolvedOptions } from '../options.js';
 
-/** How slow the cluster runs. */
+/** How slowly the cluster runs. */
 export interface SlowMotionOptions {
-  /** How long a message needs from node to node. Ms from 0 to 60,000. */
+  /** How long a message takes from node to node. Ms from 0 to 60,000. */
   readonly hopMs: number;
 }
 
@@ -23,8 +25,9 @@ export class SlowMotion {
   readonly #network: Pick<Installer, 'install'>;
   readonly #clock: SharedClock;
   /**
-   * What a hop may take by the clock of the cluster. A leader resigns if it hears no majority for
-   * an election timeout. Meanwhile a heartbeat has to begin, to go there and to come back.
+   * The longest that one hop may take on the cluster's clock. A leader steps down after an election
+   * timeout without contact with a majority, and within that time a heartbeat must be sent, arrive
+   * and be acknowledged.
    */
   readonly #hopMsMax: number;
   #delay: Installed | undefined;
@@ -40,21 +43,24 @@ export class SlowMotion {
     this.#hopMsMax = (electionTimeout.minMs - heartbeatMs) / 3;
   }
 
-  /** 0: real time. */
+  /** The delay per message in real milliseconds, or 0 if slow motion is off. */
   get hopMs(): number {
     return this.#hopMs;
   }
 
   set hopMs(hopMs: number) {
     const slowness = 1 + hopMs / this.#hopMsMax;
-    // While the delay changes, the clock has the slower of both paces.
+    // While the delay is changing, the clock runs at the slower of the old and new speeds.
     if (slowness > this.#clock.slowness) this.#clock.slowDown(slowness);
     this.#hopMs = hopMs;
     this.renew();
     if (slowness < this.#clock.slowness) this.#clock.slowDown(slowness);
   }
 
-  /** Delays messages again after all rules were taken away. What is on its way arrives at once. */
+  /**
+   * Installs the delay rule again, for example after `heal` has removed all rules. Messages delayed
+   * by the previous rule are delivered immediately.
+   */
   renew(): void {
     const before = this.#delay;
     const effect = { kind: 'delay', delay: this.#hopMs } as const;

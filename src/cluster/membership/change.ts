@@ -1,11 +1,17 @@
 /**
- * One change of members, from its plan to its outcome.
+ * Carries out one membership change against the Raft leader, on behalf of the `Coordinator`.
  *
- *     new nodes start ─> learners ─> caught up ─> copies checked ─> joint ─> final ─> removed nodes end
- *     └─────────────────── a failure is `rejected` ───────────────┘ └─ `unknown` ─┘
+ *     start new nodes ─> add as learners ─> catch up ─> check files ─> joint ─> final ─> cleanup
+ *     └────────────────── a failure is `rejected` ──────────────────┘ └─ a failure is `unknown` ─┘
  *
- * A learner counts for nothing, so a new one may be ended at any time before it is proposed as a
- * voter. That is why the first part can always be taken back, even without a leader.
+ * `RunningChange` performs the steps up to the commit of the final configuration. `settle` is the
+ * cleanup after any change, successful or not: it deletes the nodes that are no longer members, and
+ * stores the membership record.
+ *
+ * A learner does not count towards any majority, so a new node can be deleted at any time before it
+ * is proposed as a voter. The first part can therefore always be rolled back, even without a
+ * leader, and its failures have the outcome `rejected` (certainly not applied). Until the change
+ * completes, new nodes are called "tentative".
  */
 
 import { RaftError } from '../../base/errors.js';
@@ -21,15 +27,15 @@ import type { LeaderLine } from './leader-line.js';
 import { createNode, retireNode } from './node-lifecycle.js';
 import { isCarriedOut, type Plan, stepsOf, votersAfter } from './plan.js';
 
-/** The wait after a leader has refused a proposal for now. */
+/** The delay before retrying a proposal that the leader has rejected temporarily. */
 const retryMs = 10;
-/** Refusals that end by themselves. */
+/** The rejection reasons that are temporary. */
 const passing: readonly string[] = [
   ...['not-leader', 'transferring', 'no-commit-in-term', 'stale-configuration'],
   ...['change-in-progress', 'log-full'],
 ];
 
-/** What the steps of one call work with. */
+/** The collaborators of one membership change. */
 export interface ChangeParts {
   readonly host: ChangeHost;
   readonly line: LeaderLine;
@@ -37,9 +43,9 @@ export interface ChangeParts {
 }
 
 export class RunningChange {
-  /** Whether the cluster may still carry the plan out, or has done so. */
+  /** Whether the plan may still take effect, or already has. If so, it cannot be rolled back. */
   isInDoubt = false;
-  /** What it waits for, in the words of an error. */
+  /** What the change is currently waiting for, worded for a timeout error. */
   awaited = 'a leader';
   readonly #host: ChangeHost;
   readonly #copies: CopyCheck;
@@ -55,7 +61,10 @@ export class RunningChange {
     this.#plan = plan;
   }
 
-  /** Resolves when the final configuration is committed. Then `settle` must follow. */
+  /**
+   * Runs the change, and resolves when the final configuration is committed. Call `settle`
+   * afterwards.
+   */
   async carryOut(signal: AbortSignal): Promise<void> {
     const { list, directories } = this.#host;
     const { add } = this.#plan;
@@ -68,7 +77,10 @@ export class RunningChange {
     list.tentative.clear();
   }
 
-  /** Ends the new nodes. Call it only while nothing is in doubt. Then `settle` must follow. */
+  /**
+   * Rolls back by deleting the new nodes. Allowed only while `isInDoubt` is false. Call `settle`
+   * afterwards.
+   */
   async takeBack(): Promise<void> {
     for (const id of [...this.#host.list.tentative]) {
       await retireNode(this.#host, id, { mayHaveVoted: this.#wasProposed });
@@ -93,12 +105,17 @@ export class RunningChange {
     }
   }
 
+  /**
+   * Proposes the promotions and removals as one change once that is safe, and retries until it is
+   * committed.
+   */
   async #changeVoters(signal: AbortSignal): Promise<void> {
     const plan = this.#plan;
     for (;;) {
       const view = await this.#line.stableView(signal, (seen) => {
         if (isCarriedOut(plan, seen.configuration)) return true;
-        // A new leader has not kept the proposal.
+        // The stable configuration lacks the change, so any earlier proposal was dropped by a new
+        // leader.
         this.isInDoubt = false;
         return this.#isReady(seen);
       });
@@ -112,6 +129,10 @@ export class RunningChange {
     }
   }
 
+  /**
+   * Whether the remaining voters have enough intact copies of the data. If not, pauses before
+   * returning.
+   */
   async #mayRemove({ configuration }: LeaderView, signal: AbortSignal): Promise<boolean> {
     const staying = votersAfter(configuration, stepsOf(this.#plan));
     if (await this.#copies.allows({ staying, removed: this.#plan.remove }, signal)) return true;
@@ -120,7 +141,9 @@ export class RunningChange {
     return false;
   }
 
-  /** Whether the new voters have caught up, and a majority of all next voters has, too. */
+  /**
+   * Whether all nodes to be promoted have caught up, and so has a majority of the future voters.
+   */
   #isReady(view: LeaderView): boolean {
     const { promote } = this.#plan;
     for (const id of promote) {
@@ -137,8 +160,9 @@ export class RunningChange {
   }
 
   /**
-   * Whether a learner has applied what the leader had applied when its log first caught up. A voter
-   * with a long backlog could win an election, and would then serve nobody for a while.
+   * Whether a learner has applied everything that the leader had applied when the learner's log
+   * first caught up. A voter with a long apply backlog could win an election, and would then be
+   * unable to serve for a while.
    */
   #hasApplied(id: NodeId, { leaderId }: LeaderView): boolean {
     const index = this.#indexesToApply.get(id) ?? this.#line.appliedBy(leaderId);
@@ -170,8 +194,11 @@ export class RunningChange {
 }
 
 /**
- * Makes the nodes that exist and the committed configuration agree, whatever became of the last
- * change. It needs a leader, and nothing else may work on the members meanwhile.
+ * Reconciles the existing nodes with the committed configuration, whatever the outcome of the last
+ * change. Deletes nodes that are not members, removes leftover learners from the configuration, and
+ * stores the membership record as settled.
+ *
+ * This needs a leader, and no other membership operation may run at the same time.
  */
 export async function settle(
   host: ChangeHost,
@@ -182,7 +209,8 @@ export async function settle(
   for (;;) {
     const view = await line.stableView(signal);
     const { voters, learners } = view.configuration;
-    // A node that is removed proves that the change was made, so its successor stays.
+    // If an old node is no longer a member, the change was committed, so keep the node that
+    // replaces it.
     const old = list.ids.filter((id) => !list.tentative.has(id));
     if (old.some((id) => !isMember(view.configuration, id))) list.tentative.clear();
     for (const id of list.notePromotions(voters)) host.emit('node-promoted', id);

@@ -1,9 +1,20 @@
 /**
- * Lets one change run at a time, keeps its time limit, and cleans up after one that has failed.
+ * The coordinator of membership changes, and the center of this directory. It runs one change at a
+ * time, enforces the call's timeout, and cleans up after failures.
  *
- * Invariant: a change and `settle` never run together. `settle` would take the new nodes of the
- * change for leftovers, and record a roster without them. So no call begins before `resume`, and
- * each waits until the last change is settled.
+ * `MemberChanges` turns each public call, such as `addNode`, into a `Plan`. The coordinator
+ * validates the plan and has a `RunningChange` carry it out, which talks to the Raft leader through
+ * `LeaderLine`. All access to the cluster goes through `ChangeHost`, so the same code also runs in
+ * the simulator.
+ *
+ * Every change ends by "settling" (`settle`): deleting the nodes that are not in the committed
+ * configuration, and storing the membership record. After a failure or a restart, settling
+ * continues in the background until it succeeds. A failed call has the outcome `rejected` if the
+ * change was certainly not applied, and `unknown` otherwise.
+ *
+ * Invariant: a change and `settle` never run concurrently, because `settle` would mistake the
+ * change's new nodes for leftovers and store a record without them. No call therefore begins before
+ * `resume`, and each one waits until the previous change is settled.
  */
 
 import { failureOf } from '../../api/write-outcome.js';
@@ -19,19 +30,22 @@ import { LeaderLine } from './leader-line.js';
 import { electable } from './majority.js';
 import { checkPlan, emptyPlan, isCarriedOut, type Plan } from './plan.js';
 
-/** The wait after a disk has refused the roster. */
+/** The delay before settling again after a disk has failed to store the membership record. */
 const retryMs = 1_000;
 
-/** Makes the plan of a call, when it is that call's turn. */
+/** Builds the plan for a call, once the previous change is settled. */
 type Planner = (signal: AbortSignal, copies: CopyCheck) => Plan | Promise<Plan>;
 
 export class Coordinator {
   readonly #host: ChangeHost;
   readonly #line: LeaderLine;
   #call: Promise<unknown> | undefined;
-  /** Settles the last change in the background. It never rejects. */
+  /** The background task that is settling the last change, if any. Never rejects. */
   #settling: Promise<void> | undefined;
-  /** Until `resume`. Other processes can order a change while the cluster still starts. */
+  /**
+   * Pending until `resume`, because other processes can request a change while the cluster is still
+   * starting.
+   */
   #starting: Promise<void> | undefined;
   #endStart: () => void = () => {};
 
@@ -44,8 +58,8 @@ export class Coordinator {
   }
 
   /**
-   * The cluster has started. Settles a change that the last process has left open, and waits for
-   * that if a leader can come.
+   * Enables changes once the cluster has started. Settles a change that the previous process left
+   * unfinished, and waits for that if a leader can be elected.
    */
   async resume(): Promise<void> {
     this.#starting = undefined;
@@ -58,19 +72,28 @@ export class Coordinator {
     await limit.race(settling).catch(() => undefined);
   }
 
-  /** Resolves when nothing works on directories or threads any more. The cluster is closing. */
+  /**
+   * Resolves when no change is using directories or threads any more. Call this while the cluster
+   * closes.
+   */
   async ended(): Promise<void> {
     await this.#call?.catch(() => undefined);
     await this.#settling;
   }
 
-  /** Waits for a leader that can make a change. Rejects with `RAFT_NO_QUORUM` if none can come. */
+  /**
+   * Waits for a leader that can make a change. Rejects with `RAFT_NO_QUORUM` if none can be
+   * elected.
+   */
   async leader(signal: AbortSignal): Promise<NodeId> {
     checkPlan(emptyPlan, this.#host);
     return await this.#line.leader(signal);
   }
 
-  /** Resolves to the plan when it is carried out. */
+  /**
+   * Runs one membership change, and resolves to its plan when it is complete. Rejects with
+   * `RAFT_CHANGE_IN_PROGRESS` if another one is running.
+   */
   async run(limit: WaitLimit, makePlan: Planner): Promise<Plan> {
     this.#host.closing.throwIfAborted();
     this.#host.checkCapacity(0);
@@ -109,7 +132,8 @@ export class Coordinator {
       if (plan !== undefined && change?.isInDoubt) {
         throw failureOf(error, 'unknown', this.#outcomeOf(plan, error), 'change');
       }
-      // What a full disk or the close keeps from being taken back is settled later.
+      // If a full disk or the closing of the cluster prevents the rollback, settling finishes it
+      // later.
       const takenBack = change?.takeBack().catch(() => undefined);
       if (takenBack && !host.list.isSettled) void this.#settleLater(takenBack);
       if (takenBack) await cleanUp(takenBack, { clock: host.clock, signal });
@@ -121,7 +145,10 @@ export class Coordinator {
     return electable(this.#host.status(), this.#host.list.configuration).length > 0;
   }
 
-  /** To settle takes a few ms if there is a leader. A call does not wait much longer. */
+  /**
+   * Waits for the previous change to be settled. That takes a few ms if there is a leader, so the
+   * wait is limited to `requestTimeoutMs`.
+   */
   async #waitForLast(settling: Promise<void>, signal: AbortSignal): Promise<void> {
     const refusal = (): RaftError =>
       inProgress('the last change of members is not complete; it needs a majority of its voters');
@@ -131,7 +158,10 @@ export class Coordinator {
     await limit.race(settling);
   }
 
-  /** Begins to settle, and returns the `settle` of the error. */
+  /**
+   * Starts settling in the background, and returns the function behind `error.settle()`, which
+   * tells the caller whether the change took effect.
+   */
   #outcomeOf(plan: Plan, cause: unknown): () => Promise<Settled> {
     const host = this.#host;
     const known = this.#settleLater().then((): Settled | undefined => {
@@ -153,6 +183,9 @@ export class Coordinator {
     };
   }
 
+  /**
+   * Starts settling in the background, after `after` resolves, unless that is already in progress.
+   */
   #settleLater(after?: Promise<void>): Promise<void> {
     this.#settling ??= this.#settleForGood(after).finally(() => {
       this.#settling = undefined;
@@ -168,13 +201,17 @@ export class Coordinator {
         await settle(this.#host, this.#line, closing);
         return;
       } catch {
-        // The roster on disk still says that the change is open, so a later try loses nothing.
+        // The stored membership record still marks the change as unsettled, so it is safe to retry
+        // later.
         await this.#line.pause(retryMs, closing).catch(() => undefined);
       }
     }
   }
 
-  /** The limit of one call: its signal, its time, and the close of the cluster. */
+  /**
+   * Creates the deadline of one call, which combines its signal, its timeout and the closing of the
+   * cluster.
+   */
   #limitOf({ timeoutMs, signal }: WaitLimit, late: () => unknown): CallDeadline {
     const { clock, closing } = this.#host;
     return new CallDeadline({ clock, signals: [signal, closing], timeoutMs, late });

@@ -1,8 +1,11 @@
 /**
- * The proof that a cluster can do without the copies that a change removes.
+ * Verifies, before a membership change removes nodes, that the remaining voters have intact copies
+ * of the data on disk.
  *
- * A running node serves from its memory, so it does not notice that its files are damaged or gone.
- * Only its next start would, and by then the other copies are deleted.
+ * A running node serves from memory, so it does not notice that its files are damaged or gone. Only
+ * its next start would, and by then the removed nodes' copies would have been deleted. `CopyCheck`
+ * therefore asks the remaining voters to check that their files can be read and written. A copy
+ * that passes is called "sound".
  */
 import { isRaftError, RaftError } from '../../base/errors.js';
 import { sleep } from '../../base/time/clock.js';
@@ -12,12 +15,14 @@ import { isStorageFailure } from '../../replica/node/node-storage.js';
 import type { ChangeHost } from './host.js';
 import { isAwake } from './majority.js';
 
-/** How often the coordinator looks whether a node that has not answered still runs. */
+/** How often to check whether a node that has not responded is still running. */
 const lookMs = 25;
 
-/** What the nodes have found during one call. Each checks its files once. */
+/**
+ * Runs and caches the storage checks for one membership change. Each node checks its files once.
+ */
 export class CopyCheck {
-  /** The nodes whose answer it waits for. */
+  /** The nodes whose results are still pending. */
   awaited: readonly NodeId[] = [];
   readonly #host: ChangeHost;
   readonly #found = new Map<NodeId, RaftError | 'sound'>();
@@ -27,12 +32,17 @@ export class CopyCheck {
     this.#host = host;
   }
 
-  /** Whether the node has read its files, and has written to them. Memory needs no proof. */
+  /**
+   * Whether the node has shown that it can read and write its files. Always true for an in-memory
+   * cluster.
+   */
   isSound(id: NodeId): boolean {
     return this.#host.directories === undefined || this.#found.get(id) === 'sound';
   }
 
-  /** Resolves when each of these nodes has answered, or is down or paused. */
+  /**
+   * Asks these nodes to check their files. Resolves when each has responded, or is down or paused.
+   */
   async check(ids: readonly NodeId[], signal: AbortSignal): Promise<void> {
     const host = this.#host;
     if (host.directories === undefined) return;
@@ -49,8 +59,9 @@ export class CopyCheck {
   }
 
   /**
-   * Resolves to whether a majority of the voters that stay is sound. Rejects with the code of the
-   * damage if a damaged one prevents that, or would stay while a sound copy goes.
+   * Resolves to whether a majority of the remaining voters is sound. Rejects with a damaged voter's
+   * error code if the damage prevents such a majority, or if the damaged voter would stay while a
+   * sound copy is removed.
    */
   async allows(
     { staying, removed }: Readonly<Record<'staying' | 'removed', readonly NodeId[]>>,
@@ -76,7 +87,7 @@ export class CopyCheck {
         () => void this.#found.set(id, 'sound'),
         async (error: unknown) => {
           if (isRaftError(error) && isStorageFailure(error)) this.#found.set(id, error);
-          // The node has died, or has not started yet.
+          // The node has died or has not started yet, so wait before asking again.
           else await sleep(host.clock, lookMs, { signal });
         },
       )

@@ -1,4 +1,11 @@
-/** What the coordinator needs of a cluster. A live cluster provides it, and so does the simulator. */
+/**
+ * Defines `ChangeHost`, the interface through which the membership coordinator observes and
+ * controls a cluster: reading its status, calling nodes, creating and deleting nodes, and storing
+ * the membership record.
+ *
+ * `LiveHost` implements it for a real cluster, and the simulator has its own implementation, so
+ * that the same coordinator runs in both.
+ */
 
 import type { Clock } from '../../base/time/clock.js';
 import type { Selector } from '../../network/selector.js';
@@ -14,19 +21,22 @@ export interface HostedNode {
   readonly lastApplied: number;
 }
 
-/** Which nodes run, and which of them can hear each other. */
+/** The state of each node, and which links between nodes are cut. */
 export interface Reach {
   readonly nodes: readonly Pick<HostedNode, 'id' | 'state'>[];
   isCut(source: NodeId, destination: NodeId): boolean;
 }
 
 export interface HostStatus extends Reach {
-  /** The running leader of the newest term. */
+  /** The running leader with the highest term. */
   readonly leaderId: NodeId | undefined;
   readonly nodes: readonly HostedNode[];
 }
 
-/** The roster on disk, and the files of the nodes. `NodeDirectories` describes the methods. */
+/**
+ * Stores the membership record, and creates and deletes node files. See `NodeDirectories` for the
+ * methods.
+ */
 export interface MemberDirectories {
   checkNew(nodeId: NodeId, dataDir: string | undefined): void;
   add(
@@ -52,34 +62,44 @@ export interface ChangeHost {
   readonly closing: AbortSignal;
   readonly options: { readonly requestTimeoutMs: number; readonly startTimeoutMs: number };
   readonly list: MemberList;
-  /** Undefined in memory. */
+  /** The nodes' directories, or `undefined` for an in-memory cluster. */
   readonly directories: MemberDirectories | undefined;
   status(): HostStatus;
-  /** Why the storage of a node keeps it down. */
+  /** Returns the storage error that keeps a node down, if any. */
   failureOf(id: NodeId): Error | undefined;
-  /** The nodes that a selector means. `leaderId`: the caller has just seen it. */
+  /**
+   * Returns the nodes that a selector refers to. `leaderId` is a leader that the caller has just
+   * observed.
+   */
   resolve(who: Selector, leaderId: NodeId | undefined): NodeId[];
-  /** Throws unless this cluster can change, and has room for so many more nodes. */
+  /**
+   * Throws unless this cluster supports membership changes and has the memory for `count` more
+   * nodes.
+   */
   checkCapacity(count: number): void;
   /**
-   * Calls to one node keep their order, and one that has timed out may still be carried out.
-   * Rejects with a `RaftError` if the node does not answer.
+   * Calls a method on a node. Calls to one node are handled in order, and a call that has timed out
+   * may still be carried out. Rejects with a `RaftError` if the node does not respond.
    */
   call<Name extends ChangeCallName>(
     id: NodeId,
     call: NodeCall<Name>,
     limit: CallLimit,
   ): Promise<NodeAnswer<Name>>;
-  /** Passes the word of a leader on to the list, after all that nodes have reported before. */
+  /**
+   * Records a leader's configuration in `list`, after processing all earlier reports from the
+   * nodes.
+   */
   noteConfiguration(reported: ReportedMembership): void;
   /**
-   * Makes a node that is down, and adds it to the list, or throws. In a partition, it is on the
-   * side of `leaderId`. The promise resolves when everybody knows the node.
+   * Creates a node without starting it and adds it to `list`, or throws synchronously. In an
+   * existing partition, the node is placed on the side of `leaderId`. The promise resolves once the
+   * whole cluster knows about the node.
    */
   create(id: NodeId, leaderId: NodeId): Promise<void>;
-  /** Rejects if one of the nodes cannot serve. */
+  /** Starts the nodes. Rejects if one of them cannot serve. */
   start(ids: readonly NodeId[]): Promise<void>;
-  /** Ends a node for good, and removes it from the list. Its files stay. */
+  /** Stops a node permanently and removes it from `list`. Its files are not deleted. */
   end(id: NodeId, options: { readonly mayHaveVoted: boolean }): Promise<void>;
   emit(kind: 'node-added' | 'node-promoted' | 'node-removed', nodeId: NodeId): void;
 }

@@ -1,9 +1,16 @@
 /**
- * Questions and orders to whichever node leads.
+ * The membership coordinator's connection to whichever node is currently the Raft leader. It polls
+ * the leader for its view of the membership (`LeaderView`), and sends it proposals for changes.
  *
- * An order names the term of its leader, and calls to one node keep their order. A view counts only
- * if its term is at least that of every earlier view. So a stable view shows the result of every
- * earlier order, even if that order got no answer.
+ * A proposal may get no response, so the coordinator needs another way to learn its result. Three
+ * rules provide one:
+ *
+ * - A proposal is valid only in the term that it names.
+ * - Calls to one node are handled in order.
+ * - A view is accepted only if its term is at least that of every earlier view.
+ *
+ * A stable view, one with no change in progress, therefore shows the final result of every earlier
+ * proposal.
  */
 
 import { isRaftError } from '../../base/errors.js';
@@ -14,9 +21,9 @@ import type { ChangeAnswer, LeaderView } from '../../replica/membership/leader-c
 import type { CallLimit, ChangeHost } from './host.js';
 import { electable } from './majority.js';
 
-/** The first waits between two questions are short, because most steps take a few ms. */
+/** The backoff between polls. It starts short, because most steps take only a few ms. */
 const pauseMs = { min: 1, max: 25 } as const;
-/** A leader that takes longer may be paused, or no longer the leader. */
+/** The timeout for one call. A leader that takes longer may be paused or deposed. */
 const answerMsMax = 500;
 
 export class LeaderLine {
@@ -28,8 +35,8 @@ export class LeaderLine {
   }
 
   /**
-   * Asks until no change is under way and `isWanted` agrees. Rejects with the reason of the signal,
-   * and with what `isWanted` throws.
+   * Polls the leader until no change is in progress and `isWanted` accepts the view. Rejects with
+   * the signal's reason, or with an error thrown by `isWanted`.
    */
   async stableView(
     signal: AbortSignal,
@@ -51,14 +58,20 @@ export class LeaderLine {
     }
   }
 
-  /** Waits for a leader with a majority. One that was cut off a moment ago does not know it yet. */
+  /**
+   * Waits for a leader that can reach a majority. A leader that was just cut off does not know it
+   * yet, so its own view is not enough.
+   */
   async leader(signal: AbortSignal): Promise<NodeId> {
     const canLead = ({ leaderId }: LeaderView): boolean =>
       electable(this.#host.status(), this.#host.list.configuration).includes(leaderId);
     return (await this.stableView(signal, canLead)).leaderId;
   }
 
-  /** Undefined: no answer came, so the leader may have accepted it. */
+  /**
+   * Proposes a change to the configuration in the given view. Resolves to `undefined` if no
+   * response arrives, in which case the leader may still have accepted it.
+   */
   async propose(
     { leaderId, term, index }: LeaderView,
     steps: readonly MemberChange[],
@@ -68,12 +81,12 @@ export class LeaderLine {
     return await answerTo(this.#host.call(leaderId, call, limitOf(signal)), signal);
   }
 
-  /** The last index that a node has applied. */
+  /** Returns the last index that a node has applied. */
   appliedBy(nodeId: NodeId): number {
     return this.#host.status().nodes.find(({ id }) => id === nodeId)?.lastApplied ?? 0;
   }
 
-  /** Rejects with the reason of the signal. */
+  /** Sleeps for `ms`. Rejects with the signal's reason if it aborts. */
   async pause(ms: number, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     await sleep(this.#host.clock, ms, { signal });
@@ -86,6 +99,7 @@ function limitOf(signal: AbortSignal): CallLimit {
   return { timeoutMs: answerMsMax, signal };
 }
 
+/** Awaits a call to a node, and returns `undefined` if the node is unavailable. */
 async function answerTo<Answer>(
   call: Promise<Answer>,
   signal: AbortSignal,
@@ -94,7 +108,7 @@ async function answerTo<Answer>(
     return await call;
   } catch (error) {
     signal.throwIfAborted();
-    // The node is down, silent, being restarted, or has lost its storage.
+    // The node is down, unresponsive or restarting, or has lost its storage.
     if (isRaftError(error)) return undefined;
     throw error;
   }

@@ -1,4 +1,11 @@
-/** A cluster on threads, as the coordinator sees it. */
+/**
+ * Adapts a real, thread-based cluster to `ChangeHost`, the interface through which the membership
+ * coordinator works. (The simulator has its own implementation.)
+ *
+ * Most methods delegate to the cluster's internals (`Assembly`) and its observer. `create` and
+ * `end` do the real work: they set up and tear down a node's shared memory, its supervisor entry,
+ * and its links to the other nodes, the clients and the gateway.
+ */
 
 import { invalidOption } from '../../base/options/options.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
@@ -61,7 +68,8 @@ export class LiveHost implements ChangeHost {
     (await this.#assembly.supervisor.child(id).call(method, args, limit)) as never;
 
   noteConfiguration(reported: ReportedMembership): void {
-    // The leader has told of each configuration before this one, and each is an event.
+    // Process pending reports first. The leader has sent one for each earlier configuration, and
+    // each must become an event.
     this.#assembly.supervisor.readMail();
     this.#assembly.noteConfiguration(reported);
   }
@@ -72,7 +80,7 @@ export class LiveHost implements ChangeHost {
     const node = members.add(id, supervisor);
     const admitted = gateway?.addNode(node);
     supervisor.prepare(assembly.specOf(node));
-    // A peer that is paused or busy opens its link later. Frames wait for it.
+    // Do not wait: a paused or busy peer opens its link later, and frames are queued until then.
     for (const peer of [...members.table.actors, ...members.clients.values()]) {
       if (peer !== node.actor) void supervisor.connect(node.actor, peer);
     }
@@ -89,7 +97,7 @@ export class LiveHost implements ChangeHost {
     const { members, supervisor } = assembly;
     const node = members.node(id);
     members.leaving.add(id);
-    // The program may start it again while it ends.
+    // Loop, because the application may restart the node while it is being stopped.
     do await supervisor.crash(id, { restart: false });
     while (supervisor.child(id).state !== 'down');
     assembly.forgetFailures(id);

@@ -1,4 +1,8 @@
-/** Whether voters can elect a leader, and if not, why not. */
+/**
+ * Predicts whether the voters of a configuration can elect a leader, given which nodes are running
+ * and which links are cut, and explains why not. Membership changes and faults use this to fail
+ * immediately instead of waiting for a timeout.
+ */
 import { isVoter, votersOf } from '../../raft/configuration.js';
 import type { Configuration, NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
@@ -9,8 +13,9 @@ export function isAwake({ state }: Pick<HostedNode, 'state'>): boolean {
 }
 
 /**
- * The voters that can get the votes of a majority. What rules and bad links do is not foreseen. The
- * `coming` nodes do not exist yet, and reach everybody.
+ * Returns the voters that could collect the votes of a majority. Only partitions are considered,
+ * not fault rules or lossy links. The `coming` nodes are about to be added, and are assumed to
+ * reach every node.
  */
 export function electable(
   { nodes, isCut }: Reach,
@@ -25,7 +30,9 @@ export function electable(
     .filter((candidate) => hasQuorum(configuration, (id) => votesFor(candidate, id)));
 }
 
-/** All that keeps these voters apart, in words: `n2 is down, links are cut`. */
+/**
+ * Describes what keeps these voters from forming a majority, such as `n2 is down, links are cut`.
+ */
 export function obstaclesOf(
   { nodes, isCut }: Reach,
   configuration: Configuration,

@@ -1,6 +1,10 @@
 /**
- * The calls that change the members. Each makes a plan for the coordinator. The methods of the same
- * names in `Cluster` describe them.
+ * Implements the membership methods of `Cluster`, where they are documented: `addNode`,
+ * `promoteNode`, `removeNode`, `replaceNode` and `resize`.
+ *
+ * Each method validates its arguments and describes the change as a `Plan`: the nodes to add,
+ * promote and remove. The `Coordinator` carries out one plan at a time. Plans are built in a
+ * callback, so that they see the membership after the previous change has finished.
  */
 import { RaftError } from '../../base/errors.js';
 import {
@@ -105,7 +109,10 @@ export class MemberChanges {
     return [...list.configuration.voters];
   }
 
-  /** Passes over names whose directories are taken. If all are, the plan's check says why. */
+  /**
+   * Picks a name for a new node, skipping names whose directories are taken. If all tried names
+   * are, returns the first, and the validation of the plan reports the problem.
+   */
   #nextName(dataDir: string | undefined, others: readonly NodeId[] = []): NodeId {
     const { list, directories } = this.#host;
     const passed = [...others];
@@ -122,8 +129,9 @@ export class MemberChanges {
   }
 
   /**
-   * Those with a sound copy come first, then those that work, and the leader before the others.
-   * Among equals the older one does. A voter without a node comes last.
+   * Sorts the voters by how desirable they are to keep when the cluster shrinks. The criteria, in
+   * order, are: intact files, reaching a majority, running, being the leader, and age. A voter that
+   * has no node comes last.
    */
   #votersByWorth(copies: CopyCheck): NodeId[] {
     const { configuration } = this.#host.list;
@@ -142,7 +150,8 @@ export class MemberChanges {
   async #select(who: Selector, signal: AbortSignal): Promise<NodeId[]> {
     const { list } = this.#host;
     refuseNobody('who', who);
-    // A voter may have no node, if its directory was not found at the start.
+    // A voter may have no node if its directory was not found at startup. It can still be selected
+    // by name.
     if (typeof who === 'string' && list.configuration.voters.includes(who)) return [who];
     const leaderId = needsLeader(who, list.ids) ? await this.coordinator.leader(signal) : undefined;
     return this.#host.resolve(who, leaderId);

@@ -1,4 +1,12 @@
-/** The roster of a running cluster: which nodes exist, who votes, and which names are free. */
+/**
+ * The supervisor's in-memory view of a running cluster's membership: which nodes exist, which of
+ * them vote, and which names are available for new nodes.
+ *
+ * It combines the nodes that this process has created with the newest Raft configuration that a
+ * leader has reported. A new node is "tentative" until the change that adds it completes. The name
+ * of a removed node that may have voted is never reused, so that its old votes cannot count again.
+ * `membershipRecord` returns the state in the form that is stored on disk.
+ */
 
 import { invalidValue } from '../../base/options/options.js';
 import { isRole } from '../../network/selector.js';
@@ -6,26 +14,29 @@ import { isVoter } from '../../raft/configuration.js';
 import type { Configuration, NodeId, RaftMembership } from '../../raft/index.js';
 import type { MembershipRecord } from './membership-record.js';
 
-/** A configuration, with the term of the leader that counts with it. */
+/** A configuration, with the term of the leader that reported it. */
 export interface ReportedMembership extends RaftMembership {
   readonly term: number;
 }
 
 export interface MemberListOptions {
   readonly nodes: readonly NodeId[];
-  /** What an earlier run has left. Without it, all nodes are founders. */
+  /** The membership stored by an earlier run. Without it, all nodes are initial members. */
   readonly membershipRecord?: MembershipRecord | undefined;
-  /** Whether a client has this name, or may get it. */
+  /** Whether a client has this name, or could be assigned it. */
   readonly isClient: (name: string) => boolean;
 }
 
-/** Whether a name means a role or many ends at once. */
+/**
+ * Whether a name is reserved in faults for a role, such as `leader`, or for a group, such as
+ * `clients`.
+ */
 export function isRoleOrGroup(name: string): boolean {
   return isRole(name) || ['nodes', 'clients', 'everyone'].includes(name);
 }
 
 export class MemberList {
-  /** See `MembershipRecord`. */
+  /** This field and the next two are described in `MembershipRecord`. */
   readonly initialMembers: readonly NodeId[];
   readonly tentative: Set<NodeId>;
   isSettled: boolean;
@@ -49,12 +60,15 @@ export class MemberList {
     this.#voters = configuration.outgoing ?? configuration.voters;
   }
 
-  /** The nodes that exist, the oldest first. */
+  /** The existing nodes, oldest first. */
   get ids(): NodeId[] {
     return [...this.#nodes];
   }
 
-  /** A new node is shown as a learner before the leader knows it, and none that has ended is. */
+  /**
+   * The reported configuration, with its learners adjusted: a new node is shown as a learner before
+   * the leader knows of it, and a deleted node is not.
+   */
   get configuration(): Configuration {
     const { configuration } = this.#reported;
     const learners = this.ids.filter((id) => {
@@ -74,7 +88,10 @@ export class MemberList {
     return this.#nodes.has(id);
   }
 
-  /** `n` and a number above those of all nodes that are or were there, and of `others`. */
+  /**
+   * Returns the next default name: `n` followed by a number above that of every current node,
+   * former node and name in `others`.
+   */
   nextName(others: readonly NodeId[] = []): NodeId {
     let last = 0;
     for (const id of [...this.#former, ...this.#nodes, ...others]) {
@@ -92,20 +109,26 @@ export class MemberList {
     if (objection !== undefined) throw invalidValue('name', id, `a name that is not ${objection}`);
   }
 
-  /** The node is tentative. */
+  /** Adds a node as tentative. */
   add(id: NodeId): void {
     this.#nodes.add(id);
     this.tentative.add(id);
   }
 
-  /** `mayHaveVoted`: a leader may have counted it as a voter, so its name must never come back. */
+  /**
+   * Removes a node. `mayHaveVoted` means that a leader may have counted it as a voter, so its name
+   * must never be reused.
+   */
   remove(id: NodeId, { mayHaveVoted }: { readonly mayHaveVoted: boolean }): void {
     this.#nodes.delete(id);
     this.tentative.delete(id);
     if (mayHaveVoted) this.#former.add(id);
   }
 
-  /** True if the configuration is another one now. An older report is ignored. */
+  /**
+   * Records the configuration that a leader reported, and returns true if it has changed. Outdated
+   * reports are ignored.
+   */
   noteConfiguration({ term, index, configuration }: ReportedMembership): boolean {
     const known = this.#reported;
     if (term < known.term || (term === known.term && index <= known.index)) return false;
@@ -114,7 +137,10 @@ export class MemberList {
     return JSON.stringify(configuration) !== JSON.stringify(known.configuration);
   }
 
-  /** These voters are committed. Returns those of them that are new. */
+  /**
+   * Records the committed voters, which are no longer tentative. Returns those that were newly
+   * promoted.
+   */
   notePromotions(voters: readonly NodeId[]): NodeId[] {
     const promoted = voters.filter((id) => !this.#voters.includes(id));
     this.#voters = voters;

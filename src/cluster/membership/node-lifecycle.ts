@@ -1,15 +1,23 @@
 /**
- * Makes the nodes that join a running cluster, and ends those that leave. It knows nothing of Raft.
+ * Creates the nodes that a membership change adds to a running cluster, and deletes those that it
+ * removes. This file handles only their local resources; the caller changes the Raft configuration.
+ * The steps in parentheses happen elsewhere:
  *
- *     roster on disk ─> directory ─> row, memory, links ─> thread ─> (the leader adds it)
- *     (the removal is committed) ─> thread ─> row, memory, links ─> roster on disk, directory
+ *     add:    membership record ─> directory ─> memory, links ─> (start) ─> (the leader adds it)
+ *     remove: (the removal commits) ─> thread ─> memory, links ─> membership record, directory
+ *
+ * The stored membership record lists a new node as tentative before any of its files exist, so the
+ * next start can clean up after a crash.
  */
 
 import type { NodeId } from '../../raft/index.js';
 import type { ChangeHost } from './host.js';
 import type { NewNode } from './plan.js';
 
-/** Resolves when the node exists, and is down. If this rejects, `retireNode` may still be needed. */
+/**
+ * Creates a node without starting it. If this rejects, the node may exist anyway and need
+ * `retireNode`.
+ */
 export async function createNode(
   host: ChangeHost,
   { id, dataDir }: NewNode,
@@ -25,11 +33,12 @@ export async function createNode(
   try {
     await directories?.add(id, dataDir, { ...membershipRecord, nodes, tentative });
     host.closing.throwIfAborted();
-    // A client may have taken the name meanwhile.
+    // A client may have taken the name in the meantime.
     list.checkName(id);
     admitted = host.create(id, leaderId);
   } catch (error) {
-    // The next start removes what is left, because the roster on disk calls it tentative.
+    // If this cleanup fails, the next start finishes it, because the stored record marks the node
+    // as tentative.
     if (!list.has(id)) await directories?.remove(id, membershipRecord).catch(() => undefined);
     throw error;
   }
@@ -37,6 +46,7 @@ export async function createNode(
   await admitted;
 }
 
+/** Stops a node permanently, updates the membership record, and deletes the node's files. */
 export async function retireNode(
   host: ChangeHost,
   id: NodeId,

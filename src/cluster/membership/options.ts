@@ -1,4 +1,7 @@
-/** The options of the calls that change the members. */
+/**
+ * The types, defaults and validation of the options of `Cluster`'s membership methods, such as
+ * `addNode` and `replaceNode`.
+ */
 import {
   decimal,
   flag,
@@ -10,11 +13,11 @@ import {
 import { type WaitLimit, waitOptions } from '../../base/time/waiting.js';
 import { nodeIdLengthMax } from '../../storage/memory/layout.js';
 
-/** The timeout of a membership change. */
+/** The timeout and abort signal of a membership change. */
 export interface ChangeLimit {
-  /** Rejects with `RAFT_TIMEOUT` after this long. Ms > 0, default 60,000. */
+  /** The call rejects with `RAFT_TIMEOUT` after this time. Ms > 0, default 60,000. */
   readonly timeoutMs?: number;
-  /** Rejects with the signal's reason. */
+  /** Aborts the call, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
 }
 
@@ -23,8 +26,8 @@ export interface AddNodeOptions extends ChangeLimit {
   /** Whether the node stays a learner until `promoteNode`. Default false. */
   readonly learner?: boolean;
   /**
-   * The directory of the new node, in a cluster with a `dataDir`. Default: one with its name below
-   * that `dataDir`.
+   * The directory of the new node, in a cluster with a `dataDir`. Default: a subdirectory of that
+   * `dataDir` named after the node.
    */
   readonly dataDir?: string;
 }
@@ -35,7 +38,10 @@ export interface ReplaceNodeOptions extends Omit<AddNodeOptions, 'learner'> {
   readonly name?: string;
 }
 
-/** Storage must fit a vote for the name. Terminals show it, so it has no control characters. */
+/**
+ * Validates the name of a new node. The length is limited because storage must be able to record a
+ * vote for it. Control characters are not allowed because the name is shown in terminals.
+ */
 export const newNodeName: Option<string | undefined> = optional({
   expected: `a name of 1 to ${nodeIdLengthMax} characters, none of them a control character`,
   accept: (name) => {

@@ -1,4 +1,9 @@
-/** What one call wants to change, and whether the cluster can bear it. */
+/**
+ * Defines `Plan`, the description of one membership change (the nodes to add, promote and remove),
+ * and validates it before anything is changed. `checkPlan` checks the size limits, the new nodes'
+ * names and directories, the available memory, and that both the old and the new voters can form a
+ * majority.
+ */
 import { RaftError } from '../../base/errors.js';
 import { invalidOption } from '../../base/options/options.js';
 import { isMember } from '../../raft/configuration.js';
@@ -12,7 +17,10 @@ export interface NewNode {
   readonly dataDir?: string | undefined;
 }
 
-/** The new nodes begin as learners. Then one change of Raft promotes and removes. */
+/**
+ * A membership change. The nodes in `add` first join as learners. A single Raft configuration
+ * change then applies `promote` and `remove`.
+ */
 export interface Plan {
   readonly add: readonly NewNode[];
   readonly promote: readonly NodeId[];
@@ -21,9 +29,10 @@ export interface Plan {
 
 export const emptyPlan: Plan = { add: [], promote: [], remove: [] };
 
-/** The most voters of a cluster, at its start and after any change. */
+/** The maximum number of voters, both at startup and after any change. */
 export const votersMax = 9;
 
+/** Returns the Raft steps for a plan's promotions and removals. Learners are added separately. */
 export function stepsOf({ promote, remove }: Plan): MemberChange[] {
   return [
     ...promote.map((id) => ({ kind: 'promote', id }) as const),
@@ -40,6 +49,7 @@ export function votersAfter({ voters }: Configuration, steps: readonly MemberCha
   return [...after];
 }
 
+/** Whether a configuration reflects everything in the plan. */
 export function isCarriedOut({ add, promote, remove }: Plan, found: Configuration): boolean {
   return (
     add.every(({ id }) => isMember(found, id)) &&
@@ -48,7 +58,10 @@ export function isCarriedOut({ add, promote, remove }: Plan, found: Configuratio
   );
 }
 
-/** Throws `RAFT_INVALID_OPTION`, `RAFT_OVERLOADED` or `RAFT_NO_QUORUM`. */
+/**
+ * Throws `RAFT_INVALID_OPTION`, `RAFT_OVERLOADED` or `RAFT_NO_QUORUM` if the plan cannot be carried
+ * out now.
+ */
 export function checkPlan(plan: Plan, host: ChangeHost): void {
   const { list, directories } = host;
   const { configuration } = list;

@@ -1,4 +1,12 @@
-/** The supervisor's side of `operator-messages.ts`: a session for each operator who is attached. */
+/**
+ * Handles, on the supervisor's thread, the requests of operators: other processes, such as CLI
+ * commands, that inspect or change this cluster. The gateway forwards their requests
+ * (`operator-messages.ts`).
+ *
+ * Metrics and membership changes need no state. An operator that polls for updates or injects
+ * faults gets a session, which buffers the updates between polls and remembers the faults. When the
+ * operator leaves or stops polling, the session ends and its faults are undone.
+ */
 import type { MessageTo } from '../../actor/messages/message.js';
 import type { Delivered } from '../../actor/messages/messenger.js';
 import { RaftError } from '../../base/errors.js';
@@ -17,7 +25,10 @@ import { OrderedFaults } from './ordered-faults.js';
 import { UpdateBuffer } from './update-buffer.js';
 
 const sessionsMax = 32;
-/** An operator who has not looked for so long is frozen, or its gateway is gone. */
+/**
+ * A session expires after this long without a request. Its operator is then frozen, or the gateway
+ * is gone.
+ */
 const idleMsMax = 30_000;
 
 interface Session {
@@ -43,7 +54,10 @@ export class OperatorSessions {
     });
   }
 
-  /** Answers a message of the gateway. Nothing that it says can end the program. */
+  /**
+   * Handles a request from the gateway. Errors go back in the response, so no request can crash the
+   * application.
+   */
   receive({ message, answer, fail }: Delivered): void {
     this.#answer(message as MessageTo<OperatorHandlers>).then(answer, fail);
   }
@@ -66,6 +80,7 @@ export class OperatorSessions {
     return { fault: fault && this.#numbered(fault), condition: this.#condition() };
   }
 
+  /** Returns an operator's session, creating it if necessary, and restarts its idle timer. */
   #session(id: string): Session {
     this.#assembly.assertOpen();
     const session = this.#sessions.get(id) ?? this.#begin(id);
@@ -96,6 +111,7 @@ export class OperatorSessions {
     void session.faults.undo();
   }
 
+  /** Describes the faults that are currently active, whoever injected them. */
   #condition(): FaultCondition {
     const { networkFaults, diskFaults } = this.#assembly;
     const { nodes } = this.#observer.status();
@@ -108,12 +124,16 @@ export class OperatorSessions {
     };
   }
 
+  /**
+   * Converts a fault into a form that can be sent, with a stable number by which operators refer to
+   * it.
+   */
   #numbered(fault: Fault): NumberedFault {
     if (!this.#numbers.has(fault)) {
       this.#lastNumber += 1;
       this.#numbers.set(fault, this.#lastNumber);
     }
-    // The rule of a program may have functions, which no message can carry.
+    // A rule installed by the application may contain functions, which cannot be sent in a message.
     const effect = JSON.parse(JSON.stringify(fault.effect)) as Fault['effect'];
     return { number: this.#numbers.get(fault) ?? 0, name: fault.name, effect };
   }

@@ -1,6 +1,9 @@
 /**
- * Carries out the change of members that an operator has ordered. It is no fault, so it belongs to
- * no session: it goes on, and stays, when the operator leaves.
+ * Carries out a membership change that an operator (another process, such as `balsa member`) has
+ * requested through the gateway, by calling the matching method of `MemberChanges`.
+ *
+ * Unlike an injected fault, the change is not tied to the operator's session: it continues, and is
+ * not undone, if the operator disconnects.
  */
 
 import { RaftError } from '../../base/errors.js';
@@ -16,10 +19,16 @@ import type { ClusterMembers } from '../members.js';
 import type { MemberChanges } from '../membership/member-changes.js';
 import type { AddNodeOptions, ReplaceNodeOptions } from '../membership/options.js';
 
-/** An order that has waited longer than this for the program's thread loses that time. */
+/**
+ * How long a request may wait for a busy application thread before the delay is deducted from its
+ * timeout.
+ */
 const delayMsMax = 1_000;
 
-/** Rejects as the methods of `Cluster` do. */
+/**
+ * Runs the requested change, and returns the added and removed nodes and the new configuration.
+ * Rejects as the membership methods of `Cluster` do.
+ */
 export async function carryOutChange(
   assembly: Assembly,
   changes: MemberChanges,
@@ -33,6 +42,7 @@ export async function carryOutChange(
   return { ...nodes, configuration: assembly.members.table.configuration };
 }
 
+/** The error for a request that expired before the application's thread could read it. */
 export function busyTooLong(): RaftError {
   return new RaftError('RAFT_TIMEOUT', 'the program was busy for too long', {
     details: { outcome: 'rejected' },

@@ -1,6 +1,9 @@
 /**
- * The faults that one operator has ordered. They are remembered here, in the process of the
- * cluster, because an operator who is killed cannot take them back.
+ * Injects the faults that one operator (another process, such as a CLI command) requests, and
+ * undoes them when the operator's session ends.
+ *
+ * The faults are tracked here, in the cluster's process, because an operator that is killed cannot
+ * undo them itself.
  */
 import { assertNever } from '../../base/errors.js';
 import { checkOptions } from '../../base/options/options.js';
@@ -17,7 +20,7 @@ import { Waits } from '../waits.js';
 export interface OrderParts {
   readonly assembly: Assembly;
   readonly observer: ClusterObserver;
-  /** The fault of the network with this number, if it is in force. */
+  /** Returns the network fault with this number, if it is still installed. */
   readonly faultOf: (number: number) => Fault | undefined;
 }
 
@@ -38,7 +41,10 @@ export class OrderedFaults {
     this.#nodes = new NodeFaults({ ...parts, waits: this.#waits });
   }
 
-  /** Resolves to the fault of the network that it has installed. Rejects as `Cluster` does. */
+  /**
+   * Carries out a request, and resolves to the network fault that it installed, if any. Rejects as
+   * the matching method of `Cluster` does.
+   */
   async carryOut(order: FaultOrder): Promise<Fault | undefined> {
     const doing = this.#do(order);
     this.#underWay.add(doing);
@@ -49,14 +55,15 @@ export class OrderedFaults {
     }
   }
 
-  /** Takes back what is still in force. Never rejects. */
+  /** Undoes this operator's faults that are still active. Never rejects. */
   async undo(): Promise<void> {
     const { assembly, observer } = this.#parts;
     if (assembly.closing.aborted) return;
     const { networkFaults } = assembly;
     if (this.#hopMs > 0 && networkFaults.hopMs === this.#hopMs) networkFaults.hopMs = 0;
     for (const fault of this.#faults) if (fault.isInstalled) fault.release();
-    // An order may wait for a paused node. Another one may have been removed.
+    // Resume first, because a pending request may be waiting for a paused node. Skip nodes that
+    // have been removed.
     for (const id of assembly.members.table.ids) if (this.#paused.has(id)) this.#nodes.resume([id]);
     await Promise.allSettled(this.#underWay);
     const healing = observer.status().nodes.map(async ({ id, state, diskFaults }) => {
@@ -123,6 +130,7 @@ export class OrderedFaults {
     }
   }
 
+  /** Remembers a network fault for `undo`, and forgets those that are already healed. */
   #own(fault: Fault): Fault {
     this.#faults = [...this.#faults.filter(({ isInstalled }) => isInstalled), fault];
     return fault;

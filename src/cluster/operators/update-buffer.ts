@@ -1,4 +1,10 @@
-/** Keeps the elections and the messages of a cluster until an operator looks again. */
+/**
+ * Buffers a cluster's election events and inter-node messages for one operator (another process,
+ * such as a CLI command) until it next polls.
+ *
+ * The buffer is limited so that the response stays small: it keeps the latest events and the
+ * earliest messages, and abbreviates the fields of each message.
+ */
 import { isRaftError } from '../../base/errors.js';
 import type { ClusterUpdates } from '../../sharing/socket/operator-messages.js';
 import type { ClusterEvent } from '../../status/event.js';
@@ -7,9 +13,12 @@ import type { Assembly } from '../assembly.js';
 
 const eventsMax = 16;
 const messagesMax = 200;
-/** What a message takes in the answer, at most. The answer must fit where an entry fits. */
+/**
+ * The maximum size of one message in the response. The whole response must be no larger than a log
+ * entry.
+ */
 const messageBytes = 512;
-/** A longer message is not read: the values in it could be large. */
+/** Larger messages are not decoded, because the values in them could be large. */
 const readBytesMax = 16_384;
 
 export class UpdateBuffer implements Disposable {
@@ -29,6 +38,7 @@ export class UpdateBuffer implements Disposable {
     ];
   }
 
+  /** Returns the buffered updates and empties the buffer. */
   take(): Pick<ClusterUpdates, 'events' | 'messages'> {
     const updates = { events: this.#events, messages: this.#messages };
     this.#events = [];
@@ -52,7 +62,7 @@ function shortened(message: SeenMessage): ClusterUpdates['messages'][number] {
     });
     return { ...envelope, record: { type, fields: Object.fromEntries(texts) } };
   } catch (error) {
-    // A fault has changed its bytes.
+    // The message cannot be decoded, because a fault has corrupted its bytes.
     if (!isRaftError(error)) throw error;
     return envelope;
   }

@@ -1,6 +1,11 @@
 /**
- * Whether a process that joins a shared store could take it over. It must hear so while the old
- * processes still serve, and not when the last of them has stopped.
+ * Checks that a process joining a shared store would be able to become its host.
+ *
+ * In a shared store, one process (the host) runs the nodes, and another takes over if it exits. To
+ * do so, a process needs custom state machines with the right names that can replay the host's
+ * versions, and it needs access to the data directories. The check runs on joining, so that a
+ * problem shows up while the old processes are still serving, not after the last of them has
+ * stopped.
  */
 import { dirname } from 'node:path';
 import { runTrial } from '../../actor/supervisor/trial-import.js';
@@ -19,8 +24,9 @@ import { inheritanceOf } from '../node-preloads.js';
 import type { ResolvedOptions } from '../options.js';
 
 /**
- * Rejects with `RAFT_MACHINE_FAILED` or `RAFT_WRONG_MACHINE` if its code cannot continue the store.
- * A process that only lacks the means is of use as a client, so it gets a warning.
+ * Rejects with `RAFT_MACHINE_FAILED` or `RAFT_WRONG_MACHINE` if this process's state machines could
+ * not continue the store. A process that only lacks access to the directories is still useful as a
+ * client, so it gets a warning instead.
  */
 export async function checkFitness(
   options: ResolvedOptions,
@@ -43,7 +49,10 @@ export async function checkFitness(
   }
 }
 
-/** For the welcome of the host. The nodes say what is wrong with a machine that does not load. */
+/**
+ * Returns the version of each versioned state machine, which the host sends to joining processes.
+ * Load errors are ignored here, because the nodes report them.
+ */
 export async function machineVersionsOf(options: ResolvedOptions): Promise<Record<string, string>> {
   const machines = await machinesOf(options).catch(() => []);
   const versions = [...machines].map(([slot, { version }]) => [slot, version]);
@@ -57,7 +66,10 @@ function checkNames({ dataDir = {} }: ResolvedOptions, machines: Map<string, Mac
   }
 }
 
-/** By slot. Empty with the option `worker`, which may be the only code that can load them. */
+/**
+ * Loads the custom state machines, by slot (their key in the `machines` option). The result is
+ * empty with the `worker` option, because that script may be the only code that can load them.
+ */
 async function machinesOf(options: ResolvedOptions): Promise<Map<string, MachineHost>> {
   const machines = new Map<string, MachineHost>();
   if (options.worker !== undefined) return machines;
@@ -68,7 +80,10 @@ async function machinesOf(options: ResolvedOptions): Promise<Map<string, Machine
   return machines;
 }
 
-/** Loads a machine in a thread, as a node does. The result has its name and versions, and no code. */
+/**
+ * Loads a state machine in a separate thread, as a node would. Returns a stub with its name and
+ * versions, but none of its code.
+ */
 async function outlineOf(url: string, options: ResolvedOptions): Promise<Machine> {
   const body = `const module = await import(${JSON.stringify(url)});
     const { types } = await import('node:util');
@@ -84,7 +99,7 @@ async function outlineOf(url: string, options: ResolvedOptions): Promise<Machine
     throw new RaftError('RAFT_MACHINE_FAILED', message, { cause });
   });
   const { methods, ...fields } = found as { readonly methods: readonly [string, boolean][] };
-  // The stubs keep what `checkMachine` looks for: `async` methods, and the `then` of a promise.
+  // The stubs preserve what `checkMachine` looks for: `async` methods, and the `then` of a promise.
   const stubs = methods.map(([method, isAsync]) => [method, isAsync ? async () => {} : () => {}]);
   return checkMachine(url, { ...fields, ...Object.fromEntries(stubs) });
 }

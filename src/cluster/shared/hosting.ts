@@ -1,4 +1,11 @@
-/** The real directory and the real cluster, as a peer takes them (`sharing/peer/hosted.ts`). */
+/**
+ * Adapts a real data directory and a real `Cluster` to the interfaces of the process-sharing layer
+ * (`sharing/peer/hosted.ts`), which does not depend on either and so also runs in the simulator.
+ *
+ * In that layer, a peer is a process's connection to a shared store. It uses `SharedDirectory` to
+ * find the host, the process that runs the nodes. If it becomes the host itself, it uses `Hosted`
+ * to reach and restart its own nodes.
+ */
 import { openGuest } from '../../actor/guest.js';
 import { MemberTable } from '../../base/memory/member-table.js';
 import { type FeedRecord, MemoryFeed } from '../../client/reads/memory-feed.js';
@@ -13,8 +20,9 @@ import type { Directories } from '../directories/layout.js';
 import { ensureWorkingDirectory } from './working-directory.js';
 
 /**
- * The directories of the `initialMembers` place the sockets, also those that are gone. `present` reads
- * the nodes anew, because a host may have changed the members.
+ * Creates the `SharedDirectory` for a cluster. The sockets are located by the directories of the
+ * `initialMembers`, even if those were removed. `present` reads the current nodes on each use,
+ * because a host may have changed the membership.
  */
 export function sharedDirectoryOf(
   initialMembers: Directories,
@@ -31,7 +39,10 @@ export function sharedDirectoryOf(
   };
 }
 
-/** Whoever opens a damaged directory reports what is wrong with it. */
+/**
+ * Whether a directory may belong to this cluster. A damaged directory counts as a match, so that
+ * opening it reports the damage.
+ */
 function mayBeOf(clusterId: string, directory: string): boolean {
   try {
     return readIdentity(readOnlyFileSystem, directory)?.clusterId === clusterId;
@@ -40,6 +51,10 @@ function mayBeOf(clusterId: string, directory: string): boolean {
   }
 }
 
+/**
+ * Wraps a running cluster, so that the peer in this process can reach its nodes through shared
+ * memory.
+ */
 export async function hostedOf(cluster: Cluster): Promise<Hosted> {
   const port = await cluster.port();
   const members = new MemberTable(port.members);

@@ -1,6 +1,11 @@
 /**
- * A client for the command line. It joins the cluster that runs in a directory, shared or not. If
- * none does, it opens the directory itself, until a program wants it.
+ * Opens the store in a data directory for a CLI command. The result is an `Operator`: a client that
+ * can also inspect and change the cluster.
+ *
+ * If a process is already running the cluster, shared or not, the command connects to that
+ * process's gateway socket. Otherwise the command becomes the host, which means that it runs the
+ * nodes itself, and gives the directory up as soon as an application wants it. The cluster's
+ * options are reconstructed from the directory.
  */
 
 import type { CodecName } from '../../api/codec.js';
@@ -27,19 +32,19 @@ import { hostedOf, sharedDirectoryOf } from './hosting.js';
 import { SharedClient } from './shared-client.js';
 
 export interface OperatorOptions {
-  /** The time limit of each call. Default 5,000. */
+  /** The timeout of each call. Default 5,000. */
   readonly timeoutMs?: number | undefined;
-  /** Whether values are their stored bytes. Default false. */
+  /** Whether values are read and written as their raw stored bytes. Default false. */
   readonly isRaw?: boolean;
-  /** Whether it opens a directory that nobody runs. Default true. */
+  /** Whether to open the directory if no process is running the cluster. Default true. */
   readonly mayHost?: boolean;
-  /** Has another process open such a directory, in place of this one. */
+  /** Makes another process open the directory, instead of this one. */
   readonly delegate?: () => Promise<void>;
-  /** Whether it opens a directory of an earlier release, and so upgrades it. Default false. */
+  /** Whether to open, and thereby upgrade, a directory from an earlier release. Default false. */
   readonly mayUpgrade?: boolean;
-  /** Of a cluster that it opens. */
+  /** The seed of the cluster, if this process opens it. */
   readonly seed?: number | undefined;
-  /** Ends the wait for a process that has the directory. */
+  /** Aborts the wait for a process that holds the directory. */
   readonly signal?: AbortSignal;
 }
 
@@ -47,28 +52,44 @@ export interface Operator extends AsyncDisposable {
   readonly store: EmbeddedClient & EventSource<SharedEvent>;
   /** The codec of the stored values. */
   readonly codec: CodecName;
-  /** Whether the nodes run for this operator now. */
+  /** Whether this process is currently running the nodes. */
   readonly isHost: boolean;
-  /** The process that runs them. One of an earlier release does not say it. */
+  /**
+   * The pid of the process that runs the nodes, or `undefined` if it is an earlier release that
+   * does not report it.
+   */
   readonly hostPid: number | undefined;
-  /** False if it could not make its socket. Then a brief program may come and go unseen. */
+  /**
+   * False if the operator could not create its liveness socket. A short-lived application may then
+   * start and exit unnoticed.
+   */
   readonly hasSign: boolean;
-  /** The hosts that it has heard of, also after the last one has ended. */
+  /**
+   * Returns the hosts that the operator has learned of. Still available after the last one has
+   * exited.
+   */
   hosts(): readonly HostRun[];
-  /** Asks the gateway (`sharing/gateway/operator-calls.ts`). Rejects as `GatewayCalls.call` does. */
+  /**
+   * Calls a method of the gateway (`sharing/gateway/operator-calls.ts`). Rejects as
+   * `GatewayCalls.call` does.
+   */
   call(method: string, args?: unknown[], options?: WaitOptions): Promise<unknown>;
   close(): Promise<void>;
 }
 
-/** A program that restarts gets so long to open its directory, before an operator does. */
+/**
+ * How long a restarting application has to reopen its directory before an operator takes it over.
+ */
 const graceMs = 1_000;
 
 /**
- * Rejects as `storedClusterIn` does, with `RAFT_NODE_DOWN` if nobody runs the directory and this
- * may not, with `RAFT_TIMEOUT` if its process is frozen, and as `createCluster` does.
+ * Joins or opens the cluster in `dataDir`. Rejects as `storedClusterIn` and `createCluster` do,
+ * with `RAFT_NODE_DOWN` if no process runs the cluster and this one may not, and with
+ * `RAFT_TIMEOUT` if the running process is frozen.
  *
- * If it may host, root acts as the owner of the files until the close. If it cannot, it only joins,
- * and rejects with `RAFT_ACCESS_DENIED` for a directory that nobody runs.
+ * If hosting is allowed, a root process acts as the owner of the files until it closes. A process
+ * that cannot act as the owner only joins, and rejects with `RAFT_ACCESS_DENIED` if no process runs
+ * the cluster.
  */
 export async function openAsOperator(
   dataDir: string,
@@ -97,7 +118,9 @@ export async function openAsOperator(
   }
 }
 
-/** `owner` is disposed after the close. */
+/**
+ * Connects the operator. `owner` undoes `actAsOwner`, and is disposed after the operator closes.
+ */
 async function open(
   dataDir: string,
   stored: StoredCluster,
@@ -112,11 +135,13 @@ async function open(
   const resolved = resolveStored({ ...stored.options, ...given });
   let operator: Operator | undefined;
   const lookAgain = (): StoredCluster => {
-    // A program may have run meanwhile, with other limits or more machines.
+    // Read the directory again: an application may have run in the meantime, with other limits or
+    // more state machines.
     const present = storedClusterIn(dataDir);
     checkUpgrade(dataDir, present, options);
     if (operator !== undefined && present.format < dataFormat && !options.mayUpgrade) {
-      // The program that it had joined may only be restarting, and an upgrade would lock it out.
+      // The application that this operator had joined may only be restarting, and an upgrade would
+      // lock it out.
       throw new RaftError('RAFT_NODE_DOWN', `no program runs ${dataDir}`);
     }
     return present;
@@ -137,7 +162,10 @@ async function open(
   return operator;
 }
 
-/** Runs directories that nobody else knows, such as a copy. `resolved` is of `rawOptionsOf`. */
+/**
+ * Opens directories that no other process knows about, such as a temporary copy. `resolved` must
+ * come from `rawOptionsOf`.
+ */
 export function openPrivately(
   resolved: ResolvedOptions,
   options: Pick<OperatorOptions, 'isRaw' | 'signal'>,
@@ -184,13 +212,18 @@ async function operatorOf(
   };
 }
 
-/** The earlier release cannot open an upgraded directory, and an upgrade needs the machines. */
+/**
+ * Throws if opening the directory would upgrade its data format and that is not allowed. The
+ * earlier release cannot open an upgraded directory, and an upgrade needs the custom state
+ * machines, which a command does not have.
+ */
 export function checkUpgrade(
   dataDir: string,
   { format, hasMachines }: StoredCluster,
   { mayUpgrade = false }: OperatorOptions,
 ): void {
-  // Scripts that write to such a directory have never needed `--upgrade`.
+  // These formats stay usable without `--upgrade`, for compatibility with existing scripts that
+  // write to them.
   if (format >= sharedFormat) return;
   if (hasMachines) {
     const message =
@@ -204,15 +237,17 @@ export function checkUpgrade(
   throw invalidOption('dataDir', found, expected);
 }
 
-/** The options of a cluster whose values are read and written as their stored bytes. */
+/**
+ * Resolves the options for a cluster whose values are read and written as their raw stored bytes.
+ */
 export function rawOptionsOf(given: ClusterOptions): ResolvedOptions {
   return { ...resolveStored(given), codec: 'bytes', isRaw: true };
 }
 
 async function hostForCommand(options: ResolvedOptions): Promise<Hosted> {
   const cluster = await Cluster.open(options, 'command');
-  // The election and the replay of the log belong to the start, and not to the time limit of the
-  // first call. That call says what is wrong.
+  // Wait for the election and the log replay here, so that they do not count against the first
+  // call's timeout. Errors are ignored, because that call reports them.
   await cluster.count({ lte: '' }, { timeoutMs: options.startTimeoutMs }).catch(() => undefined);
   return await hostedOf(cluster);
 }

@@ -1,4 +1,11 @@
-/** The client of a store that processes share. */
+/**
+ * The store object that `openStore({ shared: true })` returns in each process, and that CLI
+ * commands use.
+ *
+ * In a shared store, one process (the host) runs the nodes, and the others connect to it over a
+ * socket. `SharedClient` extends the ordinary `EmbeddedClient` with events about the host, and with
+ * `status`, `metrics` and `replaceNode`, which it forwards to the current host's gateway thread.
+ */
 import { resolve } from 'node:path';
 import type { Value } from '../../api/store.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
@@ -25,30 +32,36 @@ import { socketClock } from './socket-clock.js';
 
 /** The state of a shared store at one moment. */
 export interface SharedStatus extends ClusterStatus {
-  /** The process that runs the nodes. `undefined` if it has an earlier release of balsa. */
+  /** The pid of the process that runs the nodes, or `undefined` if it runs an earlier release. */
   readonly hostPid: number | undefined;
 }
 
-/** A store that local processes share: `openStore({ shared: true })`. It emits `SharedEvent`. */
+/**
+ * A store that local processes share, opened with `openStore({ shared: true })`. It emits
+ * `SharedEvent`.
+ */
 export interface SharedStore<V = Value> extends Client<V>, EventSource<SharedEvent> {
-  /** Whether this store hosts the nodes now. That changes at a takeover. */
+  /** Whether this store is currently hosting the nodes. This changes at a host failover. */
   readonly isHost: boolean;
   /**
-   * The state of all nodes, whichever process runs them. It costs them nothing, and a host whose
-   * thread is busy answers too. During a takeover it waits for the next host, as `WaitOptions` say.
+   * Returns the state of all nodes, whichever process runs them. The call puts no load on the
+   * nodes, and works even if the host's application thread is busy. During a host failover, it
+   * waits for the next host, as described in `WaitOptions`.
    */
   status(options?: WaitOptions): Promise<SharedStatus>;
   /**
-   * The counters of the host, since it has opened the directory. Rejects as `status` does, and with
-   * `RAFT_INVALID_OPTION` if the host has a release of balsa that cannot send them.
+   * Returns the host's counters since it opened the directory. Rejects as `status` does, and with
+   * `RAFT_INVALID_OPTION` if the host runs a release of balsa that cannot send them.
    */
   metrics(options?: WaitOptions): Promise<ClusterMetrics>;
-  /** The metrics as text for Prometheus. Send it as `text/plain; version=0.0.4`. */
+  /**
+   * Returns the metrics in the Prometheus text format. Serve them as `text/plain; version=0.0.4`.
+   */
   prometheus(options?: WaitOptions): Promise<string>;
   /**
-   * Replaces one node by a new one without downtime, and resolves to the new name. Rejects as
-   * `Cluster.replaceNode` does, and with `RAFT_NODE_DOWN` if the host ends first. A `signal` aborts
-   * the wait, but not the change.
+   * Replaces one node with a new one without downtime, and resolves to the new name. Rejects as
+   * `Cluster.replaceNode` does, and with `RAFT_NODE_DOWN` if the host exits first. A `signal`
+   * aborts the wait, but not the change.
    */
   replaceNode(node: NodeId, options?: ReplaceNodeOptions): Promise<NodeId>;
 }
@@ -60,7 +73,7 @@ export class SharedClient extends EmbeddedClient implements SharedStore {
   readonly #peer: PeerView;
   readonly #name: string | undefined;
 
-  /** `name` is the label of its metrics. */
+  /** `name` is the label for the store's Prometheus metrics. */
   constructor(setup: ClientSetup, peer: PeerView, name?: string) {
     super({ ...setup, clock: socketClock, wallClock: wallClockMs });
     this.#peer = peer;
@@ -104,6 +117,7 @@ export class SharedClient extends EmbeddedClient implements SharedStore {
     }
   }
 
+  /** Sends a read-only query to the gateway, and repeats it if the host changes. */
   #look(method: 'members' | 'metrics', options: WaitOptions): Promise<unknown> {
     const { timeoutMs, signal } = checkOptions(waitOptions, options);
     const limit = { timeoutMs, ...(signal && { signal }), isRepeated: true };

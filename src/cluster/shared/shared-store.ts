@@ -1,4 +1,13 @@
-/** Opens a store that the processes of a machine share: `openStore({ shared: true })`. */
+/**
+ * Implements `openStore({ shared: true })`: a store that several processes on one machine use
+ * through the same `dataDir`.
+ *
+ * The process that locks the directory becomes the host and runs the nodes. The others connect to
+ * it over a socket, and one of them takes over if it exits. `Peer` (`sharing/peer/peer.ts`)
+ * implements that protocol. This file supplies its cluster-specific parts: how to become the host,
+ * the check that this process could do so (`fitness.ts`), the settings to compare with the host's,
+ * and the client that the application gets (`shared-client.ts`).
+ */
 import { resolve } from 'node:path';
 import { invalidOption } from '../../base/options/options.js';
 import type { Hosted } from '../../sharing/peer/hosted.js';
@@ -14,6 +23,7 @@ import { hostedOf, sharedDirectoryOf } from './hosting.js';
 import { SharedClient, type SharedStore } from './shared-client.js';
 import { ensureWorkingDirectory } from './working-directory.js';
 
+/** Joins the shared store in `dataDir`, or opens it as the host if no process is running it. */
 export async function openShared(given: ClusterOptions): Promise<SharedStore> {
   const options = resolveStored(given);
   const { dataDir, layout, statedCodec, requestTimeoutMs, startTimeoutMs, seed } = options;
@@ -21,7 +31,8 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
     throw invalidOption('shared', 'is given without dataDir', 'the directory that all share');
   }
   checkFitsAll(options);
-  // The working directory and the members may have changed when this process takes over.
+  // Pin the paths and the initial members now, because the working directory and the membership may
+  // have changed by the time this process takes over.
   const paths = { ...layout.founders, ...dataDir };
   const own = {
     ...given,
@@ -56,6 +67,7 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
   return peer.store;
 }
 
+/** Makes this process the host by opening the cluster. */
 async function host(given: ClusterOptions): Promise<Hosted> {
   ensureWorkingDirectory();
   const cluster = await openWith(given, async (options) => {
@@ -65,7 +77,10 @@ async function host(given: ClusterOptions): Promise<Hosted> {
   return await hostedOf(cluster);
 }
 
-/** Any process may be the next one to open the directory, and does so with its own options. */
+/**
+ * Rejects options that make sense only for a single start. Any process may be the next to open the
+ * directory, and does so with its own options.
+ */
 function checkFitsAll({ restoreFrom, autostart }: ResolvedOptions): void {
   if (restoreFrom !== undefined) {
     const expected = 'a restore before the first process starts: balsa snapshot import';

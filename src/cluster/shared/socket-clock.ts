@@ -1,4 +1,7 @@
-/** The clock for the time limits of a client whose answers come over a socket. */
+/**
+ * The clock for the call timeouts of a shared store's client, whose responses arrive over a socket.
+ * Its timers let the thread read pending input before they fire.
+ */
 import {
   afterInput,
   type Cancel,
@@ -7,12 +10,15 @@ import {
   systemClock,
 } from '../../base/time/clock.js';
 
-/** If the thread was busy for longer than this, more may have come in the meantime. */
+/**
+ * If reading the input took longer than this, more may have arrived in the meantime, so it is read
+ * once more.
+ */
 const busyMs = 50;
 
 /**
- * A timer fires only after the thread has read its sockets. Otherwise a thread that was busy would
- * give up calls whose answers have long arrived.
+ * A clock whose timers fire only after the thread has read its sockets. Otherwise, a thread that
+ * was busy would time out calls whose responses arrived long ago.
  */
 export const socketClock: Clock = {
   nowMs: limitClock.nowMs,

@@ -1,4 +1,8 @@
-/** Node.js starts no thread in a process whose working directory was removed. */
+/**
+ * Works around the fact that Node.js cannot start a worker thread if the process's working
+ * directory has been deleted. A process that uses a shared store may have to start the nodes'
+ * threads long after its own start, when it takes over as the host.
+ */
 import { chmodSync, mkdtempSync, realpathSync, rmdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,8 +11,8 @@ import { atExit } from '../../base/runtime/exit.js';
 import { codeOf } from '../../base/system/system.js';
 
 /**
- * Moves such a process to an empty directory that cannot be written to. So relative paths keep
- * failing, and never come to mean other files.
+ * If the working directory was deleted, changes to an empty, read-only temporary directory and
+ * emits a warning. Relative paths then keep failing instead of resolving to other files.
  */
 export function ensureWorkingDirectory(): void {
   if (!isMainThread || !isRemoved()) return;
@@ -22,7 +26,10 @@ export function ensureWorkingDirectory(): void {
   );
 }
 
-/** `process.cwd()` may answer from its cache. */
+/**
+ * Whether the working directory was deleted. `process.cwd()` cannot tell, because it may return a
+ * cached value.
+ */
 function isRemoved(): boolean {
   try {
     realpathSync.native('.');
