@@ -14,8 +14,8 @@ import { LeaseTable } from './leases/lease-table.js';
 import type { Address, Pages } from './memory/memory.js';
 
 /**
- * The hard limit on the bytes of all keys and values: 1.75 GiB. An allocation takes up to twice its
- * length (`slab.ts`), the history needs memory too, and everything must fit into 4 GiB.
+ * The hard limit on the bytes of all keys and values: 1.75 GiB. The allocator's rounding and gaps
+ * (`slab.ts`) and the history need memory too, and everything must fit into 4 GiB.
  */
 export const stateBytesMax: number = 7 * 2 ** 28;
 

@@ -6,12 +6,14 @@
  * during one _run_ of the cluster, which lasts from the cluster's start to its stop. `StoreTime`
  * derives three times from it:
  *
- *     nowMs       for TTLs and leases        ignores the wall clock, except between two runs
- *     sessionMs   for session expiry         counts only time that has certainly passed
- *     calendarMs  for custom state machines  follows the wall clock
+ * - `nowMs`, the _store time_, is for TTLs and leases. It ignores the wall clock, except to measure
+ *   the time between two runs.
+ * - `sessionMs` is for the expiry of client sessions. It counts only time that has certainly
+ *   passed.
+ * - `calendarMs` is for custom state machines. It follows the wall clock.
  *
- * None of the three ever decreases. `nowMs` is called the _store time_. Logs of data format 2 have
- * no runs: their batches carry the wall-clock time, and all three times are equal.
+ * None of the three ever decreases. Logs of data format 2 have no runs: their batches carry the
+ * wall-clock time, and all three times are equal.
  */
 
 /**
