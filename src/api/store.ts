@@ -1,13 +1,23 @@
 /**
- * The store, whatever keeps it: a cluster in this process, or a real etcd.
+ * The public `Store` interface and its result types. This is the entry point of `src/api/`.
  *
- * Every call settles: with its result, or with an error that has a code and, if it is the failure
- * of a request, `details.outcome`:
+ * A store is backed by one of two engines: the client of balsa's own Raft cluster (`src/client/`),
+ * or a client of an etcd server (`src/etcd/`). This folder holds the interface and all code that
+ * the engines share. `BalsaStore` (`balsa-store.ts`) extends `Store`, and `StoreMethods`
+ * (`store-methods.ts`) implements most of it on two primitives that each engine provides
+ * (`operation.ts`):
  *
- *     rejected   it was not done and never will be; it may be called again
- *     unknown    it may have been done, or may still be; `error.settle()` finds out
+ *     reads          validate ──> key span ──────────────────────────> engine.readPage
+ *     writes         validate ──> guards and operations (writes/) ───> engine.commit
+ *     transactions   run the callback, record its reads, buffer its writes ──> both
  *
- * A read that fails is always `rejected`.
+ * Every call settles, either with its result or with an error that has a code. If a request failed,
+ * the error also has `details.outcome`:
+ *
+ *     rejected   the call had no effect and never will, so it is safe to retry
+ *     unknown    the call may have taken effect, or still may; `error.settle()` finds out
+ *
+ * A failed read is always `rejected`.
  */
 
 import type { Settled } from '../base/errors.js';
@@ -34,14 +44,14 @@ export type * from './lease.js';
 export type * from './store-options.js';
 export type { Consistency, Settled, Value };
 
-/** A string stands for its bytes in UTF-8. Keys are ordered by their bytes. */
+/** A key, as bytes or as a string, which is encoded in UTF-8. Keys are ordered by their bytes. */
 export type Key = string | Uint8Array;
 
 /**
- * The keys that begin with a prefix, that lie within bounds, or both. `{ prefix: '' }` is all keys.
+ * A range of keys, selected by a prefix, by bounds, or both. `{ prefix: '' }` selects all keys.
  *
- * A bound that is `undefined` is refused. With a prefix, `entries`, `keys` and `count` ignore it
- * instead, so that the first page needs no cursor.
+ * A bound that is `undefined` is rejected. If the range has a prefix, `entries`, `keys` and `count`
+ * ignore such a bound instead, so that you can read the first page before you have a cursor.
  */
 export type KeyRange =
   | {
@@ -58,7 +68,10 @@ export type KeyRange =
       readonly lte?: Key;
     };
 
-/** A range to read. It may include these options. The options of the call override them. */
+/**
+ * A range to read, which may include `limit`, `reverse` and `revision`. The call's options override
+ * these fields.
+ */
 export type ReadRange = KeyRange & Pick<RangeOptions, 'limit' | 'reverse' | 'revision'>;
 
 /** A key with its value, version and revisions. */
@@ -67,38 +80,43 @@ export interface StoreEntry<T = Value> {
   readonly key: string;
   /** The value. */
   readonly value: T;
-  /** How often the key was set since it was created, from 1. */
+  /** The number of times the key has been set since it was created, starting at 1. */
   readonly version: number;
   /** The revision that created the key. */
   readonly createRevision: number;
-  /** The revision that set the value. */
+  /** The revision that last set the value. */
   readonly revision: number;
-  /** The lease of the key. The key is deleted when the lease ends. */
+  /**
+   * The lease that the key is attached to. The key is deleted when the lease expires or is revoked.
+   */
   readonly leaseId: LeaseId | undefined;
 }
 
-/** What all writes resolve to. */
+/** The fields common to all write results. */
 export interface WriteResult {
   /**
-   * False if a condition did not hold: then nothing was written. A failed condition is a result and
-   * not an error.
+   * False if a condition did not hold, in which case nothing was written. A failed condition is
+   * reported here and does not reject the call.
    */
   readonly succeeded: boolean;
   /** The revision of the store after the write. */
   readonly revision: number;
-  /** The index of the write in the log, from 1. On etcd, and with a key in `once`, it is the revision. */
+  /**
+   * The index of the write in the Raft log, starting at 1. On etcd, or with an idempotency key in
+   * `once`, this is the revision instead.
+   */
   readonly index: number;
 }
 
-/** What `set` and `setMany` resolve to. */
+/** The result of `set` and `setMany`. */
 export interface SetResult extends WriteResult {
   /** The current entry, if a condition did not hold. Absent if the key does not exist. */
   readonly entry?: StoreEntry;
 }
 
-/** What `delete` resolves to. */
+/** The result of `delete`. */
 export interface DeleteResult extends WriteResult {
-  /** How many keys were deleted. */
+  /** The number of keys that were deleted. */
   readonly deleted: number;
   /** Whether any key was deleted. */
   readonly existed: boolean;
@@ -106,19 +124,19 @@ export interface DeleteResult extends WriteResult {
   readonly entry?: StoreEntry;
 }
 
-/** What `cas` resolves to. `succeeded` says whether the key had the expected value. */
+/** The result of `cas`. `succeeded` is true if the key had the expected value. */
 export type CasResult = SetResult;
 
-/** What `Atomic.commit` resolves to. */
+/** The result of `Atomic.commit`. */
 export interface AtomicResult extends WriteResult {
   /**
-   * The entries of the checked keys, if a check failed. A key that does not exist has `undefined`.
-   * Entries beyond 16 MiB have no value.
+   * The current entries of the checked keys, if a check failed. An element is `undefined` if its
+   * key does not exist. Entries beyond the first 16 MiB have no value.
    */
   readonly entries?: readonly (StoreEntry | undefined)[];
 }
 
-/** A command was committed, and a custom state machine has applied it. */
+/** The result of a command that was committed and applied by a custom state machine. */
 export interface SubmitResult<Result = Value> {
   /**
    * The index of the log entry that contains the command. The index is not unique, because
@@ -126,13 +144,19 @@ export interface SubmitResult<Result = Value> {
    * key returns the index of the first call.
    */
   readonly index: number;
-  /** The result of the machine, the same on every node. */
+  /** The value that the state machine returned, which is the same on every node. */
   readonly result: Result;
 }
 
-/** Writes that happen together, if all checks hold. Nothing is sent before `commit`. */
+/**
+ * A builder for writes that are applied together, and only if all checks pass. Nothing is sent
+ * before `commit`.
+ */
 export interface Atomic<V = Value> {
-  /** Requires that a key has this revision; 0 or none stands for a key that does not exist. */
+  /**
+   * Adds a check that a key has this revision. If `revision` is 0 or omitted, the key must not
+   * exist.
+   */
   check(condition: { readonly key: Key; readonly revision?: number | undefined }): this;
   /** Adds a write that sets a key. */
   set(key: Key, value: V, options?: ExpiryOptions): this;
@@ -141,16 +165,18 @@ export interface Atomic<V = Value> {
   /** Adds a write that adds `by` to the number at a key. Default: 1. */
   increment(key: Key, by?: number, options?: Pick<IncrementOptions, 'ttlMs'>): this;
   /**
-   * All or nothing, in one revision. Rejects as `set` does, and with `RAFT_INVALID_OPTION` for a
-   * key that is written twice and for more than 1,024 checks or writes (128 on etcd).
+   * Applies all writes in one revision, or none of them. Rejects as `set` does, and with
+   * `RAFT_INVALID_OPTION` if a key is written twice or there are more than 1,024 checks or writes
+   * (128 on etcd).
    */
   commit(options?: CommitOptions): Promise<AtomicResult>;
 }
 
-/** The store as one attempt of a transaction sees it. */
+/** The view of the store that a transaction's callback receives for one attempt. */
 export interface Transaction<V = Value> {
   /**
-   * Reads a key. All reads of one attempt see the same revision, and the attempt's earlier writes.
+   * Reads a key. All reads of one attempt see the same revision, plus the attempt's own earlier
+   * writes.
    */
   get<T = V>(key: Key): Promise<T | undefined>;
   /** Reads several keys, as `get` does. Resolves to their values, in the order of the keys. */
@@ -161,7 +187,7 @@ export interface Transaction<V = Value> {
   delete(key: Key): void;
 }
 
-/** A change of one key. */
+/** A change to one key, as reported by `watch`. */
 export type Change<T = Value> =
   | ({ readonly type: 'set' } & StoreEntry<T>)
   | {
@@ -171,42 +197,44 @@ export type Change<T = Value> =
       readonly revision: number;
     };
 
-/** All changes of one revision that belong to a watched range, in the order of the writes. */
+/** All changes that one revision made to a watched range, in the order they were written. */
 export interface RevisionChanges<T = Value> {
-  /** Pass it as `since` to resume after these changes. */
+  /** The revision of these changes. Pass it as `since` to resume the watch after them. */
   readonly revision: number;
-  /** What was set and deleted. */
+  /** The keys that were set or deleted. */
   readonly changes: readonly Change<T>[];
 }
 
 /**
- * A replicated map from keys to values.
+ * A replicated key-value store.
  *
- * Keys have up to 1,024 bytes. docs/guide/values.md says what a value may be. It has at most 1,000
- * levels of nesting and `valueBytesMax` encoded bytes. Values are encoded within the call, so later
- * changes to them do not matter. A `Buffer` comes back as a `Uint8Array`.
+ * Keys can be up to 1,024 bytes long. docs/guide/values.md lists the supported values. A value can
+ * have at most 1,000 levels of nesting and `valueBytesMax` encoded bytes. Values are encoded before
+ * the call returns, so modifying them afterwards has no effect on the store. A `Buffer` is read
+ * back as a `Uint8Array`.
  *
- * The revision is one counter for the whole store, as in etcd. A write takes one revision, however
- * many keys it changes. Reads, and writes that change nothing, take none. A `lock` takes one as its
- * token.
+ * The revision is a single counter for the whole store, as in etcd. Each write increments it once,
+ * however many keys it changes. Reads, and writes that change nothing, do not increment it. `lock`
+ * also uses one revision, as its fencing token.
  *
- * Every call can reject with these codes; a call with a wrong argument changes nothing:
+ * Any call can reject with the following codes. A call with an invalid argument changes nothing.
  *
  * - `RAFT_INVALID_OPTION`, `RAFT_UNKNOWN_NODE`, `RAFT_KEY_TOO_LONG`, `RAFT_VALUE_TOO_LARGE`,
- *   `RAFT_VALUE_NOT_CLONEABLE`: the call itself is wrong;
+ *   `RAFT_VALUE_NOT_CLONEABLE`: an argument is invalid;
  * - `RAFT_COMPACTED`: the requested revision has been compacted;
- * - `RAFT_LEASE_ENDED`: the lease or the lock that the call names has ended;
+ * - `RAFT_LEASE_ENDED`: the lease or lock passed to the call has expired or been released;
  * - `RAFT_OVERLOADED`: too many calls or bytes are in flight, or the store is full;
- * - `RAFT_TIMEOUT`: not answered within `timeoutMs`; the message tells what was tried, and the
- *   cause what the last node said (`RAFT_NO_LEADER` without a leader or quorum);
- * - `RAFT_LOG_FULL`: the leader's log had no room for it within `timeoutMs`;
- * - `RAFT_NO_QUORUM`: so many nodes have failed permanently that no majority comes back by itself;
- * - `RAFT_NODE_DOWN`: the node that the call was for is down, or died with it;
+ * - `RAFT_TIMEOUT`: there was no response within `timeoutMs`; the message describes what was tried,
+ *   and the cause is the last error from a node (`RAFT_NO_LEADER` without a leader or quorum);
+ * - `RAFT_LOG_FULL`: the leader's log had no space for the write within `timeoutMs`;
+ * - `RAFT_NO_QUORUM`: so many nodes have failed permanently that a majority cannot recover
+ *   automatically;
+ * - `RAFT_NODE_DOWN`: the node that the call was addressed to is down, or died during the call;
  * - `RAFT_SESSION_EXPIRED`: the client's session expired while a write was pending;
  * - `RAFT_STOPPED`: the store is closed.
  *
- * Calls made in the same event loop tick are sent as a batch, so many calls at once cost little
- * more than one. One client's writes to one key happen in the order of the calls
+ * Calls made in the same event loop tick are sent as a batch, so many concurrent calls cost little
+ * more than one. A client's writes to the same key are applied in call order
  * (docs/guide/outcomes.md). Other concurrent calls may take effect in either order.
  */
 export interface Store<V = Value> extends AsyncDisposable {
@@ -214,27 +242,29 @@ export interface Store<V = Value> extends AsyncDisposable {
   get<T = V>(key: Key, options?: ReadOptions): Promise<T | undefined>;
 
   /**
-   * Reads a key synchronously, from any thread. Linearizable, as `get` is.
+   * Reads a key synchronously, from any thread. The read is linearizable, like `get`.
    *
-   * It never blocks, and never returns an old value. Throws `RAFT_TRY_GET` if it cannot answer now:
-   * `get` will. On etcd it always throws. It may return an expired key until that is deleted, for
-   * at most half a second.
+   * `peek` never blocks and never returns a stale value. If the value is not immediately available,
+   * it throws `RAFT_TRY_GET`, and you should call `get` instead. On etcd it always throws. An
+   * expired key may still be returned until it is deleted, for at most half a second.
    */
   peek<T = V>(key: Key): T | undefined;
 
   /** Reads a key with its revisions; resolves to `undefined` if it does not exist. */
   entry<T = V>(key: Key, options?: ReadOptions): Promise<StoreEntry<T> | undefined>;
 
-  /** Reads keys at one revision; resolves to their values, in the order of the keys. */
+  /** Reads several keys at one revision; resolves to their values, in the order of the keys. */
   getMany<T = V>(keys: Iterable<Key>, options?: ReadOptions): Promise<(T | undefined)[]>;
 
   /**
-   * Reads a range in the order of its keys, at one revision. Entries are loaded in pages, as fast
-   * as they are read. Rejects with `RAFT_COMPACTED` if that takes so long that the revision is
-   * compacted.
+   * Iterates over the entries of a range in key order, at one revision. Entries are fetched in
+   * pages as you consume them. Rejects with `RAFT_COMPACTED` if the iteration takes so long that
+   * its revision is compacted.
    *
    * @example
-   * for await (const { key, value } of store.entries({ prefix: 'user/' })) console.log(key, value);
+   * ```
+   * PLACEHOLDER
+   * ```
    */
   entries<T = V>(range?: ReadRange, options?: RangeOptions): AsyncIterableIterator<StoreEntry<T>>;
 
