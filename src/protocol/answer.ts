@@ -1,5 +1,8 @@
 /**
- * The bytes of answers. A replica writes one for each batch of a client, and the client reads it.
+ * Encodes and decodes the response to a batch of commands. A node writes one response for each
+ * client batch (`AnswerWriter`), and the client reads it (`AnswerReader`). A response has a header,
+ * followed by one outcome (a result code and an optional value) per command. Numbers are little
+ * endian.
  *
  *     header     0       4       8       16
  *                | bytes | count | index | revision |
@@ -9,15 +12,18 @@
  *                | outcome | value bytes | value, padded to 8 bytes |
  *                | u32     | u32, ~0 none|
  *
- * There is an outcome for each command. If all of them ended `ok` without a value, nothing follows
- * the header. `index` is the log index of the batch; for reads, that of the state that they saw.
- * `revision` is the store's revision before the batch, or the revision that was read. Every write that
- * changes it takes the next one (`outcome.ts`). If a batch has outcomes for its first calls only, the
- * others were not done, and the client sends them again.
+ * If every outcome is `ok` without a value, the outcomes are omitted and only the header is sent.
+ * If there are outcomes for only the first calls of a batch, the remaining calls were not applied
+ * and the client resends them.
  *
- * A note in UTF-8 may follow an answer with `outcome.full` (`state-machine/usage/full-store-hint.ts`). `bytes` does
- * not count it, so clients of earlier releases pass it over, and no session keeps it. The same holds
- * for the errors of custom machines, which come last (`causes.ts`).
+ * For writes, `index` is the batch's log index and `revision` is the store's revision before the
+ * batch. Each write that changes the store takes the next revision (`outcome.ts`). For reads, both
+ * fields describe the state that was read.
+ *
+ * Two trailers may follow a response: a UTF-8 hint that explains `outcome.full`
+ * (`state-machine/usage/full-store-hint.ts`), and then the errors thrown by custom state machines
+ * (`causes.ts`). `bytes` does not include them, so clients of earlier releases skip them, and they
+ * are not stored with the responses that sessions cache for retries.
  */
 import { RaftError } from '../base/errors.js';
 import { type ByteRange, copyBytes, viewOf } from './bytes.js';
@@ -30,10 +36,12 @@ const outcomeBytes = 8;
 const keptBytesMax = 2 ** 21;
 const noValue = 0xffff_ffff;
 
-/** Bytes before each answer that its sender may use for a header of its own. */
+/**
+ * The number of bytes reserved before each response, which the sender may use for its own header.
+ */
 export const answerStart = 8;
 
-/** A row of numbers as the value of an outcome. `AnswerReader.number` reads them. */
+/** Encodes a list of numbers as the value of an outcome. `AnswerReader.number` decodes them. */
 export function numbersAsBytes(...numbers: readonly number[]): Buffer {
   const bytes = Buffer.allocUnsafe(8 * numbers.length);
   let at = 0;
@@ -41,56 +49,67 @@ export function numbersAsBytes(...numbers: readonly number[]): Buffer {
   return bytes;
 }
 
-/** The log index in the header of an answer. */
+/** Returns the log index from the header of a response. */
 export function indexOfAnswer(answer: Uint8Array): number {
   return new DataView(answer.buffer, answer.byteOffset).getFloat64(8, true);
 }
 
-/** Whether an answer says that its batch is deferred. */
+/** Whether a response says that its batch was deferred, meaning not applied and to be resent. */
 export function isDeferral(answer: Uint8Array): boolean {
   return answer[headerBytes] === outcome.deferred;
 }
 
-/** Writes one answer after the other, always into the same memory. */
+/**
+ * Builds responses one at a time, reusing the same buffer. Call `begin`, add the outcomes, and call
+ * `finish`.
+ */
 export class AnswerWriter {
-  /** Of the outcomes since `begin`. Mostly there are none. */
+  /**
+   * The encoded errors that custom state machines have thrown since `begin`. Usually `undefined`.
+   */
   causes: Buffer[] | undefined;
   readonly #bytesMax: number;
   #bytes: Buffer = Buffer.alloc(2 ** 12);
   #view: DataView = viewOf(this.#bytes);
   #at = 0;
   #count = 0;
-  /** Whether every command ended `ok` without a value so far. Then no outcome is written. */
+  /**
+   * Whether every outcome so far is `ok` without a value. While that holds, outcomes are only
+   * counted.
+   */
   #isPlain = true;
 
-  /** An answer has at most `bytesMax` bytes. */
+  /** `bytesMax` limits the size of a response. */
   constructor(bytesMax: number = Number.POSITIVE_INFINITY) {
     this.#bytesMax = bytesMax;
   }
 
-  /** Outcomes that were added since `begin`. */
+  /** The number of outcomes added since `begin`. */
   get count(): number {
     return this.#count;
   }
 
-  /** Length of the answer so far. */
+  /** The length of the response so far. */
   get byteLength(): number {
     return this.#at - answerStart;
   }
 
-  /** Of the values so far, with their padding. */
+  /** The total length of the values so far, including padding. */
   get valueBytes(): number {
     return this.#isPlain ? 0 : this.byteLength - headerBytes - this.#count * outcomeBytes;
   }
 
-  /** Removes the outcomes that were added since the answer had these figures. One has a value. */
+  /**
+   * Rolls the response back to an earlier `count` and `valueBytes`. At least one of the removed
+   * outcomes must have a value.
+   */
   returnTo({ count, valueBytes }: Pick<AnswerWriter, 'count' | 'valueBytes'>): void {
     this.#count = count;
     this.#at = answerStart + headerBytes + count * outcomeBytes + valueBytes;
   }
 
   begin(): void {
-    // One long answer should not hold its memory for ever.
+    // Shrink the buffer, so that one large response does not tie up its memory forever.
     if (this.#bytes.length > keptBytesMax && this.#at < keptBytesMax / 4) {
       this.#bytes = Buffer.alloc(keptBytesMax);
       this.#view = viewOf(this.#bytes);
@@ -101,13 +120,13 @@ export class AnswerWriter {
     this.causes = undefined;
   }
 
-  /** Notes what a custom machine has thrown, for the next outcome. */
+  /** Records the error that a custom state machine threw, for the next outcome to be added. */
   addCause(thrown: unknown): void {
     this.causes ??= [];
     this.causes.push(encodeCause(this.#count, thrown));
   }
 
-  /** Adds the outcome of the next command. It may have a value: `value[start…end)`. */
+  /** Adds the outcome of the next command, optionally with the bytes `value[start…end)`. */
   push(code: Outcome, value?: Buffer, start = 0, end: number = value?.length ?? 0): void {
     if (this.#isPlain) {
       if (code === outcome.ok && value === undefined) {
@@ -119,7 +138,7 @@ export class AnswerWriter {
     this.#write(code, value, start, end);
   }
 
-  /** Adds the same outcome, which is not `ok`, for many commands. */
+  /** Adds the same outcome for `count` commands. The outcome must not be `ok`. */
   repeat(code: Outcome, count: number): void {
     if (this.#isPlain) this.#writeOut();
     const end = this.#at + count * outcomeBytes;
@@ -133,7 +152,10 @@ export class AnswerWriter {
     this.#count += count;
   }
 
-  /** Adds an outcome without a value that is not known yet. Returns its place, for `fill`. */
+  /**
+   * Adds a placeholder for a valueless outcome that is not known yet. Returns its offset, to be
+   * passed to `fill`.
+   */
   reserve(): number {
     this.push(outcome.done);
     return this.#at - outcomeBytes;
@@ -144,8 +166,9 @@ export class AnswerWriter {
   }
 
   /**
-   * Ends the answer. The bytes are good until the next `begin`. Throws `RAFT_VALUE_TOO_LARGE` if
-   * the answer is longer than it may be.
+   * Completes the response and returns its bytes, which are valid until the next `begin`. A
+   * response that outgrows `bytesMax` has already thrown `RAFT_VALUE_TOO_LARGE` while its outcomes
+   * were added.
    */
   finish(index: number, revision: number): ByteRange {
     const view = this.#view;
@@ -156,7 +179,10 @@ export class AnswerWriter {
     return { bytes: this.#bytes, start: answerStart, end: this.#at };
   }
 
-  /** Writes the outcomes so far, because the next one is different. */
+  /**
+   * Writes out the `ok` outcomes that were only counted so far, because the next outcome is
+   * different.
+   */
   #writeOut(): void {
     const before = this.#count;
     this.#isPlain = false;
@@ -172,7 +198,7 @@ export class AnswerWriter {
     this.#view.setUint32(at, code, true);
     this.#view.setUint32(at + 4, value === undefined ? noValue : byteLength, true);
     if (value !== undefined && byteLength > 0) {
-      // The value leaves of these zeros what its padding needs.
+      // Zero the last 8 bytes first. The value then overwrites all of them except the padding.
       this.#view.setFloat64(next - 8, 0);
       copyBytes({ bytes: value, start, end }, this.#bytes, at + outcomeBytes);
     }
@@ -193,19 +219,22 @@ export class AnswerWriter {
 }
 
 /**
- * Reads one answer after the other.
+ * A reusable cursor over the outcomes of a response.
  *
- * After `next`, `outcome` says how a command ended. If there is a value, it stands in `bytes` from
- * `valueStart` to `valueEnd`. Bytes that are no answer throw `RAFT_BROKEN_INVARIANT`.
+ * Call `reset` with the response and then `next` for each command, after which `outcome` holds that
+ * command's result code. If there is a value, it is in `bytes` from `valueStart` to `valueEnd`.
+ * Malformed input throws `RAFT_BROKEN_INVARIANT`.
  */
 export class AnswerReader {
   bytes: Buffer = Buffer.alloc(0);
   count = 0;
   /** The log index of the batch, or of the state that was read. */
   index = 0;
-  /** Before the batch, or of the state that was read. */
+  /** The store's revision before the batch, or the revision that was read. */
   revision = 0;
-  /** Whether every command ended `ok` without a value. Then `next` need not be called. */
+  /**
+   * Whether every outcome is `ok` without a value, in which case there is no need to call `next`.
+   */
   isPlain = true;
 
   outcome: Outcome = outcome.ok;
@@ -242,7 +271,7 @@ export class AnswerReader {
     this.#left = this.count;
   }
 
-  /** Goes to the outcome of the next command. False after the last. */
+  /** Advances to the outcome of the next command. Returns false after the last one. */
   next(): boolean {
     if (this.#left === 0) return false;
     this.#left -= 1;
@@ -259,17 +288,19 @@ export class AnswerReader {
     return true;
   }
 
-  /** Of the whole answer, before the first `next`. */
+  /** The length of the whole response. Valid only before the first call to `next`. */
   get byteLength(): number {
     return this.#end - this.#at + headerBytes;
   }
 
-  /** The text behind the answer. Mostly it is empty. */
+  /** The hint text that follows the response. Usually empty. */
   get note(): string {
     return this.bytes.toString('utf8', this.#end, this.#causesStart());
   }
 
-  /** What a custom machine has thrown for this outcome, if the node knows that. */
+  /**
+   * The error that a custom state machine threw for the current outcome, if the node included it.
+   */
   get cause(): Error | undefined {
     const causes = this.bytes.subarray(this.#causesStart(), this.#noteEnd);
     return causeIn(causes, this.count - this.#left - 1);
@@ -280,12 +311,12 @@ export class AnswerReader {
     return at < 0 ? this.#noteEnd : this.#end + at;
   }
 
-  /** Before the first `next`. */
+  /** Whether the batch was deferred. Valid only before the first call to `next`. */
   get isDeferral(): boolean {
     return !this.isPlain && this.bytes[this.#at] === outcome.deferred;
   }
 
-  /** A number of the value, which is a row of them. */
+  /** Returns the number at `position` in the current value, which must be a list of numbers. */
   number(position = 0): number {
     return this.#view.getFloat64(this.valueStart + 8 * position, true);
   }

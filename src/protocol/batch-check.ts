@@ -1,9 +1,10 @@
 /**
- * Whether bytes from outside are one whole batch. A leader checks this before it puts them into its
- * log, because a malformed batch would stop every replica at that index for ever.
+ * Validates the structure of a command batch received from a client (see `command.ts` for the
+ * layout). The leader does this before appending the batch to its log, because a malformed batch
+ * would halt every replica at that index permanently.
  *
- * It accepts exactly the bytes that a `BatchReader` can read to the end. It is faster, because it
- * reads two words of each command, keeps no field and throws nothing.
+ * The check accepts exactly the bytes that a `BatchReader` can read to the end. It is faster than
+ * reading them, because it inspects only each command's header, stores no fields and never throws.
  */
 import {
   batchAlignment,
@@ -17,10 +18,13 @@ import {
 const commandHeaderBytes = 8;
 const longHeaderBytes = 12;
 
-/** `copying`: it has `op.expire` or `op.move`, which may store far more bytes than it has. */
+/**
+ * `copying` means that the batch contains `op.expire` or `op.move`. These commands copy existing
+ * values, so the batch may store far more bytes than it contains.
+ */
 export type BatchKind = 'malformed' | 'usual' | 'copying';
 
-/** Whether exactly one batch fills the memory of `view` from `start` to `end`. */
+/** Whether the bytes of `view` from `start` to `end` are exactly one well-formed batch. */
 export function isOneBatch(view: DataView, start: number, end: number): boolean {
   return kindOfBatch(view, start, end) !== 'malformed';
 }
@@ -58,7 +62,7 @@ function kindOfCommands(view: DataView, start: number, end: number, count: numbe
       if (at + longHeaderBytes > end) return 'malformed';
       length += longHeaderBytes - commandHeaderBytes + view.getUint32(at + 8, true);
     }
-    // Compared before it is rounded, which would make a length of 2^31 or more negative.
+    // Compare before rounding, because `roundUp` would turn a length of 2^31 or more negative.
     if (at + length > end) return 'malformed';
     if ((head & 0xff) === op.expire || (head & 0xff) === op.move) kind = 'copying';
     at += roundUp(length, 4);

@@ -1,8 +1,10 @@
 /**
- * Writes a batch of commands straight into the memory that it is sent from.
+ * Encodes a batch of commands directly into the buffer from which it will be sent. See `command.ts`
+ * for the layout.
  *
- * A command is written whole or not at all. If it does not fit, its method returns false; if it is
- * refused, the method throws. The batch stays as it was in both cases.
+ * Call `reset` with a buffer, add commands, and call `finish` to write the header. Adding a command
+ * is all or nothing: the method returns false if the command does not fit, and throws if it is
+ * invalid. In both cases the batch is unchanged.
  */
 import { isUint8Array } from 'node:util/types';
 import { RaftError } from '../base/errors.js';
@@ -21,39 +23,42 @@ import { type ExpectedValue, hashOf } from './expected-value.js';
 import { isWellFormed, leastByteLength, writeUtf8 } from './text.js';
 import { EncodedValue, encodeValue, type Value, valueByteLength, valueToBytes } from './value.js';
 
-/** No key may be longer than the layout can hold. */
+/** The key length is a u16 in the layout, which caps the configurable limit. */
 const keyBytes = whole({ min: 1, max: 0xffff, default: 1024 });
 const valueBytes = whole({ min: 1, max: 0x7fff_ffff, default: 2 ** 20 });
 
-/** Bytes before the key of a command, without arguments and with them. */
+/** The size of a command's header, without and with arguments. */
 const headBytes = 8;
 const longHeadBytes = 12;
 
 export interface BatchLimits {
-  /** Bytes of a key in UTF-8, 1 to 65,535. Default 1,024. */
+  /** The maximum key length in UTF-8 bytes, 1 to 65,535. Default 1,024. */
   readonly keyBytesMax?: number;
-  /** Bytes of an encoded value, whole number > 0. Default 1 MiB. */
+  /** The maximum length of an encoded value in bytes, integer > 0. Default 1 MiB. */
   readonly valueBytesMax?: number;
-  /** Bytes of the largest batch that the writer is given. Default: no limit. */
+  /** The size of the largest buffer that the writer will be given. Default: no limit. */
   readonly batchBytesMax?: number;
 }
 
-/** Bytes, or a text that stands for them. */
+/** A key, as bytes or as a string that is encoded in UTF-8. */
 export type KeyText = string | Uint8Array;
 
-/** Keys from `start` up to and without `end`; without an `end`, up to the last key. */
+/**
+ * The range of keys from `start` (inclusive) to `end` (exclusive). Without `end`, the range has no
+ * upper bound.
+ */
 export interface KeySpan {
   readonly start: Uint8Array;
   readonly end: Uint8Array | undefined;
 }
 
-/** `undefined` stands for a key that is not there. */
+/** The operands of a compare-and-swap. `undefined` represents a missing key. */
 export interface CasOptions {
-  /** The value to find there. docs/guide/values.md says what is equal. */
+  /** The value that the key must have. See docs/guide/values.md for the equality rules. */
   readonly expected: Value;
   /** The new value; `undefined` deletes the key. */
   readonly value: Value;
-  /** Whether `expected` has the codec `balsa`. Default: unless it is an `EncodedValue`. */
+  /** Whether `expected` uses the `balsa` codec. Default: true unless it is an `EncodedValue`. */
   readonly isOfBalsa?: boolean;
 }
 
@@ -62,7 +67,7 @@ type Expected = Omit<ExpectedValue, 'isHash'>;
 
 const noBytes = new Uint8Array(0);
 const hashBytes = 32;
-/** Up to this length a loop is faster than a call into the runtime. */
+/** Up to this length, copying in a loop is faster than a native call. */
 const loopBytesMax = 24;
 
 export class BatchWriter {
@@ -73,9 +78,12 @@ export class BatchWriter {
   #bytes: Buffer = Buffer.alloc(0);
   #view: DataView = viewOf(this.#bytes);
   #start = 0;
-  /** Where the next command begins. Invariant: start + header <= at <= end. */
+  /** The offset of the next command. Invariant: start + header <= at <= end. */
   #at = 0;
-  /** A multiple of 8 after the start, so that padding always fits. */
+  /**
+   * The end of the usable space. It is a multiple of 8 bytes from the start, so padding always
+   * fits.
+   */
   #end = 0;
   #count = 0;
 
@@ -85,17 +93,20 @@ export class BatchWriter {
     this.valueBytesMax = checkOption(valueBytes, 'valueBytesMax', valueBytesMax);
   }
 
-  /** Commands written since `reset`. */
+  /** The number of commands written since `reset`. */
   get count(): number {
     return this.#count;
   }
 
-  /** Length of the batch if it ended here. */
+  /** The length that the batch would have if it were finished now. */
   get byteLength(): number {
     return roundUp(this.#at - this.#start, 8);
   }
 
-  /** Begins an empty batch at `start`. It ends before `end`, and a header must fit. */
+  /**
+   * Starts an empty batch in the range from `start` to `end`, which must be large enough for a
+   * header.
+   */
   reset(bytes: Buffer, start = 0, end: number = bytes.length): void {
     if (start < 0 || end > bytes.length || end - start < batchHeaderBytes) {
       throw new RaftError('RAFT_BROKEN_INVARIANT', `no batch fits from ${start} to ${end}`);
@@ -111,9 +122,10 @@ export class BatchWriter {
   }
 
   /**
-   * Adds a `set`; false if it does not fit. `args` are those of `op.set`.
+   * Adds a `set` command, or returns false if it does not fit. `args` are the arguments of
+   * `op.set`.
    *
-   * Throws `RAFT_KEY_TOO_LONG`, `RAFT_INVALID_OPTION` (a key that is not well-formed, or
+   * Throws `RAFT_KEY_TOO_LONG`, `RAFT_INVALID_OPTION` (for a key that is not well-formed, or is
    * neither a string nor bytes), `RAFT_VALUE_TOO_LARGE` or `RAFT_VALUE_NOT_CLONEABLE`.
    */
   set(key: KeyText, value: Value, args?: readonly number[]): boolean {
@@ -123,7 +135,11 @@ export class BatchWriter {
     return this.add(op.set, key, value, args);
   }
 
-  /** Adds a compare-and-set; false if it does not fit. Throws as `set` does. */
+  /**
+   * Adds a compare-and-swap command, or returns false if it does not fit. If the command would not
+   * fit even in an empty batch, the expected value is replaced with its hash. Throws the same
+   * errors as `set`.
+   */
   cas(key: KeyText, { expected, value, isOfBalsa }: CasOptions): boolean {
     const keyEnd = this.#writeKey(key, this.#at + longHeadBytes);
     const valueEnd = this.#writeValue(value, keyEnd);
@@ -151,8 +167,9 @@ export class BatchWriter {
   }
 
   /**
-   * Adds the guard of a commit that a key has a value. If the commit would not fit into a batch
-   * with its `commitBytes`, the hash of the value stands for it.
+   * Adds a guard to an atomic commit, requiring that a key has the expected value. `commitBytes` is
+   * the size of the whole commit. If that exceeds the batch size limit, the value's hash is sent
+   * instead of the value.
    */
   checkValue(key: KeyText, expected: Expected | undefined, commitBytes: number): boolean {
     const keyEnd = this.#writeKey(key, this.#at + longHeadBytes);
@@ -167,7 +184,10 @@ export class BatchWriter {
     return this.#complete(op.checkValue, flags, key, keyEnd, keyEnd, end);
   }
 
-  /** Adds all commands that `write` adds, or none of them. */
+  /**
+   * Runs `write` to add several commands, and removes all of them again if it returns false or
+   * throws.
+   */
   together(write: (writer: BatchWriter) => boolean): boolean {
     const at = this.#at;
     const count = this.#count;
@@ -183,7 +203,10 @@ export class BatchWriter {
     }
   }
 
-  /** Adds a command with a key. `undefined` stands for no value. */
+  /**
+   * Adds a command with the opcode `code`. A `value` of `undefined` means that the command has no
+   * value.
+   */
   add(code: number, key: KeyText, value?: Value, args?: readonly number[]): boolean {
     const keyStart = this.#at + (args === undefined ? headBytes : longHeadBytes);
     const keyEnd = this.#writeKey(key, keyStart);
@@ -193,7 +216,9 @@ export class BatchWriter {
     return this.#complete(code, commandFlag.hasArguments, key, keyEnd, valueEnd, argumentsEnd);
   }
 
-  /** The same for a key and a value that are encoded, and within their limits. */
+  /**
+   * Like `add`, for a key and a value that are already encoded and known to be within their limits.
+   */
   addBytes(code: number, key: Uint8Array, value: Uint8Array, args?: readonly number[]): boolean {
     const keyEnd = this.#writeBytes(key, this.#at + (args ? longHeadBytes : headBytes));
     const valueEnd = this.#writeBytes(value, keyEnd);
@@ -201,7 +226,7 @@ export class BatchWriter {
     return this.#complete(code, args ? commandFlag.hasArguments : 0, key, keyEnd, valueEnd, end);
   }
 
-  /** Adds a command for a span of keys. */
+  /** Adds a command that operates on a range of keys. */
   addSpan(code: number, { start, end }: KeySpan, args: readonly number[] = [], flags = 0): boolean {
     const keyEnd = this.#writeBytes(start, this.#at + longHeadBytes);
     const valueEnd = end === undefined ? keyEnd : this.#writeBytes(end, keyEnd);
@@ -210,7 +235,10 @@ export class BatchWriter {
     return this.#complete(code, all, start, keyEnd, valueEnd, argumentsEnd);
   }
 
-  /** Writes the header and returns the offset after the batch, which may be stamped again later. */
+  /**
+   * Writes the batch header and returns the offset just past the batch. The header can be rewritten
+   * later with `stampBatch`.
+   */
   finish(stamp: BatchStamp): number {
     const end = this.#start + this.byteLength;
     if (this.#at < end) this.#view.setUint32(this.#at, 0);
@@ -220,7 +248,10 @@ export class BatchWriter {
     return end;
   }
 
-  /** Ends a command; false if a part of it did not fit. Its offset is negative then. */
+  /**
+   * Writes a command's header and padding. Returns false if any part did not fit, which a negative
+   * end offset indicates.
+   */
   #complete(
     code: number,
     flags: number,
@@ -244,8 +275,8 @@ export class BatchWriter {
     return true;
   }
 
-  // Each of these returns the offset after what it wrote. It returns -1 if that did not fit, or if
-  // the part before did not.
+  // Each of the following methods returns the offset just past what it wrote, or -1 if that part or
+  // an earlier one did not fit.
 
   #writeKey(key: KeyText, at: number): number {
     if (typeof key !== 'string') {
@@ -286,7 +317,7 @@ export class BatchWriter {
     if (at < 0 || value === undefined) return at;
     const end = Math.min(this.#end, at + this.valueBytesMax);
     const valueEnd = encodeValue(value, this.#bytes, at, end, this.valueBytesMax);
-    // This throws if more room would not help.
+    // This throws if the value exceeds `valueBytesMax`, in which case more space would not help.
     if (valueEnd < 0) valueByteLength(value, this.valueBytesMax);
     return valueEnd;
   }

@@ -1,26 +1,29 @@
 /**
- * Views and copies of bytes. A single write needs two dozen of them, so each must be cheap. The
- * methods of `Buffer` are not: `subarray` takes longer than copying a whole small batch.
+ * Fast functions for viewing and copying byte ranges, used throughout the write and read paths. A
+ * single write needs about two dozen such operations, and the `Buffer` methods are too slow for
+ * that: `subarray` alone takes longer than copying a whole small batch.
  */
-// The global `Buffer` is a getter, which each use would call.
+// Import `Buffer`, because the global is a getter that would be called on every use.
 import { Buffer } from 'node:buffer';
 import { setBytes } from '../base/memory/shared-copy.js';
 
-/** A part of somebody else's memory. */
+/** The bytes from `start` to `end` (exclusive) of a buffer that belongs to someone else. */
 export interface ByteRange {
   readonly bytes: Buffer;
   readonly start: number;
   readonly end: number;
 }
 
-/** A buffer of at least this size, such as a ring, is used many times. So its view is kept. */
+/**
+ * Buffers of at least this size, such as ring buffers, are long-lived, so their views are cached.
+ */
 const lastingBytes = 2 ** 16;
 const views = new WeakMap<Buffer, DataView>();
 
-/** Up to this length a loop is faster than a call into the runtime. */
+/** Up to this length, copying in a loop is faster than a native call. */
 const loopBytesMax = 64;
 
-/** A view of the same memory, with the same offsets. */
+/** Returns a `DataView` of the buffer's memory, with the same offsets. */
 export function viewOf(bytes: Buffer): DataView {
   let view = views.get(bytes);
   if (view !== undefined) return view;
@@ -29,7 +32,7 @@ export function viewOf(bytes: Buffer): DataView {
   return view;
 }
 
-/** The bytes of a range, without a copy. */
+/** Returns a view of a range, without copying. */
 export function bytesIn({ bytes, start, end }: ByteRange): Uint8Array {
   return new Uint8Array(
     bytes.buffer,
@@ -38,14 +41,14 @@ export function bytesIn({ bytes, start, end }: ByteRange): Uint8Array {
   );
 }
 
-/** The same bytes as a Buffer, without a copy. */
+/** Returns the same bytes as a Buffer, without copying. */
 export function bufferOf(bytes: Uint8Array): Buffer {
   return bytes instanceof Buffer
     ? bytes
     : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-/** Copies a range. Throws a `RangeError` if the target has no room for it. */
+/** Copies a range into `target` at the offset `at`. Throws a `RangeError` if it does not fit. */
 export function copyBytes(range: ByteRange, target: Uint8Array, at: number): void {
   const { bytes, start, end } = range;
   if (end - start > Math.min(loopBytesMax, target.length - at))
@@ -53,14 +56,14 @@ export function copyBytes(range: ByteRange, target: Uint8Array, at: number): voi
   else for (let from = start, to = at; from < end; from += 1) target[to++] = bytes[from] ?? 0;
 }
 
-/** The bytes of a range, in memory of their own. */
+/** Copies a range into a new array with its own `ArrayBuffer`. */
 export function copyOf(range: ByteRange): Uint8Array {
   const copy = new Uint8Array(range.end - range.start);
   copyBytes(range, copy, 0);
   return copy;
 }
 
-/** Copies a range into a Buffer. A short one lies in the pool of Node's small Buffers. */
+/** Copies a range into a new Buffer. A short one is allocated from Node's shared Buffer pool. */
 export function bufferCopyOf(range: ByteRange): Buffer {
   const copy = Buffer.allocUnsafe(range.end - range.start);
   copyBytes(range, copy, 0);

@@ -1,9 +1,10 @@
 /**
- * How a store turns values into bytes. All programs that use the store need the same codec.
+ * The codecs with which a store converts values to and from bytes. All applications that use a
+ * store must use the same codec.
  *
- *     balsa   the values of `structuredClone` (docs/guide/values.md); only balsa reads it
- *     json    what JSON can say; a Date becomes a text, and a Map an empty object
- *     bytes   a Uint8Array as it is
+ *     balsa   any value that `structuredClone` supports (docs/guide/values.md); only balsa reads it
+ *     json    what JSON can represent; a Date becomes a string, and a Map an empty object
+ *     bytes   a Uint8Array, stored unchanged
  */
 
 import { isUint8Array } from 'node:util/types';
@@ -22,13 +23,15 @@ import {
 
 export interface Codec {
   /**
-   * The bytes belong to the caller. Throws `RAFT_VALUE_NOT_CLONEABLE`, and `RAFT_VALUE_TOO_LARGE`
-   * as soon as `valueBytesMax` is passed. Only a value that a store has returned needs no limit.
+   * Encodes a value into bytes that the caller owns. Throws `RAFT_VALUE_NOT_CLONEABLE`, or
+   * `RAFT_VALUE_TOO_LARGE` as soon as `valueBytesMax` is exceeded. Omit the limit only for a value
+   * that was read from a store.
    */
   readonly encode: (value: Value, valueBytesMax?: number) => Uint8Array;
   /**
-   * No bytes at all, which only other programs write, are `null`. Throws `RAFT_INVALID_OPTION` for
-   * the bytes of another codec, and `RAFT_VALUE_UNREADABLE` for others that give no value here.
+   * Decodes a value. Empty input, which only other programs write, decodes to `null` (or to an
+   * empty array with `bytes`). Throws `RAFT_INVALID_OPTION` if the bytes were written with another
+   * codec, and `RAFT_VALUE_UNREADABLE` if they cannot be decoded for another reason.
    */
   readonly decode: (bytes: Uint8Array) => Value;
 }
@@ -57,7 +60,7 @@ function decodeBalsa(bytes: Uint8Array): Value {
 
 function encodeBytes(value: Value, valueBytesMax = Infinity): Uint8Array {
   if (!isUint8Array(value)) {
-    // To show the value, all of it might have to be read.
+    // Report only the type, because printing the value might require reading all of it.
     const found = `has the type ${typeof value}`;
     throw invalidOption('value', found, "a Uint8Array, because the codec is 'bytes'");
   }
@@ -75,7 +78,7 @@ function decodeJson(bytes: Uint8Array): Value {
     const found = 'is json, but a value in the store is not JSON';
     throw invalidOption('codec', found, 'the codec that the values were written with', cause);
   }
-  // Another program has written it. Its characters must not become U+FFFD in silence.
+  // Reject invalid UTF-8 from other programs, instead of silently replacing characters with U+FFFD.
   const isUtf8 = !text.includes('\ufffd') || Buffer.from(text).equals(bytes);
   if (!isUtf8) throw unreadable(new Error('it is not UTF-8'));
   return value;

@@ -1,9 +1,16 @@
 /**
- * The bytes of commands. A client writes them into its ring, they stand in the log entry, and every
- * replica applies them. Nobody copies them field by field in between.
+ * The binary format of commands: the opcodes (`op`), their flags, and `BatchReader`, which parses
+ * them. This is the central file of `protocol/`, the module that defines the bytes exchanged
+ * between clients and nodes.
  *
- * The payload of a log entry is a row of client batches. All numbers are little endian. The length
- * of a batch is a multiple of 8 bytes, that of a command a multiple of 4, padded with zeros.
+ * A client encodes its calls as a batch of commands (`batch-writer.ts`), with the values serialized
+ * by a codec (`codecs.ts`, `value.ts`), and sends the batch to a node in a frame (`frames.ts`). The
+ * leader validates it (`batch-check.ts`) and appends it to the Raft log. Every replica then applies
+ * the same bytes, which are never re-encoded on the way. The response (`answer.ts`) has one result
+ * code per command (`outcome.ts`).
+ *
+ * The payload of a log entry is a sequence of client batches. All numbers are little endian.
+ * Batches are zero-padded to a multiple of 8 bytes, and commands to a multiple of 4.
  *
  *     batch    0       4       8          16            24             32       40
  *              | bytes | count | clientId | firstSerial | lowestSerial | timeMs |
@@ -13,11 +20,15 @@
  *              | op | flags | key bytes | value bytes | args bytes | key | value | args |
  *              | u8 | u8    | u16       | u32         | u32        |
  *
- * Only a command with the flag `hasArguments` has arguments, and says how long they are. The length
- * of a batch includes its header. Command i has the serial number `firstSerial + i`. `lowestSerial`
- * is the lowest one that the client still waits for: the session forgets all below (dissertation
- * §6.3). The leader writes its time when it takes the batch into its log. Until then that field
- * says which batch this one follows (`BatchStamp`).
+ * The length of a batch includes its header. A command has the `args bytes` field and arguments
+ * only if its `hasArguments` flag is set.
+ *
+ * Client sessions use serial numbers to detect duplicate requests (dissertation §6.3). Command i
+ * has the serial number `firstSerial + i`. `lowestSerial` is the lowest one for which the client
+ * still awaits a response, so the session can forget all lower ones.
+ *
+ * The leader writes its timestamp to `timeMs` when it appends the batch to its log. Until then,
+ * that field identifies the batch that this one must follow (`BatchStamp`).
  */
 import { RaftError } from '../base/errors.js';
 import { asInteger } from '../base/memory/integer.js';
@@ -27,7 +38,7 @@ import { readAscii, readUtf8 } from './text.js';
 export const batchHeaderBytes = 40;
 export const batchAlignment = 8;
 
-/** Offsets in the header of a batch. */
+/** The byte offsets of the fields in a batch header. */
 export const batchField = {
   byteLength: 0,
   count: 4,
@@ -38,139 +49,190 @@ export const batchField = {
 } as const;
 
 /**
- * What a command does, with its parts. A span has its first key as the key, and as the value the
- * key before which it ends. The numbers are stored: append only.
+ * The opcodes. They are persisted in the log, so existing numbers must never change.
+ *
+ * The comments describe how each command uses its key, value and arguments, with these terms:
+ *
+ * - A span is a key range. The command's key is its start, and the value is its exclusive end.
+ * - A commit is a group of guards (conditions) and operations that is applied atomically.
+ * - An owner is the client thread that a lease, lock or session depends on.
+ * - A local lease id is a number that the owner chooses to identify its lease or lock request.
+ * - `reserveBytes` lets a command use the store's reserved space when the store is full.
  */
 export const op = {
-  /** Arguments: `ifRevision`, `leaseId`, `ttlMs`. */
+  /** Sets a key. Arguments: `ifRevision`, `leaseId`, `ttlMs`. */
   set: 1,
-  /** Arguments: `ifRevision`. */
+  /** Deletes a key. Arguments: `ifRevision`. */
   delete: 2,
-  /** The arguments are the expected value. */
+  /** Compare-and-swap. The arguments field holds the expected value. */
   cas: 3,
   /**
-   * Opens a session. The key is its name, or empty. With arguments, which are empty, it continues
-   * an evicted session of that name. Logs of data format 2 have none. From data format 7 on, a
-   * session without a name has its thread as the value. Arguments then: its id if it is open, or 0.
+   * Opens a client session. The key is the session's name, or empty for an anonymous session.
+   *
+   * For a named session, an empty arguments field means that it resumes an evicted session of that
+   * name. Logs of data format 2 never have this field. Since data format 7, an anonymous session
+   * has its owner as the value, and one argument: its id if it is already open, or 0.
    */
   register: 4,
-  /** Arguments: the revision to read. */
+  /** Reads a key. Arguments: the revision to read. */
   get: 5,
   /**
-   * For a custom machine. The key is its name. Arguments, from data format 7 on: `valueBytesMax`,
-   * for its result. From then on it may also form a commit with `op.once`.
+   * A command for a custom state machine, whose name is the key. Since data format 7, it has the
+   * argument `valueBytesMax`, which limits its result, and it can form a commit with `op.once`.
    */
   command: 6,
-  /** A question to a custom machine, in the same form. Only in batches of reads. */
+  /**
+   * A query to a custom state machine, in the same form as `command`. Valid only in read batches.
+   */
   query: 7,
   /**
-   * Begins a commit: guards and operations that happen together, or not at all. Arguments: how many
-   * commands follow, and perhaps `reserveBytes`. Without them, as before data format 5, it has the
-   * rest of the batch.
+   * Begins a commit. Arguments: the number of commands that belong to it, and optionally
+   * `reserveBytes`. Without arguments, as before data format 5, the commit includes the rest of the
+   * batch.
    */
   atomic: 8,
-  /** Within a commit. Arguments: the revision that the key must have. */
+  /** A guard in a commit. Arguments: the revision that the key must have. */
   check: 9,
-  /** The value is the number to add. Arguments: `ttlMs` for a key that it creates. */
+  /**
+   * Adds the value to the number stored at the key. Arguments: `ttlMs`, used if the key is created.
+   */
   increment: 10,
   deleteSpan: 11,
   /**
-   * Opens a lease. The key names the thread that it depends on, or is empty. Arguments: `ttlMs`,
-   * the ticket, which is a number that the thread has chosen, and perhaps `reserveBytes`.
+   * Creates a lease. The key is its owner, or empty. Arguments: `ttlMs`, the local lease id, and
+   * optionally `reserveBytes`.
    */
   lease: 12,
-  /** Lets the time of a lease begin anew. The key is as for `lease`. Arguments: `leaseId`. */
+  /**
+   * Renews a lease, restarting its TTL. The key is the same as for `lease`. Arguments: `leaseId`.
+   */
   renew: 13,
-  /** Ends a lease. Arguments: `leaseId`. */
+  /** Revokes a lease. Arguments: `leaseId`. */
   revoke: 14,
-  /** Forgets history. Arguments: the oldest revision that stays. */
+  /** Discards old history. Arguments: the oldest revision to keep. */
   compact: 15,
-  /** Takes the serial number of another batch. If that was not applied yet, it never will be. */
+  /**
+   * Consumes the serial number of a batch whose outcome is unknown. If that batch has not been
+   * applied yet, it never will be.
+   */
   claim: 16,
   /**
-   * Reads a page of a span. Arguments: the most entries, the revision. A transaction adds 1 and its
-   * age in ms. If the page has a key that was due at its start, the outcome is `compacted`.
+   * Reads one page of a span. Arguments: the maximum number of entries, and the revision. A
+   * transaction passes two more: 1, and its age in milliseconds. If the page contains a key that
+   * had already expired when the transaction began, the outcome is `compacted`.
    */
   page: 17,
   /**
-   * A part of an import, which the key names. Arguments: its offset, the room for all parts, the
-   * most bytes of both states, and the ms after which the import is given up.
+   * Stages one chunk of a snapshot import, whose id is the key. Arguments: the chunk's offset, the
+   * space needed for all chunks, the maximum combined size of the old and new state, and the
+   * milliseconds until the import expires.
    */
   stage: 19,
-  /** Ends an import. Arguments: the bytes of all parts. With another number, it is given up. */
+  /**
+   * Completes an import by replacing the state. Arguments: the total length of all chunks. Any
+   * other number cancels the import.
+   */
   adopt: 20,
   /**
-   * The first command of a leader. The key names the run of the cluster. From data format 4 on,
-   * the value has the settings (`state-machine/settings.ts`). Arguments: the monotonic clock, and the
-   * calendar minus that clock. Its batch has no time.
+   * The first command of a new leader. The key identifies this run (start) of the cluster. Since
+   * data format 4, the value holds the settings (`state-machine/settings.ts`). Arguments: the
+   * monotonic time, and the wall clock minus that time. Its batch has no timestamp.
    */
   clock: 21,
-  /** The calendar has jumped. Arguments: the calendar minus the monotonic clock. */
+  /** Records that the wall clock has jumped. Arguments: the wall clock minus the monotonic time. */
   calendar: 22,
   /**
-   * Joins the line of the lock that the key names. The value names the thread. Arguments: as
-   * `lease`.
+   * Joins the wait queue of the lock that the key names. The value is the owner. Arguments: the
+   * same as for `lease`.
    */
   lock: 23,
-  /** Ends a lease, or a place in a line. The key names the thread. Arguments: the ticket. */
+  /**
+   * Releases a lease, a lock or a place in a lock's wait queue. The key is the owner. Arguments:
+   * the local lease id.
+   */
   release: 24,
-  /** Ends the holder of the lock that the key names. Arguments: its token, or 0 for any. */
+  /**
+   * Forcibly releases the lock that the key names. Arguments: the holder's fencing token, or 0 for
+   * any holder.
+   */
   breakLock: 25,
   /**
-   * Ends all leases, locks and sessions of the thread that the key names. Arguments: 1 if nobody saw
-   * it end. Then its sessions stay, and each of the others lasts for its `ttlMs`.
+   * Removes all leases, locks and sessions of the owner that the key names. Arguments: 1 if the
+   * owner's exit was not observed. In that case its sessions remain, and each lease and lock lasts
+   * for its `ttlMs`.
    */
   leave: 26,
-  /** Reads a page of the locks that are held. Arguments: the shard at which it begins. */
+  /** Reads a page of the currently held locks. Arguments: the shard at which the page begins. */
   locks: 27,
   /**
-   * Reads tickets for locks of the thread that the key names. Arguments: how many it believes to
-   * have, and to hold, and then the tickets. If both counts are right, the answer is empty.
+   * Reads the state of the lock requests of the owner that the key names. Arguments: the number of
+   * requests that the owner believes it has, the number it believes it holds, and then their local
+   * lease ids. If both counts are correct, the response is empty.
    */
   tickets: 28,
   /**
-   * The leader's limit for the bytes of keys and values (`state-machine/commands/quota.ts`). Arguments:
-   * `bytesMax`, and perhaps `keyBytes`, `bytesMin` and a 1 for `isOverdrawn` (`state-machine/capacity.ts`).
+   * Sets the leader's size limit for keys and values (`state-machine/commands/quota.ts`).
+   * Arguments: `bytesMax`, and optionally `keyBytes`, `bytesMin` and a 1 for `isOverdrawn`
+   * (`state-machine/capacity.ts`).
    */
   limit: 29,
-  /** Stands for a command that the leader had no room for. It ends as `full`. */
+  /**
+   * A placeholder that the leader logs instead of a command for which it has no space. Its outcome
+   * is `full`.
+   */
   full: 30,
-  /** Reads the ms until a lease or a deadline ends. Arguments: `leaseId`. */
+  /** Reads the milliseconds until a lease or TTL expires. Arguments: `leaseId`. */
   timeLeft: 31,
-  /** Within a commit. The key names a lock. Arguments: the token that its holder must have. */
+  /**
+   * A guard in a commit. The key names a lock. Arguments: the fencing token that its holder must
+   * have.
+   */
   checkLock: 32,
   /**
-   * Leaves revisions out (`state-machine/commands/revision-skip.ts`). Arguments: the one to go on from, and
-   * from data format 7 on a 1, which ends all sessions without a name.
+   * Skips ahead in the revision numbers (`state-machine/commands/revision-skip.ts`). Arguments: the
+   * revision to continue from and, since data format 7, a 1 that closes all anonymous sessions.
    */
   skip: 33,
-  /** As `set`, but a key that exists keeps its TTL or its lease. Arguments: `ifRevision`. */
+  /** Like `set`, but an existing key keeps its TTL or lease. Arguments: `ifRevision`. */
   update: 34,
-  /** Gives a key that exists another TTL. Arguments: `ttlMs`, or 0 to remove the one that it has. */
+  /** Changes the TTL of an existing key. Arguments: `ttlMs`, or 0 to remove the TTL. */
   expire: 35,
-  /** Within a commit. The key must exist. */
+  /** A guard in a commit: the key must exist. */
   checkPresent: 36,
-  /** Within a commit. As `cas`, but it only compares. */
+  /** A guard in a commit: the key must have a given value. Like `cas`, but without the write. */
   checkValue: 37,
-  /** Within a commit. Arguments: the newest revision that a key of the span may have, and their count. */
+  /**
+   * A guard in a commit: the span must be unchanged. Arguments: the highest revision that a key in
+   * the span may have, and the number of keys.
+   */
   checkSpan: 38,
-  /** The last command of a commit that is done once (`once-record.ts`). */
+  /**
+   * The last command of a commit with an idempotency key. It stores the result (`once-record.ts`).
+   */
   once: 39,
   /**
-   * The last command of a commit. It renames the first keys that begin with its key: the value is
-   * their new prefix. Arguments: the most keys, and the most bytes of a new key.
+   * Renames the first keys that have the command's key as a prefix, replacing that prefix with the
+   * value. It must be the last command of a commit. Arguments: the maximum number of keys, and the
+   * maximum length of a new key in bytes.
    */
   move: 40,
-  /** See `state-machine/sessions/deferral-notes.ts`. Arguments: index, session, serial number, applied commands. */
+  /**
+   * Records how much of an earlier, partly deferred batch was applied
+   * (`state-machine/sessions/deferral-notes.ts`). Arguments: log index, session id, serial number,
+   * and the number of applied commands.
+   */
   deferral: 41,
 } as const;
 
-/** What a `BatchReader` shows for a command that its `format` does not have. Nodes refuse it. */
+/**
+ * The opcode that a `BatchReader` reports for a command that does not exist in its `format`. Nodes
+ * reject it.
+ */
 export const unknownOp = 0;
 
 /**
- * The last command that the release of a data format knows. A later release that adds a command
- * adds its line here.
+ * Returns the highest opcode that the release with this data format supports. A release that adds a
+ * command must add a case here.
  */
 function lastOpOf(format: number): number {
   if (format <= 3) return op.timeLeft;
@@ -178,63 +240,68 @@ function lastOpOf(format: number): number {
   return format === 4 ? op.checkLock : op.move;
 }
 
-/** The argument `ifRevision` of a command for which every revision will do. */
+/** The value of the `ifRevision` argument that makes a command unconditional. */
 export const anyRevision = -1;
 
 const opNames = new Map<number, string>(Object.entries(op).map(([name, code]) => [code, name]));
 
-/** The name of an operation, such as `set`. */
+/** Returns the name of an opcode, such as `set`. */
 export function opName(code: number): string {
-  // Programs know the end of a lease or lock by this name.
+  // `revoke` is the name by which applications know the release of a lease or lock.
   if (code === op.release) return 'revoke';
   if (code === op.update) return 'set';
   return opNames.get(code) ?? `operation ${code}`;
 }
 
+/** The bits in a command's flags byte. Some bits have different meanings for different opcodes. */
 export const commandFlag = {
   /** Every byte of the key is below 0x80, so it can be read without decoding. */
   asciiKey: 1,
   hasArguments: 2,
-  /** cas: the key must not be there; the arguments are empty. */
+  /** cas: the key must not exist, and the arguments are empty. */
   expectsAbsent: 4,
-  /** cas: the key is deleted instead of set; there are no value bytes. */
+  /** cas: the key is deleted instead of set, and the value is empty. */
   deletes: 8,
-  /** cas: the codec is `balsa` (`expected-value.ts`). Logs of data formats 1 and 2 have none. */
+  /** cas: the codec is `balsa` (`expected-value.ts`). Never set in logs of data formats 1 and 2. */
   isOfBalsa: 16,
   /** cas: the arguments are the hash of the expected value. */
   expectsHash: 32,
-  /** atomic: the leader is short of disk, so the store counts as full. */
+  /** atomic: the leader is low on disk space, so the store counts as full. */
   isFull: 16,
-  /** A span: it has no end. */
+  /** Span commands: the span has no upper bound. */
   isOpen: 16,
-  /** page: from the last key to the first one. */
+  /** page: read in descending key order. */
   isReverse: 32,
-  /** page: without the values. */
+  /** page: omit the values. */
   isKeysOnly: 64,
-  /** The first command of a batch of writes: its client understands the outcome `deferred`. */
+  /** On the first command of a write batch: the client supports the `deferred` outcome. */
   mayDefer: 128,
-  /** page: the number of keys only. */
+  /** page: return only the number of keys. */
   isCount: 128,
 } as const;
 
-/** The fields of a batch header that its sender fills in once the commands are written. */
+/** The batch header fields that the sender fills in after the commands are written. */
 export interface BatchStamp {
-  /** The session, from its registration; 0 for a batch without one. */
+  /** The session id that was assigned at registration, or 0 for a batch without a session. */
   readonly clientId: number;
-  /** Serial number of the first command, from 1; ignored without a session. */
+  /** The serial number of the first command, starting at 1. Ignored without a session. */
   readonly firstSerial: number;
-  /** The client waits for no answer below it. At most `firstSerial` for a first attempt. */
+  /**
+   * The lowest serial number for which the client still awaits a response. At most `firstSerial` on
+   * a first attempt.
+   */
   readonly lowestSerial: number;
   /**
-   * The first serial number of the last batch before it that has no answer, or `followsNone`
-   * (`replica/write-order.ts`). Default 0: it keeps no order.
+   * The `firstSerial` of the latest earlier batch that has no response yet, or `followsNone`. The
+   * leader uses it to keep a client's batches in order (`replica/write-order.ts`). Default 0: no
+   * ordering.
    */
   readonly follows?: number;
 }
 
 export const followsNone = -1;
 
-/** (Re)writes the header fields of the batch at `start`; `view` covers the same memory. */
+/** Writes or rewrites these fields in the header of the batch at offset `start` of `view`. */
 export function stampBatch(view: DataView, start: number, stamp: BatchStamp): void {
   view.setFloat64(start + batchField.clientId, stamp.clientId, true);
   view.setFloat64(start + batchField.firstSerial, stamp.firstSerial, true);
@@ -242,26 +309,27 @@ export function stampBatch(view: DataView, start: number, stamp: BatchStamp): vo
   view.setFloat64(start + batchField.timeMs, stamp.follows ?? 0, true);
 }
 
-/** Where the flags of the first command are in a batch. */
+/** The offset of the first command's flags within a batch. */
 export const firstFlagsOffset: number = batchHeaderBytes + 1;
 
 /**
- * Walks over the batches of a payload and over the commands of each.
+ * A cursor over the batches in a log entry's payload, and over the commands in each batch.
  *
- * One reader is used again and again, and allocates nothing. Its fields describe the batch and the
- * command that `nextBatch` and `nextCommand` found last. A length that leads out of the payload or
- * the batch throws `RAFT_BROKEN_INVARIANT`: no `BatchWriter` wrote these bytes.
+ * A reader is meant to be reused, and allocates nothing. After `reset`, call `nextBatch` and
+ * `nextCommand`. The public fields then describe the current batch and command, with offsets into
+ * `bytes`. A length that points outside the payload or the batch throws `RAFT_BROKEN_INVARIANT`,
+ * because no `BatchWriter` produces such bytes.
  */
 export class BatchReader {
   bytes: Buffer = Buffer.alloc(0);
-  /** Covers the memory of `bytes`. */
+  /** A view of the same memory as `bytes`. */
   view: DataView = viewOf(this.bytes);
 
   clientId = 0;
   firstSerial = 0;
   lowestSerial = 0;
   timeMs = 0;
-  /** Commands in the batch. */
+  /** The number of commands in the current batch. */
   count = 0;
   batchStart = 0;
   batchEnd = 0;
@@ -276,15 +344,18 @@ export class BatchReader {
   argumentsEnd = 0;
 
   #end = 0;
-  /** Where the next command begins. */
+  /** The offset of the next command. */
   #at = 0;
   #commandsLeft = 0;
-  /** Commands of this batch and all before it. */
+  /** The number of commands in the current batch and all earlier ones. */
   #commandsSoFar = 0;
   #format = 0xff;
   #lastOp = 0xff;
 
-  /** It reads commands as the release of this data format did. Default: as this release does. */
+  /**
+   * The data format by which commands are read. Opcodes that were added later appear as
+   * `unknownOp`. Default: all opcodes of this release are known.
+   */
   get format(): number {
     return this.#format;
   }
@@ -294,27 +365,30 @@ export class BatchReader {
     this.#lastOp = lastOpOf(format);
   }
 
-  /** How many commands of the payload come before this one. */
+  /** The zero-based position of the current command within the whole payload. */
   get position(): number {
     return this.#commandsSoFar - this.#commandsLeft - 1;
   }
 
-  /** Commands of the batch after this one. */
+  /** The number of commands in the batch after the current one. */
   get commandsLeft(): number {
     return this.#commandsLeft;
   }
 
-  /** The `op` of the next command as it was sent; `unknownOp` after the last one. */
+  /** The raw opcode of the next command, or `unknownOp` if the current one is the last. */
   get nextOp(): number {
     return this.#commandsLeft > 0 ? this.view.getUint8(this.#at) : unknownOp;
   }
 
-  /** Where the next command begins in its batch. `detach` does not change that. */
+  /**
+   * The offset of the next command relative to the start of its batch. It stays valid across
+   * `detach`.
+   */
   get place(): number {
     return this.#at - this.batchStart;
   }
 
-  /** Of `op.atomic`: how many commands belong to it. */
+  /** For `op.atomic`: the number of commands that belong to the commit. */
   get partCount(): number {
     const count = this.argument(0);
     return Number.isInteger(count) && count > 0 && count < this.#commandsLeft
@@ -322,18 +396,21 @@ export class BatchReader {
       : this.#commandsLeft;
   }
 
-  /** Of `op.atomic`: by how much it may grow a full store. `undefined` if it does not say. */
+  /**
+   * For `op.atomic`: how many bytes the commit may add to a full store, or `undefined` if it does
+   * not specify this.
+   */
   get reserveBytes(): number | undefined {
     return this.argumentsEnd - this.valueEnd >= 16 ? this.argument(1) : undefined;
   }
 
-  /** Goes back to where `place` and `commandsLeft` were. */
+  /** Restores a position that was saved from `place` and `commandsLeft`. */
   returnTo(place: number, commandsLeft: number): void {
     this.#at = this.batchStart + place;
     this.#commandsLeft = commandsLeft;
   }
 
-  /** Goes to the beginning of a payload, before its first batch. */
+  /** Positions the reader before the first batch of a payload. */
   reset(payload: ByteRange): void {
     if (payload.bytes !== this.bytes) {
       this.bytes = payload.bytes;
@@ -348,7 +425,10 @@ export class BatchReader {
     this.#commandsSoFar = 0;
   }
 
-  /** Goes to the next batch, and skips the rest of this one. False at the end of the payload. */
+  /**
+   * Advances to the next batch, skipping the rest of the current one. Returns false at the end of
+   * the payload.
+   */
   nextBatch(): boolean {
     const start = this.batchEnd;
     if (start === this.#end) return false;
@@ -375,14 +455,17 @@ export class BatchReader {
     return true;
   }
 
-  /** Goes back to the beginning of the batch, before its first command. */
+  /** Positions the reader before the first command of the current batch. */
   rewind(start: number = this.batchStart): void {
     this.batchStart = start;
     this.#at = start + batchHeaderBytes;
     this.#commandsLeft = this.count;
   }
 
-  /** Goes on in a copy of the rest of the payload, whose memory may be used again then. */
+  /**
+   * Switches to a private copy of the rest of the payload, so that the original memory can be
+   * reused.
+   */
   detach(): void {
     const shift = this.batchStart;
     this.bytes = Buffer.from(this.bytes.subarray(shift, this.#end));
@@ -397,7 +480,7 @@ export class BatchReader {
     this.#at -= shift;
   }
 
-  /** Goes to the next command. False after the last one of the batch. */
+  /** Advances to the next command. Returns false at the end of the batch. */
   nextCommand(): boolean {
     if (this.#commandsLeft === 0) return false;
     this.#commandsLeft--;
@@ -421,7 +504,8 @@ export class BatchReader {
       throw malformed(`a command that ends ${argumentsEnd - this.batchEnd} bytes after its batch`);
     }
     const code = head & 0xff;
-    // No client sends `op.skip`. A recovery appends it to a log of any format.
+    // `op.skip` is valid in every format: clients never send it, and a recovery may append it to
+    // any log.
     this.op = code <= this.#lastOp || code === op.skip ? code : unknownOp;
     this.flags = flags;
     this.keyStart = keyStart;
@@ -433,8 +517,8 @@ export class BatchReader {
   }
 
   /**
-   * Whether the next `count` commands have this `op` and no arguments. The batch must have
-   * been read to its end before, because this checks no length.
+   * Whether the next `count` commands all have the opcode `code` and no arguments. This does no
+   * bounds checking, so the batch must already have been read to its end once.
    */
   isFollowedBy(code: number, count: number): boolean {
     const view = this.view;
@@ -451,7 +535,10 @@ export class BatchReader {
     return (this.flags & flag) !== 0;
   }
 
-  /** Changes the bytes of the command, which must have arguments. */
+  /**
+   * Sets a flag on the current command, modifying the payload in place. The command must have
+   * arguments.
+   */
   addFlag(flag: number): void {
     this.flags |= flag;
     this.bytes[this.keyStart - 11] = this.flags;
@@ -463,15 +550,15 @@ export class BatchReader {
     return at + 8 <= this.argumentsEnd ? this.view.getFloat64(at, true) : 0;
   }
 
-  /** The key of the command. */
+  /** Decodes the key of the current command as a string. */
   key(): string {
     return (this.flags & commandFlag.asciiKey) !== 0
       ? readAscii(this.bytes, this.view, this.keyStart, this.keyEnd)
       : readUtf8(this.bytes, this.keyStart, this.keyEnd);
   }
 
-  // A field that nobody wrote may be NaN, and every comparison with NaN is false. So the serial
-  // numbers are checked before anything is compared with them.
+  // An uninitialized field may be NaN, which makes every comparison false. The serial numbers are
+  // therefore validated before anything is compared with them.
   #checkSerials(): void {
     const { clientId, firstSerial, lowestSerial, count } = this;
     if (!isWholeNumber(clientId)) throw malformed(`clientId ${clientId}`);

@@ -1,16 +1,17 @@
 /**
- * A custom state machine, which `createCluster({ machines: { jobs: URL } })` replicates beside the
- * store, in the same log.
+ * The public interface for custom state machines: application code that balsa replicates alongside
+ * the key-value store, in the same Raft log. An application registers one with
+ * `createCluster({ machines: { jobs: URL } })`.
  *
- * The module at that URL exports a factory. Every node imports it in its own thread, makes its own
- * machine, and applies the same commands to it in the same order:
+ * The module at that URL exports a factory. Every node imports the module in its own thread,
+ * creates its own instance, and applies the same commands to it in the same order:
  *
  *     // counter-machine.ts
  *     export function createStateMachine(): Machine { … }
  *
- * A machine is deterministic. What it does follows from the commands and their indexes alone: never
- * from a clock, from chance, from a file, or from queries in between. It is also synchronous: while
- * it works, its node does nothing else and hears nobody.
+ * A state machine must be deterministic. Its behaviour may depend only on the commands and their
+ * indexes, never on a clock, randomness, files or intervening queries. It must also be synchronous:
+ * while it runs, its node does nothing else and receives no messages.
  */
 import type { Value } from './value.js';
 
@@ -24,21 +25,21 @@ import type { Value } from './value.js';
  */
 export interface Machine {
   /**
-   * The name of the machine, such as `counter`; not empty. A `dataDir` is opened only by a
-   * machine of the same name; others are refused with `RAFT_WRONG_MACHINE`. Default: none; a name
-   * may be added later.
+   * The name of the state machine, such as `counter`. Must not be empty. A `dataDir` can be opened
+   * only with a state machine of the same name, and otherwise fails with `RAFT_WRONG_MACHINE`.
+   * Default: none; a name may be added later.
    */
   readonly name?: string;
   /**
-   * The version of the code. Change it whenever a command may get another result. The log records
-   * it as a string, and a node refuses to replay the commands of another version with
-   * `RAFT_WRONG_MACHINE`. `close` saves the state of a machine that has one, so the next version
-   * begins with `restore`. Default: none, and changed code is not noticed.
+   * The version of the code. Change it whenever a command could produce a different result. The log
+   * records it as a string, and a node that would have to replay commands of another version fails
+   * with `RAFT_WRONG_MACHINE`. `close` saves a snapshot of a versioned state machine, so the next
+   * version starts from `restore`. Default: none, and code changes are not detected.
    */
   readonly version?: string | number;
   /**
-   * Other versions whose commands this code applies as they did. `context.version` tells them
-   * apart. Default: none.
+   * Other versions whose commands this code can replay with identical results. Use
+   * `context.version` to distinguish them. Default: none.
    */
   readonly replays?: readonly (string | number)[];
   /**
@@ -51,11 +52,12 @@ export interface Machine {
    * `index` is the index of the log entry. It is not unique, because an entry contains a batch of
    * commands. To generate ids, keep a counter in the state: `const id = ++this.lastId`.
    *
-   * If a command cannot be done, say so in the result. An error that is thrown here rejects
-   * `submit` with `RAFT_MACHINE_FAILED`. It must leave the state as it was, on every node alike.
+   * If a command cannot be carried out, report that in the result. If `apply` throws, `submit`
+   * rejects with `RAFT_MACHINE_FAILED`. A command that throws must leave the state unchanged, and
+   * must do so on every node.
    */
   apply(command: Value, index: number, context: MachineContext): Value;
-  /** Answers a question from the state, which it must not change. */
+  /** Returns the result of a read-only query. It must not change the state. */
   query(question: Value): Value;
   /**
    * Returns the whole state, as bytes or as pieces of them. Equal states should give equal bytes,
@@ -91,11 +93,14 @@ export interface Machine {
   restore(snapshot: Uint8Array, version?: string): void;
 }
 
-/** What a machine may know besides the command. It is the same on every node. */
+/** Deterministic inputs for `apply`, which are the same on every node. */
 export interface MachineContext {
-  /** The time of the leader, in ms since 1970. It never goes back, whatever happens to clocks. */
+  /**
+   * The leader's time in milliseconds since 1970. It never decreases, even if the system clock is
+   * set back.
+   */
   readonly nowMs: number;
-  /** The version of the machine when the command was submitted, if it had one. */
+  /** The version of the state machine when the command was submitted, if it had one. */
   readonly version?: string | undefined;
   /** A deterministic replacement for `Math.random()`. */
   random(): number;
@@ -107,18 +112,22 @@ export interface MachineContext {
  */
 export type MachineFactory = () => Machine;
 
-/** The first rules under which a command has a record of `once`, and a result as long as a value. */
+/**
+ * The first data format in which a command can have an idempotency record (`once`) and a result as
+ * large as a value.
+ */
 export const submitRules = 7;
 
-/** Encoded bytes that any result of a command may have. Before `submitRules`, none has more. */
+/** The encoded result size that is always allowed. Before `submitRules`, it is also the maximum. */
 export const resultBytesMax = 4096;
 
-/** Bytes that a result needs in an answer, beside its own. */
+/** The bytes of overhead that each result adds to a response. */
 const resultOverhead = 24;
 
 /**
- * How many commands may travel together. Results of `resultBytesMax` then fit into
- * half of a ring of four times `entryBytesMax` bytes (`bulkBytesOf`).
+ * Returns the maximum number of commands per batch. It is chosen so that results of
+ * `resultBytesMax` each fit into half of the ring buffer that carries the response, whose size is
+ * four times `entryBytesMax` (`bulkBytesOf`).
  */
 export function commandsMaxOf(entryBytesMax: number): number {
   const answerBytesMax = 2 * entryBytesMax - 1024;

@@ -1,15 +1,18 @@
 /**
- * Keys with their values as bytes, as they stand in answers and in snapshots.
+ * The binary format of a key-value entry (not a Raft log entry): a key with its value and metadata,
+ * as it appears in responses, watch reports and snapshots. `writeEntry` encodes one, and
+ * `EntryReader` decodes a sequence of them.
  *
  *     0           4             8          16               24        28      32
  *     | key bytes | value bytes | revision | createRevision | version | lease | key | value |
  *     | u32       | i32         | f64      | f64            | u32     | u32   |
  *
- * Key and value are padded to 8 bytes each. -1 value bytes: the key was deleted. -2: the value was
- * not asked for.
+ * The key and the value are each padded to a multiple of 8 bytes. A value length of -1 means that
+ * the key was deleted, and -2 that the value was not requested.
  *
- * A deadline counts as a lease whose id says when it ends. Such an id needs more than 32 bits. So
- * it follows the value as an f64, and `createRevision` is negative to say so.
+ * A key's expiry time (its deadline, from a TTL) is represented as a pseudo-lease whose id encodes
+ * that time. Such an id needs more than 32 bits, so it is stored as an f64 after the value, and
+ * `createRevision` is negated to signal this.
  */
 import { type ByteRange, viewOf } from './bytes.js';
 import type { PieceBuffer } from './snapshot-format.js';
@@ -18,15 +21,17 @@ const headBytes = 32;
 export const wasDeleted = -1;
 export const isLeftOut = -2;
 
-/** Ids from here on are deadlines. */
+/** Lease ids from this number upwards encode expiry times. */
 export const firstDeadlineId: number = 2 ** 32;
-/** Bytes of such an id. */
+/** The encoded size of a lease id that is an expiry time. */
 export const deadlineBytes = 8;
 
-/** A key that is still there so long after its deadline is _overdue_: `peek` throws. */
+/** A key that still exists this long after its expiry time is overdue, and `peek` throws for it. */
 export const overdueMs = 500;
 
-/** The lease of all keys that end at this time of the store. */
+/**
+ * Returns the pseudo-lease id for all keys that expire at this time, measured on the store's clock.
+ */
 export function leaseOfDeadline(endsAtMs: number): number {
   return Math.min(firstDeadlineId + Math.ceil(endsAtMs), Number.MAX_SAFE_INTEGER);
 }
@@ -35,12 +40,17 @@ export function deadlineOf(leaseId: number): number {
   return leaseId - firstDeadlineId;
 }
 
-/** The id of a lease or a deadline as programs see it. */
+/**
+ * Formats a lease id or expiry id as applications see it. Returns `undefined` for 0, which means no
+ * lease.
+ */
 export function leaseName(leaseId: number): string | undefined {
   return leaseId === 0 ? undefined : leaseId.toString(16);
 }
 
-/** Whether a lease is a deadline that has passed at this time of the store. */
+/**
+ * Whether a lease id is an expiry time that has passed at `nowMs`, measured on the store's clock.
+ */
 export function isDueLease(leaseId: number, nowMs: number): boolean {
   return leaseId >= firstDeadlineId && deadlineOf(leaseId) <= nowMs;
 }
@@ -53,12 +63,12 @@ export interface EntryHead {
   readonly leaseId: number;
 }
 
-/** The length of an entry without a deadline. */
+/** Returns the encoded length of an entry that has no expiry time. */
 export function entryBytes(keyBytes: number, valueBytes: number): number {
   return headBytes + padded(keyBytes) + padded(Math.max(0, valueBytes));
 }
 
-/** Writes an entry at the end of `target`, which must have room for `entryBytes`. */
+/** Appends an entry to `target`, which must have space for `entryBytes`. */
 export function writeEntry(
   target: PieceBuffer,
   { bytes, start, end }: ByteRange,
@@ -77,11 +87,12 @@ export function writeEntry(
   view.setFloat64(at + 16, hasDeadline ? -head.createRevision : head.createRevision, true);
   view.setUint32(at + 24, head.version, true);
   view.setUint32(at + 28, hasDeadline ? 0 : head.leaseId, true);
-  // The padding is part of a snapshot, and equal states give equal snapshots.
+  // Zero the padding, because it ends up in snapshots and equal states must produce identical
+  // snapshots.
   if (valueAt > at + headBytes) view.setFloat64(valueAt - 8, 0, true);
   if (next > valueAt) view.setFloat64(next - 8, 0, true);
   const shift = at + headBytes - start;
-  // A loop copies a short key faster than a call into the runtime.
+  // A loop copies a short key faster than a native call.
   if (end - start > 32) bytes.copy(target.bytes, start + shift, start, end);
   else for (let from = start; from < end; from += 1) target.bytes[from + shift] = bytes[from] ?? 0;
   value.bytes.copy(target.bytes, valueAt, value.start, value.start + valueBytes);
@@ -92,7 +103,7 @@ export function writeEntry(
 const noBytes = Buffer.alloc(0);
 const noView = new DataView(new ArrayBuffer(0));
 
-/** Reads one entry after the other. Its fields describe the one that `next` found last. */
+/** A cursor over a sequence of entries. After `next`, its fields describe the current entry. */
 export class EntryReader implements EntryHead {
   bytes: Buffer = noBytes;
   view: DataView = noView;
@@ -115,7 +126,7 @@ export class EntryReader implements EntryHead {
     this.end = end;
   }
 
-  /** False if there is no whole entry left. */
+  /** Advances to the next entry. Returns false if no complete entry remains. */
   next(): boolean {
     const { view, at, end } = this;
     if (at + headBytes > end) return false;
@@ -143,7 +154,7 @@ function padded(byteLength: number): number {
   return (byteLength + 7) & ~7;
 }
 
-/** For a length from outside, which may be 2^31 or more. */
+/** Like `padded`, for an untrusted length, which may be 2^31 or more. */
 function paddedLong(byteLength: number): number {
   return byteLength + (-byteLength & 7);
 }

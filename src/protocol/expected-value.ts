@@ -1,18 +1,22 @@
 /**
- * Whether a stored value is the one that a `cas` expects.
+ * Compares a stored value with the value that a compare-and-swap (`cas`) or a value guard expects.
+ * The state machine uses this to decide such commands.
  *
- * A value may fill half of a batch. If the new and the expected one do not fit into a batch
- * together, the command has the SHA-256 hash of the expected one in its place.
+ * A single value may fill half of a command batch. If the new and the expected value do not both
+ * fit into one batch, the command carries the SHA-256 hash of the expected value instead.
  */
 import { nodeCrypto } from '../base/runtime/builtins.js';
 import { isSameValue, presentBytesOf } from './value.js';
 
-/** What a `cas` says about the value that it expects. */
+/** The expected value, as encoded in a command. */
 export interface ExpectedValue {
   readonly bytes: Uint8Array;
-  /** The bytes are the hash of the value. */
+  /** Whether `bytes` is the hash of the value rather than the value itself. */
   readonly isHash: boolean;
-  /** The codec is `balsa`, so the value also matches in the bytes of an earlier release. */
+  /**
+   * Whether the codec is `balsa`. If so, the same value also matches in the encoding of an earlier
+   * release.
+   */
   readonly isOfBalsa: boolean;
 }
 
@@ -26,7 +30,10 @@ export function hashOf(bytes: Uint8Array): Buffer {
   return Buffer.from(hashTextOf(bytes), 'latin1');
 }
 
-/** The hash with a character for each byte. A buffer of its own would cost as much as the hashing. */
+/**
+ * Returns the SHA-256 hash as a latin1 string. Allocating a buffer for it would cost as much as the
+ * hashing.
+ */
 export function hashTextOf(bytes: Uint8Array): string {
   const { hash, createHash } = nodeCrypto();
   // `hash` takes half the time. Older versions of Bun and Deno lack it.

@@ -1,24 +1,32 @@
 /**
- * The frames between a client and a node. Their bodies are little endian. The correlation id of a
- * frame is the request id that the client chose.
+ * Defines the kinds of frames (messages) that clients and nodes exchange, and the codes that they
+ * carry. Frame bodies are little endian. Each frame also has a correlation id, which is normally
+ * the request id that the client chose.
  *
- *     write           client -> node   a client batch (command.ts)
- *     redirect-write  node -> leader   the same bytes; the correlation id is the forwarding node's
- *     read            client -> node   u32 consistency, u32 is for this node only, a get batch
- *     write-reply     node -> client   a write response (answer.ts)
+ *     write           client -> node   a batch of commands (command.ts)
+ *     redirect-write  node -> leader   the same batch, forwarded under the node's correlation id
+ *     read            client -> node   u32 consistency, u32 is for this node only, a read batch
+ *     write-reply     node -> client   the response to a write (answer.ts)
  *     write-pending   node -> client   empty: the write is in the leader's log, so do not resend it
- *     part-of-reply   node -> client   u32 offset, u32 total, then that part of a response: to a
- *                                      read always, to a write if it is long
- *     refusal         node -> client   u32 reason, u32 leader actor or `noActor`
+ *     part-of-reply   node -> client   u32 offset, u32 total, then that part of a response; used
+ *                                      for all reads, and for writes with a long response
+ *     refusal         node -> client   a rejection: u32 reason, u32 leader actor or `noActor`
  *     leader-hint     node -> client   u32 leader actor or `noActor`, u32 reserved, f64 term
- *     lock-news       node -> client   what has happened to its locks; nobody has asked for it
- *     watch           both ways        a frame of a channel (ordered-channel.ts, watch-message.ts);
- *                                      the correlation id names the channel
- *     hold            client -> node   f64 serial, f64 lower bound, f64 revision …
- *                     node -> client   empty: the node has restarted, and asks for the holds
+ *     lock-news       node -> client   unsolicited updates on the client's locks
+ *     watch           both ways        a channel frame (ordered-channel.ts, watch-message.ts);
+ *                                      the correlation id identifies the channel
+ *     hold            client -> node   the history that the client's readers still need:
+ *                                      f64 serial, f64 lower bound, f64 revision …
+ *                     node -> client   empty: the node has restarted and requests the holds again
+ *
+ * An actor is an addressable participant with a mailbox, such as a node or a client. The file also
+ * defines owner names, which identify the client that a lease, lock or session depends on.
  */
 
-/** Kinds below 64 are messages between nodes. */
+/**
+ * The kinds of frames between a client and a node. Kinds below 64 are reserved for messages between
+ * nodes.
+ */
 export const clientFrame = {
   write: 64,
   redirectWrite: 65,
@@ -34,42 +42,50 @@ export const clientFrame = {
 } as const;
 
 /**
- * Frames between a node and the gateway, which is one client that stands for many.
+ * The kinds of frames between a node and the gateway, which acts as a single client on behalf of
+ * all clients in other processes.
  *
- *     started         gateway -> node   empty: it knows nothing of earlier frames
- *     owner           node -> gateway   the name of an owner: does it live?
- *                     gateway -> node   the same; the correlation id is its `ownerState`
- *     owner-news      node -> gateway   the name of an owner, then the body of a `lock-news`
- *     watches-ended   gateway -> node   empty; the correlation id is the first topic of a client
+ *     started         gateway -> node   empty: the gateway has started and has no earlier state
+ *     owner           node -> gateway   an owner name, to query whether that owner is alive
+ *                     gateway -> node   the same name, with its `ownerState` as the correlation id
+ *     owner-news      node -> gateway   an owner name, then the body of a `lock-news` frame
+ *     watches-ended   gateway -> node   empty; the correlation id is the client's first topic
  */
 export const gatewayFrame = { started: 96, owner: 97, ownerUpdates: 98, watchesEnded: 99 } as const;
 
-/** `asked`: the gateway has not answered yet. `lost`: nobody can tell whether it lives. */
+/**
+ * Whether an owner in another process is alive. `asked` means that the gateway has not responded
+ * yet, and `lost` that it cannot be determined.
+ */
 export const ownerState = { asked: 0, alive: 1, dead: 2, lost: 3 } as const;
 export type OwnerState = (typeof ownerState)[keyof typeof ownerState];
 
-/** A client has a channel for its usual watches, and one for those at one node only. */
+/**
+ * The number of channel topics per client: one for ordinary watches, and one for watches on a
+ * specific node.
+ */
 export const topicsOfClient = 2;
 
-/** Bytes before the get batch in a `read`. */
+/** The size of the header that precedes the batch in a `read` frame. */
 export const readHeaderBytes = 8;
-/** Bytes before the part in a `part-of-reply`. */
+/** The size of the header that precedes the data in a `part-of-reply` frame. */
 export const partHeaderBytes = 8;
 export const refusalBytes = 8;
 export const leaderHintBytes = 16;
-/** Bytes before the revisions in a `hold`. */
+/** The size of the header that precedes the revisions in a `hold` frame. */
 export const holdHeaderBytes = 16;
 
-/** The place of an actor id that is not known. */
+/** The value of an actor id field when the actor is unknown. */
 export const noActor = 0xffff;
 
 export const consistencyCode = { linearizable: 0, lease: 1, stale: 2 } as const;
-/** How fresh a read has to be. `ReadOptions` explains the three levels. */
+/** The consistency level of a read. `ReadOptions` explains the three levels. */
 export type Consistency = keyof typeof consistencyCode;
 
 /**
- * Why a node did not do what it was asked. After `in-doubt`, nobody knows whether the write was or
- * will be done. All others say that this attempt had no effect and never will.
+ * The reasons why a node can reject a request. `in-doubt` means that the write may have been
+ * applied, or still may be. All other reasons guarantee that this attempt had no effect and never
+ * will.
  */
 export const refusalCode = {
   'not-leader': 1,
@@ -97,15 +113,21 @@ export function refusalReason(code: number): RefusalReason {
   return (reasons.get(code) ?? 'malformed') as RefusalReason;
 }
 
-/** The thread of a client, as a lease names it. `run` names the run of the cluster. */
+/**
+ * Returns the owner name of a client thread. `run` identifies this start of the cluster, and
+ * `incarnation` counts the starts of the actor.
+ */
 export function ownerName(run: string, actor: number, incarnation: number): string {
   return `${run} ${actor} ${incarnation}`;
 }
 
-/** The length of the name of a peer. */
+/** The length of a peer's owner name. */
 export const peerOwnerBytes = 17;
 
-/** A client that can outlive a run of the cluster is a peer. It draws its name at random. */
+/**
+ * Whether an owner name belongs to a peer: a client of a shared store, which can outlive a run of
+ * the cluster. A peer generates its name at random.
+ */
 export function isPeerOwner(name: string): boolean {
   return name[0] === '@' && /^@[0-9a-f]{16}$/.test(name);
 }

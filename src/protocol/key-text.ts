@@ -1,17 +1,19 @@
 /**
- * Keys as text. Other programs may use keys that are no text. Each byte that is not UTF-8 becomes
- * half a character, from U+DC80 to U+DCFF, which no well-formed text has. So whatever the store
- * returns as a key is accepted as that key.
+ * Converts the bytes of a key to a string without losing information.
+ *
+ * Other programs may write keys that are not valid UTF-8. Each invalid byte is mapped to a lone
+ * surrogate from U+DC80 to U+DCFF, which no well-formed string contains. Any key that the store
+ * returns can therefore be passed back to it, and refers to the same bytes.
  */
 import { readUtf8 } from './text.js';
 
-/** The text of a key's bytes; `keyBytes` turns it back. */
+/** Converts a key's bytes to a string. `keyBytes` is the inverse. */
 export function keyText(bytes: Uint8Array): string {
   const text = utf8(bytes);
   return text.includes('\ufffd') ? textOfForeign(bytes) : text;
 }
 
-/** The same for a key within other bytes. It needs no view of its own. */
+/** Like `keyText`, for a key inside a larger buffer. Avoids creating a view in the common case. */
 export function keyTextAt(bytes: Buffer, start: number, end: number): string {
   const text = readUtf8(bytes, start, end);
   return text.includes('\ufffd') ? textOfForeign(bytes.subarray(start, end)) : text;
@@ -33,7 +35,7 @@ function textOfForeign(bytes: Uint8Array): string {
   return text;
 }
 
-/** Whether these bytes are one character in UTF-8; U+FFFD itself is one, too. */
+/** Whether the bytes are a valid UTF-8 character, which includes an encoded U+FFFD. */
 function isCharacter(bytes: Uint8Array): boolean {
   const text = utf8(bytes);
   return text.codePointAt(0) !== undefined && Buffer.compare(Buffer.from(text), bytes) === 0;

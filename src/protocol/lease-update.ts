@@ -1,17 +1,19 @@
 /**
- * What a node tells a thread about its tickets for locks: a row of numbers, three for each ticket.
+ * The binary format in which a node reports the state of a client's lock requests: whether each is
+ * waiting, holds its lock, or has ended. A message is a sequence of updates with three numbers
+ * each:
  *
- *     | ticket | token | state |
- *     | f64    | f64   | f64   |
+ *     | local lease id | fencing token | state |
+ *     | f64            | f64           | f64   |
  */
 import type { ByteRange } from './bytes.js';
 
-/** A ticket goes through these in their order, and may skip some. */
+/** The states of a lock request. A request passes through them in this order, and may skip some. */
 export const localLeaseState = { waiting: 0, held: 1, ended: 2 } as const;
 export type LocalLeaseState = (typeof localLeaseState)[keyof typeof localLeaseState];
 
 export interface LeaseUpdate {
-  /** The number that the thread has given to its request. */
+  /** The id that the client thread assigned to its request. */
   readonly localLeaseId: number;
   readonly token: number;
   readonly state: LocalLeaseState;

@@ -1,11 +1,15 @@
-/** Numbers in the store, for `increment`. They may have been written by any codec. */
+/**
+ * Reads and writes stored numbers for the `increment` operation, regardless of the codec that wrote
+ * them.
+ *
+ * A number is stored either in balsa's binary encoding or as decimal text, which is what the JSON
+ * codec and programs in other languages write. The two cannot be confused, because a balsa value
+ * never begins with a digit or a minus sign. An incremented number keeps its encoding.
+ */
 import { readLatin1 } from './text.js';
 import { countAt, decodeValue, encodeValue, isNumberTag, valueToBytes } from './value.js';
 
-/**
- * The number that stands at a place; `undefined` if it is another value. Programs in other
- * languages write numbers as text. The values of balsa never begin with a digit or a minus.
- */
+/** Decodes the number in a byte range. Returns `undefined` if the bytes are not a finite number. */
 export function numberAt(bytes: Buffer, start: number, end: number): number | undefined {
   if (start === end) return undefined;
   const count = countAt(bytes, start, end);
@@ -15,12 +19,15 @@ export function numberAt(bytes: Buffer, start: number, end: number): number | un
   return typeof value === 'number' && Number.isFinite(value) ? value : undefined;
 }
 
-/** The bytes of a number, written as the one that begins with the byte `like`. */
+/** Encodes a number in the same form as an existing value whose first byte is `like`. */
 export function numberLike(like: number | undefined, value: number): Buffer {
   return isDigitOrMinus(like) ? Buffer.from(`${value}`) : valueToBytes(value);
 }
 
-/** Writes the same bytes into a buffer that has room for them. Returns the offset after them. */
+/**
+ * Like `numberLike`, but writes into a buffer that must have enough space. Returns the offset just
+ * past the number.
+ */
 export function writeNumberLike(
   like: number | undefined,
   value: number,
@@ -30,10 +37,13 @@ export function writeNumberLike(
   return isDigitOrMinus(like) ? at + target.write(`${value}`, at) : encodeValue(value, target, at);
 }
 
-/** No number of balsa has more bytes. */
+/** The maximum length of a number in balsa's encoding. */
 const numberBytesMax = 12;
 
-/** The codec `bytes` stores anything. An error here would stop every node at the same entry. */
+/**
+ * Decodes a value that may be a number, and never throws. The `bytes` codec can store arbitrary
+ * bytes, and an exception here would halt every node at the same log entry.
+ */
 function shortValueAt(bytes: Buffer, start: number, end: number): unknown {
   if (!isNumberTag(bytes[start]) || end - start > numberBytesMax) return undefined;
   try {

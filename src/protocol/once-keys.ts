@@ -1,28 +1,38 @@
 /**
- * Where a store keeps the records of the option `once` (`once-record.ts`). No text in UTF-8
- * begins like these keys. A range leaves them out, unless it begins among them.
+ * Defines the keys under which the store keeps idempotency records. A write with the `once` option
+ * stores its result in such a record (`once-record.ts`), so that a retry returns that result
+ * instead of being applied again.
+ *
+ * These keys begin with the bytes `ff ff ff`, which no UTF-8 string does. Range reads skip them,
+ * unless the range itself starts among them.
  */
 import { type ByteRange, bufferOf } from './bytes.js';
 import { hashOf } from './expected-value.js';
 import { utf8Of } from './text.js';
 
-/** All of them begin with it. */
+/** The prefix of all record keys. */
 export const onceStart: Buffer = Buffer.from('\xff\xff\xffonce/', 'latin1');
-/** The first key behind them. */
+/** The exclusive upper bound of the record keys. */
 export const onceEnd: Buffer = Buffer.from('\xff\xff\xffonce0', 'latin1');
 
-/** The key of the record of an idempotency key. */
+/** Returns the record key for an idempotency key. */
 export function recordKeyOf(name: string): Buffer {
   const key = utf8Of(name, onceStart.length);
   key.set(onceStart);
   return key;
 }
 
-/** The byte 0xff and 14 hex digits. With the longest idempotency key, a key stays within 1 KiB. */
+/**
+ * The length of the suffix that identifies a custom state machine: the byte 0xff and 14 hex digits.
+ * Even with the longest idempotency key, the record key stays within 1 KiB.
+ */
 export const machineSuffixBytes = 15;
 const machineSuffixes = new Map<string, Buffer>();
 
-/** The same for a command. Each custom machine has idempotency keys of its own. */
+/**
+ * Returns the record key for a command of a custom state machine. A suffix gives each state machine
+ * its own namespace of idempotency keys.
+ */
 export function commandKeyOf(recordKey: Uint8Array, machine: string): Buffer {
   let suffix = machineSuffixes.get(machine);
   if (suffix === undefined) {
@@ -33,12 +43,17 @@ export function commandKeyOf(recordKey: Uint8Array, machine: string): Buffer {
   return Buffer.concat([recordKey, suffix]);
 }
 
-/** Whether the key of a record, as `keyText` gives it, is that of a command. */
+/**
+ * Whether a record key, as returned by `keyText`, belongs to a command of a custom state machine.
+ */
 export function isCommandKey(key: string): boolean {
   return /\udcff[0-9a-f]{14}$/u.test(key);
 }
 
-/** Before data format 7, the idempotency key of a command is a session whose name begins so. */
+/**
+ * Before data format 7, a command's idempotency key was stored as a session whose name has this
+ * prefix.
+ */
 export const onceSessionPrefix = 'once/';
 
 export function isOnceKey({ bytes, start, end }: ByteRange): boolean {
@@ -47,7 +62,10 @@ export function isOnceKey({ bytes, start, end }: ByteRange): boolean {
   return onceStart.compare(bytes, start, start + length) === 0;
 }
 
-/** Whether the records are enough of the keys, or of the bytes, to be named when a store is full. */
+/**
+ * Whether idempotency records make up enough of the store (at least 10% of its keys or bytes) to be
+ * mentioned as a cause when it is full.
+ */
 export function isOnceShare(ofRecords: number, ofStore: number): boolean {
   return ofRecords > 0 && 10 * ofRecords >= ofStore;
 }

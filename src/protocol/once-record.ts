@@ -1,10 +1,14 @@
 /**
- * The record that a key of `once` has in the store (docs/formats.md). The state machine writes it
- * for the embedded engine, and the client for etcd. Clients of earlier releases read it, too.
+ * Encodes and decodes idempotency records. A write with the `once` option stores a record under its
+ * idempotency key, so that a retry can return the original result instead of being applied again.
+ * With the embedded cluster the state machine writes the record, and with etcd the client does.
+ * Clients of earlier releases also read this format (docs/formats.md).
  *
- * `op.once` has the key of the record, and as its value the record of a success. If that is to have a
- * `total`, a count of `deleted` keys or the `result` of a command, it ends with that member, which is 0. The arguments are
- * `ttlMs`, the position of the codec in `codecNames`, `valueBytesMax`, and the sum of `onceNotes`.
+ * The `op.once` command has the record's key as its key, and the pre-encoded record for a
+ * successful write as its value. If the record needs a result that is known only when the write is
+ * applied (`total`, `deleted`, or a custom command's `result`), that field comes last and is 0
+ * until the state machine fills it in (`endingWith`). The command's arguments are `ttlMs`, the
+ * codec's index in `codecNames`, `valueBytesMax`, and a bit mask of `onceNotes`.
  */
 import { isRaftError } from '../base/errors.js';
 import { bufferOf, bytesIn, copyBytes } from './bytes.js';
@@ -15,45 +19,60 @@ import { writeUtf8 } from './text.js';
 import { type Value, valueToBytes } from './value.js';
 
 export interface OnceRecord<Result = Value> {
-  /** The method that has used the key. */
+  /** The name of the store method that used the idempotency key. */
   readonly method: string;
-  /** A hash of its arguments. A transaction has none. */
+  /**
+   * A hash of the method's arguments, which detects reuse of the key for a different write. Absent
+   * for a transaction.
+   */
   readonly print?: Uint8Array;
-  /** A hash of the `fingerprint` of the caller. */
+  /** A hash of the `fingerprint` that the caller supplied. */
   readonly fingerprint?: Uint8Array;
   readonly result: Result;
 }
 
-/** What a write other than a transaction has come to. */
+/** The recorded result of a write other than a transaction. */
 export interface RecordedResult {
   readonly succeeded: boolean;
-  /** What was there, if a condition did not hold. */
+  /** The entries that were found, if a condition failed. */
   readonly entries?: readonly ({ readonly value: Value } | undefined)[];
   readonly deleted?: number;
-  /** The number after an increment. */
+  /** The new number after an increment. */
   readonly total?: number;
-  /** Only if the record was written after the revision that has decided the write. */
+  /**
+   * The revision that decided the write. Present only if the record was written at a later
+   * revision.
+   */
   readonly revision?: number;
 }
 
-/** What a command of a custom machine has come to: its encoded result, or a message. */
+/**
+ * The recorded result of a custom state machine command. `bytes` is the encoded result or an error
+ * message.
+ */
 export type RecordedCommand = readonly [index: number, code: Outcome, bytes: Uint8Array];
 
-/** The numbers are stored: append only. */
+/** The codecs by index. The indexes are persisted, so only append to this list. */
 export const codecNames = ['balsa', 'json', 'bytes'] as const;
 
-/** What the state machine adds to the record. Without `failure`, a failed guard leaves none. */
+/**
+ * Flags that say what the state machine adds to the record. Without `failure`, a failed guard
+ * stores no record.
+ */
 export const onceNotes = { total: 1, deleted: 2, failure: 4 } as const;
 
 const printBytes = 16;
 const [colon, comma] = [0x3a, 0x2c];
-/** No number has a longer text. */
+/** An upper bound for the length of a number as text. */
 const numberCharsMax = 32;
 
-/** Where the parts of a print are put together, unless they are longer. */
+/** A reusable buffer for the input of `printOf`. Longer inputs get their own buffer. */
 const shortParts = Buffer.allocUnsafeSlow(2 ** 12);
 
-/** Tells one write from another. */
+/**
+ * Hashes the arguments of a write, for the `print` field. Returns the first 16 bytes of a SHA-256
+ * hash.
+ */
 export function printOf(parts: readonly (Uint8Array | number | undefined)[]): Uint8Array {
   let lengthMax = 0;
   for (const part of parts)
@@ -74,7 +93,10 @@ export function printOf(parts: readonly (Uint8Array | number | undefined)[]): Ui
   return print;
 }
 
-/** A record as a value that the codec accepts. So its result is kept whole under every codec. */
+/**
+ * Converts a record to a value that the store's codec accepts. The record itself is always in the
+ * `balsa` encoding (as base64 under `json`), so its result is preserved exactly under every codec.
+ */
 export function valueOfRecord(record: OnceRecord, codec: Codec, bytesMax: number): Value {
   return asValue(codecs.balsa.encode(record, bytesMax), codec);
 }
@@ -88,7 +110,9 @@ export function recordIn<Result = Value>(value: Value): OnceRecord<Result> {
   return codecs.balsa.decode(bytes) as OnceRecord<Result>;
 }
 
-/** The bytes that are stored. Entries lose their values if these do not fit. */
+/**
+ * Encodes a record for storage. If it exceeds `bytesMax`, the values of its `entries` are dropped.
+ */
 export function storedRecord(
   record: OnceRecord<RecordedResult>,
   codec: Codec,
@@ -109,12 +133,14 @@ export function storedRecord(
   }
 }
 
-/** By method: the encoded record of its last success without a fingerprint. */
+/**
+ * For each method, the encoded success record without a fingerprint, and the offset of its `print`.
+ */
 const successes = new Map<string, { readonly bytes: Buffer; readonly printAt: number }>();
 
 /**
- * As `storedRecord`, for a result that is the same for all writes of a method. Their records differ
- * only in the print, so one encoding serves them all.
+ * A faster `storedRecord` for a result that is the same for every call of a method. Such records
+ * differ only in `print`, so a cached encoding is patched instead of encoding each one.
  */
 export function storedSuccess(
   record: OnceRecord<RecordedResult>,
@@ -135,8 +161,9 @@ export function storedSuccess(
 }
 
 /**
- * Puts a result in the place of the 0 that a stored record ends with. In MessagePack that is the last
- * byte, and no length counts it. Decoding and encoding would take longer than the rest of the write.
+ * Replaces the placeholder 0 at the end of an encoded record with the actual result. In
+ * MessagePack, that 0 is the last byte and no length field includes it, so the result can simply be
+ * spliced in. Decoding and re-encoding would take longer than the rest of the write.
  */
 export function endingWith(
   stored: Uint8Array,
@@ -145,7 +172,7 @@ export function endingWith(
 ): Uint8Array {
   const isText = codec === codecs.json;
   const sent = isText ? Buffer.from(codec.decode(stored) as string, 'base64') : stored;
-  // It begins with a tag.
+  // The encoded result begins with a tag byte, which is not copied.
   const encoded = valueToBytes(end);
   const bytes = Buffer.allocUnsafe(sent.length + encoded.length - 2);
   bytes.set(sent);
@@ -153,7 +180,10 @@ export function endingWith(
   return isText ? codec.encode(bytes.toString('base64')) : bytes;
 }
 
-/** Release 0.3.0 records the failed check of an atomic write. That does not use up the key. */
+/**
+ * Whether a record leaves its idempotency key unused. Release 0.3.0 stores a record when the check
+ * of an atomic write fails, and such a record does not count.
+ */
 export function leavesKeyFree({ method, result }: OnceRecord): boolean {
   return method === 'atomic' && !(result as RecordedResult).succeeded;
 }

@@ -1,14 +1,19 @@
 /**
- * Messages of any length between a client and a node. Each arrives once and in order, even where
- * frames are lost, copied or overtaken (go-back-N). Both ends are alike, and neither has a timer.
+ * A reliable, ordered message channel between a client and a node, used for watches. Messages of
+ * any length are split into parts, one per frame. Each message arrives exactly once and in order,
+ * even if frames are lost, duplicated or reordered. The protocol is go-back-N, and both ends run
+ * the same code.
  *
  *     0          8          16      20      24
  *     | sequence | received | flags | topic | a part of a message |
  *     | f64      | f64      | u32   | u32   |                     |
  *
- * `sequence` is the number of parts that were sent before this frame. `received` is the number that
- * have arrived from the other end. An end that sees a gap asks for a repeat. A frame without a part
- * shows a gap too, so the client sends a `probe` when it has heard nothing for a while.
+ * `sequence` is the number of parts sent before this frame. `received` is a cumulative
+ * acknowledgement: the number of parts received from the other end. An end that detects a gap
+ * requests retransmission.
+ *
+ * The channel has no timers. A frame without a part also reveals a gap, so the client calls `probe`
+ * when it has received nothing for a while.
  */
 import type { ByteRange } from './bytes.js';
 
@@ -16,42 +21,52 @@ const channelHeaderBytes = 24;
 
 const flag = { hasPart: 1, isLast: 2, wantsAnswer: 4, wantsRepeat: 8 } as const;
 
-/** If so many frames come after a gap, the repeat is asked for again. */
+/** Retransmission is requested again after this many further frames have arrived beyond a gap. */
 const framesAfterGapMax = 16;
 
 export interface ChannelOptions {
-  /** Sends a frame; false if there is no room now. */
+  /** Sends a frame. Returns false if there is currently no space for it. */
   readonly send: (frame: Buffer) => boolean;
-  /** Every ring has room for a part of this length. */
+  /** The maximum length of a part, which must fit into every ring buffer on the route. */
   readonly partBytesMax: number;
-  /** Stands in every frame, so that two actors can have several channels. */
+  /** Identifies the channel in every frame, so that the same two ends can have several channels. */
   readonly topic: number;
 }
 
-/** The topic of a frame; `undefined` if it is too short to have one. */
+/** Returns the topic of a frame, or `undefined` if the frame is too short to have a header. */
 export function topicOf({ bytes, start, end }: ByteRange): number | undefined {
   return end - start < channelHeaderBytes ? undefined : bytes.readUInt32LE(start + 20);
 }
 
-/** Gives a frame that has a topic another one. */
+/** Overwrites the topic of a frame, which must have a complete header. */
 export function setTopic(frame: Buffer, start: number, topic: number): void {
   frame.writeUInt32LE(topic, start + 20);
 }
 
+/**
+ * One end of a channel. Call `post` to queue messages, `flush` to send frames, and `receive` for
+ * each incoming frame.
+ */
 export class OrderedChannel {
-  /** Bytes of the frames that the other end has not confirmed. */
+  /** The total size of the frames that the other end has not acknowledged. */
   unconfirmedBytes = 0;
   readonly #options: ChannelOptions;
   readonly #unconfirmed: Buffer[] = [];
-  /** Numbers of parts: those that have arrived at the other end, and those that have left here. */
+  /** The next three fields count the parts that were acknowledged, sent and received. */
   #confirmed = 0;
   #sent = 0;
   #received = 0;
-  /** The parts of a message whose end has not arrived. */
+  /** The parts received so far of an incomplete message. */
   readonly #parts: Buffer[] = [];
-  /** The flags of a frame that must be sent even without a part. */
+  /**
+   * The flags of a control frame that must be sent even if there is no data. 0 means a plain
+   * acknowledgement.
+   */
   #owed: number | undefined;
-  /** The gap for which a repeat was asked, and the frames that have come after it since. */
+  /**
+   * The position of the gap for which retransmission was requested. The next field counts the
+   * frames received beyond it since then.
+   */
   #reportedGap = -1;
   #framesAfterGap = 0;
 
@@ -64,7 +79,10 @@ export class OrderedChannel {
     return this.#owed !== undefined || this.#sent < this.#confirmed + this.#unconfirmed.length;
   }
 
-  /** Copies a message for the next `flush`. With `wantsAnswer`, the other end confirms at once. */
+  /**
+   * Queues a copy of a message for the next `flush`. With `wantsAnswer`, the other end acknowledges
+   * it immediately.
+   */
   post(message: Uint8Array, { wantsAnswer }: { readonly wantsAnswer: boolean }): void {
     const partBytes = this.#options.partBytesMax;
     for (let offset = 0; offset < message.length; offset += partBytes) {
@@ -78,33 +96,37 @@ export class OrderedChannel {
     }
   }
 
-  /** The next `flush` asks the other end for an answer. */
+  /** Makes the next `flush` request an acknowledgement from the other end. */
   probe(): void {
     this.#owe(flag.wantsAnswer);
   }
 
-  /** Sends as much as there is room for. */
+  /** Sends as many pending frames as there is space for. */
   flush(): void {
     for (;;) {
       const frame = this.#unconfirmed[this.#sent - this.#confirmed];
       if (frame === undefined) break;
       if (!this.#send(frame)) return;
       this.#sent += 1;
-      // Every frame says what has arrived.
+      // Every frame carries an acknowledgement, so a separate one is no longer needed.
       if (this.#owed === 0) this.#owed = undefined;
     }
     if (this.#owed === undefined || !this.#send(this.#frame(this.#sent, this.#owed, 0))) return;
     this.#owed = undefined;
   }
 
-  /** Reads a frame that has a topic. Returns a copy of the message that ends with it, if any. */
+  /**
+   * Handles a frame, which must have a complete header. If it completes a message, returns a copy
+   * of that message.
+   */
   receive({ bytes, start, end }: ByteRange): Buffer | undefined {
     const sequence = bytes.readDoubleLE(start);
     const flags = bytes.readUInt32LE(start + 16);
     this.#confirm(bytes.readDoubleLE(start + 8));
     if (flags & flag.wantsRepeat) this.#sent = this.#confirmed;
     if (flags & flag.wantsAnswer) this.#owe(0);
-    // The request for a repeat may have been lost, too.
+    // The retransmission request may itself have been lost, so repeat it after a probe or many more
+    // frames.
     const isProbe = (flags & (flag.hasPart | flag.wantsRepeat)) === 0;
     if (sequence > this.#received) this.#framesAfterGap += 1;
     if (isProbe || this.#framesAfterGap > framesAfterGapMax) this.#reportedGap = -1;

@@ -1,46 +1,64 @@
 /**
- * Snapshots: the state of a machine as bytes, written and read a piece at a time.
+ * The interfaces and buffers for streaming a snapshot of the replicated state. A snapshot is
+ * written and read in pieces (chunks of about 256 KiB), so that a node can keep working in between.
+ * `StateSnapshot` and `PieceBuffer` produce the pieces, and `SnapshotReader` and `PieceCursor`
+ * consume them.
  *
- * The bytes follow from the state alone. Replicas with equal states write equal bytes, whatever
- * each of them did before, and whatever it applies while the pieces are taken.
+ * A snapshot's bytes depend only on the state. Replicas with equal states write identical bytes,
+ * regardless of their earlier history and of the commands that they apply while the snapshot is
+ * being read.
  */
 import { RaftError } from '../base/errors.js';
 import { viewOf } from './bytes.js';
 import { roundUp } from './command.js';
 import { decodeValue, encodeValue, type Value, valueByteLength } from './value.js';
 
-/** The state of a machine at one moment. The machine goes on meanwhile. */
+/**
+ * A point-in-time snapshot of a state machine, which can keep applying commands while the snapshot
+ * is read.
+ */
 export interface StateSnapshot {
   /**
-   * The next bytes, valid until the next call; `undefined` at the end. A piece has about 256 KiB
-   * by default, or more if a single record is longer.
+   * Returns the next piece, or `undefined` at the end. A piece is valid until the next call. It has
+   * about 256 KiB by default, or more if a single record is longer.
    */
   next(): Uint8Array | undefined;
-  /** Gives up the rest. May be repeated, and called at the end. */
+  /** Abandons the rest of the snapshot. Safe to call repeatedly, and after the last piece. */
   close(): void;
 }
 
-/** Reads a state into a machine. The machine keeps its own state until `finish`. */
+/** Restores a state machine from a snapshot. The old state remains in place until `finish`. */
 export interface SnapshotReader {
-  /** Reads the next bytes, any number. Throws `RAFT_STORAGE_CORRUPT` if they make no sense. */
+  /**
+   * Consumes the next bytes, in chunks of any size. Throws `RAFT_STORAGE_CORRUPT` if they are
+   * malformed.
+   */
   write(bytes: Uint8Array): void;
   /**
-   * Replaces the old state. After an error the machine still has the old one. Throws
-   * `RAFT_STORAGE_CORRUPT` if something is missing.
+   * Replaces the old state with the restored one. Throws `RAFT_STORAGE_CORRUPT` if the snapshot is
+   * incomplete. After any error, the old state is still intact.
    */
   finish(): void;
 }
 
-/** Bytes of a piece: about a ms of work, even if the records are small. */
+/**
+ * The target size of a piece, which takes about a millisecond to process even if its records are
+ * small.
+ */
 export const pieceBytes: number = 2 ** 18;
 
-/** Bytes of a piece with values: few snapshots have more than a handful of them. */
+/**
+ * The piece size for `valuePieces`. It is small because most snapshots have only a handful of such
+ * values.
+ */
 const valuesBytes = 2 ** 13;
 const lengthBytes = 4;
-/** So much of a piece is copied to complete a record that the piece before it has begun. */
+/**
+ * How much of a new piece is copied in order to complete a record that began in the previous piece.
+ */
 const seamBytes = 2 ** 12;
 
-/** All bytes of a snapshot. */
+/** Reads a whole snapshot into one buffer. */
 export function bytesOf(snapshot: StateSnapshot): Uint8Array {
   const pieces: Uint8Array[] = [];
   for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) {
@@ -50,8 +68,8 @@ export function bytesOf(snapshot: StateSnapshot): Uint8Array {
 }
 
 /**
- * Values as pieces of a snapshot, each with its length (u32) before it, and padded to 4 bytes.
- * `PieceCursor.value` reads them.
+ * Encodes values as snapshot pieces. Each value is preceded by its length (u32) and padded to a
+ * multiple of 4 bytes. `PieceCursor.value` decodes them.
  */
 export function* valuePieces(
   ...lists: readonly Iterable<Value>[]
@@ -75,12 +93,12 @@ function* inTurn(lists: readonly Iterable<Value>[]): Generator<Value> {
   for (const list of lists) yield* list;
 }
 
-/** Memory in which one piece after the other is written. */
+/** A reusable output buffer in which pieces are built one at a time. */
 export class PieceBuffer {
   bytes: Buffer = Buffer.alloc(0);
   view: DataView = viewOf(this.bytes);
   words: Int32Array = new Int32Array(0);
-  /** Where the next bytes go. */
+  /** The write offset. */
   at = 0;
 
   constructor(byteLength: number = pieceBytes) {
@@ -91,7 +109,10 @@ export class PieceBuffer {
     return this.bytes.length - this.at;
   }
 
-  /** Whether there is room for `byteLength` more bytes. An empty buffer grows if it must. */
+  /**
+   * Whether there is space for `byteLength` more bytes. An empty buffer grows if necessary, so it
+   * always returns true.
+   */
   fits(byteLength: number): boolean {
     if (byteLength <= this.left) return true;
     if (this.at > 0) return false;
@@ -99,7 +120,10 @@ export class PieceBuffer {
     return true;
   }
 
-  /** Makes room for `byteLength` more bytes. What was written stays. */
+  /**
+   * Grows the buffer if necessary to make space for `byteLength` more bytes, preserving its
+   * contents.
+   */
   reserve(byteLength: number): void {
     if (byteLength <= this.left) return;
     const { bytes, at } = this;
@@ -107,7 +131,10 @@ export class PieceBuffer {
     bytes.copy(this.bytes, 0, 0, at);
   }
 
-  /** The bytes written since the last call. They are valid until the next write. */
+  /**
+   * Returns the bytes written since the previous call, and empties the buffer. They are valid until
+   * the next write.
+   */
   take(): Uint8Array {
     const piece = this.bytes.subarray(0, this.at);
     this.at = 0;
@@ -122,17 +149,24 @@ export class PieceBuffer {
   }
 }
 
-/** Reads bytes that arrive piece by piece. */
+/**
+ * An input cursor over bytes that arrive in pieces. It buffers a record that spans two or more
+ * pieces.
+ */
 export class PieceCursor {
   bytes: Buffer = Buffer.alloc(0);
   view: DataView = viewOf(this.bytes);
   at = 0;
-  /** Has what was kept of earlier pieces. Long records would otherwise leave much garbage. */
+  /**
+   * A reusable buffer for the unread bytes of earlier pieces. Without reuse, long records would
+   * create a lot of garbage.
+   */
   #kept: Buffer = Buffer.alloc(0);
 
   /**
-   * Lets `read` take what it can, up to the end of `piece`, and keeps a copy of the rest. What was
-   * kept is first joined with the beginning of the piece alone, which mostly completes it.
+   * Makes `piece` available, calls `read` to consume as much as it can, and keeps a copy of the
+   * rest. To avoid copying the whole piece, leftover bytes are first joined with only its
+   * beginning, which usually completes the pending record.
    */
   feed(piece: Uint8Array, read: () => void): void {
     let start = 0;
@@ -148,18 +182,18 @@ export class PieceCursor {
     this.#settle();
   }
 
-  /** Continues with `piece`, without a copy if nothing is left before it. */
+  /** Appends `piece` to the input. It is not copied if there are no unread bytes before it. */
   add(piece: Uint8Array): void {
     const own = Buffer.from(piece.buffer, piece.byteOffset, piece.byteLength);
     this.#show(this.left === 0 ? own : this.#keep(own));
   }
 
-  /** Copies the rest, because the memory of the piece is about to be used again. */
+  /** Copies the unread bytes, because the caller is about to reuse the piece's memory. */
   #settle(): void {
     this.#show(this.#keep(Buffer.alloc(0)));
   }
 
-  /** The rest, and these bytes after it. */
+  /** Returns the unread bytes followed by `more`, in the cursor's own buffer. */
   #keep(more: Buffer): Buffer {
     const { bytes, at, left } = this;
     const byteLength = left + more.length;
@@ -180,7 +214,10 @@ export class PieceCursor {
     return this.bytes.length - this.at;
   }
 
-  /** The next value of a snapshot; `undefined` if a part of it has not arrived yet. */
+  /**
+   * Reads the next value that `valuePieces` wrote. Returns `undefined` if it has not fully arrived
+   * yet.
+   */
   value(): Value {
     if (this.left < lengthBytes) return undefined;
     const start = this.at + lengthBytes;

@@ -1,9 +1,10 @@
 /**
- * Strings in shared memory: the keys and values of a batch.
+ * Fast conversion between strings and bytes, for the keys and values in command batches.
  *
- * The documented `buffer.write(text, at, 'utf8')` and `buffer.toString('latin1', …)` look the
- * encoding up on each call. The methods below them do not, which shows in the cost of a
- * `set`. Every Node.js has them, and undici uses them too. Only this file relies on them.
+ * The documented `buffer.write(text, at, 'utf8')` and `buffer.toString('latin1', …)` look up the
+ * encoding on every call, which measurably slows down a `set`. This file calls the undocumented
+ * methods underneath them instead (`utf8Write`, `latin1Slice` and so on). Every Node.js version has
+ * these methods, and undici uses them too. No other file relies on them.
  */
 import { Buffer } from 'node:buffer';
 
@@ -16,30 +17,33 @@ interface RawBuffer {
   ucs2Write(text: string, at: number, byteLengthMax: number): number;
 }
 
-/** Below this length a loop over the characters is faster than a call into the runtime. */
+/** Up to this length, a loop over the characters is faster than a native call. */
 const loopCharsMax = 32;
 
 const fromCharCode = String.fromCharCode;
 
-/** Whether `text` has a UTF-8 form: no surrogate stands alone. */
+/** Whether `text` can be encoded as UTF-8, meaning that it has no lone surrogates. */
 export function isWellFormed(text: string): boolean {
-  // ES2024, in every Node that we support, not yet in the `lib` that we compile against.
+  // This ES2024 method exists in every supported Node.js version, but not in the `lib` that we
+  // compile against.
   return (text as unknown as { isWellFormed(): boolean }).isWellFormed();
 }
 
 /**
- * The bytes of `text` in UTF-8, for an error. Of a huge text it counts only the characters: to read
- * a string that was joined from parts, V8 first copies all of it.
+ * Returns a lower bound for the UTF-8 length of `text`, for use in an error message. For a huge
+ * string, it returns the character count, because V8 would have to copy a concatenated string in
+ * full before measuring it.
  */
 export function leastByteLength(text: string): number {
   return text.length > 2 ** 20 ? text.length : Buffer.byteLength(text);
 }
 
 /**
- * Writes `text` as UTF-8 and returns the offset after it, or -1 if it would end beyond `end`.
+ * Writes `text` as UTF-8 and returns the offset just past it, or -1 if it would extend beyond
+ * `end`.
  *
- * The text is ASCII exactly if it takes as many bytes as it has characters. A lone surrogate
- * becomes U+FFFD; `isWellFormed` finds it.
+ * The text is ASCII if and only if it takes one byte per character. A lone surrogate is written as
+ * U+FFFD, so check `isWellFormed` to detect that.
  */
 export function writeUtf8(text: string, target: Buffer, at: number, end: number): number {
   const length = text.length;
@@ -53,15 +57,19 @@ export function writeUtf8(text: string, target: Buffer, at: number, end: number)
     }
     if (seen < 0x80) return at + length;
   }
-  // utf8Write says nothing when the room ends. A character takes at most 3 bytes.
+  // utf8Write truncates silently, so check the space first. A UTF-16 code unit takes at most 3
+  // bytes.
   if (length * 3 > end - at && Buffer.byteLength(text) > end - at) return -1;
   return at + raw(target).utf8Write(text, at, end - at);
 }
 
-/** The bytes of a text, behind `before` bytes that the caller fills. `undefined` unless it is ASCII. */
+/**
+ * Encodes an ASCII string into a new buffer, after `before` bytes that the caller must fill.
+ * Returns `undefined` if the string is not ASCII.
+ */
 export function asciiOf(text: string, before: number): Buffer | undefined {
   const { length } = text;
-  // V8 joins longer strings without a copy, and a loop reads those slowly.
+  // V8 represents longer concatenated strings as ropes, which a loop reads slowly.
   const isShort = length <= 12;
   if (!isShort && Buffer.byteLength(text) !== length) return undefined;
   const bytes = Buffer.allocUnsafe(before + length);
@@ -70,7 +78,10 @@ export function asciiOf(text: string, before: number): Buffer | undefined {
   return bytes;
 }
 
-/** As `Buffer.from`, behind `before` bytes that the caller fills. The text must be well-formed. */
+/**
+ * Like `Buffer.from(text)`, but leaves `before` bytes at the start for the caller to fill. The text
+ * must be well-formed.
+ */
 export function utf8Of(text: string, before = 0): Buffer {
   const ascii = asciiOf(text, before);
   if (ascii) return ascii;
@@ -80,8 +91,8 @@ export function utf8Of(text: string, before = 0): Buffer {
 }
 
 /**
- * Writes `text` as UTF-8 and returns the offset after it, or -1 if a surrogate stands alone. The
- * caller has made room for it.
+ * Writes `text` as UTF-8 and returns the offset just past it, or -1 if it contains a lone
+ * surrogate. The caller must ensure that there is enough space.
  */
 export function writeWellFormed(text: string, target: Buffer, at: number): number {
   let to = at;
@@ -101,13 +112,19 @@ export function writeWellFormed(text: string, target: Buffer, at: number): numbe
   return isWellFormed(text) ? at + raw(target).utf8Write(text, at, target.length - at) : -1;
 }
 
-/** Writes `text` as UTF-16 and returns the offset after it, or -1 if it would end beyond `end`. */
+/**
+ * Writes `text` as UTF-16 and returns the offset just past it, or -1 if it would extend beyond
+ * `end`.
+ */
 export function writeUtf16(text: string, target: Buffer, at: number, end: number): number {
   if (text.length * 2 > end - at) return -1;
   return at + raw(target).ucs2Write(text, at, end - at);
 }
 
-/** Returns a string with a character for each byte: the cheapest immutable copy. */
+/**
+ * Returns a string with one character per byte, which is the cheapest way to make an immutable
+ * copy.
+ */
 export function readLatin1(bytes: Buffer, start: number, end: number): string {
   return raw(bytes).latin1Slice(start, end);
 }
@@ -121,9 +138,9 @@ export function readUtf16(bytes: Buffer, start: number, end: number): string {
 }
 
 /**
- * Reads a string that is known to be ASCII. `view` covers the memory of `bytes`.
+ * Decodes a string that is known to be ASCII. `view` must cover the same memory as `bytes`.
  *
- * Every command has a key, and most keys are short. For up to 16 characters this is quicker than
+ * Every command has a key, and most keys are short. For up to 16 characters, this is faster than
  * `latin1Slice`.
  */
 export function readAscii(bytes: Buffer, view: DataView, start: number, end: number): string {

@@ -1,5 +1,7 @@
 /**
- * What a client and a node say about watches. The messages travel in an `OrderedChannel`.
+ * Encodes and decodes the messages for watches, which are subscriptions to the changes in a key
+ * range. A client sends requests that open and close watches, and a node sends reports of the
+ * changes. Both travel over an `OrderedChannel`.
  *
  *     request   | flags | closed | opened | 0   | covered | f64 id … | watch … |
  *               | u32   | u32    | u32    | u32 | f64     |
@@ -8,59 +10,67 @@
  *
  *     report    | flags | 0   | last id | covered | oldest | lag bytes | record … |
  *               | u32   | u32 | f64     | f64     | f64    | f64       |
- *     record    | n   | f64 id × n | entry (entry.ts) |     a change, and whom it concerns
+ *     record    | n   | f64 id × n | entry (entry.ts) |     a change, and the watches it matches
  *               | -1  | id  | revision |                    a change that a watch has missed
  *               | f64 | f64 | f64      |
+ *
+ * In a request, `closed` and `opened` are the numbers of ids and watches that follow the header.
  */
 import { EntryReader } from './entry.js';
 import type { PieceBuffer } from './snapshot-format.js';
 
-/** The bytes of a key, one character for each. Such texts have the order of their bytes. */
+/** A key as a latin1 string, with one character per byte. Such strings sort in byte order. */
 export type KeyString = string;
 
 export interface WatchRow {
-  /** Each watch of a client has a higher one than those before it. */
+  /** The watch's id. A client assigns ids in increasing order. */
   readonly id: number;
-  /** Changes after this revision are wanted. */
+  /** The watch receives the changes after this revision. */
   readonly since: number;
   readonly start: KeyString;
-  /** The range ends before this key; `undefined` if it has no end. */
+  /** The exclusive end of the key range, or `undefined` if it has no upper bound. */
   readonly end: KeyString | undefined;
 }
 
 export interface WatchRequest {
-  /** From now on this node sends the changes. Until then it only stands by. */
+  /** Tells the node to start sending changes. Until then, the node is only on standby. */
   readonly isServing: boolean;
-  /** The client wants a report, even if there is no change. */
+  /** Whether the client wants a report even if nothing has changed. */
   readonly wantsReport: boolean;
-  /** All watches that the node knows have got their changes up to this revision. */
+  /** The revision up to which all watches known to the node have already received their changes. */
   readonly covered: number;
   readonly closed: readonly number[];
   readonly opened: readonly WatchRow[];
 }
 
 export interface ReportHead {
-  /** The watches have come so far that the client should let go of the history behind them. */
+  /**
+   * Whether the watches have advanced far enough that the client should release its hold on older
+   * history.
+   */
   readonly isMilestone: boolean;
-  /** The node has no later changes. */
+  /** Whether the node has no further changes after this report. */
   readonly isAtEnd: boolean;
-  /** The node has got another state, and has forgotten the watches. */
+  /** Whether the node's state was replaced, so that it has forgotten the watches. */
   readonly isReset: boolean;
   /**
-   * All watches up to this id have been told of everything up to the revision `covered`. A later
-   * revision in the report is not whole yet.
+   * All watches with ids up to this one have received every change up to the revision `covered`.
+   * Changes of a later revision in this report are not complete yet.
    */
   readonly lastId: number;
   readonly covered: number;
-  /** The oldest revision after which a new watch can begin. */
+  /** The oldest revision after which a new watch can start. */
   readonly oldest: number;
-  /** How far a reader may lag. */
+  /** How far a reader may fall behind, in bytes of history. */
   readonly lagBytesMax: number;
 }
 
-/** Hears the records of a report. */
+/** Receives the records of a report from `readRecords`. */
 export interface ReportListener {
-  /** `entry` stands at the change, which begins at the offset `at`. */
+  /**
+   * Called for each watch that a change matches. `entry` is positioned on the change, which begins
+   * at the offset `at`.
+   */
   changed(id: number, entry: EntryReader, at: number): void;
   missed(id: number, revision: number): void;
 }
@@ -93,7 +103,7 @@ export function encodeRequest(request: WatchRequest): Buffer {
   return bytes;
 }
 
-/** `undefined` for bytes that no client can have written. */
+/** Decodes a request. Returns `undefined` if the bytes are malformed. */
 export function decodeRequest(bytes: Buffer): WatchRequest | undefined {
   if (bytes.length < requestHeadBytes) return undefined;
   const closed: number[] = [];
@@ -122,7 +132,10 @@ export function decodeRequest(bytes: Buffer): WatchRequest | undefined {
   return { isServing: (flags & 1) !== 0, wantsReport: (flags & 2) !== 0, covered, closed, opened };
 }
 
-/** Begins the record of a change. Its entry must follow. */
+/**
+ * Starts a change record with the ids of the matching watches. The caller must append the entry
+ * next.
+ */
 export function addIds(report: PieceBuffer, ids: readonly number[]): void {
   report.reserve(8 + 8 * ids.length);
   addNumber(report, ids.length);
