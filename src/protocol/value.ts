@@ -1,19 +1,23 @@
 /**
- * Values as bytes, and back. docs/guide/values.md says what is stored, and what is equal.
+ * The `balsa` codec, which serializes JavaScript values for storage and is the entry point to
+ * `encoding/`. docs/guide/values.md describes which values are supported and when two are equal.
  *
- *      byte 0   the rest
- *      1        a string, one ASCII byte a character      the fast path
- *      2        a string in UTF-8
- *      3        a string in UTF-16: it holds a lone surrogate, which UTF-8 cannot
- *      4        bytes: of a Uint8Array or Buffer; comes back as a Uint8Array
- *      5        plain data, as MessagePack                encoding/plain-writer.ts
- *      6        V8's wire format, which is only read      legacy/v8-value.ts
- *      7        anything else that can be stored          encoding/structured-format.ts
+ * The first byte is a tag that selects the encoding:
  *
- * The bytes follow from the value alone: never from the version of Node.js, from what was encoded
- * before, or from how much stack is left. So `cas` can compare them.
+ *      tag      contents
+ *      1        an ASCII string, one byte per character   the fast path
+ *      2        a UTF-8 string
+ *      3        a UTF-16 string, for strings with a lone surrogate, which UTF-8 cannot hold
+ *      4        the bytes of a Uint8Array or Buffer, decoded as a Uint8Array
+ *      5        plain (JSON-like) data as MessagePack     encoding/plain-writer.ts
+ *      6        V8's wire format, read but never written  legacy/v8-value.ts
+ *      7        any other supported value                 encoding/structured-format.ts
  *
- * `undefined` by itself is no value of the store. It stands for a key that is not there.
+ * The encoding is canonical, so that compare-and-swap (`cas`) can compare values by their bytes.
+ * The bytes depend only on the value, never on the Node.js version, on what was encoded earlier, or
+ * on the remaining stack space.
+ *
+ * A top-level `undefined` is not a storable value, because it represents a missing key.
  */
 import { Buffer } from 'node:buffer';
 import { isUint8Array } from 'node:util/types';
@@ -42,7 +46,10 @@ import {
 /** Any value that `structuredClone` accepts, except platform objects such as a Blob. */
 export type Value = unknown;
 
-/** A value in bytes that somebody else has encoded. They are stored as they are. */
+/**
+ * Wraps a value that is already encoded, for example by another codec. Its bytes are stored
+ * unchanged.
+ */
 export class EncodedValue {
   readonly #bytes: Uint8Array;
 
@@ -50,7 +57,10 @@ export class EncodedValue {
     this.#bytes = bytes;
   }
 
-  /** `undefined` for any other value. `instanceof` would run the traps of a proxy. */
+  /**
+   * Returns the wrapped bytes, or `undefined` if `value` is not an `EncodedValue`. This avoids
+   * `instanceof`, which would run the traps of a proxy.
+   */
   static bytesOf(value: Value): Uint8Array | undefined {
     const isEncoded = typeof value === 'object' && value !== null && #bytes in value;
     return isEncoded ? value.#bytes : undefined;
@@ -66,27 +76,28 @@ const tagV8 = 6;
 const tagStructured = 7;
 
 const shortCharsMax = 256;
-/** The tag, the MessagePack mark and a 32-bit number. */
+/** The maximum size of an encoded count: the tag, the MessagePack type byte and a 32-bit number. */
 const countBytesMax = 6;
 /** `null` in MessagePack. */
 const nullMark = 0xc0;
 
-/** Whether a value of balsa can begin with this byte. */
+/** Whether a value in the `balsa` encoding can begin with this byte. */
 export function isValueTag(byte = 0): boolean {
   return byte >= tagAscii && byte <= tagStructured;
 }
 
-/** Whether a number can begin with this byte. */
+/** Whether an encoded number can begin with this byte. */
 export function isNumberTag(byte = 0): boolean {
   return byte === tagPlain || byte === tagV8;
 }
 
 /**
- * Writes `value` to `target` from `at` on and returns the offset after it, or -1 if it would end
- * beyond `end`; then some bytes may be written already. Default for `end`: the end of the buffer.
+ * Encodes `value` into `target` at the offset `at`, and returns the offset just past it. Returns -1
+ * if it would extend beyond `end` (default: the end of the buffer), in which case some bytes may
+ * already have been written.
  *
- * Throws `RAFT_VALUE_NOT_CLONEABLE`, with the path of the refused part in `details.path`, and
- * `RAFT_VALUE_TOO_LARGE` for an object of more than `valueBytesMax` (default 256 MiB).
+ * Throws `RAFT_VALUE_NOT_CLONEABLE`, with the path of the unsupported part in `details.path`, or
+ * `RAFT_VALUE_TOO_LARGE` for an object that exceeds `valueBytesMax` (default 256 MiB).
  */
 export function encodeValue(
   value: Value,
@@ -117,8 +128,8 @@ export function encodeValue(
 }
 
 /**
- * How many bytes `encodeValue` needs. For an object this costs as much as encoding it. Throws
- * `RAFT_VALUE_TOO_LARGE` as soon as it has found more than `valueBytesMax`.
+ * Returns the number of bytes that `encodeValue` needs. For an object, this costs as much as
+ * encoding it. Throws `RAFT_VALUE_TOO_LARGE` as soon as the size exceeds `valueBytesMax`.
  */
 export function valueByteLength(value: Value, valueBytesMax: number = Infinity): number {
   let byteLength: number;
@@ -131,7 +142,10 @@ export function valueByteLength(value: Value, valueBytesMax: number = Infinity):
   return byteLength;
 }
 
-/** The bytes of a value, which belong to the caller. Throws as `valueByteLength` does. */
+/**
+ * Encodes a value into a new buffer that the caller owns. Throws the same errors as
+ * `valueByteLength`.
+ */
 export function valueToBytes(value: Value, valueBytesMax: number = Infinity): Buffer {
   const isShort =
     typeof value === 'string' && value.length < Math.min(shortCharsMax, valueBytesMax);
@@ -150,8 +164,9 @@ export function valueToBytes(value: Value, valueBytesMax: number = Infinity): Bu
 }
 
 /**
- * Decodes a value. The result is always a copy, so the memory may be used again. No bytes at all,
- * which only `EncodedValue` writes, are `null`. Throws `RAFT_VALUE_UNREADABLE`.
+ * Decodes a value. The result never refers to `bytes`, so that memory can be reused. An empty
+ * range, which only an `EncodedValue` can produce, decodes to `null`. Throws
+ * `RAFT_VALUE_UNREADABLE`.
  */
 export function decodeValue(bytes: Buffer, start: number, end: number): Value {
   if (start === end) return null;
@@ -173,7 +188,10 @@ export function decodeValue(bytes: Buffer, start: number, end: number): Value {
   }
 }
 
-/** The value if it is a whole number from 0 to 2³² - 1, as most counters are; otherwise -1. */
+/**
+ * A fast path for counters: returns the encoded value if it is an integer from 0 to 2³² - 1, and
+ * otherwise -1.
+ */
 export function countAt(bytes: Buffer, start: number, end: number): number {
   if (bytes[start] !== tagPlain || end < start + 2) return -1;
   const mark = bytes[start + 1] as number;
@@ -203,32 +221,38 @@ function writeCount(count: number, target: Buffer, at: number): number {
   return end;
 }
 
-/** The error for stored bytes that give no value here. */
+/** Creates the error for stored bytes that cannot be decoded. */
 export function unreadable(cause: Error): RaftError {
   const message = `a stored value cannot be decoded: ${cause.message}`;
   return new RaftError('RAFT_VALUE_UNREADABLE', message, { cause });
 }
 
 /**
- * Whether `stored` is the value that `expected` encodes: the bytes are equal, or an earlier release
- * has written other bytes for that value. For the codec `balsa` only.
+ * Whether `stored` and `expected` encode the same value: either the bytes are equal, or `stored` is
+ * an earlier release's encoding of that value. Only for the `balsa` codec.
  *
- * Nodes decide a `cas` with it, also when they replay their log. So its answer for the same bytes
- * must be the same in every release, and on every version of Node.js.
+ * Nodes use this to decide a `cas`, including when they replay their log. Its result for the same
+ * bytes must therefore be identical in every release and on every Node.js version.
  */
 export function isSameValue(stored: Uint8Array, expected: Uint8Array): boolean {
   if (Buffer.compare(stored, expected) === 0) return true;
-  // This also bounds the work of a node by the length of the command.
+  // This check also limits a node's work in proportion to the length of the command.
   const lengthMax = stored[0] === tagV8 ? v8BytesPerByteMax * expected.length : expected.length;
   if (stored.length > lengthMax) return false;
   const present = presentBytesOf(stored);
   return present !== stored && Buffer.compare(present, expected) === 0;
 }
 
-/** At worst V8 writes an element with its index and as a float, where one byte is enough. */
+/**
+ * The worst-case size ratio of V8's encoding to the current one. V8 may write an array element as
+ * an index and a float where one byte would do.
+ */
 const v8BytesPerByteMax = 16;
 
-/** What this release writes for the value in `stored`; `stored` itself if that is no value. */
+/**
+ * Re-encodes a stored value as this release would write it. Returns `stored` itself if it is
+ * already current or cannot be decoded.
+ */
 export function presentBytesOf(stored: Uint8Array): Uint8Array {
   const tag = stored[0];
   if (tag !== tagV8 && !(tag === tagPlain && mayHaveOtherNaN(bufferOf(stored)))) return stored;
@@ -242,7 +266,10 @@ export function presentBytesOf(stored: Uint8Array): Uint8Array {
   }
 }
 
-/** Earlier releases wrote a NaN with the bits that it had. All bits of its exponent are set. */
+/**
+ * Whether the bytes might contain a non-canonical NaN, which earlier releases wrote with its
+ * original bits. Looks for a float64 with all exponent bits set.
+ */
 function mayHaveOtherNaN(bytes: Buffer): boolean {
   for (let at = bytes.indexOf(0xcb); at >= 0; at = bytes.indexOf(0xcb, at + 1)) {
     if (at + 9 <= bytes.length && (bytes.readUInt16BE(at + 1) & 0x7ff0) === 0x7ff0) return true;
@@ -264,13 +291,14 @@ function decodeParts(tag: number | undefined, source: ByteReader): Value {
   }
 }
 
-/** V8 keeps so few bytes in its heap, where they cost no more than in the pool. */
+/** V8 stores typed arrays up to this size on its heap, where they cost no more than pooled ones. */
 const inHeapMax = 64;
 const pooledMax = 1024;
 
 /**
- * An `ArrayBuffer` for each value would be slow to make, and slower still to collect. So
- * small values lie in the pool of Node's small Buffers, which cannot be transferred by mistake.
+ * Copies a byte value for the caller. A separate `ArrayBuffer` per value would be slow to allocate
+ * and even slower to collect, so small values use Node's shared Buffer pool, which cannot be
+ * transferred by accident.
  */
 function bytesOf(bytes: Buffer, start: number, end: number): Uint8Array {
   const length = end - start;
@@ -300,7 +328,10 @@ function copyInto(bytes: Uint8Array, target: Buffer, at: number, end: number): n
   return at + bytes.length;
 }
 
-/** Refuses bytes whose buffer is gone. They look empty. */
+/**
+ * Returns `bytes`, or throws if their buffer is detached, in which case they would appear to be
+ * empty.
+ */
 export function attached(bytes: Uint8Array): Uint8Array {
   try {
     return bytes.length > 0 ? bytes : bytesOfView(bytes);
@@ -309,7 +340,10 @@ export function attached(bytes: Uint8Array): Uint8Array {
   }
 }
 
-/** The tag and the bytes of anything but a string or bytes, valid until the next call. */
+/**
+ * Encodes any value other than a string or bytes, including its tag. The result is valid until the
+ * next call.
+ */
 function formOf(value: Value, valueBytesMax: number): ByteWriter {
   const out = ByteWriter.take(Math.min(valueBytesMax, anyValueBytesMax));
   if (!triesPlain(out, value)) {
@@ -326,8 +360,9 @@ function triesPlain(out: ByteWriter, value: Value): boolean {
     return writePlain(out, value);
   } catch (error) {
     if (out.hasHugePart) throw error;
-    // The other writer meets the same part, and knows the path to it. Or the limit was passed, but
-    // a later part is not plain, and the other form is shorter.
+    // Fall back to the structured writer. If a part is unsupported, that writer fails on it too and
+    // reports its path. If the size limit was exceeded, a later part may turn out not to be plain,
+    // and the structured form may be short enough.
     return false;
   }
 }
@@ -338,10 +373,11 @@ function writeStructured(out: ByteWriter, value: Value): void {
   const writer = new StructuredWriter(out);
   writer.write(value);
   if (!writer.mayBePlain) return;
-  // A getter may have given plain data this time, or the stack was too short the first time.
-  // Plain data has one form only, or the value would not match itself after it was read.
+  // The value may be plain after all: a getter may have returned plain data this time, or the first
+  // attempt ran out of stack. Plain data must have a single encoding, or the value would not equal
+  // itself after a round trip, so decode it and try the plain form again.
   const { at } = out;
-  // The copy is within the limit, so its plain form is at most a few times as long.
+  // The structured form is within the limit, so the plain form is at most a few times larger.
   out.limitTo(anyValueBytesMax);
   try {
     const copy = readStructured(new ByteReader(out.bytes, 1, at));

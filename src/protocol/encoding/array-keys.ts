@@ -1,17 +1,26 @@
 /**
- * Lists the keys of an array, unless it is too large for its writer.
+ * `Object.keys` for arrays, with a size check that protects the value encoders from running out of
+ * memory.
  *
- * `Object.keys` makes a string for each index, which takes several times the memory of the array.
- * The length alone proves nothing, because holes take no bytes. So a long array is measured first.
+ * `Object.keys` creates a string for every index, which takes several times the memory of the array
+ * itself. A long array is therefore measured first, and rejected if it cannot fit within the
+ * writer's size limit. Its length alone is not enough to decide that, because the holes of a sparse
+ * array take no bytes.
  */
 import type { ByteWriter } from './byte-writer.js';
 
 const unmeasuredMax = 2 ** 16;
-/** An array may have billions of holes. Each section is left where it has mostly holes. */
+/**
+ * A sparse array may have billions of holes, so it is scanned in sections, and a section is
+ * abandoned once it proves to be mostly holes.
+ */
 const sections = 64;
 const holesPerElementMax = 16;
 
-/** Throws `RAFT_VALUE_TOO_LARGE`. */
+/**
+ * Returns the keys of an array. Throws `RAFT_VALUE_TOO_LARGE` if its elements cannot fit into
+ * `out`.
+ */
 export function keysOfArray(
   out: Pick<ByteWriter, 'bytesMax' | 'expect'>,
   array: readonly unknown[],
@@ -35,7 +44,10 @@ function leastBytesOfElements(array: readonly unknown[], bytesMax: number): numb
   return bytes;
 }
 
-/** It holds for the plain form and for the structured one. */
+/**
+ * Returns a lower bound for an element's encoded size, in both the plain and the structured
+ * encoding.
+ */
 function leastBytesOf(part: unknown): number {
   if (typeof part === 'string') return 1 + part.length;
   if (typeof part !== 'number') return 1;

@@ -1,27 +1,35 @@
 /**
- * Reads the bytes of one value, which may be garbage. Nothing is read beyond their end, and nothing
- * is allocated for a length that they cannot hold. Numbers are big endian.
+ * A bounds-checked cursor over the bytes of one encoded value, which all value decoders use.
+ *
+ * The input may be corrupt, so the reader never reads past the end and never allocates memory for a
+ * length that exceeds the remaining bytes. Numbers are big endian.
  */
 import { copyOf, viewOf } from '../bytes.js';
 import { readLatin1, readUtf8 } from '../text.js';
 
-/** The most levels of objects within objects. They need a fraction of the usual stack, 984 KiB. */
+/**
+ * The maximum nesting depth of a value. Recursing this deep uses only a fraction of the default 984
+ * KiB stack.
+ */
 export const levelsMax = 1_000;
 
-/** Up to this length a loop over the bytes is faster than a call into the runtime. */
+/** Up to this length, a loop over the bytes is faster than a native call. */
 const shortBytesMax = 16;
-/** The character codes of a short string, by its length. */
+/** Reusable arrays for the character codes of short strings, indexed by length. */
 const codesOf = Array.from({ length: shortBytesMax + 1 }, (_, length) =>
   Array.from({ length }, () => 0),
 );
-/** Keys of objects, by a hash of their bytes. V8 need not look a known one up again. */
+/**
+ * A cache of property names, indexed by a hash of their bytes. Reusing a string saves V8 from
+ * interning it again.
+ */
 const recentKeys = new Array<string>(4_096).fill('');
 const keyBytesMax = 32;
 
 export class ByteReader {
   readonly bytes: Buffer;
   readonly end: number;
-  /** The next byte to read. */
+  /** The read offset. */
   at: number;
   #view: DataView | undefined;
 
@@ -31,7 +39,7 @@ export class ByteReader {
     this.end = end;
   }
 
-  /** Covers `bytes`. Most small values need none. */
+  /** A view of `bytes`. It is created lazily, because most small values do not need it. */
   get view(): DataView {
     this.#view ??= viewOf(this.bytes);
     return this.#view;
@@ -42,7 +50,7 @@ export class ByteReader {
     if (this.at < this.end) throw new Error(`${this.end - this.at} bytes follow its end`);
   }
 
-  /** Goes past `count` bytes, and returns where they begin. */
+  /** Advances by `count` bytes, and returns the offset at which they begin. */
   skip(count: number): number {
     if (count > this.end - this.at) throw new Error('its bytes end too early');
     this.at += count;
@@ -66,7 +74,10 @@ export class ByteReader {
     return this.view.getFloat64(this.skip(8));
   }
 
-  /** See `ByteWriter.varint`. At most 49 bits, so that it is exact. */
+  /**
+   * Reads an integer written by `ByteWriter.varint`. It is limited to 49 bits, so that the result
+   * is exact.
+   */
   varint(): number {
     let value = 0;
     for (let weight = 1; weight < 2 ** 49; weight *= 0x80) {
@@ -77,7 +88,7 @@ export class ByteReader {
     throw new Error('a length or number in it has too many bytes');
   }
 
-  /** A varint that stands for 0, -1, 1, -2, 2 and so on. */
+  /** Reads a zigzag-encoded varint, in which 0, 1, 2, 3, 4 represent 0, -1, 1, -2, 2 and so on. */
   zigzag(): number {
     const value = this.varint();
     return (value >>> 1) ^ -(value & 1);
@@ -87,12 +98,12 @@ export class ByteReader {
     return this.#shortAscii(count) ?? readLatin1(this.bytes, this.skip(count), this.at);
   }
 
-  /** Keeps a leading U+FEFF, which a `TextDecoder` drops. */
+  /** Reads a UTF-8 string. Unlike a `TextDecoder`, this preserves a leading U+FEFF. */
   utf8(count: number): string {
     return this.#shortAscii(count) ?? readUtf8(this.bytes, this.skip(count), this.at);
   }
 
-  /** Reads the key of a property. Most values have the same few. */
+  /** Reads a property name through a cache, because most values use the same few names. */
   key(count: number, encoding: 'latin1' | 'utf8'): string {
     if (count > keyBytesMax) return this[encoding](count);
     const { bytes } = this;
@@ -102,7 +113,8 @@ export class ByteReader {
     const known = recentKeys[hash] ?? '';
     let isKnown = known.length === count;
     for (let i = 0; isKnown && i < count; i++) {
-      // Only ASCII has the same bytes in both encodings.
+      // A cached name can be reused only if it is ASCII, which has the same bytes in both
+      // encodings.
       const code = known.charCodeAt(i);
       isKnown = code < 0x80 && code === bytes[start + i];
     }
@@ -117,7 +129,7 @@ export class ByteReader {
     return this.bytes.toString(encoding, this.skip(count), this.at);
   }
 
-  /** The next `count` bytes, in memory of their own. */
+  /** Returns a copy of the next `count` bytes, with its own `ArrayBuffer`. */
   copy(count: number): Uint8Array {
     return copyOf({ bytes: this.bytes, start: this.skip(count), end: this.at });
   }
@@ -136,7 +148,7 @@ export class ByteReader {
   }
 }
 
-/** Throws for an object that lies within `level - 1` others, if that is too deep. */
+/** Throws if an object is nested too deeply. The outermost object is at level 1. */
 export function checkLevel(level: number): void {
   if (level > levelsMax) throw new Error(`it has more than ${levelsMax} levels`);
 }

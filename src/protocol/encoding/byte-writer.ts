@@ -1,27 +1,39 @@
-/** Memory that grows while a value is written into it, up to a limit. Numbers are big endian. */
+/**
+ * A growable output buffer with a size limit, into which the value encoders write. Numbers are big
+ * endian.
+ *
+ * Obtain a writer with `ByteWriter.take` and return it with `release`, so that its memory is reused
+ * for the next value.
+ */
 import { valueTooLarge } from './refusal.js';
 
 const firstBytes = 8_192;
-/** The limit for a value that has no other one. */
+/** The size limit for a value when the caller specifies none. */
 export const anyValueBytesMax: number = 1 << 28;
 const spareBytesMax = 2 ** 21;
 
-/** Absent while it is in use, because a getter may encode another value. */
+/**
+ * The writer that `take` reuses. It is `undefined` while in use, because a getter on the value
+ * being encoded may itself encode another value.
+ */
 let spare: ByteWriter | undefined;
 
-/** Each method that would pass the limit throws `RAFT_VALUE_TOO_LARGE`. */
+/** An output buffer. Any method that would exceed the size limit throws `RAFT_VALUE_TOO_LARGE`. */
 export class ByteWriter {
   bytes: Buffer = Buffer.allocUnsafeSlow(firstBytes);
   view: DataView = new DataView(this.bytes.buffer);
-  /** Where the next byte goes. */
+  /** The write offset. */
   at = 0;
-  /** Up to here there is memory, within the limit. */
+  /** The end of the usable space: the smaller of the buffer's length and the size limit. */
   end: number = firstBytes;
-  /** One part alone is above the limit, in any encoding. */
+  /**
+   * Whether a single part of the value exceeds the limit in any encoding, so that trying another is
+   * pointless.
+   */
   hasHugePart = false;
   #bytesMax = anyValueBytesMax;
 
-  /** An empty writer. */
+  /** Returns an empty writer with the given size limit. */
   static take(bytesMax: number): ByteWriter {
     const out = spare ?? new ByteWriter();
     spare = undefined;
@@ -31,7 +43,7 @@ export class ByteWriter {
     return out;
   }
 
-  /** Its bytes stay valid until the next `take`. */
+  /** Makes this writer available for reuse. Its bytes stay valid until the next `take`. */
   release(): void {
     if (this.bytes.length <= spareBytesMax) spare = this;
   }
@@ -45,14 +57,17 @@ export class ByteWriter {
     this.end = Math.min(this.bytes.length, bytesMax);
   }
 
-  /** Refuses a part before any work is spent on it. No encoding has fewer bytes than `count`. */
+  /**
+   * Throws early if `count` more bytes would exceed the limit, before any work is spent on encoding
+   * them. `count` must be a lower bound for the part's size in every encoding.
+   */
   expect(count: number): void {
     if (this.at + count <= this.#bytesMax) return;
     this.hasHugePart = count > this.#bytesMax;
     throw valueTooLarge({ byteLength: this.at + count, valueBytesMax: this.#bytesMax });
   }
 
-  /** Makes room for `count` more bytes. It may replace `bytes` and `view`. */
+  /** Ensures that there is space for `count` more bytes. This may replace `bytes` and `view`. */
   reserve(count: number): void {
     if (this.at + count > this.end) this.#grow(this.at + count);
   }
@@ -80,7 +95,10 @@ export class ByteWriter {
     this.at += 8;
   }
 
-  /** Every NaN gets the same bits. Those of V8 depend on how it was made, and on the processor. */
+  /**
+   * Writes a double, using one canonical bit pattern for NaN. In V8, the bits of a NaN depend on
+   * how it was produced and on the processor.
+   */
   float64(value: number): void {
     if (Number.isNaN(value)) {
       this.uint64(0x7ff8_0000_0000_0000n);
@@ -91,7 +109,7 @@ export class ByteWriter {
     this.at += 8;
   }
 
-  /** A whole number from 0 on: seven bits a byte, the lowest first (LEB128). */
+  /** Writes a non-negative integer as LEB128: seven bits per byte, least significant first. */
   varint(value: number): void {
     let rest = value;
     for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) this.uint8(0x80 | (rest & 0x7f));

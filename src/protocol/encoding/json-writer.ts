@@ -1,8 +1,10 @@
 /**
- * Writes the text of `JSON.stringify` as UTF-8, and stops at a limit (ECMA-262, §25.5.2).
+ * The encoder of the `json` codec. It produces the same text as `JSON.stringify` (ECMA-262,
+ * §25.5.2), writes it as UTF-8, and stops as soon as a size limit is exceeded.
  *
- * `JSON.stringify` itself cannot be stopped in time, not even by a replacer: before it calls one,
- * `toJSON` has turned a Buffer into an array that takes eight times its size on the heap.
+ * `JSON.stringify` itself cannot be stopped early enough, even with a replacer. By the time the
+ * replacer is called, `toJSON` has already turned a Buffer into an array that takes eight times its
+ * size on the heap.
  */
 import * as types from 'node:util/types';
 import { isRaftError } from '../../base/errors.js';
@@ -12,13 +14,16 @@ import { anyValueBytesMax, ByteWriter } from './byte-writer.js';
 import { notCloneable } from './refusal.js';
 
 const { isRawJSON } = JSON as { isRawJSON?: (value: unknown) => boolean };
-/** Up to this length, a loop over the characters is faster than calls into the runtime. */
+/** Up to this length, a loop over the characters is faster than native calls. */
 const loopCharsMax = 128;
 const quote = 0x22;
 const comma = 0x2c;
 const backslash = 0x5c;
 
-/** The bytes belong to the caller. Throws `RAFT_VALUE_NOT_CLONEABLE` or `RAFT_VALUE_TOO_LARGE`. */
+/**
+ * Encodes a value as JSON into a new buffer that the caller owns. Throws `RAFT_VALUE_NOT_CLONEABLE`
+ * or `RAFT_VALUE_TOO_LARGE`.
+ */
 export function jsonToBytes(value: unknown, bytesMax: number = anyValueBytesMax): Buffer {
   const out = ByteWriter.take(bytesMax);
   try {
@@ -32,7 +37,9 @@ export function jsonToBytes(value: unknown, bytesMax: number = anyValueBytesMax)
   return bufferCopyOf({ bytes: out.bytes, start: 0, end: out.at });
 }
 
-/** Stands for the array that `toJSON` would make of a Buffer. */
+/**
+ * A placeholder for the array that a Buffer's `toJSON` would create, which avoids allocating it.
+ */
 class Elements {
   readonly bytes: Uint8Array;
 
@@ -41,7 +48,7 @@ class Elements {
   }
 }
 
-/** What is written for a value; `undefined` if it is left out. */
+/** Applies `toJSON` and returns the value to write, or `undefined` if JSON omits it. */
 function jsonOf(value: unknown, key: string | number): unknown {
   if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') {
     return value;
@@ -76,7 +83,8 @@ function writeInstance(out: ByteWriter, json: object, parents: object[]): void {
   else if (types.isBoxedPrimitive(json) && !types.isSymbolObject(json)) {
     writePart(out, primitiveIn(json), parents);
   } else {
-    // Listing its keys would make a string for each index.
+    // Check the size first, because listing the keys of a typed array creates a string for every
+    // index.
     if (types.isTypedArray(json)) out.expect('"0":0,'.length * json.length);
     writeProperties(out, json, parents);
   }
@@ -119,7 +127,10 @@ function writeString(out: ByteWriter, text: string): void {
     writeText(out, JSON.stringify(text));
 }
 
-/** False unless the text is ASCII and needs no escape. The caller has made room for it. */
+/**
+ * Writes a quoted string if it is ASCII and needs no escaping, and otherwise returns false. The
+ * caller must have reserved the space.
+ */
 function triesUnescaped(out: ByteWriter, text: string): boolean {
   const { bytes } = out;
   let { at } = out;
@@ -137,7 +148,7 @@ function triesUnescaped(out: ByteWriter, text: string): boolean {
 function writeText(out: ByteWriter, text: string): void {
   if (out.at + 3 * text.length > out.end) out.reserve(Buffer.byteLength(text));
   const end = writeWellFormed(text, out.bytes, out.at);
-  // Only raw JSON can have half a character.
+  // Only raw JSON can contain a lone surrogate, because `JSON.stringify` escapes them.
   out.at = end < 0 ? out.at + out.bytes.write(text, out.at) : end;
 }
 

@@ -1,13 +1,17 @@
 /**
- * What an object is. The answer does not depend on its realm, so it also holds under Jest, and a
- * subclass or another prototype does not change it.
+ * Classifies an object for the value encoders (array, date, map and so on), and rejects objects
+ * that cannot be stored.
+ *
+ * The classification uses an object's internal type instead of `instanceof`. It therefore works for
+ * objects from another realm, as under Jest, and is not affected by subclassing or a replaced
+ * prototype.
  */
 import * as types from 'node:util/types';
 import { Pattern } from './parts.js';
 import { platformClassOf } from './platform.js';
 
 export type ObjectKind =
-  /** It is stored as its own enumerable properties: a plain object, or an instance of a class. */
+  /** A plain object or a class instance, which is stored as its own enumerable properties. */
   | 'object'
   | 'array'
   | 'date'
@@ -22,19 +26,20 @@ export type ObjectKind =
 
 const tagOf = Object.prototype.toString;
 
-/** Throws, with the reason, for an object that cannot be stored. */
+/** Returns the kind of an object. Throws a `TypeError` with the reason if it cannot be stored. */
 export function kindOf(value: object): ObjectKind {
   if (types.isProxy(value)) throw new TypeError('a Proxy cannot be copied');
   if (Array.isArray(value)) return 'array';
   const prototype = Object.getPrototypeOf(value);
   const tag = tagOf.call(value);
-  // Each question to `types` is a call into C++, and most objects need none.
+  // A fast path for plain objects, because each `types` check is a call into C++.
   if (prototype === Object.prototype && tag === '[object Object]' && hasKey(value)) return 'object';
   if (ArrayBuffer.isView(value)) return 'view';
   if (types.isDate(value)) return 'date';
   if (types.isMap(value)) return 'map';
   if (types.isSet(value)) return 'set';
-  // From Node.js 22 on it is also a native error, but one without a message of its own.
+  // Check this before `isNativeError`: since Node.js 22, a DOMException is also a native error, but
+  // has no own `message` property.
   if (tag === '[object DOMException]') return 'domException';
   if (types.isNativeError(value)) return 'error';
   if (types.isRegExp(value) || prototype === Pattern.prototype) return 'regExp';
@@ -52,37 +57,43 @@ function hasKey(value: object): boolean {
 
 const { isRawJSON } = JSON as { isRawJSON?: (value: unknown) => boolean };
 
-/** Their prototype does not tell what they are. */
+/** Detects unsupported objects that cannot be recognized by their prototype. */
 function isExotic(value: object): boolean {
   return (
     types.isArgumentsObject(value) ||
     types.isModuleNamespaceObject(value) ||
-    // Deno lacks it.
+    // Deno does not have `isExternal`.
     types.isExternal?.(value) ||
     isRawJSON?.(value) === true
   );
 }
 
-/** Whether an array with these keys has every element, and no other property. */
+/** Whether an array with these keys has no holes and no properties other than its elements. */
 export function isDense(keys: readonly string[], length: number): boolean {
   return keys.length === length && hasElements(keys, length);
 }
 
-/** Whether an array with these keys has no hole. Indexes come first, and in ascending order. */
+/**
+ * Whether an array with these keys has no holes. This relies on `Object.keys` listing indexes
+ * first, in ascending order.
+ */
 export function hasElements(keys: readonly string[], length: number): boolean {
   return length === 0 || keys[length - 1] === `${length - 1}`;
 }
 
 const typedArray: Uint8Array = Object.getPrototypeOf(Uint8Array.prototype);
 
-/** The name of the built-in class of a view. That of a Buffer is `Uint8Array`. */
+/** Returns the name of a view's built-in class. For a Buffer, that is `Uint8Array`. */
 export function viewNameOf(view: ArrayBufferView): string {
   return Reflect.get(typedArray, Symbol.toStringTag, view) ?? 'DataView';
 }
 
-/** The bytes that a view shows. Throws if its buffer was transferred, or has shrunk below it. */
+/**
+ * Returns the bytes that a view covers. Throws if its buffer was detached, or has shrunk so that
+ * the view is out of bounds.
+ */
 export function bytesOfView(view: ArrayBufferView): Uint8Array {
-  // Such a typed array looks empty, but its methods throw.
+  // A detached or out-of-bounds typed array looks empty, but its methods throw.
   if (view.byteLength === 0 && types.isTypedArray(view)) typedArray.keys.call(view);
   return new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
 }

@@ -1,7 +1,14 @@
-/** Makes the parts of a value from what a reader has found. Throws if that makes no sense. */
+/**
+ * Functions with which the value decoders construct objects, arrays, errors and typed arrays from
+ * decoded data. The data may be corrupt, so they throw if it has the wrong type or names an unknown
+ * class.
+ */
 import { viewNames } from './structured-format.js';
 
-/** A regular expression as text. A newer Node.js compiles patterns that an older one refuses. */
+/**
+ * A regular expression as uncompiled text. It is used to re-encode a stored value on any Node.js
+ * version, because a newer version accepts patterns that an older one rejects.
+ */
 export class Pattern {
   readonly source: string;
   readonly flags: string;
@@ -12,7 +19,10 @@ export class Pattern {
   }
 }
 
-/** Never calls a setter, such as that of `__proto__`, and works if the prototypes are frozen. */
+/**
+ * Creates an own property. This never invokes a setter, such as that of `__proto__`, and works even
+ * if the prototypes are frozen.
+ */
 export function setProperty(object: object, key: string | number, value: unknown): void {
   if (!(key in object)) (object as Record<string, unknown>)[key] = value;
   else Object.defineProperty(object, key, { ...hidden, enumerable: true, value });
@@ -34,23 +44,29 @@ export function asString(part: unknown): string {
   throw new Error(`it has a part of the type ${typeof part} where a string belongs`);
 }
 
-/** An array of holes that takes no memory for them. */
+/** Creates an array of holes without allocating memory for them. */
 export function sparseArrayOf(length: number): unknown[] {
   const array: unknown[] = [];
-  // For up to 32 million holes V8 allocates 8 bytes each. For more it changes to a hash table.
+  // V8 allocates 8 bytes per hole for lengths up to 32 million. A larger length switches the array
+  // to a hash table, so set one first.
   if (length > 16) array.length = 2 ** 32 - 1;
   array.length = length;
   return array;
 }
 
-/** An error without message and cause. Its stack is not that of the reader. */
+/**
+ * Creates an error of the named class, without a message, a cause or the decoder's own stack trace.
+ */
 export function errorOf(name: string | undefined): Error {
   const error = new (classOf<new () => Error>(name))();
   (error as { stack: unknown }).stack = undefined;
   return error;
 }
 
-/** `bytes` fill their buffer, and belong to the view from now on. */
+/**
+ * Creates the view whose class is at `position` in `viewNames`. `bytes` must span its entire
+ * buffer, which the view takes over.
+ */
 export function viewAt(position: number, bytes: Uint8Array): ArrayBufferView {
   return new (classOf<new (buffer: unknown) => ArrayBufferView>(viewNames[position]))(bytes.buffer);
 }

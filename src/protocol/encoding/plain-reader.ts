@@ -1,4 +1,8 @@
-/** Reads the MessagePack of `plain-writer.ts`. Throws for all other bytes. */
+/**
+ * Decodes plain (JSON-like) stored values, which `plain-writer.ts` encodes as MessagePack. It
+ * supports the subset of MessagePack that balsa uses, including the extensions for dates and
+ * `undefined`, and throws on anything else. A `mark` is the type byte at the start of each item.
+ */
 import { type ByteReader, checkLevel, unknownMark } from './byte-reader.js';
 import { asString, setProperty } from './parts.js';
 
@@ -92,7 +96,8 @@ function readObject(source: ByteReader, count: number, level: number): object {
 
 function readArray(source: ByteReader, length: number, level: number): unknown[] {
   checkLevel(level);
-  // The length may be a lie, so a long array grows with what is read.
+  // The length may be corrupt, so preallocate only a little and let the array grow as elements are
+  // read.
   const array = new Array<unknown>(Math.min(length, 1_024));
   for (let i = 0; i < length; i++) array[i] = readPart(source, level + 1);
   return array;

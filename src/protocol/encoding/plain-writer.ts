@@ -1,12 +1,16 @@
 /**
- * Writes plain data as MessagePack (https://github.com/msgpack/msgpack/blob/master/spec.md).
+ * Encodes plain data as MessagePack (https://github.com/msgpack/msgpack/blob/master/spec.md). The
+ * `balsa` codec tries this compact encoding first, and falls back to `structured-writer.ts` for any
+ * other value.
  *
- * Plain data is a tree of at most 64 levels. It holds null, undefined, booleans, numbers, 64-bit
- * integers, well-formed strings, dates, bytes, arrays without holes, and objects. It does not hold
- * -0, empty bytes or the key `__proto__`.
+ * Plain data is a tree (no shared or circular references) of at most 64 levels. It may contain
+ * null, undefined, booleans, numbers, 64-bit BigInts, well-formed strings, dates, byte arrays,
+ * arrays without holes, and objects. It may not contain -0, an empty byte array or the key
+ * `__proto__`.
  *
- * `cas` compares these bytes with stored ones, so neither the bytes nor what counts as plain may
- * change. Each property is read once, so a getter cannot pass a check and then give something else.
+ * Compare-and-swap (`cas`) compares these bytes with stored ones, so neither the encoding nor the
+ * definition of plain data may ever change. Each property is read only once, so a getter cannot
+ * pass a check and then return something else.
  */
 
 import { isUint8Array } from 'node:util/types';
@@ -20,7 +24,10 @@ const int64Min = -(2n ** 63n);
 const int64Max = 2n ** 63n - 1n;
 const uint64Max = 2n ** 64n - 1n;
 
-/** False if the value is not plain; then a part of it is written. Throws as `kindOf` does. */
+/**
+ * Writes a value if it is plain data. Otherwise returns false, leaving partial output in `out`.
+ * Throws the same errors as `kindOf`.
+ */
 export function writePlain(out: ByteWriter, value: unknown): boolean {
   return writePart(out, value, undefined, 1);
 }
@@ -36,13 +43,13 @@ function writePart(
       return writeString(out, value);
     case 'number':
       writeNumber(out, value);
-      // -0 by itself is plain, so that `increment` finds every number under one tag.
+      // A top-level -0 counts as plain, so that `increment` finds every number under the same tag.
       return level === 1 || !Object.is(value, -0);
     case 'boolean':
       out.uint8(value ? 0xc3 : 0xc2);
       return true;
     case 'undefined':
-      // MessagePack has no such value. This is extension 0 with the byte 0.
+      // MessagePack has no `undefined`, so it is written as extension type 0 with a zero byte.
       out.uint8(0xd4);
       out.uint16(0);
       return true;
@@ -93,7 +100,7 @@ function writeProperties(
   for (const key of keys) {
     if (key === '__proto__' || !writeString(out, key)) return false;
     const part = object[key];
-    // A getter may have deleted it.
+    // A getter may have deleted this property.
     if (part === undefined && !Object.hasOwn(object, key)) return false;
     if (!writePart(out, part, seen, level + 1)) return false;
   }
@@ -118,7 +125,10 @@ function writeElements(
   return true;
 }
 
-/** `mark` announces a length of 16 bits, and the mark after it one of 32 bits. */
+/**
+ * Writes a type byte and a length. `mark` is the type byte for a 16-bit length, and `mark + 1` for
+ * a 32-bit length.
+ */
 function writeLength(out: ByteWriter, length: number, mark: number): void {
   out.uint8(length < 0x1_0000 ? mark : mark + 1);
   if (length < 0x1_0000) out.uint16(length);
@@ -131,7 +141,8 @@ function writeString(out: ByteWriter, text: string): boolean {
     const byteLength = Buffer.byteLength(text);
     out.reserve(headBytesOf(byteLength) + byteLength);
   }
-  // The head depends on the number of bytes. Most strings have one byte for each character.
+  // The header size depends on the byte length. Assume one byte per character, as in most strings,
+  // and move the text afterwards if that was wrong.
   const { bytes, at } = out;
   const start = at + headBytesOf(text.length);
   const length = writeWellFormed(text, bytes, start) - start;
@@ -177,7 +188,10 @@ function writeBytes(out: ByteWriter, bytes: Uint8Array): void {
   out.raw(bytes);
 }
 
-/** The timestamp extension, in the shortest of its three forms. An invalid date has one byte. */
+/**
+ * Writes a date with the timestamp extension, in the shortest of its three forms. An invalid date
+ * has a one-byte payload.
+ */
 function writeDate(out: ByteWriter, timeMs: number): void {
   const ms = ((timeMs % 1_000) + 1_000) % 1_000;
   const seconds = (timeMs - ms) / 1_000;

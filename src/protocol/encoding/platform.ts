@@ -1,23 +1,35 @@
 /**
- * Recognizes objects of the platform, such as a Blob, a URL or a Promise. Their state is not in
- * their properties, so a copy of the properties would be an empty object.
+ * Recognizes built-in platform objects, such as a Blob, a URL or a Promise, so that the value
+ * encoders can reject them. Their state is not in their properties, so they would otherwise be
+ * stored silently as empty objects.
  *
- * Neither V8 nor `structuredClone` can be asked. Node.js writes many of these classes in
- * JavaScript, and each version marks other ones as not cloneable.
+ * Neither V8 nor `structuredClone` can make this decision consistently. Node.js implements many of
+ * these classes in JavaScript, and each version marks a different set as not cloneable. The
+ * detection is therefore heuristic: it inspects the prototype chain for native, global or
+ * transferable classes.
  */
 import { runInThisContext } from 'node:vm';
 import { errorNames } from './structured-format.js';
 
-/** An ordinary object may inherit from these without being one of them, as errors of ES5 do. */
+/**
+ * Language classes that an ordinary object may inherit from without being a real instance, as
+ * ES5-style errors do.
+ */
 const languageClasses: readonly string[] = [
   ...['Object', 'Function', 'Array', 'Map', 'Set', 'Date', 'RegExp', 'Iterator'],
   ...['Boolean', 'Number', 'String', 'AggregateError', ...errorNames],
 ];
 
-/** Programs extend these to send and describe events. Such an object is its properties. */
+/**
+ * Platform classes that applications extend for their own events. An instance of such a subclass is
+ * stored as its properties.
+ */
 const extensible: readonly string[] = ['EventTarget', 'Event'];
 
-/** Node.js has a method under such a symbol for what only it can copy or move, such as a key. */
+/**
+ * The descriptions of the symbols under which Node.js defines methods for objects that only it can
+ * clone or transfer, such as crypto keys.
+ */
 const messagingSymbols: readonly unknown[] = [
   'messaging_clone_symbol',
   'messaging_transfer_symbol',
@@ -25,7 +37,7 @@ const messagingSymbols: readonly unknown[] = [
 
 const classNames = new WeakMap<object, string | undefined>();
 
-/** The class of the platform that the objects with this prototype belong to, if there is one. */
+/** Returns the name of the platform class that objects with this prototype belong to, if any. */
 export function platformClassOf(prototype: object | null): string | undefined {
   if (prototype === null) return undefined;
   if (classNames.has(prototype)) return classNames.get(prototype);
@@ -56,7 +68,7 @@ function ownClassOf(prototype: object): string | undefined {
   return isOfPlatform ? name : undefined;
 }
 
-/** Iterators and generators have no class. */
+/** Recognizes the prototypes of built-in iterators and generators, which have no constructor. */
 function hasNativeMethodsOnly(prototype: object): boolean {
   const methods = Object.values(Object.getOwnPropertyDescriptors(prototype)).filter(
     ({ value }) => typeof value === 'function',
@@ -70,7 +82,10 @@ function isNative(method: unknown): boolean {
   return Function.prototype.toString.call(method).endsWith('{ [native code] }');
 }
 
-/** What a program assigns to `globalThis` is enumerable. Under Jest there are two scopes. */
+/**
+ * Whether a name is a built-in global. Those are non-enumerable, unlike what an application assigns
+ * to `globalThis`. Under Jest, there are two global scopes to check.
+ */
 function isGlobal(name: string): boolean {
   return [globalThis, runInThisContext('globalThis')].some(
     (scope) => Object.getOwnPropertyDescriptor(scope, name)?.enumerable === false,

@@ -1,24 +1,31 @@
-/** The errors for a value that cannot be stored: it is too large, or a part of it is to blame. */
+/**
+ * Creates the errors for a value that cannot be stored: `RAFT_VALUE_TOO_LARGE`, and
+ * `RAFT_VALUE_NOT_CLONEABLE`, which includes the path to the unsupported part of the value.
+ */
 import { isMap, isSet } from 'node:util/types';
 import { RaftError } from '../../base/errors.js';
 
-/** From an object to one of its parts. */
+/** One step in the path from a value to a nested part. */
 export interface PathStep {
   readonly parent: object;
-  /** Of a property or of an entry of a Map, or `mapKey`. */
+  /** The property name, the key of a Map entry, or `mapKey`. */
   key: unknown;
 }
 
-/** The part is itself a key of a Map. */
+/** Marks a step into a key of a Map, as opposed to one of its values. */
 export const mapKey: unique symbol = Symbol('a key of a Map');
 
 const stepsMax = 32;
 
-/** `details.path` is, for example, `value.users[3].greet`. `cause` is an error, or a reason. */
+/**
+ * Creates a `RAFT_VALUE_NOT_CLONEABLE` error. `cause` is an error or a string with the reason.
+ * `steps` becomes `details.path`, for example `value.users[3].greet`.
+ */
 export function notCloneable(cause: unknown, steps: readonly PathStep[] = []): RaftError {
   const { message = cause } = Object(cause);
   const reason = typeof message === 'string' ? message : 'reading it has thrown';
-  // No part is to blame if the stack is at its end, and `textOf` would need some of it.
+  // Omit the path after a stack overflow: no particular part is at fault, and `textOf` would need
+  // more stack.
   const shown = reason.startsWith('Maximum call stack') ? [] : steps.slice(0, stepsMax);
   const path = `value${shown.map(textOf).join('')}`;
   return new RaftError('RAFT_VALUE_NOT_CLONEABLE', `${path} cannot be stored: ${reason}`, {
@@ -27,7 +34,10 @@ export function notCloneable(cause: unknown, steps: readonly PathStep[] = []): R
   });
 }
 
-/** Encoding stops at the limit, so the value may have more than `byteLength` bytes. */
+/**
+ * Creates a `RAFT_VALUE_TOO_LARGE` error. Encoding stops at the limit, so `byteLength` is only a
+ * lower bound.
+ */
 export function valueTooLarge(size: { byteLength: number; valueBytesMax: number }): RaftError {
   const { byteLength, valueBytesMax } = size;
   return new RaftError(
@@ -37,7 +47,10 @@ export function valueTooLarge(size: { byteLength: number; valueBytesMax: number 
   );
 }
 
-/** Throws `RAFT_VALUE_TOO_LARGE` if a value with at least `byteLength` bytes is above the limit. */
+/**
+ * Throws `RAFT_VALUE_TOO_LARGE` if `byteLength`, a lower bound for a value's size, exceeds the
+ * limit.
+ */
 export function checkValueSize(size: { byteLength: number; valueBytesMax: number }): void {
   if (size.byteLength > size.valueBytesMax) throw valueTooLarge(size);
 }

@@ -1,37 +1,47 @@
 /**
- * The bytes of a value that is more than plain data. Each part begins with a mark.
+ * Defines the structured encoding, which the `balsa` codec uses for values that are not plain
+ * (JSON-like) data, such as maps, sets, errors and objects with shared references.
+ * `structured-writer.ts` and `structured-reader.ts` implement it.
  *
- * A value has exactly one form, on every version of Node.js. Counts and lengths are varints.
- * Objects are numbered from 0 in the order in which they begin. A repeated object is a
- * `reference`.
+ * Each item begins with a type byte (a `mark`), and the comments below describe what follows that
+ * byte. Counts and lengths are varints. Objects are numbered from 0 in the order in which they
+ * begin, and an object that occurs again is written as a `reference`. A value has exactly one
+ * encoding, on every Node.js version.
  *
- * All numbers in this file are stored: append only.
+ * All numbers and list positions in this file are persisted, so only append to them.
  */
 export const mark = {
   undefined: 0,
   null: 1,
   false: 2,
   true: 3,
-  /** A varint: 2n for n from 0 on, and -2n - 1 below. For every integer of 32 bits, but not -0. */
+  /**
+   * A zigzag varint: 2n for n >= 0, and -2n - 1 for n < 0. Used for every 32-bit integer except -0.
+   */
   integer: 4,
-  /** 8 bytes. */
+  /** An 8-byte double. */
   float: 5,
-  /** The length, and the bytes of the absolute value, the highest first. */
+  /** The length, and the bytes of the absolute value, most significant first. */
   bigint: 6,
   negativeBigint: 7,
-  /** The length, and a byte for each character. For every string that has none above U+00FF. */
+  /**
+   * The length, and one byte per character. Used for every string with no character above U+00FF.
+   */
   latin1: 8,
-  /** The length in characters, and two bytes for each, little endian. */
+  /** The length in UTF-16 code units, and two bytes for each, little endian. */
   utf16: 9,
-  /** The number of an object. */
+  /** The number of an earlier object. */
   reference: 10,
-  /** Properties: their count, and a key and a value for each. An index is a number. */
+  /**
+   * The property count, and a key and a value for each property. An index key is written as a
+   * number.
+   */
   object: 11,
   /** The length, all elements, and the other properties. */
   array: 12,
   /** An array with holes: the length, and all properties. */
   sparseArray: 13,
-  /** The time as 8 bytes. */
+  /** The timestamp as an 8-byte double. */
   date: 14,
   /** The count, and a key and a value for each entry. */
   map: 15,
@@ -39,21 +49,24 @@ export const mark = {
   set: 16,
   /** Two strings: the source and the flags. */
   regExp: 17,
-  /** The primitive in it. */
+  /** The wrapped primitive. */
   boxed: 18,
-  /** A position in `errorNames`, the message, the stack, and 1 with the cause or 0 without. */
+  /** An index into `errorNames`, the message, the stack, and then either 1 and the cause, or 0. */
   error: 19,
-  /** The name as a string, and then as an error from the message on. */
+  /** The name as a string, and then the same fields as `error`, starting at the message. */
   domException: 20,
   /** The length, and the bytes. */
   buffer: 21,
-  /** `maxByteLength`, and then as a buffer. */
+  /** `maxByteLength`, and then the same fields as `buffer`. */
   resizableBuffer: 22,
-  /** A position in `viewNames`, the length in bytes, and the bytes that the view shows. */
+  /** An index into `viewNames`, the length in bytes, and the bytes that the view covers. */
   view: 23,
 } as const;
 
-/** An error with any other name becomes an `Error`, as in the structured clone. */
+/**
+ * The error classes that are preserved. Any other error is decoded as an `Error`, as in a
+ * structured clone.
+ */
 export const errorNames: readonly string[] = [
   'Error',
   'EvalError',

@@ -1,4 +1,8 @@
-/** Reads what `structured-writer.ts` has written. Throws for all other bytes. */
+/**
+ * Decodes stored values in the structured encoding (`structured-format.ts`), which the `balsa`
+ * codec uses for maps, sets, errors, shared references and other values that are not plain data. It
+ * is the inverse of `structured-writer.ts`, and throws on malformed input.
+ */
 import { type ByteReader, checkLevel, unknownMark } from './byte-reader.js';
 import {
   asKey,
@@ -18,7 +22,10 @@ export function readStructured(source: ByteReader): unknown {
 
 class StructuredReader {
   readonly #source: ByteReader;
-  /** By their numbers. Each is added before its parts are read, which may refer to it. */
+  /**
+   * The decoded objects, indexed by number for back-references. Each is added before its contents
+   * are read, because they may refer to it.
+   */
   readonly #objects: object[] = [];
 
   constructor(source: ByteReader) {

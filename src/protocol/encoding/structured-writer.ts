@@ -1,7 +1,11 @@
 /**
- * Writes any value that can be stored, in the form of `structured-format.ts`. It keeps what the
- * structured clone keeps. The one difference: a view is stored with its own bytes only, never with
- * the rest of a pool around it. So two views of one buffer do not share it afterwards.
+ * Encodes any storable value in the structured encoding (`structured-format.ts`). The `balsa` codec
+ * uses it for values that are not plain (JSON-like) data, such as maps, sets, errors and circular
+ * references.
+ *
+ * It preserves what a structured clone preserves, with one exception: a typed array or DataView is
+ * stored with only its own bytes, never with the rest of an underlying buffer such as a pool. Two
+ * views of one buffer therefore no longer share it after decoding.
  */
 
 import * as types from 'node:util/types';
@@ -15,18 +19,21 @@ import { mapKey, notCloneable, type PathStep } from './refusal.js';
 import { errorNames, mark, viewNames } from './structured-format.js';
 
 export class StructuredWriter {
-  /** False once the value has shown a part that plain data never has. */
+  /** Becomes false once the value is found to contain something that plain data cannot. */
   mayBePlain = true;
   readonly #out: ByteWriter;
   readonly #numbers = new Map<object, number>();
-  /** To the part that is being written. An error leaves it as it is. */
+  /**
+   * The path to the part being written. It is not unwound when an error is thrown, so the error can
+   * report it.
+   */
   #path: PathStep[] = [];
 
   constructor(out: ByteWriter) {
     this.#out = out;
   }
 
-  /** Throws `RAFT_VALUE_NOT_CLONEABLE`, or `RAFT_VALUE_TOO_LARGE`. */
+  /** Encodes a value. Throws `RAFT_VALUE_NOT_CLONEABLE` or `RAFT_VALUE_TOO_LARGE`. */
   write(value: unknown): void {
     try {
       this.#part(value);
@@ -152,7 +159,10 @@ type Properties = [keys: string[], parts: unknown[]];
 
 const plainKinds: readonly ObjectKind[] = ['object', 'array', 'date', 'view'];
 
-/** The structured clone leaves out a message or a cause that is inherited, or has a getter. */
+/**
+ * Returns an own data property. A structured clone omits a message or cause that is inherited or is
+ * a getter.
+ */
 function ownValueOf(error: Error, key: string): PropertyDescriptor | undefined {
   const property = Object.getOwnPropertyDescriptor(error, key);
   return property && 'value' in property ? property : undefined;
@@ -186,13 +196,19 @@ function writeBigint(out: ByteWriter, value: bigint): void {
   writeBytes(out, Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, 'hex'));
 }
 
-/** V8 ends the process if the stack runs out while it compiles a regular expression. So none. */
+/**
+ * Whether no character is above U+00FF. This avoids a regular expression, because V8 aborts the
+ * process if the stack overflows while it compiles one.
+ */
 function fitsLatin1(text: string): boolean {
   for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) > 0xff) return false;
   return true;
 }
 
-/** Writes an object that holds no others. It asks the built-in class, which a subclass may hide. */
+/**
+ * Writes an object that contains no other objects. It reads the contents through the built-in
+ * prototype, because a subclass may override the methods.
+ */
 function writeLeaf(out: ByteWriter, value: object, kind: ObjectKind): void {
   if (kind === 'date') {
     out.uint8(mark.date);
