@@ -1,7 +1,7 @@
 /**
  * Both sides of Raft's InstallSnapshot (§7), which brings a follower up to date when the leader has
- * compacted the entries that it needs. The core only tracks the transfer. The caller reads, stores
- * and loads the snapshot's bytes, and chooses the size of each part.
+ * compacted the entries that it needs. The Raft core only tracks the transfer. Its caller reads,
+ * stores and loads the snapshot's bytes, and chooses the size of each part.
  *
  *     leader                                                  follower
  *       ── part at offset 0 ────────────────────────────────>   stores the part
@@ -9,10 +9,10 @@
  *       ── last part, at offset 262,144 ────────────────────>   installs it: log, then state
  *       <── AppendEntries success, matchIndex = snapshotIndex
  *
- * Only one part is in flight at a time, so a slow follower is not flooded. Heartbeats are separate
- * messages and do not have to wait for the transfer. Each response names the offset that the
- * follower needs next, so a transfer survives lost messages. A transfer restarts from offset 0 if
- * the leader changes, because two nodes may serialize the same state differently.
+ * Only one part is in flight at a time, so a slow follower is not flooded. Heartbeats do not queue
+ * behind the parts, because balsa's transport gives them a separate lane. Each response names the
+ * offset that the follower needs next, so a transfer survives lost messages. A transfer restarts
+ * from offset 0 if the leader changes, because two nodes may serialize the same state differently.
  */
 import { assert } from './assert.js';
 import type { RaftMembership } from './configuration.js';

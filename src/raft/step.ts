@@ -2,11 +2,11 @@
  * The Raft core's entry point for incoming messages. `step` applies the rules that hold in every
  * role (Figure 2, "Rules for Servers"), and then dispatches to the handler for the message's kind:
  *
- * 1. Filter out messages that must not affect this node's term: those from non-members, PreVotes,
- *    and vote requests that would disrupt a healthy leader.
- * 2. If the message has a higher term, adopt it and become a follower.
- * 3. If it has a lower term, reject it if it is a request, and ignore it otherwise.
- * 4. Call the handler, which can rely on the message not being from an earlier term.
+ * 1. Deal first with the messages that must not affect this node's term: responses and reads from
+ *    non-members, PreVotes, and vote requests that would disrupt a healthy leader.
+ * 2. If the message has a higher term, adopt that term and become a follower.
+ * 3. If it has a lower term, reject it if it expects a response, and ignore it otherwise.
+ * 4. Call the handler, which can assume that the message is not from an earlier term.
  */
 
 import { isMember } from './configuration.js';
