@@ -1,13 +1,18 @@
 /**
- * One incarnation of an actor, as its own thread sees it.
- *
- *     record ─▶ start(context) ─▶ behavior.turn(), again and again ─▶ behavior.close()
- *
- * It lives in a worker that the supervisor started (`runActor`), or as a guest in any other thread
- * (`guest.ts`). What the supervisor sees of it is in `supervisor/thread.ts`.
+ * The worker side of the actor runtime: the code that runs an actor inside a thread that its
+ * supervisor started. A worker module calls `runActor`:
  *
  *     // counter-worker.ts
  *     await runActor(messageActor(() => counterHandlers()));
+ *
+ * Each run of an actor, from a start to its death, is called an incarnation. It begins with a
+ * record from the supervisor, which holds the actor's id and shared memory:
+ *
+ *     record ─▶ start(context) ─▶ behavior.turn(), repeatedly ─▶ behavior.close()
+ *
+ * A worker either runs a single actor or is a host thread, which several actors share (`host.ts`).
+ * The supervisor's side of an incarnation is in `supervisor/thread.ts`. For actors in threads that
+ * the supervisor did not start, see `guest.ts`.
  */
 
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
@@ -19,46 +24,48 @@ import { type ActorRecord, LiveContext } from './live-context.js';
 import { Loop } from './loop.js';
 import { Space } from './space.js';
 
-/** What a worker of the supervisor gets as its `workerData`. A host gets nothing. */
+/** The `workerData` of a thread that runs a single actor. A host thread has no `workerData`. */
 export type WorkerRecord = ActorRecord & { readonly control: MessagePort };
 
 /**
- * What a host gets for each actor. The port `life` brings the order to end, and takes the
- * `IncarnationEnd` back.
+ * What a host thread receives for each of its actors. The supervisor sends the request to terminate
+ * the actor on the `life` port, and the host reports the `IncarnationEnd` on it.
  */
 export type HostedRecord = WorkerRecord & { readonly life: MessagePort };
 
-/** The message that brings an actor to a worker thread which several actors share. */
+/** The message that starts an actor on a host thread. */
 export interface HostMessage {
   readonly record: HostedRecord;
-  /** The doorbell of that thread. */
+  /** The id of the host thread's doorbell, the shared word that senders use to wake it. */
   readonly bell: number;
 }
 
-/** The error that an actor ended with, if there was one. */
+/** Reports that a hosted actor has terminated, with the error that caused it, if any. */
 export interface IncarnationEnd {
   readonly error?: ErrorRecord;
 }
 
 /**
- * Makes this worker thread the actor that its supervisor started it for, or a host of such actors.
+ * Runs an actor in this worker thread. Call it from the module that `ChildSpec.worker` names. If
+ * the thread was started as a host for several actors, it runs each of them.
  *
- * Resolves when the actor lives. An error of `start` ends the thread, and rejects the supervisor's
- * `start` with `RAFT_WORKER_FAILED`.
+ * Resolves once the actor is running. If `start` throws, the thread exits and the supervisor's
+ * `start` rejects with `RAFT_WORKER_FAILED`.
  *
- * A thread with one actor waits up to 1 ms for mail before it returns to its event loop. An actor
- * that also serves sockets switches that off with `canBlock: false`. A host never waits like this.
+ * A thread with a single actor blocks for up to 1 ms to wait for frames before it returns to its
+ * event loop. If the actor also serves sockets, turn this off with `canBlock: false`. A host thread
+ * never blocks in this way.
  */
 export async function runActor<Data = unknown>(
   start: StartActor<Data>,
   { canBlock = true }: { readonly canBlock?: boolean } = {},
 ): Promise<void> {
-  // Only the author of the child spec knows the type of the data.
+  // The type of the data cannot be checked here. Only the author of the child spec knows it.
   const begin = start as StartActor<never>;
   if (!workerData) {
     let loop: Loop | undefined;
     parentPort?.on('message', ({ record, bell }: HostMessage) => {
-      // A host does not block: its actors need the event loop to start, to sync files and to close.
+      // A host must not block: its actors need the event loop to start, to sync files and to close.
       loop ??= new Loop(new Space(record.space), bell);
       startHosted(record, begin, loop);
     });
@@ -68,7 +75,7 @@ export async function runActor<Data = unknown>(
   const context = new LiveContext(record, {
     loop: new Loop(new Space(record.space), record.id, { canBlock }),
     exit(reason) {
-      // An error that is thrown ends the thread, and tells the supervisor why.
+      // An uncaught error terminates the thread, and the supervisor receives it as the cause.
       if (reason === undefined) void context.close().then(() => process.exit(0));
       else throwUncaught(reason);
     },
@@ -76,7 +83,9 @@ export async function runActor<Data = unknown>(
   await beginIncarnation(context, control, begin);
 }
 
-/** Makes an actor live in a thread that it shares with others. */
+/**
+ * Starts an actor on a thread that it shares with others. Terminating it leaves the thread running.
+ */
 export function startHosted(
   { control, life, ...record }: HostedRecord,
   start: StartActor<never>,
@@ -99,11 +108,14 @@ export function startHosted(
     life.postMessage('heard');
     void leave({});
   });
-  // If the start fails, the supervisor's call of `ready` rejects, and it ends the actor.
+  // If the start fails, the supervisor's `ready` call rejects, and it then terminates the actor.
   beginIncarnation(context, control, start).catch(() => {});
 }
 
-/** Starts an actor that its supervisor can call from now on. Resolves when it lives. */
+/**
+ * Creates the actor's behavior and exposes its control methods to the supervisor. Resolves once the
+ * actor is running.
+ */
 async function beginIncarnation(
   context: LiveContext,
   control: MessagePort,
@@ -123,7 +135,7 @@ async function beginIncarnation(
   await starting;
 }
 
-/** Throws an error where nobody catches it, so that the owner of the thread decides. */
+/** Rethrows an error as an uncaught exception, so that the thread's owner decides what happens. */
 export function throwUncaught(error: unknown): void {
   afterInput(() => {
     throw error;

@@ -1,3 +1,13 @@
+/**
+ * The contract between the actor runtime and the code of an actor.
+ *
+ * An actor is defined by a `StartActor` function, which the runtime calls each time the actor
+ * starts or restarts. The function receives an `ActorContext`, which gives access to the mailbox
+ * and to links to other actors, and returns a `Behavior`. The runtime then calls the behavior's
+ * `turn` whenever frames (binary messages) have arrived or a deadline is due. One turn is one
+ * iteration of the actor's loop: read the mailbox, do the work, and send.
+ */
+
 import type { ControlMethods } from './control.js';
 import type { DownListener, DownNotice } from './down-notice.js';
 import type { LinkWriter } from './mailbox/link.js';
@@ -6,70 +16,80 @@ import type { ActorRef } from './messages/message.js';
 import type { Messenger } from './messages/messenger.js';
 import type { ActorId, Space } from './space.js';
 
-/** The runtime, as an actor sees it. */
+/** An actor's interface to the runtime. */
 export interface ActorContext<Data = unknown> {
-  /** The id of this actor, the same in all of its incarnations. */
+  /** The id of this actor, which stays the same across restarts. */
   readonly id: ActorId;
-  /** How often it was started, from 1. */
+  /** How many times the actor has been started, beginning with 1. */
   readonly incarnation: number;
-  /** The memory that all actors of the supervisor share, with their clock. */
+  /** The state that all actors of the supervisor share, including their clock. */
   readonly space: Space;
-  /** The frames that have arrived. */
+  /** The actor's incoming frames. */
   readonly mailbox: Mailbox;
-  /** The `data` of its child spec. A guest gets the supervisor's `guestData`. */
+  /** The `data` from the actor's child spec, or the supervisor's `guestData` for a guest. */
   readonly data: Data;
-  /** Behind `tell` and `ask`. A raw behavior that uses these hands it the frames of messages. */
+  /**
+   * The messenger that implements `tell` and `ask`. A behavior that drains the mailbox itself and
+   * uses those methods must pass message frames to `messenger.accept`.
+   */
   readonly messenger: Messenger;
-  /** Sends a message that is not answered, as `Messenger.tell` does. */
+  /** Sends a message without expecting a response, as `Messenger.tell` does. */
   readonly tell: Messenger['tell'];
-  /** Sends a message and resolves to its answer, as `Messenger.ask` does. */
+  /** Sends a request and resolves to its response, as `Messenger.ask` does. */
   readonly ask: Messenger['ask'];
-  /** The link to a peer, as long as the two are connected. The supervisor is peer 0. */
+  /** Returns the link to a peer, or undefined if it is not connected. The supervisor is peer 0. */
   link(peer: ActorId): LinkWriter | undefined;
-  /** Who is connected, the supervisor not counted. */
+  /** Returns the ids of the connected actors, excluding the supervisor. */
   peers(): ActorId[];
-  /** Calls `listener` at every death of a connected peer, until disposed. */
+  /** Calls `listener` each time a connected peer dies, until the result is disposed. */
   monitor(peer: ActorRef | ActorId, listener: DownListener): Disposable;
-  /** Schedules a `turn` of the behavior, for work that no frame announces, such as a timer. */
+  /** Schedules a `turn`, for work that does not arrive as a frame, such as a timer callback. */
   wake(): void;
-  /** Ends this actor: normally, or with an error that its monitors and its supervisor see. */
+  /**
+   * Terminates this actor. With a `reason`, it fails with that error, which its monitors and its
+   * supervisor receive.
+   */
   exit(reason?: Error): void;
 }
 
-/** What an actor does. `turn` runs to completion; nothing else of the actor runs meanwhile. */
+/**
+ * The logic of an actor, as callbacks for the runtime. Each `turn` runs to completion, without any
+ * other code of the actor running in between.
+ */
 export interface Behavior {
   /**
-   * Drains and releases `context.mailbox`, and does what there is to do. Returns true if there is
-   * more to do at once. If mail is left or comes later, another turn follows by itself. If it
-   * throws, the actor ends.
+   * Runs one iteration of the actor's loop. It should drain and release `context.mailbox`, and do
+   * any pending work. Return true to request another turn immediately. The runtime also schedules
+   * one automatically if frames remain or arrive later. If this method throws, the actor
+   * terminates.
    */
   turn(): boolean;
   /**
-   * When the actor needs a turn even if no mail comes: a time of `space.clock`, in ms. Called after
-   * each turn. Default: never.
+   * Returns the time at which the actor needs a turn even if no frame arrives. The time is in ms on
+   * `space.clock`. Called after each turn. Default: never.
    */
   dueMs?(): number;
-  /** What the supervisor's side may call by name, see `Child.call`. */
+  /** The methods that the supervisor's thread can call by name, using `Child.call`. */
   readonly control?: ControlMethods;
-  /** A peer was connected after the start. */
+  /** Called when a peer is connected after the actor has started. */
   linkAttached?(peer: ActorId): void;
-  /** A peer was disconnected: its `LinkWriter` refuses from now on. */
+  /** Called when a peer is disconnected. Its `LinkWriter` rejects all frames from then on. */
   linkDetached?(peer: ActorId): void;
-  /** A connected peer has died; its successor, if it gets one, has the same id. */
+  /** Called when a connected peer dies. If the peer is restarted, it keeps its id. */
   peerDown?(notice: DownNotice): void;
   /**
-   * Cleans up when the actor is stopped, within `shutdownTimeoutMs`. Frames that it has sent and
-   * that are still unread may be dropped.
+   * Cleans up when the actor is stopped, and must finish within `shutdownTimeoutMs`. Frames that
+   * the actor has sent but that have not been read yet may be dropped.
    */
   close?(): void | Promise<void>;
   /**
-   * Called when the actor is killed but its thread goes on. It frees what the actor holds, and does
-   * nothing else. The successor starts afterwards.
+   * Called when the actor is killed but its thread keeps running. It should release the actor's
+   * resources and do nothing else. A restart waits for it to finish.
    */
   abandon?(): void | Promise<void>;
 }
 
-/** Makes the behavior of one incarnation. */
+/** Creates an actor's behavior. The runtime calls it once for each start or restart. */
 export type StartActor<Data = unknown> = (
   context: ActorContext<Data>,
 ) => Behavior | Promise<Behavior>;

@@ -1,4 +1,5 @@
-// Comlink ships the types of its Node adapter under a name that `nodenext` does not look for.
+// Type declarations for Comlink's Node.js adapter, which `control.ts` imports. Comlink ships these
+// types under a file name that TypeScript's `nodenext` module resolution does not look for.
 declare module 'comlink/dist/esm/node-adapter.mjs' {
   import type { MessagePort } from 'node:worker_threads';
   import type { Endpoint } from 'comlink';

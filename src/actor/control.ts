@@ -1,9 +1,12 @@
 /**
- * The control plane: rare calls from one thread into another, carried by Comlink.
+ * The actor runtime's control plane: infrequent remote procedure calls over a `MessagePort`, from
+ * the supervisor to an actor's thread. They carry lifecycle requests (`ready`, `close`), link
+ * updates and `Child.call`. Regular traffic between actors uses the shared-memory mailboxes
+ * instead.
  *
- * Comlink alone leaves three things open, which this file closes: a call to a thread that has died
- * stays pending for ever, an error arrives without its code and details, and nothing limits how
- * long or how many calls wait. No other file imports Comlink.
+ * The calls use Comlink, and no other file imports it. This wrapper closes three gaps in Comlink: a
+ * call to a dead thread stays pending forever, an error loses its code and details in transit, and
+ * nothing limits how long calls wait or how many are pending.
  */
 import type { MessagePort } from 'node:worker_threads';
 import { expose, type Remote, wrap } from 'comlink';
@@ -13,32 +16,38 @@ import { type Clock, systemClock } from '../base/time/clock.js';
 import { nodeDown, rejected } from './failure.js';
 import { type AskOptions, Wait } from './messages/wait.js';
 
-/** A function that `Child.call` runs in the actor's thread. Arguments and result are cloned. */
+/** A function that `Child.call` runs in the actor's thread. Its arguments and result are cloned. */
 // biome-ignore lint/suspicious/noExplicitAny: arguments are checked where a method is declared.
 export type ControlMethod = (...args: any[]) => unknown;
 /** The control methods of an actor, by name. */
 export type ControlMethods = Readonly<Record<string, ControlMethod>>;
 
-/** As the supervisor calls. */
+/** The options of a control call made by the supervisor. */
 export interface ControlCallOptions extends AskOptions {
   /**
-   * News that its runtime has to hear, however many calls wait: of peers that come, go and die. An
-   * id is used again only when all of them have been heard, so there are at most a few for each.
+   * Exempts the call from the limit on pending calls. Use it for updates that the actor's runtime
+   * must receive, such as a peer connecting, disconnecting or dying. An actor id is reused only
+   * after all its updates were handled, so at most a few are pending for each id.
    */
   readonly isUpdate?: boolean;
 }
 
-/** This many calls may wait for their answer. */
+/** The maximum number of pending calls to one thread. */
 const callsMax = 1024;
 
-/** An error does not keep its code on the way, so it travels as an answer. */
+/**
+ * The outcome of a call. A thrown error would lose its code in transit, so it is returned as data.
+ */
 type ControlAnswer = { readonly value: unknown } | { readonly error: ErrorRecord };
 
 interface Server {
   call(method: string, ...args: unknown[]): Promise<ControlAnswer>;
 }
 
-/** Answers what is called at the other end of the port. Keeps the thread alive unless unref'd. */
+/**
+ * Serves `methods` to the `ControlClient` at the other end of the port. The port keeps this thread
+ * alive unless it is unref'd.
+ */
 export function exposeControl(port: MessagePort, methods: ControlMethods): void {
   const server: Server = {
     async call(method, ...args) {
@@ -52,14 +61,14 @@ export function exposeControl(port: MessagePort, methods: ControlMethods): void 
   expose(server, nodeEndpoint(port));
 }
 
-/** Throws `RAFT_CONTROL_FAILED` if there is no such method. */
+/** Calls the method with this name. Throws `RAFT_CONTROL_FAILED` if there is no such method. */
 export function callMethod(methods: ControlMethods, name: string, args: unknown[]): unknown {
   const method = Object.hasOwn(methods, name) ? methods[name] : undefined;
   if (method) return method(...args);
   throw rejected('RAFT_CONTROL_FAILED', `there is no control method '${name}'`);
 }
 
-/** Calls what is exposed at the other end of the port, until that end is gone. */
+/** Calls the methods that `exposeControl` serves at the other end of a port, until it closes. */
 export class ControlClient {
   readonly #port: MessagePort;
   readonly #name: string;
@@ -68,7 +77,10 @@ export class ControlClient {
   readonly #pending = new Set<Wait>();
   #closed: RaftError | undefined;
 
-  /** `name` says in messages who is called. Only calls that wait keep the process alive. */
+  /**
+   * `name` identifies the callee in error messages. The port keeps the process alive only while a
+   * call is pending.
+   */
   constructor(port: MessagePort, name: string, clock: Clock = systemClock) {
     this.#port = port;
     this.#name = name;
@@ -79,9 +91,11 @@ export class ControlClient {
   }
 
   /**
-   * Rejects with what the method threw, code and details included; with `RAFT_NODE_DOWN` when the
-   * thread is or gets dead, `RAFT_STOPPED` when it is being stopped, `RAFT_TIMEOUT`,
-   * `RAFT_OVERLOADED` when too many calls wait, `RAFT_VALUE_NOT_CLONEABLE`.
+   * Calls a remote method and resolves to its result.
+   *
+   * Rejects with the method's error, including its code and details. Also rejects with
+   * `RAFT_NODE_DOWN` if the thread is dead or dies, `RAFT_STOPPED` if it is being stopped,
+   * `RAFT_OVERLOADED` if too many calls are pending, `RAFT_TIMEOUT`, or `RAFT_VALUE_NOT_CLONEABLE`.
    */
   async call(
     method: string,
@@ -118,7 +132,7 @@ export class ControlClient {
     return wait.promise;
   }
 
-  /** Rejects what waits and what comes with `error`. The first close counts. */
+  /** Rejects all pending and future calls with `error`. Closing again has no effect. */
   close(error: RaftError): void {
     if (this.#closed) return;
     this.#closed = error;

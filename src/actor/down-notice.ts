@@ -1,26 +1,32 @@
-/** How the death of an actor is told. */
+/**
+ * The notification that the actor runtime sends when an actor dies, like a `DOWN` message in
+ * Erlang/OTP. The supervisor delivers it to its own monitors and to the actors connected to the
+ * dead one.
+ */
 import type { ErrorRecord } from '../base/errors.js';
 import type { ActorId } from './space.js';
 
 /**
- * `normal`: it ended by itself or was told to stop. `crashed`: its thread was killed by the `crash`
- * method, or the thread of a guest has exited. `error`: an error was not caught, or the thread
- * ended with an exit code. `gave-up`: it died too often and is not restarted any more.
+ * Why an actor died.
+ * - `normal`: it exited without an error, or was asked to stop.
+ * - `crashed`: the `crash` method killed it, or it was a guest whose thread exited.
+ * - `error`: it threw an uncaught error, or its thread exited with a non-zero code.
+ * - `gave-up`: it died too often, and the supervisor no longer restarts it.
  */
 export type DownReason = 'normal' | 'crashed' | 'error' | 'gave-up';
 
-/** Tells the watchers of an actor that it has died. */
+/** Notifies an actor's monitors and peers that it has died. */
 export interface DownNotice {
   readonly kind: 'down';
   /** The actor that died. */
   readonly actor: ActorId;
-  /** The incarnation that ended. */
+  /** The incarnation that died. */
   readonly incarnation: number;
-  /** Why it ended. */
+  /** Why the actor died. */
   readonly reason: DownReason;
-  /** What it died of, where an error is known. */
+  /** The error that caused the death, if one is known. */
   readonly error?: ErrorRecord;
 }
 
-/** Hears of the death of an actor. */
+/** A callback that is notified when an actor dies. */
 export type DownListener = (notice: DownNotice) => void;

@@ -1,12 +1,16 @@
-/** The errors that several files of this module give. */
+/**
+ * Constructors for the errors that the actor runtime reports when a request to an actor fails. Each
+ * sets `details.outcome`, which tells the caller whether the request was certainly not executed
+ * (`rejected`) or may have been (`unknown`).
+ */
 import { type ErrorCode, type ErrorDetails, RaftError } from '../base/errors.js';
 
-/** What was asked has not been done, and will not be. */
+/** Creates an error for a request that was not executed and never will be. */
 export function rejected(code: ErrorCode, message: string, details: ErrorDetails = {}): RaftError {
   return new RaftError(code, message, { details: { outcome: 'rejected', ...details } });
 }
 
-/** Nobody lives there: what was asked may or may not have been done. */
+/** Creates the error for a request to an actor that is dead. The request may have been executed. */
 export function nodeDown(name: string, cause?: unknown): RaftError {
   return new RaftError('RAFT_NODE_DOWN', `${name} is down`, {
     ...(cause === undefined ? {} : { cause }),
@@ -14,6 +18,9 @@ export function nodeDown(name: string, cause?: unknown): RaftError {
   });
 }
 
+/**
+ * Creates the error for a request that a shutdown interrupted. The request may have been executed.
+ */
 export function stopped(name: string): RaftError {
   return new RaftError('RAFT_STOPPED', `${name} has been stopped`, {
     details: { outcome: 'unknown', nodeId: name },

@@ -1,15 +1,20 @@
 /**
- * A guest: an actor in a thread that its supervisor did not start, such as the main thread or a
- * worker of an application's own pool.
+ * Guests of the actor runtime. A guest is an actor that runs in a thread that its supervisor did
+ * not start, such as the main thread or a worker in the application's own pool. It can exchange
+ * messages with the supervisor's other actors.
  *
  *     const port = supervisor.openPort([counter.actor]);
- *     worker.postMessage(port);                                 // in that worker:
+ *     worker.postMessage(port);
+ *
+ *     // In that worker:
  *     const guest = await openGuest(port);
  *     await guest.context.ask(counter, { kind: 'read' });
  *
- * A port is plain data. The thread that opens it makes a channel, and sends one end of it to the
- * supervisor. So a port that nobody opens costs nothing. The channel closes when the thread of the
- * guest ends, however it ends, and so the supervisor hears of it.
+ * A `GuestPort` is plain data that says where to find the supervisor, so an unused one costs
+ * nothing. `openGuest` creates a `MessageChannel` and sends one end to the supervisor's thread,
+ * where `receiveGuests` passes it to the supervisor. The supervisor replies with the guest's actor
+ * id and links. The channel closes when the guest's thread exits for any reason, which is how the
+ * supervisor detects a guest's death.
  */
 import {
   MessageChannel,
@@ -30,55 +35,63 @@ import type { Loop } from './loop.js';
 import { messageActor } from './messages/message-actor.js';
 import { type ActorId, Space, type SpaceBuffers, supervisorId } from './space.js';
 
-/** Plain data: any number of threads may open a guest with it, each as often as it likes. */
+/**
+ * The address at which guests join a supervisor. It is plain data, so any number of threads can
+ * open it, each any number of times.
+ */
 export interface GuestPort {
   readonly threadId: number;
-  /** When it was made, in ms: this tells it from the others of its thread. */
+  /** The supervisor's creation time in ms, which identifies it among those of its thread. */
   readonly supervisor: number;
   readonly space: SpaceBuffers;
-  /** Whom the guest is connected to. */
+  /** The actors that a new guest is connected to. */
   readonly peers: readonly ActorId[];
-  /** Empty. Ports had to be transferred once, and programs that still do so go on working. */
+  /**
+   * An empty buffer. It exists for compatibility with applications written for earlier releases,
+   * which put it in a transfer list.
+   */
   readonly control: ArrayBuffer;
-  /** @internal What the guest wants to be called. */
+  /** @internal The name that the guest requests for itself. */
   readonly guestName?: string | undefined;
 }
 
-/** An actor in a thread that its supervisor has not started. `openGuest` makes one. */
+/** An actor in a thread that its supervisor did not start. `openGuest` creates one. */
 export interface Guest extends AsyncDisposable {
-  /** The runtime, with which it tells and asks. */
+  /** The guest's interface to the runtime, including `tell` and `ask`. */
   readonly context: ActorContext;
   /**
-   * Removes its links at all peers. Pending requests reject with `RAFT_STOPPED`. Idempotent. The
-   * same happens when the supervisor is disposed; either way the behavior's `close` is called.
+   * Closes the guest and removes its links from all peers. Pending requests reject with
+   * `RAFT_STOPPED`. Closing again has no effect. Disposing the supervisor also closes the guest,
+   * and in both cases the behavior's `close` is called.
    */
   close(): Promise<void>;
 }
 
-/** Makes the behavior of a guest. */
+/** Creates the behavior of a guest. */
 export type StartGuest = (context: ActorContext) => Behavior;
 
-/** The last message of a guest that leaves by itself; without it, its thread has died. */
+/** The last message of a guest that closes normally. If it is missing, the guest's thread died. */
 export const guestLeft = 'guest-left';
 
 /**
- * Runs a guest in this thread, beside whatever else runs in it.
+ * Runs a guest actor in the current thread, alongside the thread's other work.
  *
- * `start` makes its behavior; by default it only tells and asks. A guest does not keep its process
- * alive, except while an `ask` is pending. It cannot be paused. `clock` measures the timeouts of
- * `ask`.
+ * `start` creates the guest's behavior. By default, the guest can send with `tell` and `ask` but
+ * has no handlers. A guest keeps the process alive only while an `ask` is pending, and it cannot be
+ * paused. `clock` measures the timeouts of `ask`.
  *
- * The promise is a `Guest` itself, for programs that do not await it. Its `context` blocks the
- * thread until the supervisor has answered, for at most 10 s. Prefer `await`.
+ * The returned promise is also a `Guest` itself, for applications that do not await it. Reading its
+ * `context` blocks the thread until the supervisor responds, for at most 10 s, so prefer `await`.
  *
- * Rejects with `RAFT_INVALID_OPTION`, with `RAFT_STOPPED` when the supervisor is gone, with
- * `RAFT_OVERLOADED` when all of its actor ids are in use, and with what `start` throws.
+ * Rejects with `RAFT_INVALID_OPTION` if the port is invalid, `RAFT_STOPPED` if the supervisor is
+ * gone, `RAFT_OVERLOADED` if all its actor ids are in use, or the error that `start` throws.
  */
 export function openGuest(
   port: GuestPort,
   start: StartGuest = messageActor(() => ({})),
   { clock = systemClock }: { readonly clock?: Clock } = {},
 ): Promise<Guest> & Guest {
+  // Returns the guest synchronously for the `context` getter, blocking if it is not admitted yet.
   let now: () => Guest;
   const opening = new Promise<Guest>((resolve, reject) => {
     let guest: Guest | undefined;
@@ -87,7 +100,7 @@ export function openGuest(
       reject(error);
       control?.close();
       now = () => {
-        // The caller gets the error here, so the promise need not report it.
+        // The error is thrown to the caller here, so suppress the unhandled rejection.
         opening.catch(() => {});
         throw error;
       };
@@ -95,7 +108,7 @@ export function openGuest(
     const admit = (answer: ActorRecord | ErrorRecord): void => {
       try {
         if ('message' in answer) throw unpackError(answer);
-        // Guests in the thread of the supervisor share its loop.
+        // A guest in the supervisor's own thread shares the supervisor's loop.
         const loop = port.threadId === threadId ? receptions.get(port.supervisor)?.loop : undefined;
         guest = enter(control as MessagePort, answer, { start, loop, clock });
         resolve(guest);
@@ -124,10 +137,13 @@ export function openGuest(
   return opening as Promise<Guest> & Guest;
 }
 
-/** How long a thread blocks for the answer of a supervisor, in ms. */
+/** How long a synchronous open blocks for the supervisor's response, in ms. */
 const blockMsMax = 10_000;
 
-/** Blocks this thread. A supervisor on this thread has answered already. */
+/**
+ * Blocks this thread until the supervisor responds, and returns the guest's record or an error. A
+ * supervisor in the same thread has always responded already.
+ */
 function waitForAnswer(control: MessagePort, port: GuestPort): ActorRecord | ErrorRecord {
   const sleeper = new Int32Array(new SharedArrayBuffer(4));
   const space = new Space(port.space);
@@ -159,6 +175,7 @@ interface Entrance {
   readonly clock: Clock;
 }
 
+/** Starts the guest's actor once the supervisor has admitted it. */
 function enter(control: MessagePort, record: ActorRecord, { start, loop, clock }: Entrance): Guest {
   const close = (): Promise<void> =>
     context.close().finally(() => {
@@ -169,7 +186,8 @@ function enter(control: MessagePort, record: ActorRecord, { start, loop, clock }
   const context = new LiveContext(record, {
     loop,
     clock,
-    // A guest's thread is not its own: an error ends the guest and goes to whoever runs the thread.
+    // A guest does not own its thread, so an error closes the guest and is rethrown as an uncaught
+    // exception for the thread's owner.
     exit(reason) {
       if (reason) throwUncaught(reason);
       void close();
@@ -182,19 +200,22 @@ function enter(control: MessagePort, record: ActorRecord, { start, loop, clock }
   return { context, close, [Symbol.asyncDispose]: close };
 }
 
-/** What the thread of a supervisor is sent. */
+/** The request to join, which a guest sends to the supervisor's thread. */
 type Call = Pick<GuestPort, 'supervisor' | 'peers' | 'guestName'> & {
   readonly control: MessagePort;
 };
 
-/** Where a supervisor receives guests. */
+/** A supervisor's registration for accepting guests. */
 export interface Reception {
   readonly loop: Loop;
-  /** The first message on `control` is the `ActorRecord` of the guest, or an `ErrorRecord`. */
+  /**
+   * Handles a request to join. The first message that it posts on `control` must be the guest's
+   * `ActorRecord`, or an `ErrorRecord`.
+   */
   readonly admit: (control: MessagePort, peers: readonly ActorId[], name?: string) => void;
 }
 
-/** The supervisors of this thread. */
+/** The supervisors in this thread, keyed by `GuestPort.supervisor`. */
 const receptions = new Map<number, Reception>();
 
 function handleMessage(message: unknown): void {
@@ -203,7 +224,10 @@ function handleMessage(message: unknown): void {
     receptions.get(supervisor ?? 0)?.admit(asEmitter(control), peers, guestName);
 }
 
-/** In Deno, a port from `postMessageToThread` lacks `on`. It has it after a trip over a channel. */
+/**
+ * In Deno, a port received through `postMessageToThread` has no `on` method. Passing it through a
+ * `MessageChannel` yields one that does.
+ */
 function asEmitter(port: MessagePort): MessagePort {
   if (typeof port.on === 'function') return port;
   const { port1, port2 } = new MessageChannel();
@@ -213,7 +237,7 @@ function asEmitter(port: MessagePort): MessagePort {
   return received;
 }
 
-/** Receives every guest that comes, until disposed. */
+/** Passes the join requests for a supervisor to `reception`, until the result is disposed. */
 export function receiveGuests(supervisor: number, reception: Reception): Disposable {
   if (receptions.size === 0) mainProcess.on('workerMessage', handleMessage);
   receptions.set(supervisor, reception);
@@ -225,13 +249,16 @@ export function receiveGuests(supervisor: number, reception: Reception): Disposa
   };
 }
 
-/** The guest's end of the channel. It closes if the supervisor is gone or does not answer. */
+/**
+ * Sends the request to join, and returns the guest's end of the new channel. The channel closes if
+ * the supervisor is gone or the request cannot be delivered.
+ */
 function callSupervisor(port: GuestPort): MessagePort {
   const { port1, port2 } = new MessageChannel();
   const { supervisor, peers, space, guestName } = port;
   send(port.threadId, { supervisor, peers, guestName, control: port2 }).then(
     () => {
-      // Some supervisor of that thread has got the call, perhaps another one.
+      // The request reached that thread, but its listener may belong to a different supervisor.
       if (new Space(space).incarnation(supervisorId) === 0) port1.close();
     },
     () => port1.close(),

@@ -1,10 +1,16 @@
 /**
- * Hosts: threads in which several actors live. Each actor starts and ends by itself.
+ * Host threads, which let several actors of the actor runtime share one thread instead of having a
+ * worker each. `HostThread` is a dedicated worker, and `hostHere` uses the caller's own thread. The
+ * actors on a host start and terminate independently.
  *
- *     supervisor ──── record ────▶ host ──▶ the actor lives in the loop of that thread
- *                ──── "end" ─────▶      ──▶ it gets no further turn
- *                ◀── "heard" ────      in time, or the whole thread is stuck and is ended
- *                ◀── its end ─────      ◀── nothing of it runs any more
+ * A hosted actor cannot be killed by terminating its thread, so the supervisor
+ * (`supervisor/thread.ts`) asks the host (`startHosted` in `actor.ts`) to drop it:
+ *
+ *     supervisor                  host
+ *       ───── record ────────▶    starts the actor in the thread's loop
+ *       ───── "end" ─────────▶    gives the actor no further turns
+ *       ◀──── "heard" ────────    if this is late, the thread is stuck and is terminated
+ *       ◀──── IncarnationEnd ─    none of the actor's code is running any more
  */
 import { constants, runInThisContext } from 'node:vm';
 import { packError } from '../base/errors.js';
@@ -20,15 +26,18 @@ type OnEnd = (end: IncarnationEnd) => void;
 
 /** A thread that several actors share. */
 export interface Host {
-  /** @internal Its own thread, while that runs. */
+  /** @internal The host's worker thread, while it is running. */
   readonly thread?: Refable | undefined;
-  /** Starts an actor there. Calls `onEnd` if the host itself ends, until the result is disposed. */
+  /**
+   * Starts an actor on the host. If the host itself exits before the result is disposed, it calls
+   * `onEnd`.
+   */
   begin(record: HostedRecord, onEnd: OnEnd, inheritance?: Inheritance): Disposable;
-  /** Ends the host, once all of its actors have ended. */
+  /** Shuts the host down. Call it once all of its actors have terminated. */
   close(): Promise<void>;
 }
 
-/** A worker thread for several actors. It starts with the first of them. */
+/** A host with its own worker thread, which is started together with the first actor. */
 export class HostThread implements Host {
   readonly #worker: URL;
   readonly #space: Space;
@@ -36,7 +45,7 @@ export class HostThread implements Host {
   readonly #listeners = new Set<OnEnd>();
   #started: StartedThread | undefined;
 
-  /** `index` counts the hosts of the space, from 0. */
+  /** `index` numbers the hosts of one supervisor from 0, and selects this host's doorbell. */
   constructor(worker: URL, space: Space, index: number) {
     this.#worker = worker;
     this.#space = space;
@@ -77,14 +86,15 @@ export class HostThread implements Host {
   }
 }
 
-/** The thread of the caller. `load` brings the code of its actors there. */
+/** Returns a host that runs actors in the calling thread. `load` imports the actors' code. */
 export function hostHere(loop: Loop, load: () => Promise<StartActor<never>>): Host {
   return {
     begin(record, onEnd) {
       load().then(
         (start) => {
           startHosted(record, start, loop);
-          // The other ends are in this thread, too. They decide whether it stays alive.
+          // The other ends of these ports are in this thread too, and they decide whether it stays
+          // alive.
           for (const port of [record.control, record.life]) port.unref();
         },
         (error: unknown) => onEnd({ error: packError(error) }),
@@ -95,12 +105,12 @@ export function hostHere(loop: Loop, load: () => Promise<StartActor<never>>): Ho
   };
 }
 
-/** Bundlers ignore this import, so a bundled program stays in one piece. */
+/** Imports a module at run time. Bundlers ignore this import, so they do not split the bundle. */
 export async function importHere<Module>(url: string): Promise<Module> {
   try {
     return await import(/* webpackIgnore: true */ /* @vite-ignore */ url);
   } catch (error) {
-    // In Jest, files cannot use `import()`.
+    // Jest runs files in a VM context that does not support `import()`, so use the main loader.
     if (!String(Object(error).code).startsWith('ERR_VM_DYNAMIC_IMPORT')) throw error;
     const importModuleDynamically = constants.USE_MAIN_CONTEXT_DEFAULT_LOADER;
     return runInThisContext('(url) => import(url)', { importModuleDynamically })(url);

@@ -1,13 +1,33 @@
 /**
  * The actor runtime: `import { Supervisor } from 'balsa/actor'`.
  *
- * Actors live in worker threads and talk through ring buffers in shared memory. A supervisor starts
- * them, connects them, watches them, and restarts them; it can also pause and crash them. An
- * incarnation is one life of an actor, from a start to its death. A frame is one binary message.
- * The runtime is independent of Raft. The guide is docs/guide/actors.md.
+ * Actors run in worker threads and communicate through ring buffers in shared memory. A
+ * `Supervisor` starts, connects, monitors and restarts them, in the style of Erlang/OTP. For fault
+ * testing, it can also pause and crash them. balsa runs each Raft node as an actor, but the runtime
+ * itself is independent of Raft. For a tutorial, see docs/guide/actors.md.
+ *
+ * Actors exchange _frames_, which are binary messages. A sender writes a frame to a _link_, the
+ * one-way connection to another actor, and wakes that actor's thread. The receiver then gets a
+ * _turn_, in which it drains the frames of all its links from its _mailbox_. On top of frames,
+ * `tell` and `ask` send any cloneable value, and `messageActor` dispatches such messages to
+ * handlers.
+ *
+ * An _incarnation_ is one run of an actor, from a start to its death. An actor keeps its id and its
+ * links across restarts, but frames from or to an earlier incarnation are dropped. A _guest_ is an
+ * actor in a thread that the supervisor did not start.
  */
 import '../base/runtime/disposal.js';
 
+// Where to find things:
+//
+//     supervisor/                    starts threads, connects actors, restarts them
+//     actor.ts, host.ts, guest.ts    run an actor in its own, a shared or an application thread
+//     behavior.ts, live-context.ts   the interface that an actor sees, and its implementation
+//     loop.ts                        the scheduler of one thread
+//     mailbox/                       frames, ring buffers, links and the mailbox
+//     messages/                      `tell` and `ask`, built on frames
+//     space.ts                       shared state: which actors are alive, asleep or paused
+//     control.ts                     infrequent calls from the supervisor, over a `MessagePort`
 export { runActor } from './actor.js';
 export type { ActorContext, Behavior, StartActor } from './behavior.js';
 export type { ControlMethods } from './control.js';

@@ -1,3 +1,14 @@
+/**
+ * The actor runtime's implementation of `ActorContext`: the state of one running actor, in the
+ * thread where it runs. Supervised actors, guests and the supervisor itself each have one per
+ * incarnation (one run, from a start to its death).
+ *
+ * A `LiveContext` is built from the `ActorRecord` that the supervisor sends. It opens the actor's
+ * links, as a mailbox for incoming frames and a `LinkWriter` for each peer. `live` then registers
+ * the actor's behavior with the thread's `Loop`. From then on, the supervisor reports new links and
+ * dead peers through `control`, until `close` stops the actor gracefully or `abandon` kills it.
+ */
+
 import { callback, checkOption } from '../base/options/options.js';
 import { EventHub } from '../base/runtime/events.js';
 import { type Clock, systemClock } from '../base/time/clock.js';
@@ -15,37 +26,42 @@ import type { MessengerCounters } from './messages/messenger.js';
 import { Messenger } from './messages/messenger.js';
 import { type ActorId, Space, type SpaceBuffers, supervisorId } from './space.js';
 
-/** Everything that a thread needs to be an actor. Structured-cloneable. */
+/**
+ * Everything that a thread needs to run one incarnation of an actor. It is structured-cloneable.
+ */
 export interface ActorRecord {
   readonly id: ActorId;
   readonly incarnation: number;
   readonly space: SpaceBuffers;
-  /** All links that start or end here, those of the supervisor first. */
+  /** All links to and from this actor, with the supervisor's first. */
   readonly links: readonly LinkBuffers[];
-  /** @internal Where routed frames go. Its links precede those of peers. Default: the supervisor. */
+  /**
+   * @internal The actor that relays frames on routed links, where network faults are injected. Its
+   * links come before those of the peers. Default: the supervisor.
+   */
   readonly router?: ActorId;
-  /** What the child spec gives to this incarnation. */
+  /** The `data` from the child spec, for this incarnation. */
   readonly data?: unknown;
-  /** @internal From `timeToAdopt`, in the thread of the supervisor. */
+  /** @internal The supervisor's `timeToAdopt()`, which aligns this thread's clock with its own. */
   readonly time?: number | undefined;
 }
 
-/** What one actor counts, in one incarnation. */
+/** The counters of one incarnation of an actor. */
 export interface ActorCounters {
-  /** The counters of its frames. */
+  /** The counters for incoming frames. */
   readonly mailbox: MailboxCounters;
-  /** The counters of its messages. */
+  /** The counters for `tell` and `ask` messages. */
   readonly messenger: MessengerCounters;
 }
 
 export interface LiveContextOptions {
-  /** The loop of the other actors in this thread. Default: a new one. */
+  /** The loop of this thread, if it already has one. Default: a new one. */
   readonly loop?: Loop | undefined;
   readonly clock?: Clock;
   exit(reason?: Error): void;
 }
 
-/** The runtime of one actor. */
+/** The links, mailbox, monitors and lifecycle of one incarnation of an actor. */
 export class LiveContext implements ActorContext {
   readonly id: ActorId;
   readonly incarnation: number;
@@ -62,7 +78,7 @@ export class LiveContext implements ActorContext {
   readonly #deaths = new EventHub<DownNotice>(['down']);
   readonly #monitors = new Map<Disposable, ActorId>();
   #behavior: Behavior | undefined;
-  /** The behavior, once it closes. */
+  /** The behavior after closing has begun, kept so that `abandon` can still reach it. */
   #closed: Behavior | undefined;
   #registration: Disposable | undefined;
   #closing: Promise<void> | undefined;
@@ -79,7 +95,7 @@ export class LiveContext implements ActorContext {
     this.space = this.#loop.space;
     this.mailbox = new Mailbox(this.space, this.id, this.incarnation);
     this.messenger = new Messenger(clock, (peer) => this.link(peer));
-    // An actor may destructure its context.
+    // Bind the methods, because an actor may destructure its context.
     this.link = this.link.bind(this);
     this.peers = this.peers.bind(this);
     this.monitor = this.monitor.bind(this);
@@ -116,7 +132,9 @@ export class LiveContext implements ActorContext {
     };
   }
 
-  /** `exit` without a reason would be a normal end. */
+  /**
+   * Exits with an error. A falsy value is replaced, because `exit` would treat it as a normal exit.
+   */
   #fail(thrown: unknown): void {
     this.exit((thrown as Error) || new Error(`a handler threw ${String(thrown)}`));
   }
@@ -129,7 +147,10 @@ export class LiveContext implements ActorContext {
     this.space.remind(this.id);
   }
 
-  /** What the supervisor calls in every actor. A paused actor answers when it is resumed. */
+  /**
+   * The methods that the supervisor can call on any actor. While the actor is paused, the calls
+   * wait until it is resumed.
+   */
   get control(): ControlMethods {
     const methods: ControlMethods = {
       attach: (links: readonly LinkBuffers[]) => this.attach(links),
@@ -141,7 +162,7 @@ export class LiveContext implements ActorContext {
     };
     const patient = Object.entries(methods).map(([name, method]) => {
       const call = async (...args: unknown[]): Promise<unknown> => {
-        // One after the other, or the first call after a pause would overtake those that wait.
+        // Chain the waits, or the first call after a resume would overtake those that are waiting.
         this.#resumed = this.#resumed.then(() => this.space.whenResumed(this.id));
         await this.#resumed;
         return method(...args);
@@ -151,10 +172,14 @@ export class LiveContext implements ActorContext {
     return Object.fromEntries(patient);
   }
 
-  /** Starts to live. Links that came while `behavior` was made are announced to it first. */
+  /**
+   * Starts running `behavior` on the thread's loop. `announced` lists the peers that were connected
+   * when the behavior was created. The behavior is first notified of any that have been connected
+   * since.
+   */
   live(behavior: Behavior, announced: readonly ActorId[] = this.peers()): void {
     if (this.#closing) {
-      // It was killed while it started, in a thread that goes on.
+      // The actor was killed during its start, in a thread that keeps running.
       void behavior.abandon?.();
       return;
     }
@@ -170,19 +195,22 @@ export class LiveContext implements ActorContext {
     });
   }
 
-  /** Stops to live; what was asked and not answered rejects with `RAFT_STOPPED`. Idempotent. */
+  /** Stops the actor gracefully. Its pending requests reject with `RAFT_STOPPED`. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
   }
 
-  /** Ends at once, in a thread that goes on. A `close` that is under way is not waited for. */
+  /** Kills the actor in a thread that keeps running. Does not wait for a `close` in progress. */
   async abandon(): Promise<void> {
     this.#closing ??= this.#close({ isKilled: true });
     await this.#closed?.abandon?.();
   }
 
-  /** Lets go of its links and its data, after the close. The program may keep the context. */
+  /**
+   * Drops the references to the links and data after closing, so that their memory can be freed
+   * even if the application keeps the context.
+   */
   release(): void {
     this.mailbox.close();
     for (const writer of this.#writers.values()) writer.detach();
@@ -217,7 +245,7 @@ export class LiveContext implements ActorContext {
     return actor !== supervisorId && actor !== this.#router;
   }
 
-  /** Opens the end of a link that is here. */
+  /** Opens this actor's end of a link. Returns the writer if the link is outgoing. */
   #open(buffers: LinkBuffers): LinkWriter | undefined {
     if (buffers.destination === this.id) {
       this.mailbox.attach(buffers);

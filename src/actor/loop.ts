@@ -1,21 +1,27 @@
 /**
- * The loop of a thread, shared by all actors of one space that live in it. It works, lets the event
- * loop run, and sleeps when there is nothing to do.
+ * The actor runtime's scheduler for one thread. It runs the turns of all the supervisor's actors in
+ * that thread, shares the thread with the Node.js event loop, and sleeps when there is no work. A
+ * turn is one call of `Behavior.turn`.
  *
- * An actor gets a turn when somebody has rung for it, and when it is due. After as many
- * rounds as there are actors, the event loop runs (timers, the control plane), so a flood of frames
- * cannot block it. When no actor has anything to do, the loop announces sleep, looks once more, and
- * waits for the doorbell that its actors share.
+ * An actor gets a turn when its `dueMs` deadline passes, or when someone rings for it. To ring is
+ * to flag the actor in shared memory and signal the thread's doorbell, a word that the thread waits
+ * on with `Atomics` (`space.ts`). Each run of the loop has three phases:
+ *
+ * 1. Work: give each ready actor a turn, for at most as many rounds as there are actors. The limit
+ *    keeps a flood of frames from starving the event loop, which serves timers and control calls.
+ * 2. If the thread may block, wait up to 1 ms for the doorbell and work again, at most 16 times.
+ * 3. Sleep: announce sleep, check for work once more so that no wake-up is lost, and wait for the
+ *    doorbell asynchronously. If there is work, yield to the event loop and run again.
  */
 import { afterInput, type Cancel, nextTick, type Timer } from '../base/time/clock.js';
 import type { Behavior } from './behavior.js';
 import type { Mailbox } from './mailbox/mailbox.js';
 import { type ActorId, ringReason, type Space } from './space.js';
 
-/** What a loop has to know of an actor. */
+/** The loop's view of an actor. */
 export interface Runnable extends Pick<Behavior, 'turn' | 'dueMs'> {
   readonly mailbox: Mailbox;
-  /** Called when its turn has thrown. It gets no further turn. */
+  /** Called if the actor's turn throws. The actor gets no further turns. */
   fail(error: unknown): void;
 }
 
@@ -25,35 +31,45 @@ interface Registration {
 }
 
 const never = Number.POSITIVE_INFINITY;
-/** So many rings from this thread are handled at once. Then the event loop runs. */
+/**
+ * How many wake-ups from within this thread run via `nextTick` before the event loop gets to run.
+ */
 const ticksMax = 16;
-/** How often, and for how long, a thread blocks before it returns to its event loop. */
+/**
+ * How many times in a row, and for how long, a thread blocks before returning to its event loop.
+ */
 const staysMax = 16;
 const stayMs = 1;
-/** So often the loop runs at once for a timer of a fake clock. */
+/** How many times the loop may run synchronously when a test's fake clock fires its timer. */
 const runsAtSkipMax = 1_000;
 
 export class Loop {
   readonly space: Space;
-  /** The doorbell that all actors here share. No other thread may listen to it. */
+  /** The doorbell that all actors in this thread share. No other thread may wait on it. */
   readonly #bell: ActorId;
   readonly #canBlock: boolean;
   readonly #registrations = new Map<ActorId, Registration>();
   #isRunning = false;
   #isScheduled = false;
-  /** Whether a wait for the doorbell is open. A run for another reason leaves it open. */
+  /**
+   * Whether an asynchronous wait for the doorbell is pending. A run with another cause leaves it
+   * so.
+   */
   #isWaiting = false;
-  /** Whether an actor was reminded. Then the event loop may have something for it. */
+  /**
+   * Whether an actor was woken without a frame. The event loop may then hold something for it, such
+   * as a control call, so the thread must stop blocking.
+   */
   #mustYield = false;
   #ticks = 0;
   #cancelLook: Cancel | undefined;
-  /** The hook for the exit of this thread, while it has actors. */
+  /** The thread's exit hook, which is registered while the loop has actors. */
   #exit: Disposable | undefined;
   #timer: Timer | undefined;
-  /** When the timer fires. */
+  /** The time at which `#timer` fires. */
   #timerMs = never;
 
-  /** `canBlock`: whether only its actors need this thread. */
+  /** Set `canBlock` only if the thread does nothing but run its actors. */
   constructor(space: Space, bell: ActorId, { canBlock = false }: { canBlock?: boolean } = {}) {
     this.space = space;
     this.#bell = bell;
@@ -61,7 +77,7 @@ export class Loop {
     space.listen(bell, (id) => this.#ringHere(id));
   }
 
-  /** Gives an actor its turns, until disposed. */
+  /** Adds an actor to the loop, which schedules its turns until the result is disposed. */
   enter(runnable: Runnable): Disposable {
     const { owner } = runnable.mailbox;
     const registration = { runnable, isReady: true };
@@ -86,6 +102,7 @@ export class Loop {
     this.#exit = undefined;
   }
 
+  /** Handles a ring from within this thread, which needs no doorbell: schedules a run directly. */
   #ringHere(id: ActorId): void {
     const registration = this.#registrations.get(id);
     if (registration) registration.isReady = true;
@@ -101,7 +118,7 @@ export class Loop {
     this.#cancelLook = afterInput(this.#look);
   }
 
-  /** Runs after the event loop. Other threads may have sent something in the meantime. */
+  /** Runs the loop after the event loop has had control, picking up rings from other threads. */
   readonly #look = (): void => {
     this.#ticks = 0;
     this.#mustYield = false;
@@ -111,7 +128,7 @@ export class Loop {
 
   readonly #run = (): void => {
     this.#isScheduled = false;
-    // The last actor has left, so its id and its doorbell may belong to another thread by now.
+    // The last actor has left, so its id and its doorbell may already belong to another thread.
     if (this.#registrations.size === 0) return;
     this.#isRunning = true;
     this.space.announceAwake(this.#bell);
@@ -141,7 +158,8 @@ export class Loop {
       const { mailbox } = runnable;
       mailbox.isDrained = false;
       const hasMore = runnable.turn();
-      // A frame that arrives after a complete drain rings the doorbell.
+      // After a complete drain there is no need to check the mailbox: a new frame rings the
+      // doorbell.
       if (hasMore || (!mailbox.isDrained && !mailbox.isEmpty)) registration.isReady = true;
     } catch (error) {
       this.#leave(registration);
@@ -149,6 +167,7 @@ export class Loop {
     }
   }
 
+  /** Whether the actor is paused. The first time, confirms the pause and waits for the resume. */
   #isPaused({ runnable }: Registration): boolean {
     const { owner } = runnable.mailbox;
     if (!this.space.isPaused(owner)) return false;
@@ -158,7 +177,7 @@ export class Loop {
     return true;
   }
 
-  /** Looks for what came from other threads. True if an actor has something to do. */
+  /** Marks the actors that other threads have rung for as ready. Returns true if any can run. */
   #hasWork(): boolean {
     let isAnyReady = false;
     for (const registration of this.#registrations.values()) {
@@ -168,7 +187,7 @@ export class Loop {
         registration.isReady = true;
         this.#mustYield = true;
       }
-      // Mail that came without a ring may wait (`LinkWriter.isQuiet`).
+      // Frames that were sent without a ring (`LinkWriter.isQuiet`) can wait for a later turn.
       if (reasons & ringReason.mail && !mailbox.isEmpty) registration.isReady = true;
       if (!this.#isPaused(registration) && registration.isReady) isAnyReady = true;
     }
@@ -176,8 +195,8 @@ export class Loop {
   }
 
   /**
-   * Blocks this thread for a moment, because that wakes up faster than the event loop. True when
-   * there is mail.
+   * Briefly blocks the thread on the doorbell, which wakes up faster than an asynchronous wait.
+   * Returns true if there is work that can be done without returning to the event loop.
    */
   #stay(): boolean {
     this.space.announceSleep(this.#bell);
@@ -186,7 +205,10 @@ export class Loop {
     return this.#hasWork() && !this.#mustYield;
   }
 
-  /** The loop announces sleep and looks for work once more. An earlier ring does not wake it. */
+  /**
+   * Waits for the doorbell, or yields if work remains. A ring from before the announcement of sleep
+   * does not wake the thread, so the check for work must come after it.
+   */
   #sleep(): void {
     if (this.#registrations.size === 0) return;
     this.space.announceSleep(this.#bell);
@@ -195,7 +217,9 @@ export class Loop {
     this.#yield();
   }
 
-  /** False when the bell has rung since sleep was announced. */
+  /**
+   * Starts an asynchronous wait. Returns false if the doorbell has rung since sleep was announced.
+   */
   #wait(): boolean {
     if (this.#isWaiting) return true;
     const ring = this.space.waitForRing(this.#bell);
@@ -207,7 +231,10 @@ export class Loop {
     return this.#isWaiting;
   }
 
-  /** A timer that fires too early is set again. To move it at every run would cost more. */
+  /**
+   * Sets the timer for the earliest deadline of any actor. A timer that would fire too early is
+   * left alone and set again when it fires, which is cheaper than moving it on every run.
+   */
   #setTimer(): void {
     let dueMs = never;
     for (const registration of this.#registrations.values())
@@ -221,7 +248,7 @@ export class Loop {
     this.#timer = clock.setTimer(delayMs, this.#fire, { keepsAlive: false });
   }
 
-  /** A paused actor gets no turn, even if it is due. */
+  /** Returns the actor's deadline. A paused actor has none, because it gets no turns. */
   #dueMs(registration: Registration): number {
     return this.#isPaused(registration) ? never : (registration.runnable.dueMs?.() ?? never);
   }
@@ -234,7 +261,7 @@ export class Loop {
     }
     if (!this.#isScheduled) this.#run();
     if (!this.space.clock.canSkip) return;
-    // While a test skips time, the event loop does not run. So the work cannot wait for it.
+    // The event loop does not run while a test skips time, so do the scheduled work synchronously.
     for (let runs = 0; this.#isScheduled && runs < runsAtSkipMax; runs += 1) {
       this.#cancelLook?.();
       this.#look();

@@ -1,8 +1,11 @@
 /**
- * The time of all actors of a process. It is that of the machine, until somebody slows it down.
+ * The clock that all actors of a supervisor share. It normally shows the system's monotonic time.
+ * It can also be slowed down, for the cluster's slow-motion mode, or follow a test's fake timers
+ * when they skip ahead.
  *
- * The pace is in shared memory. So all actors change it at the same moment, and their clocks never
- * drift apart, which leases count on (`raft/reads/lease.ts`).
+ * The clock's rate and offset (its `Pace`) are in shared memory, protected by a sequence lock with
+ * a single writer. All threads therefore switch pace at the same moment, and their clocks never
+ * drift apart. Raft's read leases depend on that (`raft/reads/lease.ts`).
  */
 
 import { advanceSequence, isSequenceKept } from '../base/memory/fences.js';
@@ -18,14 +21,19 @@ import { FakeTime } from '../base/time/fake-time.js';
 
 const sequenceBytes = 8;
 
-/** When the pace began, what this clock showed then, and how many times slower it has run since. */
+/**
+ * The mapping from system time to this clock's time. At system time `sinceMs` the clock showed
+ * `shownMs`, and it has run `slowness` times slower since then.
+ */
 interface Pace {
   readonly sinceMs: number;
   readonly shownMs: number;
   readonly slowness: number;
 }
 
-/** Waits of a slow clock are cut into pieces of this length, because it may get faster. */
+/**
+ * The longest that a timer sleeps on a slowed clock before rechecking, as the clock may speed up.
+ */
 const lookEveryMs = 50;
 
 export function allocateClock(): SharedArrayBuffer {
@@ -33,14 +41,17 @@ export function allocateClock(): SharedArrayBuffer {
 }
 
 export class SharedClock implements Clock {
-  /** Counts changes: odd while one is under way, and 0 as long as there was none. */
+  /** The sequence lock: odd while the pace is being changed, and 0 if it has never changed. */
   readonly #sequence: Int32Array;
   readonly #values: Float64Array;
   #fakeTime: FakeTime | undefined;
-  /** The freezes of this thread so far, by the clock of the machine and by this one. */
+  /** The total time that this thread has been frozen, in system time and in this clock's time. */
   readonly #frozen = { realMs: 0, shownMs: 0 };
 
-  /** The same clock for time limits, as `limitClock` is for the machine. */
+  /**
+   * A variant of this clock for timeouts, which stands still while the process is frozen, for
+   * example by a debugger. It corresponds to `limitClock` for the system clock.
+   */
   readonly forLimits: Clock = {
     nowMs: () => {
       const nowMs = systemClock.nowMs();
@@ -59,26 +70,29 @@ export class SharedClock implements Clock {
     this.#values = new Float64Array(memory, sequenceBytes);
   }
 
-  /** How many times slower than the machine's clock it runs. */
+  /** How many times slower than the system clock this clock runs. */
   get slowness(): number {
     return this.#pace().slowness;
   }
 
-  /** Only the thread that made the space calls this. `slowness` is 1 or more. */
+  /**
+   * Sets the slowdown factor, which must be at least 1. Only the supervisor's thread may call this.
+   */
   slowDown(slowness: number): void {
     const sinceMs = systemClock.nowMs();
     this.#change({ sinceMs, shownMs: shownAt(sinceMs, this.#pace()), slowness });
   }
 
   /**
-   * From now on, the time that a test skips passes on this clock, too. Only the thread that made
-   * the space calls this, and only if the actors live in it: others could not keep up.
+   * Makes this clock advance when a test skips time with fake timers. Only the supervisor's thread
+   * may call this, and only if the actors run in that thread, because other threads could not keep
+   * up.
    */
   followFakeTime(): void {
     this.#fakeTime = new FakeTime();
   }
 
-  /** Whether a test can skip time on this clock now. */
+  /** Whether a test's fake timers can currently skip time on this clock. */
   get canSkip(): boolean {
     return this.#fakeTime?.isActive ?? false;
   }
@@ -131,12 +145,15 @@ interface SharedTimerSetup {
   readonly options: TimerOptions | undefined;
 }
 
+/**
+ * A timer on a `SharedClock`. It sets system timers until the shared clock reaches the due time.
+ */
 class SharedTimer implements Disposable {
   readonly #setup: SharedTimerSetup;
   readonly #clock: Clock;
   readonly #dueMs: number;
   #timer: Timer | undefined;
-  /** The same timer on a fake clock. The first of the two counts. */
+  /** Cancels the duplicate of `#timer` on the test's fake clock. Whichever fires first is used. */
   #cancelFake: Cancel | undefined;
 
   constructor(setup: SharedTimerSetup) {

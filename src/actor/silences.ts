@@ -1,28 +1,34 @@
 /**
- * Which clients a fault has made silent, and whose leases it has ended.
+ * A shared-memory table through which injected faults make a client lose its leases and locks. For
+ * each client, it records whether the client is "silent" (cut off from the cluster by a network
+ * fault), and which of its leases were revoked on purpose.
  *
- * A client renews no lease, so a cut link alone would cost it nothing. So the code that makes
- * a fault notes it here. Holder and leader measure the same silence on the same clock, and
- * each ends its own side (`client/leases/lapses.ts`, `replica/leases/silent-leases.ts`).
+ * The table is needed because an in-process client sends no lease renewals, so cutting its links
+ * would not by itself expire anything. Instead, the code that injects the fault records it here.
+ * The client and the leader then measure the same silence on the same clock, and each expires its
+ * own side of the lease (`client/leases/lapses.ts`, `replica/leases/silent-leases.ts`).
  *
- * Invariant: a holder learns of a silence at least as long as any that a leader has seen. The
- * leader reads the clock before the state, and the end of a silence changes the state before it
- * reads the clock.
+ * Invariant: the client observes a silence at least as long as any that a leader has observed. This
+ * holds because the leader reads the clock before the silent flag, whereas ending a silence clears
+ * the flag before reading the clock.
  */
 import { addFenced, exchangeFenced } from '../base/memory/fences.js';
 import type { Clock } from '../base/time/clock.js';
 
-/** What a leader has to know of a client. Input logs store these fields. */
+/** A client's fault state, as the leader needs it. These fields are stored in input logs. */
 export interface ClientSilence {
   readonly actor: number;
   readonly incarnation: number;
-  /** How long it has been silent; 0 if it is not. */
+  /** How long the client has been silent, or 0 if it is not. */
   readonly silentMs: number;
-  /** Its leases with tickets up to this one are revoked. */
+  /** The client's leases with local ids up to this one are revoked. */
   readonly revokedLocalLeaseId: number;
 }
 
-/** A row has two words, and then four floats. The row after the last counts all changes. */
+/**
+ * Each actor has a row of two 32-bit words followed by four 64-bit floats. An extra row at the end
+ * counts the changes to the table.
+ */
 const rowBytes = 40;
 const word = { isSilent: 0, longestMs: 1 } as const;
 const float = { sinceMs: 1, lastTicket: 2, revokedLocalLeaseId: 3, noticedTicket: 4 } as const;
@@ -32,13 +38,13 @@ export function allocateSilences(actorsMax: number): SharedArrayBuffer {
   return new SharedArrayBuffer((actorsMax + 1) * rowBytes);
 }
 
-/** One thread's view of all rows. */
+/** One thread's view of the whole table. */
 export class Silences {
   readonly #memory: SharedArrayBuffer;
   readonly #clock: Pick<Clock, 'nowMs'>;
   readonly #changes: Int32Array;
   #changesSeen = 0;
-  /** The rows that a fault has touched. Only these are searched. */
+  /** The rows that a fault currently affects. They are cached until the table next changes. */
   #affected: readonly Silence[] = [];
 
   constructor(memory: SharedArrayBuffer, clock: Pick<Clock, 'nowMs'>) {
@@ -51,13 +57,14 @@ export class Silences {
     return new Silence(actor, this.#memory, this.#clock, this.#changes);
   }
 
-  /** The clients that are silent or have revoked leases; `undefined` if there is none. */
+  /** Lists the clients that are silent or have revoked leases, or `undefined` if there are none. */
   list(space: { incarnation(actor: number): number }): ClientSilence[] | undefined {
     const changes = Atomics.load(this.#changes, 0);
     if (changes !== this.#changesSeen) this.#search(changes);
     if (this.#affected.length === 0) return undefined;
     return this.#affected.map((row) => {
-      // In this order, the next client with this id never gets the silence of the last one.
+      // Read the incarnation first, so that a new client with this id is never paired with the
+      // silence of the previous one.
       const incarnation = space.incarnation(row.actor);
       const { actor, silentMs, revokedLocalLeaseId } = row;
       return { actor, incarnation, silentMs, revokedLocalLeaseId };
@@ -79,7 +86,9 @@ export class Silences {
   }
 }
 
-/** The row of one client. Whoever changes it must then wake the client and the nodes. */
+/**
+ * One client's row of the table. After changing it, the caller must wake the client and the nodes.
+ */
 export class Silence {
   readonly actor: number;
   readonly #words: Int32Array;
@@ -100,12 +109,15 @@ export class Silence {
     this.#changes = changes;
   }
 
-  /** Every read of shared memory asks this, so it is a plain read unless the answer is yes. */
+  /**
+   * Whether the client is cut off. Every read of the store from shared memory checks this, so the
+   * usual negative case avoids an atomic load.
+   */
   get isSilent(): boolean {
     return this.#words[word.isSilent] !== 0 && Atomics.load(this.#words, word.isSilent) !== 0;
   }
 
-  /** How long the present silence has lasted; 0 if there is none. */
+  /** How long the current silence has lasted, or 0 if there is none. */
   get silentMs(): number {
     const nowMs = this.#clock.nowMs();
     if (Atomics.load(this.#words, word.isSilent) === 0) return 0;
@@ -116,9 +128,9 @@ export class Silence {
     return this.#floats[float.revokedLocalLeaseId] ?? 0;
   }
 
-  // ── for the thread that makes the faults ──
+  // ── Called by the thread that injects faults ──
 
-  /** True if this has changed anything. */
+  /** Starts or ends a silence. Returns true if that changed the state. */
   setSilent(isSilent: boolean): boolean {
     if (isSilent === this.isSilent) return false;
     if (isSilent) this.#floats[float.sinceMs] = this.#clock.nowMs();
@@ -132,32 +144,32 @@ export class Silence {
     return true;
   }
 
-  /** Revokes all leases that the client has asked for until now. */
+  /** Revokes all leases that the client has requested so far. */
   revoke(): void {
     this.#floats[float.revokedLocalLeaseId] = this.#floats[float.lastTicket] ?? 0;
     addFenced(this.#changes, 0, 1);
   }
 
-  /** The client has ended. */
+  /** Resets the row after the client has terminated. */
   clear(): void {
     const wasAffected = this.isSilent || this.revokedLocalLeaseId !== 0;
     this.#words.fill(0);
     if (wasAffected) addFenced(this.#changes, 0, 1);
   }
 
-  // ── for the client ──
+  // ── Called by the client ──
 
   recordLocalLeaseId(localLeaseId: number): void {
     this.#floats[float.lastTicket] = localLeaseId;
   }
 
-  /** The client releases the revoked leases itself from now on. */
+  /** Records that the client has seen the revocation, and now releases those leases itself. */
   noteRevoked(localLeaseId: number): void {
     this.#floats[float.noticedTicket] = localLeaseId;
     addFenced(this.#changes, 0, 1);
   }
 
-  /** The longest silence that has ended since the last call, in whole ms. */
+  /** Returns the longest silence that has ended since the previous call, in integer ms. */
   takeLongestMs(): number {
     const words = this.#words;
     return Atomics.load(words, word.longestMs) && exchangeFenced(words, word.longestMs, 0);

@@ -1,11 +1,22 @@
 /**
- * The words that all actors of one process share: who lives, who sleeps, who waits, who is paused.
+ * The "space": the shared-memory state through which a supervisor's actors coordinate across
+ * threads. The supervisor allocates it once and passes it to every thread, and nothing in it ever
+ * moves. It is a table with a row for each actor id, in which each column is a SharedArrayBuffer of
+ * 32-bit words:
  *
- * One row an actor, each column a SharedArrayBuffer of 32-bit words. The supervisor allocates the
- * space once and hands it to every thread; nothing in it is ever moved.
+ * - `incarnations`: which run of the actor is alive, counted from 1, or 0 if it is dead.
+ * - `doorbells`: how threads wake each other. An idle thread waits on its doorbell with `Atomics`.
+ *   To "ring" for an actor is to record why it needs to run, and then to wake its thread.
+ * - `homes`: which doorbell wakes the actor, since the actors in one thread share a doorbell.
+ * - `pauses`: whether the actor is running, has been asked to pause, or is paused.
+ * - `waits`: whether the actor is waiting for the cluster, or is quiescent. Raft nodes stop their
+ *   heartbeats and sleep (become quiescent) only while no actor is waiting.
  *
- * A thread must have no open `Atomics.waitAsync` when it ends. Before Node.js 22.16 and 24, a notify
- * at that moment can crash the process (nodejs/node#56236). See `forbidWaits`.
+ * The space also holds the actors' clock (`shared-clock.ts`) and the table of clients that a fault
+ * has cut off (`silences.ts`).
+ *
+ * A thread must have no pending `Atomics.waitAsync` when it exits. Before Node.js 22.16 and 24, a
+ * notify at that moment can crash the process (nodejs/node#56236). See `forbidWaits`.
  */
 
 import { isMainThread } from 'node:worker_threads';
@@ -15,17 +26,19 @@ import type { Clock } from '../base/time/clock.js';
 import { allocateClock, SharedClock } from './shared-clock.js';
 import { allocateSilences, Silences } from './silences.js';
 
-/** A small integer that names an actor within its space. 0 is the supervisor. */
+/** A small integer that identifies an actor among those of its supervisor, which has id 0. */
 export type ActorId = number;
 
-/** The id of the supervisor among its actors: 0. */
+/** The supervisor's own actor id, 0. */
 export const supervisorId: ActorId = 0;
 
-/** Structured-cloneable: sent to a thread once, when it starts. */
+/**
+ * The shared memory of a space. It is structured-cloneable, and is sent to a thread when it starts.
+ */
 export interface SpaceBuffers {
   readonly incarnations: SharedArrayBuffer;
   readonly doorbells: SharedArrayBuffer;
-  /** Which doorbell an actor listens to: actors of one thread share one. */
+  /** The doorbell that wakes each actor. Actors in the same thread share one. */
   readonly homes: SharedArrayBuffer;
   readonly pauses: SharedArrayBuffer;
   readonly waits: SharedArrayBuffer;
@@ -34,28 +47,36 @@ export interface SpaceBuffers {
 }
 
 const wordBytes = 4;
-// A cache line an actor: two bells in one line would make two sleeping threads disturb each other.
-// Its second word says why another thread has rung for this actor.
+// Each actor gets a whole cache line, to avoid false sharing between sleeping threads. Word 0 is
+// the doorbell, and word 1 holds the `ringReason` bits that other threads have set for the actor.
 const doorbellStride = 16;
-/** This word of the line is 1 if the thread that listens to the bell is about to end. */
+/**
+ * The word of a doorbell's cache line that is 1 if the thread that waits on it is about to exit.
+ */
 const forbiddenWord = 2;
-/** Doorbells for threads that several actors share. They come after those of the actors. */
+/**
+ * The number of doorbells for threads that several actors share. They follow those of the actors.
+ */
 const hostsMax = 32;
 
-/** Why somebody rings, as bits. A reminder leaves nothing in the mailbox. */
+/**
+ * The reasons to ring for an actor, as bits. A reminder requests a turn without sending a frame.
+ */
 export const ringReason = { mail: 1, reminder: 2 } as const;
 
 const bellAwake = 0;
 const bellAsleep = 1;
 
+// The states in `pauses`. The supervisor sets `toPause`, and the actor's thread confirms it.
 const running = 0;
 const toPause = 1;
 const paused = 2;
 
+// The states in `waits`.
 const neither = 0;
 const waiting = 1;
 const quiescent = 2;
-/** Somebody has begun to wait since it last asked. */
+/** Another actor has started waiting since this one last checked. */
 const roused = 3;
 
 export function allocateSpace(actorsMax: number): SpaceBuffers {
@@ -67,9 +88,9 @@ export function allocateSpace(actorsMax: number): SpaceBuffers {
     incarnations: new SharedArrayBuffer(actorsMax * wordBytes),
     doorbells: new SharedArrayBuffer((actorsMax + hostsMax) * wordBytes * doorbellStride),
     homes,
-    // The last word counts the changes that somebody may wait for.
+    // The extra word counts changes to the pause states, so that a thread can wait for one.
     pauses: new SharedArrayBuffer((actorsMax + 1) * wordBytes),
-    // The last word holds `quietMs`.
+    // The extra word holds `quietMs`.
     waits: new SharedArrayBuffer((actorsMax + 1) * wordBytes),
     clock: allocateClock(),
     silences: allocateSilences(actorsMax),
@@ -80,7 +101,7 @@ export function allocateSpace(actorsMax: number): SpaceBuffers {
 export class Space {
   readonly buffers: SpaceBuffers;
   readonly actorsMax: number;
-  /** The time by which the actors live. */
+  /** The clock that all actors share. */
   readonly clock: SharedClock;
   /** @internal */
   readonly silences: Silences;
@@ -90,11 +111,11 @@ export class Space {
   readonly #pauses: Int32Array;
   readonly #waits: Int32Array;
   readonly #quietMs: Int32Array;
-  /** The doorbell of this thread, and what happens when somebody in it rings. */
+  /** This thread's doorbell, and the callback for rings that come from within the thread. */
   #ownBell = -1;
   #onRing: (id: ActorId) => void = () => undefined;
 
-  /** `time` measures how long a client is silent. Default: `clock`. */
+  /** `time` is the clock that measures how long a fault has cut a client off. Default: `clock`. */
   constructor(buffers: SpaceBuffers, time?: Pick<Clock, 'nowMs'>) {
     this.buffers = buffers;
     this.#incarnations = new Int32Array(buffers.incarnations);
@@ -108,12 +129,15 @@ export class Space {
     this.actorsMax = this.#incarnations.length;
   }
 
-  /** The living incarnation of an actor, from 1; 0 while nobody lives under this id. */
+  /** Returns the actor's current incarnation, counted from 1, or 0 if it is not alive. */
   incarnation(id: ActorId): number {
     return Atomics.load(this.#incarnations, id);
   }
 
-  /** Only the supervisor calls this: before it starts a thread, and with 0 once it is dead. */
+  /**
+   * Publishes an actor's incarnation. Only the supervisor calls this: before it starts the actor,
+   * and with 0 once the actor is dead.
+   */
   setIncarnation(id: ActorId, incarnation: number): void {
     if (incarnation > 0) this.allowWaits(id);
     Atomics.store(this.#incarnations, id, incarnation);
@@ -124,15 +148,15 @@ export class Space {
   }
 
   /**
-   * Says whether an actor waits for others. While any actor waits, nodes send heartbeats. Otherwise
-   * they may be quiescent.
+   * Declares whether an actor is waiting for the cluster. Nodes send heartbeats while any actor is
+   * waiting, and may otherwise become quiescent.
    */
   setWaiting(id: ActorId, isWaiting: boolean): void {
     const before = exchangeFenced(this.#waits, id, isWaiting ? waiting : neither);
     if (isWaiting && before !== waiting) this.rouse();
   }
 
-  /** @internal How long a call may be open before its actor must say that it waits. */
+  /** @internal How long a call may be pending before its actor must declare that it is waiting. */
   quietMs(): number {
     return Atomics.load(this.#quietMs, 0);
   }
@@ -142,15 +166,21 @@ export class Space {
     Atomics.store(this.#quietMs, 0, ms);
   }
 
-  /** @internal The supervisor of a cluster waits while its network has a fault. */
+  /**
+   * @internal Whether the actor is waiting. A cluster's supervisor is while a network fault is
+   * active.
+   */
   isWaiting(id: ActorId): boolean {
     return Atomics.load(this.#waits, id) === waiting;
   }
 
   /**
-   * Asks whether an actor may sleep until somebody waits. It first announces that it is quiescent,
-   * and then looks who waits. An actor that begins to wait first announces that, and then looks who
-   * is quiescent. So at least one of the two sees the other.
+   * Tries to mark an actor as quiescent. Returns true if it may sleep until some actor starts
+   * waiting.
+   *
+   * No wake-up can be lost. This method first publishes that the actor is quiescent, and then
+   * checks for waiters. `setWaiting` first publishes the waiter, and then checks for quiescent
+   * actors. At least one of the two therefore sees the other.
    */
   mayQuiesce(id: ActorId, peers: readonly ActorId[]): boolean {
     const before = exchangeFenced(this.#waits, id, quiescent);
@@ -160,8 +190,8 @@ export class Space {
   }
 
   /**
-   * Whether anybody waits, or did since this actor last asked, or whether one of its peers is
-   * down or paused.
+   * Whether the actor must stay active: some actor is waiting or has waited since the previous
+   * call, or one of `peers` is down or paused.
    */
   isAwaited(id: ActorId, peers: readonly ActorId[]): boolean {
     const isRoused = Atomics.compareExchange(this.#waits, id, roused, neither) === roused;
@@ -169,15 +199,17 @@ export class Space {
   }
 
   #isWatchNeeded(peers: readonly ActorId[]): boolean {
-    // A counter would stay wrong if a thread were killed between updating its word and the counter.
-    // Plain reads are enough: `mayQuiesce` has a fence before them, and a new waiter rouses everyone.
+    // Scan the words instead of keeping a count of waiters, which would stay wrong if a thread were
+    // killed between updating its word and the count. Plain reads suffice: `mayQuiesce` has a fence
+    // before them, and a new waiter calls `rouse`.
     if (this.#waits.includes(waiting)) return true;
     return peers.some((peer) => this.incarnation(peer) === 0 || this.isPaused(peer));
   }
 
   /**
-   * @internal Wakes all quiescent actors. The others must learn of it, too, however short the wait
-   * is: a leader that missed it would fall asleep while its followers expect heartbeats.
+   * @internal Wakes all quiescent actors, and flags the active ones too. They must learn of the
+   * wait however short it is: a leader that missed it would go to sleep while its followers expect
+   * heartbeats.
    */
   rouse(): void {
     for (let id = 0; id < this.actorsMax; id += 1) {
@@ -188,29 +220,33 @@ export class Space {
   }
 
   /**
-   * @internal The doorbell of a thread that several actors share. It is that of no actor, because
-   * the thread outlives them, and another thread may get their ids.
+   * @internal Returns the doorbell of a thread that several actors share. The thread cannot use the
+   * doorbell of one of its actors, because it outlives them and their ids may be reused in another
+   * thread.
    */
   bellOfHost(index: number): number {
     return this.actorsMax + index;
   }
 
-  /** If this thread rings its own doorbell, `onRing` is called instead. */
+  /**
+   * Declares `bell` to be this thread's doorbell. A ring from within the thread calls `onRing`
+   * instead of going through shared memory.
+   */
   listen(bell: ActorId, onRing: (id: ActorId) => void): void {
     this.#ownBell = bell;
     this.#onRing = onRing;
   }
 
   /**
-   * An actor moves to the thread that listens to `bell`. That thread must then look at the mailbox.
-   * A sender first writes its frame, and then reads the home. So either the thread finds the frame,
-   * or the sender rings the new bell.
+   * Assigns an actor to the thread that waits on `bell`. That thread must then check the actor's
+   * mailbox. A sender writes its frame before it reads the actor's home, so either that check finds
+   * the frame or the sender rings the new doorbell.
    */
   setHome(id: ActorId, bell: ActorId): void {
     exchangeFenced(this.#homes, id, bell);
   }
 
-  /** Notes why an actor needs a turn, and wakes its thread if it sleeps. */
+  /** Records why an actor needs a turn, and wakes its thread if it is asleep. */
   ring(id: ActorId, reason: number = ringReason.mail): void {
     const bell = Atomics.load(this.#homes, id);
     if (bell === this.#ownBell) {
@@ -218,13 +254,13 @@ export class Space {
       return;
     }
     const word = id * doorbellStride + 1;
-    // The write is expensive. In a flood of frames, the bit is usually set already.
+    // The atomic write is expensive, and under load the bit is usually set already.
     const isNew = (Atomics.load(this.#doorbells, word) & reason) === 0;
     if (isNew) orFenced(this.#doorbells, word, reason);
     if (Atomics.load(this.#doorbells, bell * doorbellStride) === bellAsleep) this.endWait(bell);
   }
 
-  /** Ends the wait for a doorbell. */
+  /** Wakes the thread that is waiting on a doorbell, if there is one. */
   endWait(bell: ActorId): void {
     const word = bell * doorbellStride;
     if (exchangeFenced(this.#doorbells, word, bellAwake) === bellAsleep) {
@@ -233,9 +269,10 @@ export class Space {
   }
 
   /**
-   * @internal When this returns, no wait for the doorbell is open, and no thread is in the middle of
-   * ending one: V8 runs one notify at a time. It notifies even if the bell says awake, because
-   * the thread that has set the bell may not have notified yet.
+   * @internal Cancels any wait on a doorbell. When this returns, no wait is pending and no other
+   * thread is in the middle of waking one, because V8 runs one notify at a time. Unlike `endWait`,
+   * it notifies even if the doorbell already reads awake, because the thread that set it may not
+   * have notified yet.
    */
   cancelWait(bell: ActorId): void {
     exchangeFenced(this.#doorbells, bell * doorbellStride, bellAwake);
@@ -243,12 +280,12 @@ export class Space {
   }
 
   /**
-   * @internal Call it before the thread of a doorbell is terminated. It ends the asynchronous waits
-   * of that thread, which opens no further one.
+   * @internal Cancels the asynchronous waits of a doorbell's thread, and prevents new ones. Call
+   * this before terminating that thread.
    *
-   * A waiter first fixes the value that it expects, then looks at the ban, and then waits. This sets
-   * the ban, then changes the value, and then notifies. So a waiter that has missed the ban either
-   * finds another value, or is notified here.
+   * A waiter first determines the value that it expects, then checks the forbidden flag, and then
+   * waits. This method sets the flag, then changes the value, and then notifies. A waiter that
+   * misses the flag therefore either sees a different value or is notified here.
    */
   forbidWaits(bell: ActorId): void {
     Atomics.store(this.#doorbells, bell * doorbellStride + forbiddenWord, 1);
@@ -256,14 +293,15 @@ export class Space {
     this.#endPauseWaits();
   }
 
-  /** @internal A new thread is about to get this doorbell. */
+  /** @internal Undoes `forbidWaits`, before the doorbell is given to a new thread. */
   allowWaits(bell: ActorId): void {
     Atomics.store(this.#doorbells, bell * doorbellStride + forbiddenWord, 0);
   }
 
   /**
-   * @internal Forbids the waits of this thread when it exits, unless disposed before. The exit of the
-   * main thread, or of the supervisor's, terminates other threads. So it forbids all waits.
+   * @internal Calls `forbidWaits` for this thread when it exits, unless the result is disposed
+   * first. The exit of the main thread or the supervisor's thread terminates other threads too, so
+   * it forbids the waits of all threads.
    */
   forbidWaitsAtExit(): Disposable {
     return atExit('last', () => {
@@ -272,20 +310,22 @@ export class Space {
     });
   }
 
-  /** Makes an actor take a turn without mail, for example when a full ring has room again. */
+  /**
+   * Gives an actor a turn without sending it a frame, for example when a full ring has space again.
+   */
   remind(id: ActorId): void {
     this.ring(id, ringReason.reminder);
   }
 
-  /** Why other threads have rung for an actor since the last call: bits of `ringReason`. */
+  /** Returns and clears the `ringReason` bits that other threads have set for an actor. */
   takeReasons(id: ActorId): number {
     const word = id * doorbellStride + 1;
     return Atomics.load(this.#doorbells, word) && exchangeFenced(this.#doorbells, word, 0);
   }
 
   /**
-   * Announces sleep. An earlier ring does not wake the thread. So the caller must call
-   * `takeReasons` once more before it waits.
+   * Marks a doorbell as asleep, so that the next ring notifies it. An earlier ring does not wake
+   * the thread, so the caller must call `takeReasons` once more before it waits.
    */
   announceSleep(id: ActorId): void {
     Atomics.store(this.#doorbells, id * doorbellStride, bellAsleep);
@@ -295,12 +335,15 @@ export class Space {
     Atomics.store(this.#doorbells, id * doorbellStride, bellAwake);
   }
 
-  /** Resolves at the next ring; `undefined` when the bell has rung since the announcement. */
+  /** Returns a promise for the next ring, or `undefined` if one has come since `announceSleep`. */
   waitForRing(id: ActorId): Promise<unknown> | undefined {
     return this.#waitAsync(this.#doorbells, id * doorbellStride, bellAsleep);
   }
 
-  /** `undefined` if the word has another value. In a thread that is about to end, it never resolves. */
+  /**
+   * Wraps `Atomics.waitAsync`. Returns `undefined` if the word does not have the expected value. In
+   * a thread that is about to exit, returns a promise that never resolves.
+   */
   #waitAsync(words: Int32Array, at: number, value: number): Promise<unknown> | undefined {
     const bell = Math.max(this.#ownBell, supervisorId);
     const isForbidden = Atomics.load(this.#doorbells, bell * doorbellStride + forbiddenWord) === 1;
@@ -309,13 +352,13 @@ export class Space {
     return wait.async ? wait.value : undefined;
   }
 
-  /** Blocks this thread until the next ring; false when `timeoutMs` have passed without one. */
+  /** Blocks this thread until the next ring. Returns false if `timeoutMs` passes without one. */
   blockForRing(bell: ActorId, timeoutMs: number): boolean {
     const word = bell * doorbellStride;
     return Atomics.wait(this.#doorbells, word, bellAsleep, timeoutMs) !== 'timed-out';
   }
 
-  /** Stops the turns of an actor, as SIGSTOP would; `resume` lets it go on. */
+  /** Requests that an actor get no more turns until `resume`, much as SIGSTOP stops a process. */
   pause(id: ActorId): void {
     if (Atomics.compareExchange(this.#pauses, id, running, toPause) !== running) return;
     this.ring(id);
@@ -329,11 +372,15 @@ export class Space {
   }
 
   isPaused(id: ActorId): boolean {
-    // A plain read is faster. It may miss a pause until `pause` rings the bell.
+    // Try a plain read first, which is faster. It may miss a pause until `pause` rings the
+    // doorbell.
     return this.#pauses[id] !== running && Atomics.load(this.#pauses, id) !== running;
   }
 
-  /** The thread of a paused actor confirms that the actor gets no turn. True the first time. */
+  /**
+   * Confirms, from the actor's own thread, that a requested pause has taken effect. Returns true
+   * only the first time for each pause.
+   */
   standStill(id: ActorId): boolean {
     if (Atomics.compareExchange(this.#pauses, id, toPause, paused) !== toPause) return false;
     Atomics.notify(this.#pauses, id);
@@ -341,22 +388,25 @@ export class Space {
     return true;
   }
 
-  /** Resolves when a paused actor stands still, or has been resumed. */
+  /** Resolves once a requested pause has taken effect, or the actor has been resumed. */
   async waitForPause(id: ActorId): Promise<void> {
     await this.#whilePause(() => Atomics.load(this.#pauses, id) === toPause);
   }
 
-  /** As `waitForPause`, but blocks this thread, for at most `timeoutMs`. */
+  /** Like `waitForPause`, but blocks this thread for at most `timeoutMs`. */
   blockForPause(id: ActorId, timeoutMs: number): void {
     Atomics.wait(this.#pauses, id, toPause, timeoutMs);
   }
 
-  /** Resolves when an actor is not paused. */
+  /** Resolves once the actor is not paused. */
   async whenResumed(id: ActorId): Promise<void> {
     if (this.isPaused(id)) await this.#whilePause(() => this.isPaused(id));
   }
 
-  /** It waits for the count of changes, which `forbidWaits` can raise without ending a pause. */
+  /**
+   * Waits until `lasts` returns false. It waits on the change counter rather than the actor's own
+   * word, because `forbidWaits` can increment the counter without ending a pause.
+   */
   async #whilePause(lasts: () => boolean): Promise<void> {
     using _ = this.forbidWaitsAtExit();
     for (;;) {
