@@ -1,11 +1,24 @@
 /**
- * What stands before the body of every frame, 32 bytes, little endian, 8-aligned:
+ * The envelope: the header of every frame (binary message) that actors exchange through their
+ * shared-memory ring buffers. It is 32 bytes long, little-endian and 8-byte aligned.
  *
- *     0        4      6       8          12          16     17      18     20     24    28
- *     | length | src. | dest. | src. inc. | dest. inc. | kind | flags | sent | corr. | crc | route |
+ *     offset  size  field
+ *      0      4     length of the frame, including the envelope
+ *      4      2     source actor
+ *      6      2     destination actor
+ *      8      4     source incarnation (which run of the actor sent the frame)
+ *     12      4     destination incarnation (which run may receive it)
+ *     16      1     kind
+ *     17      1     flags                 routed frames only
+ *     18      2     send time             routed frames only
+ *     20      4     correlation id
+ *     24      4     CRC-32 of the body    routed frames only
+ *     28      4     route generation      routed frames only
  *
- * Source and destination are written on every frame, although a link implies them, so that a
- * routed frame can be forwarded by the supervisor as it is.
+ * A frame normally goes straight to its destination. On a link with an injected network fault, it
+ * is instead "routed" through the supervisor or its router, which may delay, drop, duplicate or
+ * corrupt it (`link.ts`). Every frame names its source and destination, although its link implies
+ * them, so that a routed frame can be forwarded unchanged.
  */
 import { crc32 } from '../../base/runtime/builtins.js';
 import { monotonicMs } from '../../base/time/thread-time.js';
@@ -13,22 +26,25 @@ import type { ActorId } from '../space.js';
 
 export const envelopeBytes = 32;
 
-/** Frames are padded to this many bytes, so that bodies may hold doubles. */
+/** Frames are padded to a multiple of this many bytes, so that bodies can hold doubles. */
 export const frameAlignment = 8;
 
-/** The routed copy of this frame that ends its detour (a duplicate made on the way has it not). */
+/**
+ * Marks the copy of a routed frame that settles it, meaning that its delivery or loss decrements
+ * the link's in-flight count. Duplicates that the router creates do not have this flag.
+ */
 const flagSettles = 1;
-/** The frame carries a checksum: set on every routed frame, where it can be corrupted. */
+/** Marks a frame that has a checksum. Every routed frame does, because a fault may corrupt it. */
 const flagChecksum = 2;
 
-/** A routed frame says when it was sent, in 16 bits that count this unit. They last a second. */
+/** The unit of a routed frame's 16-bit send time, which wraps around after about a second. */
 const sentUnitMs = 1 / 64;
 
-/** What frames lie in. Both views cover the same memory, whose far end comes when it is needed. */
+/** Two views of the shared memory that holds frames. The memory grows on demand. */
 export interface FrameMemory {
   readonly bytes: Buffer;
   readonly words: Int32Array;
-  /** Makes the views cover the memory in use, which is enlarged until it reaches `end`. */
+  /** Grows the memory to at least `end` bytes, and refreshes the views to cover all of it. */
   reach(end?: number): void;
 }
 
@@ -41,6 +57,9 @@ export interface EnvelopeFields {
   readonly correlationId: number;
 }
 
+/**
+ * Writes an envelope at byte offset `at`. The length is written later, when the frame is published.
+ */
 export function writeEnvelope(words: Int32Array, at: number, fields: EnvelopeFields): void {
   const word = at >> 2;
   words[word + 1] = fields.source | (fields.destination << 16);
@@ -52,7 +71,7 @@ export function writeEnvelope(words: Int32Array, at: number, fields: EnvelopeFie
   words[word + 7] = 0;
 }
 
-/** Reads the envelope of a copied frame, which it begins with. */
+/** Reads the envelope at the start of a frame that was copied out of its ring. */
 export function readEnvelope(frame: Buffer): EnvelopeFields {
   return {
     source: frame.readUInt16LE(4),
@@ -64,7 +83,10 @@ export function readEnvelope(frame: Buffer): EnvelopeFields {
   };
 }
 
-/** Marks a frame as routed on the given generation of its link's detour, and seals its body. */
+/**
+ * Fills in the fields of a routed frame: the flags, the send time, the body's checksum, and the
+ * link's current route generation.
+ */
 export function sealRouted(
   memory: FrameMemory,
   at: number,
@@ -79,17 +101,21 @@ export function sealRouted(
   memory.words[word + 7] = generation;
 }
 
-/** When a routed frame was sent. After half a second the answer is too late, but never too early. */
+/**
+ * Reconstructs when a routed frame was sent from its 16-bit timestamp. For a frame that is more
+ * than half a second old, the result is later than the true time, but it is never earlier.
+ */
 export function sentMsOf(frame: Buffer, nowMs: number): number {
   const ageUnits = ((Math.floor(nowMs / sentUnitMs) - frame.readUInt16LE(18)) << 16) >> 16;
   return nowMs - Math.max(0, ageUnits) * sentUnitMs;
 }
 
-/** A copy made on the way does not count as the frame's arrival. */
+/** Marks a routed frame as a duplicate, so that its arrival does not settle the original. */
 export function markDuplicate(frame: Buffer): void {
   frame[17] = (frame[17] ?? 0) & ~flagSettles;
 }
 
+/** Whether the frame's body matches its checksum. A frame without a checksum always passes. */
 export function isIntact(
   bytes: Buffer,
   words: Int32Array,
@@ -104,7 +130,7 @@ export function settlesRoute(bytes: Buffer, at = 0): boolean {
   return ((bytes[at + 17] ?? 0) & flagSettles) !== 0;
 }
 
-/** The generation of the detour on which a routed frame was sent; see `LinkMemory`. */
+/** Returns the route generation in which a routed frame was sent. See `LinkMemory`. */
 export function routeGeneration(frame: Buffer, at = 0): number {
   return frame.readInt32LE(at + 28);
 }

@@ -1,10 +1,19 @@
 /**
- * The link of one ordered pair of actors: a small control ring and a large bulk ring.
+ * A link: the one-way channel from one actor to another, in shared memory. It has two ring buffers,
+ * or lanes: a small one for control frames and a large one for bulk data, so that urgent frames
+ * never wait behind data. `LinkWriter` is the sender's end, `LinkReader` is the receiver's end, and
+ * `LinkMemory` is the state that both ends share with the supervisor.
  *
- * A link is *express* (frames go straight to the destination) or *routed* (they detour through
- * the supervisor, which applies the network's rules). The supervisor owns the mode word; the
- * producer goes back to express only once everything that it sent on the detour has settled, so
- * the order of a link is kept whatever the switch does.
+ * A link is in one of two modes, which only the supervisor sets:
+ *
+ * - Express: frames go straight into the link's own rings.
+ * - Routed: frames take a detour through the supervisor or its router, which applies injected
+ *   network faults and then forwards them. A routed frame is "settled" once it is delivered or
+ *   dropped.
+ *
+ * Switching modes never reorders frames. The sender returns to express only after all its routed
+ * frames have settled, and the receiver reads any remaining express frames before a routed one
+ * (`mailbox.ts`).
  */
 import { addFenced, exchangeFenced } from '../../base/memory/fences.js';
 import { bytesOf, growMemory, reserveMemory } from '../../base/memory/lazy-memory.js';
@@ -20,7 +29,7 @@ import {
 } from './envelope.js';
 import { type RingLayout, RingReader, RingWriter, warmBytes } from './ring.js';
 
-/** Structured-cloneable: the same record opens the link on both of its ends. */
+/** The shared memory of a link. It is structured-cloneable, and both ends open the link from it. */
 export interface LinkBuffers {
   readonly source: ActorId;
   readonly destination: ActorId;
@@ -29,30 +38,32 @@ export interface LinkBuffers {
   readonly bulkBytes: number;
 }
 
-/** The two rings of a link. A mailbox reads the small control ring before the large bulk ring. */
+/** One of a link's two rings. A mailbox reads the small control ring before the large bulk ring. */
 export type Lane = 'control' | 'bulk';
 
-/** Why `begin` refused. */
+/** Why `LinkWriter.begin` rejected a frame. */
 export type Refusal = 'full' | 'dead' | 'too-large';
 
-/** What the producer of a link has counted. */
+/** The counters that the sending end of a link maintains. */
 export interface LinkCounters {
-  /** Frames sent, whichever way they took. It starts again from 0 after 2^32. */
+  /** The number of frames sent, directly or routed. It wraps around to 0 at 2^32. */
   readonly sent: number;
-  /** Frames that were refused because their ring was full. */
+  /** The number of frames rejected because their ring was full. */
   readonly refusedFull: number;
-  /** Frames that are on their way through the supervisor now. */
+  /** The number of frames currently being routed through the supervisor. */
   readonly routedInFlight: number;
 }
 
 const modeExpress = 0;
 const modeRouted = 1;
 
-// The route word: generation above, frames in flight below; one word, so that both change at once.
+// The route word holds the generation in its high bits and the number of routed frames in flight in
+// its low bits, so that both can be updated atomically.
 const routeCountBits = 22;
 const routeCountMask = (1 << routeCountBits) - 1;
 
-// Header words; each that one side writes often has a cache line (16 words) of its own.
+// The layout of the link's header, as 32-bit word indexes. Words that one side writes often are in
+// separate cache lines (16 words each).
 const word = {
   mode: 0,
   route: 1,
@@ -62,7 +73,7 @@ const word = {
   controlTail: 48,
   bulkHead: 64,
   sent: 65,
-  /** Two words: a float, which does not overflow. */
+  /** A 64-bit float that takes two words, so that the total does not overflow. */
   sentBytes: 66,
   bulkTail: 80,
 } as const;
@@ -70,9 +81,9 @@ const headerBytes = 384;
 
 /** The sizes of the two rings of a link. */
 export interface RingOptions {
-  /** Capacity of the control ring in bytes; a power of two. Default 64 KiB. */
+  /** The capacity of the control ring in bytes, a power of two. Default 64 KiB. */
   readonly controlBytes?: number;
-  /** Capacity of the bulk ring in bytes; a power of two. Default 4 MiB, taken only as used. */
+  /** The capacity of the bulk ring in bytes, a power of two. Default 4 MiB, allocated on demand. */
   readonly bulkBytes?: number;
 }
 
@@ -87,12 +98,13 @@ export function allocateLink(
 }
 
 /**
- * What both ends and the supervisor see of a link.
+ * A view of a link's shared memory, used by both ends and by the supervisor.
  *
- * Every routed frame is counted when it is sent and settled once, when it was delivered or dropped.
- * A thread that is killed may leave a frame counted and not sent, or settled and not released, so
- * the supervisor starts a new generation of the count when an end has died: frames of an older one
- * settle nothing, and are stale wherever they arrive.
+ * Each routed frame is counted when it is sent, and settled exactly once, when it is delivered or
+ * dropped. A killed thread can leave that count wrong: a frame may be counted but not sent, or
+ * settled but not released. When either end dies, the supervisor therefore resets the count and
+ * starts a new "generation". Frames from an older generation settle nothing, and are stale wherever
+ * they arrive.
  */
 export class LinkMemory implements FrameMemory {
   bytes: Buffer = Buffer.alloc(0);
@@ -120,7 +132,10 @@ export class LinkMemory implements FrameMemory {
     };
   }
 
-  /** Keeps a copy of the header instead of the link, whose ends are gone for good. */
+  /**
+   * Lets the rings be freed once both ends are permanently gone. A copy of the header is kept, so
+   * the counters remain readable.
+   */
   release(): void {
     const memory = new SharedArrayBuffer(headerBytes);
     this.bytes.copy(Buffer.from(memory), 0, 0, headerBytes);
@@ -146,7 +161,7 @@ export class LinkMemory implements FrameMemory {
     return Atomics.load(this.words, word.mode) === modeRouted;
   }
 
-  /** True when every frame that was sent straight has been read by the destination. */
+  /** Whether the destination has read and released every frame that was sent in express mode. */
   get isExpressEmpty(): boolean {
     const { words } = this;
     return (
@@ -155,12 +170,12 @@ export class LinkMemory implements FrameMemory {
     );
   }
 
-  /** A routed frame has ended: delivered, or dropped on the way. A duplicate settles nothing. */
+  /** Records that a routed frame was delivered or dropped. A duplicate has no effect. */
   settle(frame: Buffer, at = 0): void {
     if (settlesRoute(frame, at)) this.settleRouted(routeGeneration(frame, at));
   }
 
-  /** As `settle`, for a caller who knows that the frame is no duplicate. */
+  /** Like `settle`, for a caller that knows that the frame is not a duplicate. */
   settleRouted(generation: number = this.#generation): void {
     for (;;) {
       const route = Atomics.load(this.words, word.route);
@@ -169,7 +184,9 @@ export class LinkMemory implements FrameMemory {
     }
   }
 
-  /** One end has died: nothing that is still under way counts any more. Supervisor only. */
+  /**
+   * Starts a new generation with no frames in flight. The supervisor calls this when an end dies.
+   */
   resetRoute(): void {
     Atomics.store(this.words, word.route, (this.#generation + 1) << routeCountBits);
   }
@@ -186,7 +203,7 @@ export class LinkMemory implements FrameMemory {
     };
   }
 
-  /** The bodies of all frames that were sent. */
+  /** The total size of the bodies of all frames sent. */
   get sentBytes(): number {
     return this.#sentBytes[0] ?? 0;
   }
@@ -195,12 +212,12 @@ export class LinkMemory implements FrameMemory {
     return Atomics.load(this.words, word.route) & routeCountMask;
   }
 
-  /** Counts a frame that is about to be sent on the detour; the generation that it belongs to. */
+  /** Counts a frame that is about to be routed, and returns the generation that it belongs to. */
   countRouted(): number {
     return addFenced(this.words, word.route, 1) >>> routeCountBits;
   }
 
-  /** Only the producer calls this. */
+  /** Counts a sent frame. Only the sender may call this, because the update is not atomic. */
   countSent(bodyBytes = 0): void {
     this.#sentBytes[0] = this.sentBytes + bodyBytes;
     this.words[word.sent] = (this.words[word.sent] ?? 0) + 1;
@@ -210,7 +227,7 @@ export class LinkMemory implements FrameMemory {
     addFenced(this.words, word.refusedFull, 1);
   }
 
-  /** The producer asks to be rung when room is given back. */
+  /** Asks the receiver to wake the sender when it next frees space in a ring. */
   askForSpace(): void {
     Atomics.store(this.words, word.wantsSpace, 1);
   }
@@ -224,28 +241,28 @@ export class LinkMemory implements FrameMemory {
 }
 
 /**
- * The producer's end. A frame is written in place:
+ * The sending end of a link. Frames are written in place, directly into shared memory:
  *
  *     if (!link.begin('bulk', kind, bodyBytesMax)) return link.refusal;
  *     link.bytes.set(body, link.offset);
  *     link.end(body.length);
  */
 export class LinkWriter {
-  /** The actor that writes. */
+  /** The sending actor. */
   readonly source: ActorId;
-  /** The actor that reads. */
+  /** The receiving actor. */
   readonly destination: ActorId;
-  /** The shared memory of the link, with its mode and its counters. */
+  /** The link's shared memory, including its mode and its counters. */
   readonly memory: LinkMemory;
-  /** After `begin`: the memory to write to. */
+  /** After `begin`, the buffer to write the body into. */
   bytes: Buffer;
-  /** After `begin`: where the body starts in `bytes`, a multiple of 8. */
+  /** After `begin`, the offset of the body in `bytes`. It is a multiple of 8. */
   offset = 0;
-  /** After `begin`: which incarnation of the destination will see the frame. */
+  /** After `begin`, the incarnation of the destination that the frame is addressed to. */
   destinationIncarnation = 0;
-  /** After a refused `begin`: why. */
+  /** After `begin` has returned false, the reason. */
   refusal: Refusal = 'full';
-  /** Set before `begin`: this frame does not wake the destination. */
+  /** Set this before `begin` to send frames without waking the destination. */
   isQuiet = false;
 
   readonly #space: Space;
@@ -257,8 +274,9 @@ export class LinkWriter {
   #isDetached = false;
 
   /**
-   * `detour` is this thread's link to whoever routes; a link without one is always express.
-   * An actor that may be declared dead at any time states its own incarnation.
+   * `detour` is the sender's link to the router. Without one, the link is always express. An actor
+   * that the supervisor may mark as dead at any moment must pass its own `sourceIncarnation`
+   * instead of relying on the shared value.
    */
   constructor(
     space: Space,
@@ -280,14 +298,15 @@ export class LinkWriter {
     this.#ring = this.#rings.bulk;
   }
 
-  /** Whether the frame that was begun last is routed through the supervisor. */
+  /** Whether the most recently begun frame is routed through the supervisor. */
   get isDetoured(): boolean {
     return this.#isRouted;
   }
 
   /**
-   * Reserves a frame with a body of at most `bodyBytesMax` bytes, for this incarnation of the
-   * destination; 0 is whichever lives.
+   * Reserves space for a frame with a body of at most `bodyBytesMax` bytes. Returns false and sets
+   * `refusal` if the frame cannot be sent. `incarnation` restricts the frame to one incarnation of
+   * the destination, and 0 means the current one.
    */
   begin(
     lane: Lane,
@@ -318,11 +337,14 @@ export class LinkWriter {
     return true;
   }
 
-  /** Sends what was begun, with the body's true length, and wakes the destination. */
+  /**
+   * Sends the frame that `begin` reserved, and wakes the destination. `bodyBytes` is the actual
+   * length of the body.
+   */
   end(bodyBytes: number): void {
     const at = this.offset - envelopeBytes;
     const byteLength = bodyBytes + envelopeBytes;
-    // Counted before it can be seen: it must not settle before it counts.
+    // Count the frame before publishing it, so that it cannot be settled before it is counted.
     if (this.#isRouted) {
       sealRouted(this.#ring.memory, at, byteLength, this.memory.countRouted());
     }
@@ -332,7 +354,10 @@ export class LinkWriter {
     else if (!this.isQuiet) this.#space.ring(this.destination);
   }
 
-  /** Begins, copies and ends in one call. */
+  /**
+   * Sends a frame with a copy of `body`, combining `begin` and `end`. Returns false if it is
+   * rejected.
+   */
   send(lane: Lane, kind: number, body: Uint8Array, correlationId = 0): boolean {
     if (!this.begin(lane, kind, body.length, correlationId)) return false;
     setBytes(this.bytes, body, this.offset);
@@ -340,7 +365,9 @@ export class LinkWriter {
     return true;
   }
 
-  /** Passes on a whole frame, envelope included, as the supervisor does with routed ones. */
+  /**
+   * Sends a complete frame, including its envelope. The supervisor delivers routed frames this way.
+   */
   forward(lane: Lane, frame: Uint8Array): boolean {
     this.#isRouted = false;
     this.#ring = this.#rings[lane];
@@ -352,7 +379,7 @@ export class LinkWriter {
     return true;
   }
 
-  /** Nobody reads this link any more: from now on `begin` says that the destination is dead. */
+  /** Marks the link as disconnected. From then on, `begin` reports the destination as dead. */
   detach(): void {
     this.#isDetached = true;
   }
@@ -371,7 +398,7 @@ export class LinkWriter {
     if (at >= 0) return at;
     const ringMemory = this.#isRouted && this.#detour ? this.#detour.memory : this.memory;
     ringMemory.askForSpace();
-    // Room may have come between the refusal and the request: without a second look, nobody rings.
+    // Try again: if the receiver freed space just before it saw the request, no wake-up will come.
     at = this.#ring.reserve(byteLength);
     if (at >= 0) return at;
     this.memory.countRefusal();
@@ -385,13 +412,13 @@ export class LinkWriter {
   }
 }
 
-/** The consumer's end: two readers and what a drain has to know about them. */
+/** The receiving end of a link: a reader for each lane. A `Mailbox` has one per incoming link. */
 export class LinkReader {
   readonly source: ActorId;
   readonly memory: LinkMemory;
   readonly control: RingReader;
   readonly bulk: RingReader;
-  /** A held link's bulk lane stays unread, so that its producer feels the back-pressure. */
+  /** Whether the bulk lane is being left unread, to apply backpressure to the sender. */
   isHeld = false;
 
   constructor(buffers: LinkBuffers) {
@@ -405,7 +432,7 @@ export class LinkReader {
     return this.control.isEmpty && (this.isHeld || this.bulk.isEmpty);
   }
 
-  /** True when the producer waits for the room that was just given back. */
+  /** Frees the space of the frames that were read. Returns true if the sender is waiting for it. */
   release(): boolean {
     const control = this.control.release();
     const bulk = this.bulk.release();

@@ -1,4 +1,8 @@
-/** The links of a supervisor: one for each ordered pair of actors that may talk. */
+/**
+ * The supervisor's registry of links, the one-way shared-memory channels between actors
+ * (`link.ts`). Connecting two actors allocates one link in each direction. The registry owns the
+ * links, so they survive when an actor restarts.
+ */
 
 import type { ActorId } from '../space.js';
 import type { LinkReport } from '../supervisor/supervisor-event.js';
@@ -12,7 +16,7 @@ export class Links {
     this.#options = options;
   }
 
-  /** The two links of a pair, made if there are none yet. */
+  /** Returns the two links between a pair of actors, allocating them if they do not exist yet. */
   connect(a: ActorId, b: ActorId, options: RingOptions = {}): LinkBuffers[] {
     return [this.#ensure(a, b, options), this.#ensure(b, a, options)];
   }
@@ -26,20 +30,20 @@ export class Links {
     return this.#memories.get(key(source, destination));
   }
 
-  /** All links that start or end at an actor. */
+  /** Returns all links to and from an actor. */
   of(actor: ActorId): LinkMemory[] {
     return [...this.#memories.values()].filter(
       ({ buffers }) => buffers.source === actor || buffers.destination === actor,
     );
   }
 
-  /** Who has a link to an actor. */
+  /** Returns the actors that have a link to the given one. */
   peersOf(actor: ActorId): ActorId[] {
     const sources = this.of(actor).map(({ buffers }) => buffers.source);
     return sources.filter((source) => source !== actor);
   }
 
-  /** Lets go of all rings. Their counters can still be read. */
+  /** Lets the memory of all rings be freed. The links' counters remain readable. */
   release(): void {
     for (const memory of this.#memories.values()) memory.release();
   }

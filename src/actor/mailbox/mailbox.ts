@@ -1,9 +1,14 @@
 /**
- * An actor's mailbox: the consumer's end of all links that lead to it.
+ * An actor's mailbox, from which it reads the frames (binary messages) that other actors have sent
+ * it. Each sender has its own link to the actor, with two ring buffers in shared memory: a control
+ * lane and a bulk lane (`link.ts`). The mailbox is the receiving end of all those links.
  *
- * A drain looks at every control lane first, then goes round the bulk lanes from where the last
- * drain stopped, within a budget. Frames stay in shared memory until `release`, so a handler may
- * keep views of them until then and not longer.
+ * `drain` first reads every control lane. It then reads the bulk lanes within a budget, starting at
+ * a different link each time for fairness. It drops frames that are corrupt, and frames from or to
+ * an incarnation (one run of an actor) that has died.
+ *
+ * Frames are not copied. They stay in shared memory until `release`, so a handler may keep views of
+ * them until then, but no longer.
  */
 
 import type { ActorId, Space } from '../space.js';
@@ -11,29 +16,32 @@ import { envelopeBytes, isIntact } from './envelope.js';
 import { type Lane, type LinkBuffers, LinkReader } from './link.js';
 import type { RingReader } from './ring.js';
 
-/** The frame that a handler looks at: one object, reused for every frame of a drain. */
+/** A received frame, as passed to a `drain` handler. The same object is reused for every frame. */
 export interface Frame {
-  /** The actor that sent it. */
+  /** The actor that sent the frame. */
   readonly source: ActorId;
-  /** Which incarnation of the source sent it: an answer is for that one. */
+  /** The incarnation of the sender. A response should be addressed to this incarnation. */
   readonly sourceIncarnation: number;
-  /** The actor that it is for. */
+  /** The actor that the frame is addressed to. */
   readonly destination: ActorId;
-  /** The number that the sender gave to `begin`. 0 to 239 are free for a behavior. */
+  /** The kind that the sender passed to `begin`. Kinds 0 to 239 are available to behaviors. */
   readonly kind: number;
-  /** The ring that it came through. */
+  /** The lane on which the frame arrived. */
   readonly lane: Lane;
-  /** The id of the request that it answers; 0 for a plain `tell`. */
+  /** The id that matches a response to its request, or 0 for a plain `tell`. */
   readonly correlationId: number;
-  /** The body is `bytes[start…end)`; the envelope stands before it. Valid until `release`. */
+  /**
+   * The memory that holds the frame, valid until `release`. The body is `bytes[start…end)`, and the
+   * envelope precedes it.
+   */
   readonly bytes: Buffer;
-  /** Where the body starts in `bytes`. */
+  /** The offset in `bytes` at which the body starts. */
   readonly start: number;
-  /** Where the body ends in `bytes`. */
+  /** The offset in `bytes` just past the end of the body. */
   readonly end: number;
 }
 
-/** How much one `Mailbox.drain` hands out. */
+/** Limits on how much one `Mailbox.drain` delivers. */
 export interface DrainBudget {
   /** Stop taking bulk frames after this many; default 1,024. */
   readonly framesMax?: number;
@@ -41,33 +49,35 @@ export interface DrainBudget {
   readonly bytesMax?: number;
 }
 
-/** What a mailbox has counted since its actor started. */
+/** A mailbox's counters since its actor started. */
 export interface MailboxCounters {
-  /** Frames that were handed out. */
+  /** The number of frames delivered. */
   readonly frames: number;
-  /** Bytes of those frames. */
+  /** The total size of the delivered frames, in bytes. */
   readonly bytes: number;
-  /** Calls of `drain`. */
+  /** The number of calls to `drain`. */
   readonly drains: number;
-  /** Frames of, or for, an incarnation that is gone: dropped. */
+  /** The number of frames dropped because they were from or to a dead incarnation. */
   readonly stale: number;
-  /** Frames whose checksum did not match: dropped. */
+  /** The number of frames dropped because their checksum did not match. */
   readonly corrupt: number;
 }
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
-/** A drain takes at most this many control frames of one link, so that no peer can hold it. */
+/**
+ * The most control frames that one drain takes from a link, so that no peer can keep it running.
+ */
 const controlFramesMax = 4096;
 
 const nobody = Buffer.alloc(0);
 
-/** The reading end of all links that lead to one actor. */
+/** The receiving end of all the links to one actor. */
 export class Mailbox {
-  /** The actor that reads it. */
+  /** The actor that reads this mailbox. */
   readonly owner: ActorId;
   readonly #space: Space;
-  // Replaced, never changed: a handler may attach and detach in the middle of a drain.
+  // Copied on write, because a handler may attach or detach a link in the middle of a drain.
   #links: readonly LinkReader[] = [];
   readonly #incarnation: number;
   readonly #counters = { frames: 0, bytes: 0, drains: 0, stale: 0, corrupt: 0 };
@@ -83,26 +93,31 @@ export class Mailbox {
     end: 0,
   };
   #next = 0;
-  /** The links that a drain has taken frames from since the last `release`. */
+  /** The links from which frames were taken since the last `release`. */
   #taken: LinkReader[] = [];
-  /** @internal Whether the last drain has left nothing behind. The loop clears it. */
+  /**
+   * @internal Whether the last drain left no frames behind. The loop resets it before each turn.
+   */
   isDrained = false;
 
-  /** An owner that may be declared dead at any time states its own incarnation. */
+  /**
+   * An owner that the supervisor may mark as dead at any moment must pass its own `incarnation`
+   * instead of relying on the shared value.
+   */
   constructor(space: Space, owner: ActorId, incarnation: number = space.incarnation(owner)) {
     this.#space = space;
     this.owner = owner;
     this.#incarnation = incarnation;
   }
 
-  /** Reads a link from now on; what its producer wrote before is found too. */
+  /** Starts reading from a link, including any frames that were already written to it. */
   attach(buffers: LinkBuffers): void {
     this.detach(buffers.source);
     this.#links = [...this.#links, new LinkReader(buffers)];
     this.#space.ring(this.owner);
   }
 
-  /** Stops reading the link from this source. */
+  /** Stops reading the link from `source`. */
   detach(source: ActorId): void {
     this.#links = this.#links.filter((link) => link.source !== source);
     this.#taken = this.#taken.filter((link) => link.source !== source);
@@ -116,35 +131,38 @@ export class Mailbox {
   }
 
   /**
-   * Leaves the bulk frames of one source unread until `unhold`: this is backpressure on its
-   * producer. Frames routed through the supervisor are still delivered, since they share a ring
-   * with others.
+   * Leaves the bulk frames from `source` unread until `unhold`, to apply backpressure. Frames that
+   * are routed through the supervisor are still delivered, because they share a ring with those of
+   * other senders.
    */
   hold(source: ActorId): void {
     const link = this.#linkOf(source);
     if (link) link.isHeld = true;
   }
 
-  /** Reads the bulk frames of this source again. */
+  /** Resumes reading the bulk frames from `source`. */
   unhold(source: ActorId): void {
     const link = this.#linkOf(source);
     if (link) link.isHeld = false;
     this.#space.ring(this.owner);
   }
 
-  /** Whether no frame waits to be handed out. */
+  /** Whether no frames are waiting to be delivered. */
   get isEmpty(): boolean {
     const links = this.#links;
     for (let at = 0; at < links.length; at += 1) if (links[at]?.isEmpty === false) return false;
     return true;
   }
 
-  /** What it has counted. */
+  /** A copy of the mailbox's counters. */
   get counters(): MailboxCounters {
     return { ...this.#counters };
   }
 
-  /** Hands out what has arrived; returns the number of frames. Call `release` afterwards. */
+  /**
+   * Calls `handler` for each waiting frame, and returns the number of frames delivered. Call
+   * `release` afterwards.
+   */
   drain(handler: (frame: Frame) => void, budget: DrainBudget = {}): number {
     const { framesMax = 1024, bytesMax = 2 ** 20 } = budget;
     const before = this.#counters.frames;
@@ -170,7 +188,7 @@ export class Mailbox {
     return this.#counters.frames - before;
   }
 
-  /** Frees the space of all drained frames, and wakes the producers that wait for it. */
+  /** Frees the space of all drained frames, and wakes any senders that are waiting for space. */
   release(): void {
     for (let link = this.#taken.pop(); link !== undefined; link = this.#taken.pop()) {
       if (link.release()) this.#space.remind(link.source);
@@ -189,7 +207,8 @@ export class Mailbox {
     bytesMax = Number.POSITIVE_INFINITY,
   ): void {
     const reader = lane === 'bulk' ? link.bulk : link.control;
-    // A producer that writes while it is read must find room: half of the ring is released first.
+    // Take only about half of the ring before it is released, so that a sender that keeps writing
+    // during the drain still finds space.
     let bytesLeft = Math.min(bytesMax, reader.capacity >> 1);
     this.#noteTaken(link);
     for (let taken = 0; taken < framesMax && bytesLeft > 0; taken += 1) {
@@ -207,14 +226,15 @@ export class Mailbox {
     if (!this.#taken.includes(link)) this.#taken.push(link);
   }
 
-  /** A frame of another actor that the supervisor or its router brings. */
+  /** Whether the frame was routed: the supervisor or its router forwarded it for another actor. */
   #isDetoured(link: LinkReader, reader: RingReader, at: number): boolean {
     return ((reader.memory.words[(at >> 2) + 1] ?? 0) & 0xffff) !== link.source;
   }
 
   /**
-   * What stands in the direct ring was sent before its link became routed, or the frame at hand
-   * would have settled before it was sent: it goes first, or the link would lose its order.
+   * Delivers the frames that are still in the sender's direct ring, ahead of the routed frame at
+   * `at`, to preserve the link's order. They must be older, because a sender uses the direct ring
+   * again only after all its routed frames have been delivered or dropped.
    */
   #drainDirect(routed: RingReader, lane: Lane, at: number, handler: (frame: Frame) => void): void {
     const link = this.#linkOf((routed.memory.words[(at >> 2) + 1] ?? 0) & 0xffff);
@@ -226,7 +246,7 @@ export class Mailbox {
     }
   }
 
-  /** Points the cursor at a frame; false when the frame must not be seen. */
+  /** Points the reusable `Frame` object at a frame. Returns false if the frame must be dropped. */
   #open(link: LinkReader, reader: RingReader, lane: Lane, at: number): boolean {
     const { bytes, words } = reader.memory;
     const byteLength = reader.byteLengthAt(at);
@@ -237,7 +257,7 @@ export class Mailbox {
     frame.sourceIncarnation = words[word + 2] ?? 0;
     frame.destination = ends >>> 16;
     if (frame.destination === this.owner) {
-      // A detour ends here, whatever becomes of the frame.
+      // A routed frame has reached its destination, so settle it even if it is then dropped.
       if (frame.source !== link.source) {
         this.#linkOf(frame.source)?.memory.settle(bytes, at);
         if (!isIntact(bytes, words, at, byteLength)) {

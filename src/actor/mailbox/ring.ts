@@ -1,33 +1,46 @@
 /**
- * A bounded byte ring between one producer thread and one consumer thread.
+ * A lock-free ring buffer in shared memory, with one producer thread (`RingWriter`) and one
+ * consumer thread (`RingReader`). It carries the variable-length frames that one actor sends to
+ * another.
  *
- *        tail                     head
- *     ....|=frame=|==frame==|=frame|..............      (frames never wrap: a frame that does not
- *          consumer reads           producer writes       fit before the end leaves a wrap marker)
+ *         tail                      head
+ *     ....|=frame=|==frame==|=frame=|..............
+ *         consumer reads here       producer writes here
  *
- * Head and tail are free-running 32-bit byte counts, so `head - tail` is what is used and a full
- * ring differs from an empty one. Each side writes its own word only, after the bytes it covers:
- * a thread that is killed at any instruction leaves whole frames behind and nothing else.
+ * A frame starts with its length, and is always contiguous. If it does not fit before the end of
+ * the buffer, the producer leaves a wrap marker there and continues at the start.
+ *
+ * Head and tail are free-running 32-bit byte counts, so `head - tail` is the space in use, and a
+ * full ring is distinguishable from an empty one. Each side writes only its own counter, and only
+ * after it has finished with the bytes concerned. A thread that is killed at any instruction
+ * therefore never leaves a partial frame visible.
  */
 import { type FrameMemory, frameAlignment } from './envelope.js';
 
-/** Where a ring stands in its memory. Offsets and capacity in bytes, 8-aligned. */
+/**
+ * The location of a ring within its shared memory. `headWord` and `tailWord` are indexes of 32-bit
+ * words. `dataStart` and `capacity` are in bytes, and are multiples of 8.
+ */
 export interface RingLayout {
   readonly headWord: number;
   readonly tailWord: number;
   readonly dataStart: number;
-  /** Power of two, at most 2^30. */
+  /** A power of two, at most 2^30. */
   readonly capacity: number;
 }
 
 const wrapMarker = -1;
 
 /**
- * A ring that is empty beyond here goes on at its beginning: what was written there a moment ago is
- * still in the caches of both threads, what lies ahead is not.
+ * Once the head is past this offset and the ring is empty, the producer wraps around early. The
+ * start of the ring is likely to be in both threads' CPU caches still, whereas the memory ahead is
+ * not.
  */
 export const warmBytes: number = 2 ** 17;
 
+/**
+ * The producer's end of a ring. Call `reserve`, write the frame in place, and then call `publish`.
+ */
 export class RingWriter {
   readonly memory: FrameMemory;
   readonly #layout: RingLayout;
@@ -41,12 +54,12 @@ export class RingWriter {
     this.#tail = Atomics.load(memory.words, layout.tailWord);
   }
 
-  /** The largest frame that fits into an empty ring wherever its head stands. */
+  /** The largest frame size that always fits into an empty ring, wherever the head is. */
   get frameBytesMax(): number {
     return this.#layout.capacity >> 1;
   }
 
-  /** Finds room for a frame of at most `byteLength`; the offset in memory, or -1 when full. */
+  /** Reserves space for a frame of up to `byteLength` bytes. Returns its offset, or -1 if full. */
   reserve(byteLength: number): number {
     const { capacity, dataStart } = this.#layout;
     const need = align(byteLength);
@@ -61,7 +74,7 @@ export class RingWriter {
       position = 0;
     }
     const at = dataStart + position;
-    // With the bytes where a wrap marker may have to stand behind the frame.
+    // Include the bytes after the frame, where a wrap marker may have to be written.
     const end = at + need + frameAlignment;
     if (end > this.memory.bytes.length) this.memory.reach(end);
     return at;
@@ -87,6 +100,7 @@ export class RingWriter {
   }
 }
 
+/** The consumer's end of a ring. Call `take` for each frame, and `release` to free their space. */
 export class RingReader {
   readonly memory: FrameMemory;
   readonly #layout: RingLayout;
@@ -108,12 +122,13 @@ export class RingReader {
 
   get isEmpty(): boolean {
     if (this.#head !== this.#tail) return false;
-    // Most rings are empty, and a plain read is faster. It may miss a frame until the bell rings.
+    // Most rings are empty, and a plain read is faster than an atomic one. It may miss a new frame,
+    // but only until the producer wakes this thread.
     if (this.memory.words[this.#layout.headWord] === this.#tail) return true;
     this.#head = Atomics.load(this.memory.words, this.#layout.headWord);
     if (this.#head === this.#tail) return true;
-    // The producer enlarges the memory before it publishes what lies there. Only frames that may
-    // lie beyond the view are worth a look: this is in the path of every frame.
+    // The memory grows on demand, and the producer grows it before publishing a frame there. This
+    // is on the path of every frame, so refresh the views only if a frame may lie beyond them.
     const { capacity, dataStart } = this.#layout;
     const end = this.#head & (capacity - 1);
     const hasWrapped = end <= (this.#tail & (capacity - 1));
@@ -121,7 +136,9 @@ export class RingReader {
     return false;
   }
 
-  /** Takes the next frame: its offset in memory, or -1. It stays in place until `release`. */
+  /**
+   * Returns the offset of the next frame, or -1 if there is none. It stays valid until `release`.
+   */
   take(): number {
     if (this.isEmpty) return -1;
     const { capacity, dataStart } = this.#layout;
@@ -140,7 +157,7 @@ export class RingReader {
     return this.memory.words[at >> 2] ?? 0;
   }
 
-  /** Gives the room of all taken frames back to the producer; false when there was nothing. */
+  /** Returns the space of all taken frames to the producer. Returns false if there were none. */
   release(): boolean {
     if (this.#published === this.#tail) return false;
     this.#published = this.#tail;

@@ -1,5 +1,8 @@
 /**
- * The behavior of actors that live on messages: one handler for each kind.
+ * `messageActor`, the easy way to write an actor: as an object with one handler for each kind of
+ * message. It builds the low-level `Behavior` that the actor runtime expects, which drains the
+ * mailbox, decodes the messages sent with `tell` and `ask`, calls the matching handler, and returns
+ * the result to the sender of an `ask`.
  */
 
 import { isThenable } from '../../base/runtime/promises.js';
@@ -8,23 +11,26 @@ import { rejected } from '../failure.js';
 import { actorRef, type Handlers } from './message.js';
 import type { Delivered } from './messenger.js';
 
-/** Makes the handlers of one incarnation; its state lives in their closure. */
+/**
+ * Creates an actor's handlers on each start or restart. Keep the actor's state in their closure.
+ */
 export type StartHandlers<Data = unknown> = (context: ActorContext<Data>) => Handlers;
 
-/** What a message actor may have beside its handlers. */
+/** The optional `Behavior` members that a message actor can have in addition to its handlers. */
 export type MessageActorOptions = Omit<Behavior, 'turn'>;
 
 /**
- * An actor that answers messages by their `kind`.
+ * Defines an actor that dispatches each message to the handler named by its `kind`.
  *
- * What a handler returns, or resolves to, is the answer of an `ask`, and what it throws rejects it.
- * Nobody waits for a `tell`, so an error there ends the actor, as does an unknown kind: its
- * supervisor decides what comes next.
+ * For an `ask`, the value that the handler returns or resolves to is the response, and an error
+ * rejects the request. For a `tell`, no sender is waiting, so an error or an unknown kind
+ * terminates the actor, and its supervisor decides whether to restart it.
  *
  * @example
+ *
  * await runActor(messageActor(() => {
- *   let total = 0;
- *   return { add: ({ by }: { by: number }) => (total += by), read: () => total };
+ *     let total = 0;
+ *     return { add: ({ by }: { by: number }) => (total += by), read: () => total };
  * }));
  */
 export function messageActor<Data = unknown>(

@@ -1,9 +1,10 @@
 /**
- * A message: to whom it goes, what may be sent, and how it becomes the body of a frame.
+ * The types and encoding of the messages that actors send with `tell` and `ask`. A message is any
+ * cloneable object with a `kind`. It is serialized with `node:v8` into the body of a frame.
  *
- * An address is plain data: it travels in messages and starts threads. Its type parameter exists at
- * compile time only; it is the record of the actor's handlers, so that `ask` knows what is
- * answered:
+ * An `ActorRef` is an actor's address. It is plain data, so it can be included in messages and in a
+ * thread's startup data. Its type parameter exists only at compile time. It describes the actor's
+ * handlers, from which TypeScript infers the valid messages and their responses:
  *
  *     type Counter = { add(message: { by: number }): number; read(): number };
  *     const total = await supervisor.ask(counter, { kind: 'add', by: 2 });   // a number
@@ -13,17 +14,20 @@ import { packError, RaftError } from '../../base/errors.js';
 import type { Frame } from '../mailbox/mailbox.js';
 import type { ActorId } from '../space.js';
 
-/** What an actor does with its messages: one handler for each `kind`. */
+/** An actor's message handlers, one for each `kind` of message. */
 export type Handlers = Readonly<
   // biome-ignore lint/suspicious/noExplicitAny: a bound that every handler satisfies.
   Record<string, (message: any, delivery: Delivery) => unknown>
 >;
 
-/** What a handler is told beside the message. */
+/** The second argument of a handler, which describes how the message was sent. */
 export interface Delivery {
-  /** Who sent it. */
+  /** The actor that sent the message. */
   readonly sender: ActorRef;
-  /** Whether the result, or the error, of the handler goes back to the sender. */
+  /**
+   * Whether the message was sent with `ask`. If so, the handler's result or error is returned to
+   * the sender.
+   */
   readonly isAsked: boolean;
 }
 
@@ -37,7 +41,10 @@ export interface ActorRef<H = any> {
   readonly [understands]?: H;
 }
 
-/** What may be sent to an actor with these handlers: `kind` names one, the rest is its message. */
+/**
+ * The messages that an actor with handlers `H` accepts. `kind` names a handler, and the other
+ * fields are those of that handler's parameter.
+ */
 export type MessageTo<H> = {
   [K in keyof H & string]: { readonly kind: K } & (H[K] extends () => unknown
     ? unknown
@@ -46,23 +53,25 @@ export type MessageTo<H> = {
       : unknown);
 }[keyof H & string];
 
-/** The type of the answer to message `M` from handlers `H`. */
+/** The type of the response that handlers `H` return for message `M`. */
 export type AnswerTo<H, M> = M extends { readonly kind: infer K extends keyof H }
   ? H[K] extends (...args: never[]) => infer R
     ? Awaited<R>
     : never
   : never;
 
-/** The address of the actor with this id. */
+/** Returns the address of the actor with this id. */
 // biome-ignore lint/suspicious/noExplicitAny: as for the record itself.
 export function actorRef<H = any>(actor: ActorId): ActorRef<H> {
   return { actor };
 }
 
-/** Frames of a raw behavior use kinds 0 to 239; these belong to the messenger. */
+/**
+ * The frame kinds reserved for `Messenger`. Behaviors can use kinds 0 to 239 for their own frames.
+ */
 export const messageKinds = { tell: 240, ask: 241, answer: 242, failure: 243 } as const;
 
-/** Throws `RAFT_VALUE_NOT_CLONEABLE`. */
+/** Serializes a message or a response. Throws `RAFT_VALUE_NOT_CLONEABLE` if that is impossible. */
 export function encode(message: unknown): Buffer {
   try {
     return serialize(message);
@@ -79,12 +88,15 @@ export function encodeFailure(error: unknown): Buffer {
   try {
     return serialize(record);
   } catch {
-    // Details may hold anything; without them every record can be encoded.
+    // Only `details` can hold values that cannot be cloned, so send the error without them.
     return serialize({ ...record, details: {} });
   }
 }
 
-/** Copied out first: a typed array that is read back would else be a view of the ring itself. */
+/**
+ * Deserializes a frame's body. The body is copied first, because a deserialized typed array would
+ * otherwise be a view into the ring buffer.
+ */
 export function decode({ bytes, start, end }: Frame): unknown {
   return deserialize(Buffer.copyBytesFrom(bytes, start, end - start));
 }

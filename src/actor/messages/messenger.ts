@@ -1,8 +1,13 @@
 /**
- * Messages for everybody: any value that can be cloned, told or asked, over the same rings.
+ * Implements the actor runtime's `tell` (send and forget) and `ask` (request and response) on top
+ * of the binary frames that links carry. A message can be any cloneable value.
  *
- * One messenger stands in each actor. It numbers its questions, knows which incarnation was asked,
- * and settles every question exactly once: by the answer, a time limit, an abort, or a death.
+ * Every actor has one `Messenger`. It gives each request a correlation id, and remembers which
+ * incarnation (run) of the peer the request went to. Each request settles exactly once: by its
+ * response, a timeout, an abort, or the peer's death.
+ *
+ * If the peer's ring buffer is full, a new message is rejected immediately. A response is instead
+ * queued, up to a limit, and `flush` sends it on a later turn.
  */
 
 import { type ErrorRecord, type RaftError, unpackError } from '../../base/errors.js';
@@ -30,13 +35,15 @@ import {
 } from './message.js';
 import { type AskOptions, Wait } from './wait.js';
 
-/** A message that arrived. `answer` or `fail` is called once for an `ask`, never for a `tell`. */
+/**
+ * A received message. For an `ask`, call either `answer` or `fail` once. A `tell` needs neither.
+ */
 export interface Delivered {
-  /** What was sent. */
+  /** The message that was sent. */
   readonly message: unknown;
-  /** The actor that sent it. */
+  /** The actor that sent the message. */
   readonly sender: ActorId;
-  /** Whether the sender waits for an answer. */
+  /** Whether the sender is waiting for a response. */
   readonly isAsked: boolean;
   /** Resolves the sender's `ask` to this value. */
   answer(value: unknown): void;
@@ -44,15 +51,15 @@ export interface Delivered {
   fail(error: unknown): void;
 }
 
-/** What a messenger holds now, and what it has dropped. */
+/** A messenger's current queue sizes, and counts of what it has dropped. */
 export interface MessengerCounters {
-  /** Requests that wait for their answer. */
+  /** The number of requests awaiting a response. */
   readonly asksPending: number;
-  /** Answers that wait for room in a full ring. */
+  /** The number of responses waiting for space in a full ring. */
   readonly answersWaiting: number;
-  /** Answers dropped because too many waited; their requests time out. */
+  /** The number of responses dropped because too many were waiting. Their requests time out. */
   readonly answersDropped: number;
-  /** Frames that a message actor dropped because they held no message. */
+  /** The number of frames that a message actor dropped because they were not messages. */
   readonly unhandled: number;
 }
 
@@ -70,9 +77,9 @@ interface Answer {
   readonly body: Buffer;
 }
 
-/** This many questions of one actor may be open. */
+/** The maximum number of pending requests per actor. */
 const asksMax = 65_536;
-/** This many answers of one actor may wait for room. */
+/** The maximum number of responses per actor that can wait for space in a full ring. */
 const answersWaitingMax = 4_096;
 
 export const askOptions: OptionTable<{ timeoutMs: number; signal: AbortSignal | undefined }> = {
@@ -80,7 +87,7 @@ export const askOptions: OptionTable<{ timeoutMs: number; signal: AbortSignal | 
   signal: optional(abortSignal),
 };
 
-/** Sends and receives the messages of one actor, and matches answers to requests. */
+/** Sends and receives one actor's messages, and matches responses to requests. */
 export class Messenger {
   readonly #clock: Clock;
   readonly #linkTo: (peer: ActorId) => LinkWriter | undefined;
@@ -98,12 +105,14 @@ export class Messenger {
     this.#linkTo = linkTo;
   }
 
-  /** Sets the receiver of `tell` and `ask` messages. Without one, `ask` is refused. */
+  /**
+   * Sets the callback for incoming `tell` and `ask` messages. Without one, every `ask` is rejected.
+   */
   onReceive(receive: (delivered: Delivered) => void): void {
     this.#receive = receive;
   }
 
-  /** What it has counted. */
+  /** A copy of the messenger's counters. */
   get counters(): MessengerCounters {
     return {
       asksPending: this.#pendingRequests.size,
@@ -114,10 +123,11 @@ export class Messenger {
   }
 
   /**
-   * Sends a message that is not answered; false when the actor is down or its ring is full.
+   * Sends a message without expecting a response. Returns false if the recipient is down or its
+   * ring is full.
    *
-   * Throws `RAFT_VALUE_NOT_CLONEABLE`, `RAFT_VALUE_TOO_LARGE`, and `RAFT_UNKNOWN_NODE` when the two
-   * are not connected.
+   * Throws `RAFT_VALUE_NOT_CLONEABLE` or `RAFT_VALUE_TOO_LARGE` if the message cannot be sent, and
+   * `RAFT_UNKNOWN_NODE` if the two actors are not connected.
    */
   tell<H>(ref: ActorRef<H>, message: MessageTo<H>): boolean {
     if (this.#closed) throw this.#closed;
@@ -128,11 +138,12 @@ export class Messenger {
   }
 
   /**
-   * Sends a message and resolves to its answer.
+   * Sends a request and resolves to its response.
    *
-   * Rejects with what the handler threw; with `RAFT_NODE_DOWN` at once when the actor is down or
-   * dies, `RAFT_OVERLOADED` when its ring is full or too many requests are pending, `RAFT_TIMEOUT`,
-   * the signal's reason, `RAFT_STOPPED` when this side is disposed; and like `tell`.
+   * Rejects with the handler's error if it throws. Rejects with `RAFT_NODE_DOWN` as soon as the
+   * recipient is down or dies, `RAFT_OVERLOADED` if its ring is full or too many requests are
+   * pending, `RAFT_TIMEOUT` after the timeout, the signal's reason on abort, and `RAFT_STOPPED` if
+   * the sender is disposed. The errors of `tell` also apply.
    */
   async ask<H, const M extends MessageTo<H>>(
     ref: ActorRef<H>,
@@ -157,7 +168,10 @@ export class Messenger {
     return (await wait.promise) as AnswerTo<H, M>;
   }
 
-  /** Handles a frame; returns false if it holds no message. The frame is not kept. */
+  /**
+   * Handles a received frame, and returns false if it is not a message or a response. The frame is
+   * not retained.
+   */
   accept(frame: Frame): boolean {
     switch (frame.kind) {
       case messageKinds.tell:
@@ -175,12 +189,14 @@ export class Messenger {
     }
   }
 
-  /** Counts a frame that `accept` did not take, and that nobody else handles. */
+  /** Counts a frame that neither `accept` nor any other code handled. */
   countUnhandled(): void {
     this.#unhandled += 1;
   }
 
-  /** Sends the answers that found their ring full; true when one could be sent. */
+  /**
+   * Retries the responses that are waiting for space in a full ring. Returns true if any was sent.
+   */
   flush(): boolean {
     if (this.#answersWaiting === 0) return false;
     let sent = 0;
@@ -228,7 +244,7 @@ export class Messenger {
     return this.#lastId;
   }
 
-  /** Who waits for this answer, unless the question was settled before. */
+  /** Finds the pending request that a response belongs to, unless it has already been settled. */
   #waitOf({ correlationId, source }: Frame): Wait | undefined {
     const pendingRequest = this.#pendingRequests.get(correlationId);
     return pendingRequest?.peer === source ? pendingRequest.wait : undefined;
@@ -252,7 +268,7 @@ export class Messenger {
     else fail(rejected('RAFT_CONTROL_FAILED', 'this actor takes no messages'));
   }
 
-  /** Answers of one link keep their order: none overtakes one that waits. */
+  /** Sends a response, or queues it if the ring is full. Responses to one peer keep their order. */
   #answer(answer: Answer): void {
     const waiting = this.#waiting.get(answer.peer);
     if (waiting === undefined && this.#send(answer)) return;
@@ -265,11 +281,11 @@ export class Messenger {
     else this.#waiting.set(answer.peer, [answer]);
   }
 
-  /** False while the ring is full. */
+  /** Tries to send a response. Returns false if the ring is full and it must be retried. */
   #send(answer: Answer): boolean {
     const { peer, incarnation, kind, correlationId, body } = answer;
     const link = this.#linkTo(peer);
-    // Whoever asked is gone, and its questions with it: its successor must not hear the answer.
+    // The requester is gone, so drop the response. Its successor must not receive it.
     if (link === undefined) return true;
     if (link.begin('bulk', kind, body.length, correlationId, incarnation)) {
       link.bytes.set(body, link.offset);
@@ -284,7 +300,7 @@ export class Messenger {
   }
 }
 
-/** Why a link did not take a message. */
+/** Creates the error that explains why a link rejected a frame. */
 function refused({ refusal, destination }: LinkWriter): RaftError {
   const name = `actor ${destination}`;
   if (refusal === 'dead') return rejected('RAFT_NODE_DOWN', `${name} is down`, { nodeId: name });

@@ -1,23 +1,30 @@
-/** How a question ends: once, by its answer, a time limit, an abort, or a death. */
+/**
+ * `Wait`, the caller's side of one pending request to an actor: a promise with an optional timeout
+ * and abort signal. Both `ask` and control calls use it. The owner resolves it with the response,
+ * or rejects it if the actor dies. The promise settles once, with whichever outcome comes first.
+ */
 
 import { RaftError } from '../../base/errors.js';
 import { CallDeadline } from '../../base/time/call-deadline.js';
 import type { Clock } from '../../base/time/clock.js';
 
-/** How long to wait for an answer. */
+/** Limits on how long to wait for a response. */
 export interface AskOptions {
   /**
-   * Rejects with `RAFT_TIMEOUT` after this many ms (> 0). Default for `ask`: 5,000; `Child.call`
-   * waits for as long as the actor lives.
+   * The timeout in ms (> 0), after which the call rejects with `RAFT_TIMEOUT`. Default for `ask`:
+   * 5,000; `Child.call` waits for as long as the actor is alive.
    */
   readonly timeoutMs?: number;
-  /** Rejects with the signal's reason; the request itself is not cancelled. */
+  /**
+   * Aborting this signal rejects the call with the signal's reason. The request itself is not
+   * cancelled.
+   */
   readonly signal?: AbortSignal;
 }
 
 export interface WaitSetup extends AskOptions {
   readonly clock: Clock;
-  /** Who was asked, for messages. */
+  /** The name of the recipient, for error messages. */
   readonly name: string;
   /** Called when the wait is over, before its promise settles. */
   onEnd(): void;
@@ -30,7 +37,7 @@ export class Wait {
   #resolve: (value: unknown) => void = () => undefined;
   #reject: (error: unknown) => void = () => undefined;
 
-  /** The signal must not be aborted yet. */
+  /** Starts the wait. The signal must not already be aborted. */
   constructor(setup: WaitSetup) {
     const { clock, name, timeoutMs, signal } = setup;
     this.#setup = setup;
