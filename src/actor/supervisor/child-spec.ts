@@ -1,4 +1,8 @@
-/** What a supervisor is asked to keep alive, and how. */
+/**
+ * The child specification, which tells a `Supervisor` how to start an actor and when to restart it,
+ * as in Erlang/OTP. This file defines the public type and the table that validates it and applies
+ * its defaults.
+ */
 import type { ResourceLimits } from 'node:worker_threads';
 import {
   decimal,
@@ -13,38 +17,45 @@ import type { Host } from '../host.js';
 import type { ActorId } from '../space.js';
 import type { Inheritance } from './preloads.js';
 
-/** `permanent`: always restarted; `transient`: unless it ended normally; `temporary`: never. */
+/**
+ * When a child is restarted: `permanent` always, `transient` unless it exited normally, and
+ * `temporary` never.
+ */
 export type RestartType = 'permanent' | 'transient' | 'temporary';
 
 /** How to start a child, and when to restart it. */
 export interface ChildSpec {
   /** The child's name, unique within its supervisor. */
   readonly id: string;
-  /** The actor id, if it was allocated beforehand to connect it; default: a fresh one. */
+  /** The actor id, if you allocated one in advance to connect it; default: a fresh one. */
   readonly actor?: ActorId;
   /** The module that calls `runActor`. */
   readonly worker: URL;
-  /** The thread in which it lives. Default: its own. */
+  /** A shared thread to run the actor in. Default: its own thread. */
   readonly host?: Host;
   /**
-   * Whether it is restarted always, only if it did not end normally, or never. Default `permanent`.
+   * Whether the child is restarted always, only after an abnormal exit, or never. Default
+   * `permanent`.
    */
   readonly restart?: RestartType;
-  /** What the actor finds as `context.data`; a function is called for each incarnation. */
+  /**
+   * The value of the actor's `context.data`. If it is a function, it is called on each start to
+   * produce the value.
+   */
   readonly data?: unknown;
-  /** How long the start may take until the actor is ready. Ms > 0. Default 30,000. */
+  /** How long the actor may take to become ready. Ms > 0. Default 30,000. */
   readonly startTimeoutMs?: number;
   /** How long the actor may take to close before its thread is killed. Ms >= 0. Default 5,000. */
   readonly shutdownTimeoutMs?: number;
-  /** Limits of its JavaScript heap, as `node:worker_threads` has them. */
+  /** The limits of the thread's JavaScript heap, as in `node:worker_threads`. */
   readonly resourceLimits?: ResourceLimits;
-  /** `execArgv` and `env` of its thread. Default: those of the thread of the supervisor. */
+  /** The `execArgv` and `env` of the actor's thread. Default: those of the supervisor's thread. */
   readonly inheritance?: Inheritance;
 }
 
 type MayBeAbsent = 'actor' | 'data' | 'host' | 'inheritance' | 'resourceLimits';
 
-/** A spec with its defaults. */
+/** A validated spec, with its defaults applied. */
 export type ValidChildSpec = Required<Omit<ChildSpec, MayBeAbsent>> & Pick<ChildSpec, MayBeAbsent>;
 
 const anything: Option<unknown> = { expected: 'anything', accept: (value) => value };

@@ -1,5 +1,9 @@
 /**
- * A child of the supervisor: what it was asked to keep alive, across incarnations.
+ * A supervisor's record of one child, that is, an actor that it starts and restarts. The record
+ * persists across restarts, whereas each run (incarnation) of the actor has its own `Thread`.
+ *
+ * `Child` is the public handle, and `ManagedChild` adds the supervisor's bookkeeping. The restart
+ * logic is in `children.ts`.
  */
 
 import type { DownNotice } from '../down-notice.js';
@@ -11,39 +15,44 @@ import type { ActorId } from '../space.js';
 import type { ValidChildSpec } from './child-spec.js';
 import type { Thread, ThreadState } from './thread.js';
 
-/** The state of a child. `waiting`: it is dead, and a restart is due. `down`: none is due. */
+/**
+ * The state of a child. A dead child is `waiting` if a restart is scheduled, and `down` otherwise.
+ */
 export type ChildState = Exclude<ThreadState, 'ended'> | 'waiting' | 'down';
 
-/** An actor that a supervisor has started, over all of its incarnations. */
+/** A handle to an actor that a supervisor has started. It remains valid across restarts. */
 export interface Child {
-  /** The name from its spec. */
+  /** The child's name, from its spec. */
   readonly id: string;
-  /** Its id as an actor. */
+  /** The child's actor id. */
   readonly actor: ActorId;
-  /** Its address for `tell` and `ask`. */
+  /** The child's address for `tell` and `ask`. */
   readonly ref: ActorRef;
-  /** 0 while it is dead. */
+  /** The number of the current incarnation, or 0 while the child is dead. */
   readonly incarnation: number;
-  /** Whether it runs. */
+  /** The child's lifecycle state. */
   readonly state: ChildState;
   /**
-   * Calls a method of the behavior's `control` in the actor's thread.
+   * Calls one of the behavior's `control` methods in the actor's thread.
    *
-   * Rejects with what the method threw, with `RAFT_NODE_DOWN` when the actor is or gets dead,
-   * `RAFT_STOPPED` while it is being stopped, `RAFT_TIMEOUT`, `RAFT_VALUE_NOT_CLONEABLE`,
-   * `RAFT_CONTROL_FAILED` when there is no such method.
+   * Rejects with the method's error if it throws. Also rejects with `RAFT_NODE_DOWN` if the actor
+   * is dead or dies, `RAFT_STOPPED` while it is being stopped, `RAFT_CONTROL_FAILED` if there is no
+   * such method, `RAFT_TIMEOUT`, or `RAFT_VALUE_NOT_CLONEABLE`.
    */
   call(method: string, args?: readonly unknown[], options?: AskOptions): Promise<unknown>;
-  /** What its mailbox and its messenger have counted in this incarnation. */
+  /** Fetches the mailbox and messenger counters of the current incarnation. */
   counters(options?: AskOptions): Promise<ActorCounters>;
 }
 
-/** Children that are restarted together. With `one-for-one`, each is a group of its own. */
+/**
+ * The restart state of children that are restarted together. With `one-for-one`, each child has its
+ * own group.
+ */
 export class Group {
-  /** When its members died, within the period that counts. */
+  /** The times of the recent deaths that count toward the restart limit. */
   deathsMs: number[] = [];
   isRestarting = false;
-  /** Ends the wait before a restart. */
+  /** Cuts short the backoff delay before a restart. */
   endWait: () => void = () => undefined;
 }
 
@@ -54,11 +63,17 @@ export class ManagedChild implements Child {
   spec: ValidChildSpec;
   readonly group: Group;
   thread: Thread | undefined;
-  /** The last one. */
+  /** The child's most recent death. */
   death: DownNotice | undefined;
-  /** Whether it is to be alive: not before its start, nor after `stop`, or once it is given up. */
+  /**
+   * Whether the child should be running. False before it is started, after `stop`, and once the
+   * supervisor has given up on it.
+   */
   isWanted = false;
-  /** Whether it was ready once: until then, a death is a failed start and nothing else. */
+  /**
+   * Whether the child has ever been ready. Until then, a death is a failed start and is not
+   * retried.
+   */
   isAdopted = false;
 
   constructor(spec: ValidChildSpec, actor: ActorId, group: Group) {

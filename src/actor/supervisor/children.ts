@@ -1,10 +1,12 @@
 /**
- * The children of a supervisor, and what happens when one of them dies: a restart, of the dead
- * child or of its whole group, after a wait that gets longer with each death, until it is given up.
+ * A supervisor's set of child actors, and its restart policy. When a child dies, the supervisor
+ * restarts either that child (`one-for-one`) or all children (`one-for-all`), with exponential
+ * backoff. After more than `intensity` deaths within `periodMs`, it gives up.
  *
- * The words are OTP's. One thing differs: with `one-for-one` the intensity is counted for each
- * child and giving up leaves that child down, so that a child which cannot live does not take its
- * healthy siblings along. With `one-for-all` it is counted for the group, which stops as a whole.
+ * The terms are those of Erlang/OTP, with one difference. With `one-for-one`, the intensity is
+ * counted per child, and giving up leaves only that child down, so a child that keeps failing does
+ * not take its healthy siblings with it. With `one-for-all`, it is counted for the whole group, and
+ * giving up stops all of them.
  */
 
 import { unknownNode } from '../../base/options/options.js';
@@ -26,12 +28,12 @@ export interface ChildrenOptions extends RestartLimits {
   readonly space: Space;
   readonly clock: Clock;
   readonly keepAlive: KeepAlive;
-  /** Makes the record of the actor's next incarnation. */
+  /** Creates the startup record for the actor's next incarnation. */
   recordOf(actor: ActorId): ActorRecord;
-  /** A thread is gone, or will not be restarted any more. */
+  /** Called when a child has died, and again if the supervisor gives up on it. */
   onDown(notice: DownNotice, how?: { readonly announce: boolean }): void;
   onEvent(event: ChildEvent): void;
-  /** Whether a listener of the program would hear of this actor's death. */
+  /** Whether the application has a listener that would be notified of this actor's death. */
   isWatched(actor: ActorId): boolean;
 }
 
@@ -40,7 +42,9 @@ export class Children {
   readonly #children = new Map<string, ManagedChild>();
   /** The children that are being killed with `announce: false`. */
   readonly #unannounced = new Set<ManagedChild>();
-  /** The children whose start a caller awaits. That caller gets the error if it fails. */
+  /**
+   * The children whose start a caller is awaiting. If the start fails, that caller gets the error.
+   */
   readonly #awaited = new Set<ManagedChild>();
   readonly #warnings: CrashWarnings;
   readonly #everybody = new Group();
@@ -51,7 +55,7 @@ export class Children {
     this.#warnings = new CrashWarnings(options.clock);
   }
 
-  /** In the order of their start. */
+  /** All children, in the order in which they were added. */
   get all(): ManagedChild[] {
     return [...this.#children.values()];
   }
@@ -66,7 +70,7 @@ export class Children {
     throw unknownNode(id, this.#children.keys());
   }
 
-  /** Takes a child in that does not run before it is started. */
+  /** Registers a child without starting it. */
   add(spec: ValidChildSpec, actor: ActorId): ManagedChild {
     const group = this.#options.strategy === 'one-for-all' ? this.#everybody : new Group();
     const child = new ManagedChild(spec, actor, group);
@@ -76,7 +80,7 @@ export class Children {
 
   remove(child: ManagedChild): void {
     this.#children.delete(child.id);
-    // The program may still hold the child, and that must not keep its memory.
+    // Drop the data, so that it can be freed even if the application still holds the child.
     child.spec = { ...child.spec, data: undefined };
   }
 
@@ -107,7 +111,9 @@ export class Children {
     await child.thread?.stop();
   }
 
-  /** One that is being started for the first time is only waited for. */
+  /**
+   * Stops a child and starts it again. If it has never been ready, it is only started or awaited.
+   */
   async restart(child: ManagedChild): Promise<void> {
     if (child.isAdopted) await this.stop(child);
     child.isWanted = true;
@@ -115,12 +121,12 @@ export class Children {
     await this.#beginForCaller(child);
   }
 
-  /** Stops all, the youngest first; nothing is started any more. */
+  /** Stops all children in reverse order, and prevents any further starts. */
   async close(): Promise<void> {
     this.#isClosing = true;
     for (const child of this.all) this.#abandon(child);
     for (const child of this.all.reverse()) await child.thread?.stop();
-    // The program may still hold a child, and that must not keep its memory.
+    // Drop the data, so that it can be freed even if the application still holds a child.
     for (const child of this.all) child.spec = { ...child.spec, data: undefined };
   }
 
@@ -138,7 +144,7 @@ export class Children {
     return this.#begin(child).finally(() => this.#awaited.delete(child));
   }
 
-  /** Starts the child's next incarnation, or joins the start that is under way. */
+  /** Starts the child's next incarnation, or waits for the start that is already in progress. */
   async #begin(child: ManagedChild): Promise<void> {
     const { space, clock, recordOf } = this.#options;
     if (this.#isClosing) throw stopped('the supervisor');
@@ -159,6 +165,7 @@ export class Children {
     this.#report(child, { kind: 'ready', incarnation });
   }
 
+  /** Reports a child's death, and restarts its group if the restart policy calls for it. */
   #ended(child: ManagedChild, notice: DownNotice): void {
     const { actor: _, ...update } = notice;
     const { group } = child;
@@ -169,18 +176,22 @@ export class Children {
     this.#report(child, update);
     if (this.#isClosing || !child.isWanted || !child.isAdopted) return;
     if (!group.isRestarting && !isRestarted(child.spec.restart, notice.reason)) return;
-    // A death that was ordered says nothing about the child's health, nor does a sibling's.
+    // A requested crash says nothing about the child's health, and neither does being stopped along
+    // with a sibling, so these do not count toward the restart limit.
     const isCounted = group.isRestarting ? notice.reason === 'error' : notice.reason !== 'crashed';
     if (isCounted) group.deathsMs.push(this.#options.clock.nowMs());
     if (!group.isRestarting) void this.#revive(child);
   }
 
-  /** Stops what lives of a group and starts all of it again, until all live or none is to. */
+  /**
+   * Restarts a dead child's group: stops the members that are still running and starts them all
+   * again. Repeats until all are running, or none should be.
+   */
   async #revive(dead: ManagedChild): Promise<void> {
     const { group } = dead;
     group.isRestarting = true;
     const members = this.#wanted(group).filter(
-      // As in OTP, a temporary sibling goes down with its group and does not come back.
+      // As in OTP, a temporary sibling is stopped with its group but is not restarted.
       (child) => child === dead || (child.thread && child.spec.restart !== 'temporary'),
     );
     do {
@@ -189,7 +200,10 @@ export class Children {
     group.isRestarting = false;
   }
 
-  /** True when there is nothing more to do: all live, or the group gave up, or it is closed. */
+  /**
+   * Makes one restart attempt after the backoff delay. Returns true if no further attempt is
+   * needed, because all members are running, or the supervisor has given up or is closing.
+   */
   async #startAgain(members: readonly ManagedChild[], dead: ManagedChild): Promise<boolean> {
     const { group } = dead;
     const sinceMs = this.#options.clock.nowMs() - this.#options.periodMs;
@@ -207,7 +221,7 @@ export class Children {
     try {
       for (const child of members) if (child.isWanted) await this.#begin(child);
     } catch {
-      // The supervisor has already reported this death.
+      // The failed start has already been reported as a death.
     }
     return this.#isClosing || members.every((child) => !child.isWanted || child.thread);
   }
@@ -222,7 +236,10 @@ export class Children {
     });
   }
 
-  /** Call it before the listeners, which may remove themselves when they hear the notice. */
+  /**
+   * Emits a process warning if nobody is listening for this death. Call it before notifying the
+   * listeners, which may unsubscribe when they receive the notice.
+   */
   #warnIfUnwatched({ id, actor }: ManagedChild, notice: DownNotice): void {
     if (!this.#options.isWatched(actor)) this.#warnings.report(id, notice);
   }
@@ -232,15 +249,16 @@ export class Children {
   }
 }
 
-/** Whether a child of this type is wanted alive after it ended like that. */
+/** Whether a child with this restart type is restarted after dying for this reason. */
 export function isRestarted(type: RestartType, reason: DownReason): boolean {
   if (type === 'temporary') return false;
   return type === 'permanent' || reason !== 'normal';
 }
 
 /**
- * How long a restart waits after so many deaths within the period, the one in question included;
- * `undefined`: there is none. No death that counts is as good as the first.
+ * Returns the backoff delay before a restart, or `undefined` if the restart limit is exceeded.
+ * `deaths` is the number of counted deaths within the period, including the current one. Zero
+ * deaths get the same delay as one.
  */
 export function restartAfterMs(deaths: number, limits: RestartLimits): number | undefined {
   const { initialMs, factor, maxMs } = limits.backoff;

@@ -1,4 +1,9 @@
-/** The warning for a child that dies of an error while nobody listens. */
+/**
+ * Emits the process warning `BALSA_ACTOR_CRASHED` when a supervised actor dies of an error, or the
+ * supervisor gives up on it, and the application has no listener for that. Without the warning,
+ * automatic restarts would hide the failure. Warnings are rate-limited for each child, so that a
+ * crash loop does not flood the log.
+ */
 import type { ErrorRecord } from '../../base/errors.js';
 import { printableLines } from '../../base/runtime/printable.js';
 import { type Clock, mainProcess } from '../../base/time/clock.js';
@@ -6,9 +11,12 @@ import type { DownNotice } from '../down-notice.js';
 
 /** A child that keeps crashing with the same error causes one warning in this interval. */
 const warningIntervalMs = 60_000;
-/** The number of different errors reported per interval. Messages often contain ids. */
+/**
+ * The maximum number of distinct errors reported per interval. A limit is needed because error
+ * messages often contain ids.
+ */
 const errorsMax = 5;
-/** The number of intervals that are remembered. The oldest one is dropped first. */
+/** The maximum number of intervals that are remembered. The oldest one is dropped first. */
 const intervalsMax = 1_024;
 
 interface Interval {
@@ -29,7 +37,9 @@ export class CrashWarnings {
     this.#clock = clock;
   }
 
-  /** Warns of a death that nobody has heard of, unless it was normal or ordered. */
+  /**
+   * Warns about a death that no listener handled, unless it was a normal exit or a requested crash.
+   */
   report(id: string, { reason, error }: DownNotice): void {
     if (reason !== 'error' && reason !== 'gave-up') return;
     const what = reason === 'error' ? 'has crashed' : 'has died too often, and stays down';

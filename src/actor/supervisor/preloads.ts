@@ -1,9 +1,12 @@
 /**
- * The modules that a program preloads (`--require`, `--import`, `--loader`), and how a thread is
- * started with only some of them.
+ * Controls which of the application's preloaded modules (`--require`, `--import`, `--loader`) run
+ * in the worker threads that balsa starts.
  *
- * A thread inherits them all. One that listens on a port would fail there, and one that creates a
- * cluster would do so without end.
+ * By default, a worker thread inherits all preloads. That is harmful: a preload that listens on a
+ * port would fail in the worker, and one that creates a cluster would start threads recursively.
+ * Some preloads are needed, however, such as a TypeScript loader. `Preloads` parses `execArgv` and
+ * `NODE_OPTIONS`, classifies the preloads, and builds `Worker` options that keep only the chosen
+ * ones.
  */
 import { existsSync } from 'node:fs';
 import { dirname, isAbsolute, resolve } from 'node:path';
@@ -15,7 +18,7 @@ export interface Preload {
   readonly specifier: string;
 }
 
-/** The options of a `Worker` that say what it inherits. */
+/** The `Worker` options that determine which flags and environment a thread inherits. */
 export type Inheritance = Pick<WorkerOptions, 'execArgv' | 'env'>;
 
 const preloadFlags: Readonly<Record<string, Preload['flag']>> = {
@@ -27,8 +30,9 @@ const preloadFlags: Readonly<Record<string, Preload['flag']>> = {
 };
 
 /**
- * Flags that a thread keeps: its permissions, how it finds modules, and what it reports. Node.js
- * refuses a list with a flag of the whole process, and those hold in every thread anyway.
+ * The other flags that are passed on to a thread: those for permissions, module resolution and
+ * diagnostics. This is an allowlist because Node.js rejects an `execArgv` that contains a
+ * process-wide flag, and such flags apply to every thread anyway.
  */
 const keptSwitches = [
   /^--(experimental-)?permission$/,
@@ -41,19 +45,22 @@ const keptSwitches = [
 const keptSettings =
   /^(-C|--(conditions|allow-fs-(read|write)|disable-warning|experimental-default-type))$/;
 
-/** Relative paths mean the directory in which the program began. It may leave that later. */
+/**
+ * The initial working directory, against which relative preloads are resolved. The application may
+ * change directory later.
+ */
 const firstDirectory = currentDirectory();
 
 function currentDirectory(): string {
   try {
     return process.cwd();
   } catch {
-    // The directory was removed.
+    // The working directory has been deleted.
     return '/';
   }
 }
 
-/** What a thread was started with. */
+/** The preloads and the inheritable flags that a thread was started with. */
 export class Preloads {
   readonly all: Preload[] = [];
   readonly #kept: string[] = [];
@@ -75,17 +82,17 @@ export class Preloads {
     }
   }
 
-  /** With Yarn's Plug'n'Play, no thread can read a package without these. */
+  /** The preloads of Yarn's Plug'n'Play, without which no thread can load a package. */
   get essential(): Preload[] {
     return this.all.filter(isEssential);
   }
 
-  /** Those that are known to do nothing but load modules, such as TypeScript. */
+  /** The preloads that are known to do nothing but load modules, such as TypeScript loaders. */
   get loaders(): Preload[] {
     return this.all.filter((preload) => isEssential(preload) || isLoader(preload));
   }
 
-  /** Starts a thread that runs only `wanted`. */
+  /** Returns the `Worker` options for a thread that runs only the `wanted` preloads. */
   only(wanted: readonly Preload[]): Inheritance {
     if (this.all.length === 0) return {};
     const preloads = this.all.filter((one) => wanted.includes(one)).map(forThread);
@@ -98,7 +105,7 @@ export class Preloads {
   }
 }
 
-/** Splits `NODE_OPTIONS`. Double quotes keep spaces, and a backslash escapes within them. */
+/** Splits `NODE_OPTIONS` into words. Double quotes preserve spaces, and allow backslash escapes. */
 function wordsOf(text: string): string[] {
   const quoted = /"((?:\\.|[^"\\])*)"/gs;
   return Array.from(text.match(/(?:"(?:\\.|[^"\\])*"|[^ "])+/gs) ?? [], (word) =>
@@ -129,7 +136,7 @@ const loaderPackages = [
 ];
 
 function isLoader({ specifier }: Preload): boolean {
-  // The command `tsx` adds this one. It handles the signals of the process.
+  // The `tsx` command adds this preload to handle process signals, so it is not a loader.
   if (specifier.endsWith('preflight.cjs')) return false;
   return loaderPackages.some((name) => isPartOf(name, specifier));
 }
@@ -139,7 +146,10 @@ function isPartOf(packageName: string, specifier: string): boolean {
   return `${inPackages}/`.startsWith(`${packageName}/`);
 }
 
-/** What tsx has read when the program began. A thread would look in the present directory. */
+/**
+ * Finds the tsconfig that tsx read at startup, if the working directory has changed since. In a new
+ * thread, tsx would otherwise search from the current directory.
+ */
 function firstTsconfig(given: string | undefined): string | undefined {
   if (currentDirectory() === firstDirectory) return undefined;
   if (given) return resolve(firstDirectory, given);
@@ -150,13 +160,16 @@ function firstTsconfig(given: string | undefined): string | undefined {
   }
 }
 
-/** On Node.js 20, tsx registers itself only in the main thread. Others have to ask it. */
+/**
+ * Adapts a preload for a worker thread. On Node.js 20, tsx registers itself only in the main
+ * thread, so it is replaced with a module that calls its `register` functions.
+ */
 function forThread(preload: Preload): Preload {
   const { flag, specifier } = preload;
   if (flag !== '--import' || !isPartOf('tsx', specifier)) return preload;
   try {
     const isFile = specifier.startsWith('file:') || isAbsolute(specifier);
-    // Bundlers warn of an import of `createRequire` that they cannot follow.
+    // Bundlers warn about a static import of `createRequire`, because they cannot follow it.
     const { createRequire } = process.getBuiltinModule('node:module');
     const root = createRequire(isFile ? specifier : `${firstDirectory}/`).resolve('tsx/esm/api');
     const [esm, cjs] = ['index.mjs', '../../cjs/api/index.mjs'].map((path) =>
@@ -165,7 +178,7 @@ function forThread(preload: Preload): Preload {
     const source = `(await import(${cjs})).register(); (await import(${esm})).register();`;
     return { flag, specifier: `data:text/javascript,${encodeURIComponent(source)}` };
   } catch {
-    // This version of tsx has no such interface.
+    // This version of tsx does not have that API.
     return preload;
   }
 }

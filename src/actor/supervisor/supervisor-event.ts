@@ -1,4 +1,8 @@
-/** What a supervisor tells: deaths, events and counters. All of it is structured-cloneable. */
+/**
+ * The types of what a `Supervisor` reports about its actors: the lifecycle and link events that
+ * `subscribe` delivers, and the statistics that `counters` returns. All of them are
+ * structured-cloneable.
+ */
 
 import type { DownNotice } from '../down-notice.js';
 import type { ActorCounters } from '../live-context.js';
@@ -6,59 +10,62 @@ import type { LinkCounters } from '../mailbox/link.js';
 import type { ActorId } from '../space.js';
 import type { Child } from './child.js';
 
-/** What happens to a child. */
+/** A change in a child's lifecycle. */
 export type ChildNews =
-  /** A thread was made; the actor is not ready yet. */
+  /** The child's thread was created, but the actor is not ready yet. */
   | { readonly kind: 'started'; readonly incarnation: number }
   | { readonly kind: 'ready'; readonly incarnation: number }
-  /** A thread is gone. */
+  /** The child died. */
   | Omit<DownNotice, 'actor'>
-  /** A restart is due in `afterMs`. */
+  /** The child will be restarted in `afterMs`. */
   | { readonly kind: 'restarting'; readonly afterMs: number }
-  /** It died too often: it stays down until somebody restarts it. */
+  /** The child died too often, and stays down until it is restarted explicitly. */
   | { readonly kind: 'gave-up' };
 
-/** What has happened to a child. `id` is its name, and `at` is in ms of the supervisor's clock. */
+/**
+ * A lifecycle event of a child. `id` is its name, and `at` is the time in ms on the supervisor's
+ * clock.
+ */
 export type ChildEvent = ChildNews & {
   readonly at: number;
   readonly id: string;
   readonly actor: ActorId;
 };
 
-/** Both links of a pair exist, or exist no longer. */
+/** Reports that two actors were connected or disconnected, in both directions. */
 export type LinkEvent = ({ readonly kind: 'connected' } | { readonly kind: 'disconnected' }) & {
-  /** When it happened, in ms of the supervisor's clock. */
+  /** The time of the event, in ms on the supervisor's clock. */
   readonly at: number;
-  /** The two ends. */
+  /** The two actors. */
   readonly actors: readonly [ActorId, ActorId];
 };
 
-/** What `Supervisor.subscribe` reports. */
+/** An event that `Supervisor.subscribe` delivers. */
 export type SupervisorEvent = ChildEvent | LinkEvent;
 
-/** What the two ends of one link count, over all incarnations. */
+/** The counters of one link, accumulated across restarts of both actors. */
 export interface LinkReport extends LinkCounters {
-  /** The actor that writes. */
+  /** The sending actor. */
   readonly source: ActorId;
-  /** The actor that reads. */
+  /** The receiving actor. */
   readonly destination: ActorId;
-  /** Whether its frames go through the supervisor. */
+  /** Whether the link's frames are routed through the supervisor. */
   readonly isRouted: boolean;
 }
 
-/** A child as plain data. */
+/** The state of a child, as plain data. */
 export type ChildReport = Pick<Child, 'id' | 'actor' | 'incarnation' | 'state'>;
 
-/** The counters of a supervisor. Every dropped or refused frame is counted. */
+/** The counters of a supervisor. Every dropped or rejected frame is counted. */
 export interface SupervisorCounters {
   /** The state of each child. */
   readonly children: readonly ChildReport[];
-  /** How many guests there are. */
+  /** The number of connected guests. */
   readonly guests: number;
   /** The counters of each link. */
   readonly links: readonly LinkReport[];
-  /** The supervisor's own mailbox: its messages, and the frames routed through it. */
+  /** The counters of the supervisor's own mailbox, including frames routed through it. */
   readonly own: ActorCounters;
-  /** Routed frames that were dropped because `onRouted` was not set. */
+  /** The number of routed frames that were dropped because `onRouted` was not set. */
   readonly unrouted: number;
 }

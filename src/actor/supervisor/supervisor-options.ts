@@ -1,4 +1,8 @@
-/** What a supervisor can be told: with ranges and defaults, checked in one place. */
+/**
+ * The options of the actor runtime's `Supervisor`: the restart strategy and limits, the number of
+ * actors and the sizes of their ring buffers. The tables at the end validate the options and supply
+ * their defaults.
+ */
 
 import {
   decimal,
@@ -12,25 +16,29 @@ import {
 import { type Clock, systemClock } from '../../base/time/clock.js';
 import type { RingOptions } from '../mailbox/link.js';
 
-/** `one-for-one`: the dead child alone; `one-for-all`: all of its siblings with it. */
+/**
+ * Which children are restarted when one dies. `one-for-one` restarts only that child, and
+ * `one-for-all` restarts all of them.
+ */
 export type Strategy = 'one-for-one' | 'one-for-all';
 
 /**
- * How long a restart waits: `initialMs` after the first death, `factor` times as long each time.
+ * The exponential backoff before a restart. The delay is `initialMs` after the first death, and is
+ * multiplied by `factor` after each further one.
  */
 export interface Backoff {
-  /** The wait after the first death. Ms >= 0. Default 50. */
+  /** The delay after the first death. Ms >= 0. Default 50. */
   readonly initialMs: number;
-  /** Each further death multiplies the wait by this. >= 1. Default 2. */
+  /** The factor by which each further death multiplies the delay. >= 1. Default 2. */
   readonly factor: number;
-  /** The longest wait, at least `initialMs`. Default 5,000. */
+  /** The maximum delay, at least `initialMs`. Default 5,000. */
   readonly maxMs: number;
 }
 
 export interface RestartLimits {
-  /** This many restarts within `periodMs` are allowed. Whole number >= 0, default 5. */
+  /** The maximum number of restarts within `periodMs`. Whole number >= 0, default 5. */
   readonly intensity: number;
-  /** The time in which restarts count against `intensity`. Ms > 0. Default 10,000. */
+  /** The sliding window in which restarts count toward `intensity`. Ms > 0. Default 10,000. */
   readonly periodMs: number;
   readonly backoff: Backoff;
 }
@@ -39,13 +47,15 @@ export interface RestartLimits {
 export interface SupervisorOptions extends Partial<Omit<RestartLimits, 'backoff'>> {
   /** Whether a death restarts only that child, or all children. Default `one-for-one`. */
   readonly strategy?: Strategy;
-  /** How long a restart waits. Default: 50 ms, twice as long each time, at most 5,000 ms. */
+  /** The delay before a restart. Default: 50 ms, doubling each time, at most 5,000 ms. */
   readonly backoff?: Partial<Backoff>;
-  /** Ids for children and guests, the supervisor's own included. 2 to 65,536. Default 256. */
+  /**
+   * The maximum number of actors, including guests and the supervisor. 2 to 65,536. Default 256.
+   */
   readonly actorsMax?: number;
-  /** The clock for timeouts and backoff. Default: the clock of the machine. */
+  /** The clock for timeouts and backoff. Default: the system clock. */
   readonly clock?: Clock;
-  /** The ring sizes of all links that are not given their own. */
+  /** The ring sizes for links that do not specify their own. */
   readonly linkOptions?: RingOptions;
 }
 

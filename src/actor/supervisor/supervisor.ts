@@ -1,6 +1,16 @@
 /**
- * The supervisor: it starts actors, connects them, watches them, hurts them when told to, and is
- * itself actor 0, through which routed frames take their detour.
+ * The `Supervisor`, the entry point of the actor runtime. It starts actors in worker threads,
+ * connects them with shared-memory links, monitors and restarts them, and can pause or crash them
+ * for fault testing. It also admits guests, which are actors in threads that it did not start.
+ *
+ * The supervisor owns the actor ids, the links (`../mailbox/links.ts`) and the state that all
+ * actors share (`../space.ts`). It delegates the restart policy to `children.ts`, and notifies
+ * running actors of new links and dead peers through control calls (`../control.ts`).
+ *
+ * The supervisor is also an actor itself, with id 0 and a link to and from every other actor.
+ * Frames between two actors normally bypass it. If their link is set to "routed", they go through
+ * its mailbox and `onRouted`, or through a separate router, so that network faults can be applied
+ * to them.
  */
 import { type MessagePort, threadId } from 'node:worker_threads';
 import { isRaftError, packError } from '../../base/errors.js';
@@ -28,10 +38,13 @@ import { Children } from './children.js';
 import type { SupervisorCounters, SupervisorEvent } from './supervisor-event.js';
 import { ringOptions, type SupervisorOptions, supervisorOptions } from './supervisor-options.js';
 
-/** The guests of a supervisor with a router send it nothing. This saves their address space. */
+/**
+ * Minimal rings for the links between a guest and a supervisor that has a separate router. Such a
+ * guest sends the supervisor nothing, so this saves address space.
+ */
 const unusedRings: RingOptions = { controlBytes: 1024, bulkBytes: 1024 };
 
-/** A child by its name, or any actor by its id. */
+/** Identifies a child by its name, or any actor by its id. */
 export type ActorName = string | ActorId;
 
 /**
@@ -44,47 +57,50 @@ export type ActorName = string | ActorId;
  * await supervisor.ask(counter.ref, { kind: 'add', by: 2 });
  */
 export class Supervisor implements AsyncDisposable {
-  /** The loop of this thread, for actors that live in it. */
+  /** The scheduler for the actors that run in the supervisor's own thread. */
   readonly loop: Loop;
-  /** The memory that all of its actors share. */
+  /** The state that all of this supervisor's actors share. */
   readonly space: Space;
-  /** The frames that are sent to the supervisor itself, or through it. */
+  /** The mailbox for frames that are sent to the supervisor or routed through it. */
   readonly mailbox: Mailbox;
-  /** Behind `tell` and `ask`. */
+  /** The messenger that implements `tell` and `ask`. */
   readonly messenger: Messenger;
-  /** Sends a message that is not answered, as `Messenger.tell` does. */
+  /** Sends a message without expecting a response, as `Messenger.tell` does. */
   readonly tell: Messenger['tell'];
-  /** Sends a message and resolves to its answer, as `Messenger.ask` does. */
+  /** Sends a request and resolves to its response, as `Messenger.ask` does. */
   readonly ask: Messenger['ask'];
-  /** Takes the frames that go from one actor to another by way of the supervisor. */
+  /** Called with each frame that is routed through the supervisor to another actor. */
   onRouted: ((frame: Frame) => void) | undefined;
-  /** Called in every turn, for frames that had no room. True if there is more to do. */
+  /**
+   * Called on each of the supervisor's turns, to retry frames that found a ring full. Return true
+   * to request another turn.
+   */
   onTurn: (() => boolean) | undefined;
-  /** Called with the id of every guest that comes, before it can send anything. */
+  /** Called with the id of each new guest, before the guest can send anything. */
   onGuest: ((actor: ActorId, name?: string) => void) | undefined;
-  /** @internal Throws for a name that a guest may not have. */
+  /** @internal Validates the name that a guest requests, and throws to reject the guest. */
   checkGuestName: ((name: string) => void) | undefined;
-  /** @internal Whom a new guest is connected to, instead of the peers that its port names. */
+  /** @internal Returns the peers to connect a new guest to, overriding those in its port. */
   peersOfGuests: (() => readonly ActorId[]) | undefined;
-  /** What every guest finds as `context.data`. */
+  /** The value of `context.data` for every guest. */
   guestData: unknown;
-  /** @internal Makes the data of each guest instead. Its `port` is transferred. */
+  /** @internal Creates each guest's data, overriding `guestData`. Its `port` is transferred. */
   guestDataOf: ((actor: ActorId) => { readonly port: MessagePort }) | undefined;
 
-  /** @internal The threads of its children, which keep the process alive. */
+  /** @internal Tracks the children's threads, which keep the process alive. */
   readonly keepAlive: KeepAlive = new KeepAlive();
 
   readonly #clock: Clock;
-  /** The supervisor as an actor. */
+  /** The supervisor's own actor context. */
   readonly #self: LiveContext;
   readonly #links: Links;
   readonly #children: Children;
   readonly #guests = new Map<ActorId, ControlClient>();
   readonly #reception: Disposable;
   readonly #madeMs: number;
-  /** Without kinds: who subscribes hears all of them. */
+  /** The hub lists no event kinds, because subscribers receive all events. */
   readonly #events = new EventHub<SupervisorEvent>([]);
-  /** The last incarnation of every id: numbers are never used twice. */
+  /** The latest incarnation of each actor id. The count continues when an id is reused. */
   readonly #incarnations: number[] = [];
   readonly #freeActors: ActorId[] = [];
   #actorsUsed = 1;
@@ -92,7 +108,9 @@ export class Supervisor implements AsyncDisposable {
   #unrouted = 0;
   #disposal: Promise<void> | undefined;
 
-  /** Makes a supervisor without children. Throws `RAFT_INVALID_OPTION`. */
+  /**
+   * Creates a supervisor with no children. Throws `RAFT_INVALID_OPTION` if an option is invalid.
+   */
   constructor(options: SupervisorOptions = {}) {
     const checked = checkOptions(supervisorOptions, options);
     const { clock, actorsMax } = checked;
@@ -128,34 +146,34 @@ export class Supervisor implements AsyncDisposable {
     this.#self.live({ turn: () => this.#turn() });
   }
 
-  /** In the order of their start. */
+  /** The children, in the order in which they were started. */
   get children(): readonly Child[] {
     return this.#children.all;
   }
 
-  /** The child of this name. Throws `RAFT_UNKNOWN_NODE`. */
+  /** Returns the child with this name. Throws `RAFT_UNKNOWN_NODE` if there is none. */
   child(id: string): Child {
     return this.#children.get(id);
   }
 
   /**
-   * Reserves an id, so that an actor can be connected before it is started. Throws
-   * `RAFT_OVERLOADED` when `actorsMax` are in use.
+   * Reserves an actor id, so that you can connect an actor before starting it. Throws
+   * `RAFT_OVERLOADED` if all `actorsMax` ids are in use.
    */
   allocateActor(): ActorId {
     return this.#allocate();
   }
 
   /**
-   * @internal Gives routed frames a mailbox of their own, which another thread can read. Returns its
-   * id, the last one. Call it before any other id is allocated.
+   * @internal Gives routed frames their own mailbox, so that another thread can read them. Returns
+   * the router's actor id, which is the highest one. Call this before allocating any other id.
    */
   allocateRouter(): ActorId {
     this.#router = this.space.actorsMax - 1;
     return this.#router;
   }
 
-  /** @internal All links that start or end at an actor, the oldest first. */
+  /** @internal Returns all links to and from an actor, oldest first. */
   linksOf(actor: ActorId): LinkBuffers[] {
     return this.#links.of(actor).map(({ buffers }) => buffers);
   }
@@ -173,10 +191,11 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Starts a child and resolves when its actor is ready.
+   * Starts a child, and resolves once its actor is ready.
    *
-   * Rejects with `RAFT_WORKER_FAILED` when the worker cannot be loaded, throws, ends, or is not
-   * ready in time (a first start is not tried again), `RAFT_INVALID_OPTION`, `RAFT_STOPPED`.
+   * Rejects with `RAFT_WORKER_FAILED` if the worker cannot be loaded, throws, exits, or is not
+   * ready in time. A failed first start is not retried. Also rejects with `RAFT_INVALID_OPTION` if
+   * the spec is invalid, and with `RAFT_STOPPED`.
    */
   async start(spec: ChildSpec): Promise<Child> {
     const valid = this.#validate(spec);
@@ -189,13 +208,15 @@ export class Supervisor implements AsyncDisposable {
     }
   }
 
-  /** Registers a child that is down until `restart` starts it for the first time. */
+  /** Registers a child without starting it. Call `restart` to start it for the first time. */
   prepare(spec: ChildSpec): Child {
     const valid = this.#validate(spec);
     return this.#children.add(valid, spec.actor ?? this.allocateActor());
   }
 
-  /** Starts children one after the other; if one fails, stops those before it, in reverse. */
+  /**
+   * Starts children one after another. If one fails, the earlier ones are stopped in reverse order.
+   */
   async startAll(specs: readonly ChildSpec[]): Promise<Child[]> {
     const list = checkOption(anyList<ChildSpec>('specs'), 'specs', specs);
     const started: Child[] = [];
@@ -209,9 +230,10 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Kills a child's thread at whatever instruction it is; resolves when the thread is gone. It is
-   * restarted as its spec says, unless `restart` is false. If `announce` is false, the other actors
-   * get no `DownNotice`, and their open questions time out. Sends to it still fail while it is down.
+   * Kills a child's thread abruptly, and resolves once the thread has exited. The child is
+   * restarted according to its spec, unless `restart` is false. If `announce` is false, the other
+   * actors get no `DownNotice`, so their pending requests time out. Sending to the child still
+   * fails while it is down.
    */
   async crash(
     id: string,
@@ -221,9 +243,9 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Pauses a child at the end of its current turn. No code runs in its thread after that.
-   * Resolves when it has stopped. It can be resumed, restarted and crashed; one that is down cannot
-   * be paused.
+   * Pauses a child at the end of its current turn, and resolves once it is paused. Until it is
+   * resumed, the child gets no turns and its control calls wait. A paused child can also be
+   * restarted or crashed. Pausing a child that is down has no effect.
    */
   async pause(id: string): Promise<void> {
     const child = this.#children.get(id);
@@ -237,48 +259,54 @@ export class Supervisor implements AsyncDisposable {
     this.space.resume(this.#children.get(id).actor);
   }
 
-  /** Stops a child if it lives, and starts its next incarnation; its restart count is reset. */
+  /** Stops a child if it is running, and starts it again. This resets its restart count. */
   async restart(id: string): Promise<Child> {
     const child = this.#children.get(id);
     await this.#children.restart(child);
     return child;
   }
 
-  /** Lets a child close within `shutdownTimeoutMs`. It keeps its name, its id and its links. */
+  /**
+   * Stops a child, giving it `shutdownTimeoutMs` to close. It keeps its name, its id and its links.
+   */
   async stop(id: string): Promise<void> {
     await this.#children.stop(this.#children.get(id));
   }
 
-  /** @internal Forgets a child that is down. Its name is free at once, and its id later. */
+  /** @internal Removes a child that is down. Its name is free immediately, and its id later. */
   remove(id: string): void {
     const child = this.#children.get(id);
     this.#children.remove(child);
     void this.#releaseActor(child.actor);
   }
 
-  /** @internal Handles the messages that have arrived. The answer to a call may overtake them. */
+  /**
+   * @internal Handles the frames in the supervisor's mailbox now. The response to a control call
+   * travels separately, and may arrive before frames that were sent earlier.
+   */
   readMail(): void {
     if (this.#turn()) this.space.remind(supervisorId);
   }
 
-  /** @internal How many incarnations an id has had, under all of its owners. */
+  /** @internal Returns how many incarnations an id has had, across all the actors that used it. */
   incarnationsOf(actor: ActorId): number {
     return this.#incarnations[actor] ?? 0;
   }
 
-  /** Calls `listener` at every death of an actor, until disposed. */
+  /** Calls `listener` each time the actor dies, until the result is disposed. */
   monitor(name: ActorName, listener: (notice: DownNotice) => void): Disposable {
     return this.#self.monitor(this.#actorOf(name), listener);
   }
 
-  /** Calls `listener` with everything that happens, until disposed. */
+  /** Calls `listener` with every child and link event, until the result is disposed. */
   subscribe(listener: (event: SupervisorEvent) => void): Disposable {
     return this.#events.onAny(listener);
   }
 
   /**
-   * Links two actors in both directions, unless they are linked. Resolves when the running ones
-   * have opened the links. Frames wait in the ring until then. A link outlives its actors.
+   * Links two actors in both directions, unless they are already linked. Resolves once those that
+   * are running have opened the links. Until then, frames wait in the ring. The links survive
+   * restarts of either actor.
    */
   async connect(a: ActorName, b: ActorName, options: RingOptions = {}): Promise<void> {
     this.#assertOpen();
@@ -300,7 +328,7 @@ export class Supervisor implements AsyncDisposable {
     await Promise.all([this.#call(from, 'detach', to), this.#call(to, 'detach', from)]);
   }
 
-  /** Returns the shared memory of a link, which holds its mode, or `undefined` without a link. */
+  /** Returns a link's shared memory, which holds its mode, or `undefined` if there is no link. */
   linkMemory(source: ActorName, destination: ActorName): LinkMemory | undefined {
     return this.#links.memory(this.#actorOf(source), this.#actorOf(destination));
   }
@@ -311,8 +339,9 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * A port for guests: actors in threads that somebody else started, connected to `peers`. See
-   * `openGuest`. When a guest closes, or its thread ends, its links go and its id is free again.
+   * Returns a port through which other threads can join as guests, connected to `peers`. Pass it to
+   * `openGuest`. When a guest closes or its thread exits, its links are removed and its id is
+   * freed.
    */
   openPort(peers: readonly ActorName[]): GuestPort {
     this.#assertOpen();
@@ -326,7 +355,9 @@ export class Supervisor implements AsyncDisposable {
     };
   }
 
-  /** The state of all children and the counters of all links. It asks no actor. */
+  /**
+   * Returns the state of all children and the counters of all links, without contacting any actor.
+   */
   counters(): SupervisorCounters {
     return {
       children: this.#children.all.map(({ id, actor, incarnation, state }) => {
@@ -340,8 +371,9 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Rejects what was asked with `RAFT_STOPPED`, closes the guests, and stops all children in the
-   * reverse of their order. Idempotent; leaves no thread, timer or port behind.
+   * Shuts the supervisor down. It rejects pending requests with `RAFT_STOPPED`, closes the guests,
+   * and stops the children in reverse order. No thread, timer or port is left behind. Disposing
+   * again has no further effect.
    */
   [Symbol.asyncDispose](): Promise<void> {
     this.#disposal ??= this.#dispose();
@@ -365,7 +397,8 @@ export class Supervisor implements AsyncDisposable {
   }
 
   async #dispose(): Promise<void> {
-    // Whoever asks goes before those who answer: a question ends because of this, not of a death.
+    // Close the requesters before the children that serve them, so that pending requests fail
+    // because of the shutdown rather than because a child died.
     this.messenger.close(stopped('the supervisor'));
     const guests = [...this.#guests].map(async ([actor, control]) => {
       const death = new Promise((resolve) => this.monitor(actor, resolve));
@@ -375,7 +408,7 @@ export class Supervisor implements AsyncDisposable {
     });
     await Promise.all(guests);
     await this.#children.close();
-    // A guest that comes too late sees that nobody will answer.
+    // Mark the supervisor as dead, so that a late guest does not wait for a response.
     this.space.setIncarnation(supervisorId, 0);
     this.#reception[Symbol.dispose]();
     await this.#self.close();
@@ -393,7 +426,7 @@ export class Supervisor implements AsyncDisposable {
       else if (!this.messenger.accept(frame)) this.messenger.countUnhandled();
     });
     this.mailbox.release();
-    // Routed frames may need the next turn.
+    // Routed frames that were just received may need another `onTurn`.
     return hasMore || (frames > 0 && this.onTurn !== undefined);
   }
 
@@ -407,7 +440,9 @@ export class Supervisor implements AsyncDisposable {
     memory?.settle(frame.bytes, frame.start - envelopeBytes);
   }
 
-  /** What the next incarnation of an actor is made of. */
+  /**
+   * Assigns the actor's next incarnation number, and builds the record that its thread starts from.
+   */
   #recordOf(id: ActorId): ActorRecord {
     const incarnation = (this.#incarnations[id] ?? 0) + 1;
     this.#incarnations[id] = incarnation;
@@ -415,12 +450,13 @@ export class Supervisor implements AsyncDisposable {
     return { id, incarnation, space: this.space.buffers, links, router, time: timeToAdopt() };
   }
 
-  /** A guest has come: it is told who it is, or why it cannot be let in. */
+  /** Handles a guest's request to join. Replies with the guest's record, or with an error. */
   #admit(control: MessagePort, peers: readonly ActorId[], name?: string): void {
     try {
       if (name !== undefined) this.checkGuestName?.(name);
       const actor = this.#allocate(this.#router === supervisorId ? {} : unusedRings);
-      // Before its peers hear of it: they look at its incarnation at once.
+      // Publish the incarnation before connecting, because the peers read it as soon as they
+      // connect.
       this.space.setIncarnation(actor, (this.#incarnations[actor] ?? 0) + 1);
       for (const peer of this.peersOfGuests?.() ?? peers) {
         if (this.#isAllocated(peer)) void this.connect(actor, peer);
@@ -437,7 +473,10 @@ export class Supervisor implements AsyncDisposable {
     }
   }
 
-  /** The channel of a guest closes when it leaves, and when its thread ends, however it does. */
+  /**
+   * Cleans up after a guest when its channel closes, which happens both when the guest closes and
+   * when its thread exits for any reason.
+   */
   #watchGuest(control: MessagePort, { id: actor, incarnation }: ActorRecord): void {
     let hasLeft = false;
     control.on('message', (message: unknown) => {
@@ -453,17 +492,19 @@ export class Supervisor implements AsyncDisposable {
     });
   }
 
-  /** Nothing of the actor's thread runs any more. */
+  /**
+   * Handles an actor's death, once none of its code is running: notifies its monitors and peers.
+   */
   #ended(notice: DownNotice, { announce } = { announce: true }): void {
     const { actor } = notice;
-    // Frames on a detour from or to this actor do not count any more.
+    // Routed frames from or to this actor no longer count as in flight.
     for (const link of this.#links.of(actor)) link.resetRoute();
     this.#self.peerDown(notice);
     if (!announce) return;
     for (const peer of this.#links.peersOf(actor)) void this.#call(peer, 'peerDown', notice);
   }
 
-  /** Gives an id back once no peer can still hold a link of its last owner. */
+  /** Disconnects an actor, and frees its id once no peer can still hold one of its links. */
   async #releaseActor(actor: ActorId): Promise<void> {
     const peers = this.#links.peersOf(actor).filter((peer) => peer !== supervisorId);
     await Promise.all(peers.map((peer) => this.disconnect(actor, peer)));
@@ -472,7 +513,7 @@ export class Supervisor implements AsyncDisposable {
     this.#freeActors.push(actor);
   }
 
-  /** Calls a living actor's runtime. One that is dead, or dies, has no need of the news. */
+  /** Sends an update to an actor's runtime. An actor that is dead or dies does not need it. */
   async #call(actor: ActorId, method: string, update: unknown): Promise<void> {
     const callee = this.#guests.get(actor) ?? this.#children.find(actor)?.thread;
     try {
@@ -487,7 +528,9 @@ export class Supervisor implements AsyncDisposable {
     return typeof name === 'number' ? name : this.#children.get(name).actor;
   }
 
-  /** Throws `RAFT_UNKNOWN_NODE` for an id that is not in use. */
+  /**
+   * Resolves one end of a link to an actor id. Throws `RAFT_UNKNOWN_NODE` if the id is not in use.
+   */
   #endOf(name: ActorName): ActorId {
     const actor = this.#actorOf(name);
     if (actor === supervisorId || this.#isAllocated(actor)) return actor;

@@ -1,4 +1,8 @@
-/** The first module of a worker thread, and its end. */
+/**
+ * Starts the worker threads in which actors run, hiding two differences between runtimes and
+ * Node.js options: which entry module a worker can be started with (`entryFor`), and how to tell
+ * that a worker has really stopped (`startThread`).
+ */
 import { MessageChannel, type Worker, type WorkerOptions } from 'node:worker_threads';
 import { isExitFinal } from '../../base/runtime/engine.js';
 import { newThread } from '../../base/runtime/new-thread.js';
@@ -6,13 +10,14 @@ import type { Inheritance } from './preloads.js';
 
 export interface StartedThread {
   readonly thread: Worker;
-  /** Resolves to the exit code when nothing of the thread runs any more. */
+  /** Resolves to the exit code once none of the thread's code can run any more. */
   readonly exited: Promise<number>;
 }
 
 /**
- * Starts a thread. Its successor may use its files and its memory as soon as `exited` resolves.
- * Where the `exit` event is too early for that, the thread gets a port, which closes at its end.
+ * Starts a worker thread. A successor may safely use the thread's files and memory as soon as
+ * `exited` resolves. In Deno, the `exit` event fires too early for that, so the thread is also
+ * given a port, which closes only when it has really stopped.
  */
 export function startThread(worker: URL, options: WorkerOptions): StartedThread {
   const life = isExitFinal ? undefined : new MessageChannel();
@@ -29,12 +34,15 @@ export function startThread(worker: URL, options: WorkerOptions): StartedThread 
   return { thread, exited };
 }
 
-/** With one of these options, a thread loads its first file as a module, even CommonJS. */
+/**
+ * With any of these options, a thread loads its entry file as an ES module, even if it is CommonJS.
+ */
 const moduleOptions = /--(import|loader|experimental.(loader|default.type))/;
 
 /**
- * What a thread begins with. A thread inherits the options of its process, and with `--input-type`
- * it refuses to begin with a module in a file. So it gets a line of code that imports the worker.
+ * Returns the entry URL for a worker. A thread inherits the process's options, and with
+ * `--input-type` it cannot start from an ES module file. Such a worker is therefore started from a
+ * `data:` URL that imports it.
  */
 export function entryFor(worker: URL, { execArgv }: Inheritance = {}): URL {
   const options = `${execArgv ?? [process.execArgv, process.env['NODE_OPTIONS']]}`;

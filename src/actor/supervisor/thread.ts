@@ -1,9 +1,14 @@
 /**
- * One incarnation of a child: its thread, from `new Worker` to the thread's end. What happens in
- * there meanwhile is in `../actor.ts`.
+ * The supervisor's handle to one incarnation of a child actor, that is, one run from a start to its
+ * death. `Thread` starts the actor, waits until it is ready, forwards control calls, stops or kills
+ * it, and reports how it died. A restart creates a new `Thread`.
  *
  *     starting ──ready──▶ ready ──stop──▶ stopping ──▶ ended
  *         └──────────────── kill, an error, an exit ────▶
+ *
+ * The actor runs either in its own worker thread or on a host, a thread that it shares with other
+ * actors (`../host.ts`). `Execution` hides the difference. The code that runs inside the thread is
+ * in `../actor.ts`.
  */
 
 import { MessageChannel } from 'node:worker_threads';
@@ -23,13 +28,15 @@ import { startThread } from './thread-entry.js';
 
 export type ThreadState = 'starting' | 'ready' | 'stopping' | 'ended';
 
-/** One incarnation that runs, in a thread of its own or at a host. */
+/** A running incarnation, either in its own worker thread or on a host. */
 interface Execution {
-  /** Ends it at any instruction, or between two turns if it shares a thread. */
+  /**
+   * Kills the incarnation: at any instruction in its own thread, or between two turns on a host.
+   */
   end(): void;
-  /** They keep the process alive for it. */
+  /** The handles that keep the process alive while the incarnation runs. */
   readonly handles: readonly Refable[];
-  /** Resolves when nothing of it runs any more. */
+  /** Resolves once none of the incarnation's code is running any more. */
   readonly ended: Promise<{ readonly error?: unknown; readonly exitCode: number }>;
 }
 
@@ -55,7 +62,7 @@ function startOwnThread(
     return { error, exitCode };
   });
   const end = (): void => {
-    // The doorbell may belong to the next incarnation by now.
+    // After the exit, the actor's doorbell may already belong to its next incarnation.
     if (hasExited) return;
     space.forbidWaits(record.id);
     void thread.terminate();
@@ -84,14 +91,15 @@ function startAtHost(
     hasResponded = true;
     if (message !== 'heard') onEnd(message);
   });
-  // The event loop first reads the messages that arrived while this thread was busy.
+  // Let the event loop first deliver any response that arrived while this thread was busy.
   const look = (): unknown => afterInput(() => hasResponded || void host.close());
   return {
     handles: [port1, ...(host.thread ? [host.thread] : [])],
     end() {
       if (hasResponded) return;
       port1.postMessage('end');
-      // An actor that blocks the thread for this long blocks all others there, so the thread ends.
+      // An actor that blocks the host for this long blocks all its other actors too, so terminate
+      // the whole host.
       const timer = clock.setTimer(spec.shutdownTimeoutMs, look);
       void ended.then(() => timer[Symbol.dispose]());
     },
@@ -106,9 +114,12 @@ function startAtHost(
 
 export class Thread implements Refable {
   readonly record: ActorRecord;
-  /** Rejects with `RAFT_WORKER_FAILED`, or `RAFT_STOPPED`, when the thread ends before. */
+  /**
+   * Resolves once the actor is ready. Rejects with `RAFT_WORKER_FAILED` or `RAFT_STOPPED` if it
+   * terminates before that.
+   */
   readonly ready: Promise<void>;
-  /** Resolves when the thread is gone: nothing of it runs any more. */
+  /** Resolves with the cause of death, once none of the actor's code is running any more. */
   readonly ended: Promise<DownNotice>;
   state: ThreadState = 'starting';
 
@@ -116,11 +127,13 @@ export class Thread implements Refable {
   readonly #space: Space;
   readonly #control: ControlClient;
   readonly #execution: Execution | undefined;
-  /** Why it ends, if this side ended it. */
+  /** The reason for the death, if the supervisor initiated it. */
   #reason: DownReason | undefined;
   #error: unknown;
 
-  /** The record's incarnation is announced before the thread exists. */
+  /**
+   * Starts the actor. Its incarnation is published in shared memory before its thread is created.
+   */
   constructor(spec: ValidChildSpec, record: ActorRecord, space: Space, clock: Clock) {
     this.#spec = spec;
     this.record = record;
@@ -141,7 +154,8 @@ export class Thread implements Refable {
     }
     this.ended = this.#end();
     this.ready = this.#start();
-    // The caller of the start gets this error. An automatic restart reports it as a death.
+    // Avoid an unhandled rejection. The caller of an explicit start receives this error, and an
+    // automatic restart reports it as a death.
     this.ready.catch(() => undefined);
   }
 
@@ -156,12 +170,12 @@ export class Thread implements Refable {
   call(method: string, args: readonly unknown[], options?: ControlCallOptions): Promise<unknown> {
     if (this.state === 'stopping') return Promise.reject(stopped(this.#spec.id));
     const answer = this.#control.call(method, args, options);
-    // The thread may be blocked, and then hears only its doorbell.
+    // The thread may be blocked in `Atomics.wait`, where it notices its doorbell but not its port.
     this.#space.remind(this.record.id);
     return answer;
   }
 
-  /** Ends the thread at whatever instruction it is; from now on it is dead for all others. */
+  /** Kills the actor abruptly. All other actors see it as dead immediately. */
   async kill(reason: DownReason, error?: unknown): Promise<void> {
     this.#reason ??= reason;
     this.#error ??= error;
@@ -171,7 +185,7 @@ export class Thread implements Refable {
     await this.ended;
   }
 
-  /** Lets the actor close within its shutdown time, then ends the thread. */
+  /** Gives the actor `shutdownTimeoutMs` to close, and then terminates it. */
   async stop(): Promise<void> {
     if (this.state === 'starting' || this.state === 'ready') {
       const wasReady = this.state === 'ready';
@@ -198,7 +212,7 @@ export class Thread implements Refable {
       await this.#control.call('ready', [], { timeoutMs: startTimeoutMs });
       if (this.state === 'starting') this.state = 'ready';
     } catch (error) {
-      // If the thread is on its way out, its own error says more than that it is down.
+      // If the thread is already exiting, its own error is more informative than `RAFT_NODE_DOWN`.
       void this.kill('error', isRaftError(error, 'RAFT_NODE_DOWN') ? undefined : error);
       const notice = await this.ended;
       if (this.#reason === 'normal') throw stopped(id);

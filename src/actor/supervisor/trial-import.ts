@@ -1,4 +1,8 @@
-/** Finds out whether a thread can import some modules, in a thread that does nothing else. */
+/**
+ * Runs code in a throwaway worker thread, to find out how it behaves there before a real thread
+ * depends on it. For example, the cluster uses `canImport` to determine which of the application's
+ * preloads (such as a TypeScript loader) a node's thread needs to import a custom state machine.
+ */
 import { workerData } from 'node:worker_threads';
 import { newThread } from '../../base/runtime/new-thread.js';
 import { CallDeadline } from '../../base/time/call-deadline.js';
@@ -7,7 +11,7 @@ import type { Inheritance } from './preloads.js';
 
 const trialMark = 'a trial import of balsa';
 
-/** Whether this thread is such a trial. */
+/** Whether the current thread is one of these trial threads. */
 export const isTrial: boolean = workerData === trialMark;
 
 interface Trial {
@@ -15,7 +19,10 @@ interface Trial {
   readonly timeoutMs: number;
 }
 
-/** False if the thread cannot start, or if an import throws or takes longer than `timeoutMs`. */
+/**
+ * Whether a thread with the given `execArgv` and `env` can import all the modules. Returns false if
+ * the thread cannot start, or if importing throws or takes longer than `timeoutMs`.
+ */
 export async function canImport(
   urls: readonly string[],
   inheritance: Inheritance,
@@ -28,7 +35,10 @@ export async function canImport(
   );
 }
 
-/** Runs the body of an async function in such a thread, and settles as that does. */
+/**
+ * Runs `body`, the source of an async function's body, in a new thread, and resolves to its result.
+ * Rejects if it throws, exits or times out. The thread is always terminated afterwards.
+ */
 export async function runTrial(body: string, { inheritance, timeoutMs }: Trial): Promise<unknown> {
   const source = `const result = await (async () => {${body}})();
     (await import('node:worker_threads')).parentPort.postMessage(['${trialMark}', result]);`;
