@@ -123,8 +123,7 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
       applyBytesMax,
       checkpointBytes: options.checkpointBytes,
       boundsReplay: options.statedCheckpointBytes === undefined,
-      // No partial checkpoints while recording: an input log must not depend on memory that is
-      // unavailable during playback.
+      // Not while recording: an input log must not depend on memory that its playback lacks.
       ...(node.memory && recordTo === undefined && { partialBytesMin }),
       storeBytesMax: options.storeBytesMax,
       ...limitsBySize(options),
@@ -141,18 +140,15 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
     ...(inheritance && { inheritance }),
     ...(host && { host }),
     restart: 'permanent',
-    // Evaluated at every start, because the directory of a node that is down may have been
-    // repaired.
+    // Evaluated at every start, because a failed node's directory may have been repaired.
     data: (): NodeRecord => ({
       ...record,
-      // Delay campaigns during startup. The first node to be ready may run on a stale copy of its
-      // directory, and the node with the newest log must get the first election.
+      // Delay campaigns: the first ready node may be a stale copy, and the newest log must win.
       ...(shared.isOpening?.() && { raft: { ...record.raft, startTicks } }),
       storage: storageOf(node, shared, options),
       startedAtMs: wallClockMs(),
     }),
-    // Keep the heap small: a thread with a large heap takes longer to exit, which delays the next
-    // election.
+    // Keep the heap small: a large heap delays the thread's exit, and so the next election.
     resourceLimits: { maxYoungGenerationSizeMb: 8, ...threadLimits() },
     startTimeoutMs: options.startTimeoutMs,
     shutdownTimeoutMs: 1000,

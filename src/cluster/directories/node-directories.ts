@@ -76,7 +76,6 @@ export interface NodeDirectory {
 }
 
 export interface NodeDirectoryOptions {
-  /** Where each node keeps its files. */
   readonly directories: Readonly<Record<NodeId, string>>;
   /**
    * Where the cluster's files are. Default: the nodes are the initial members, each with its own
@@ -132,7 +131,6 @@ export class NodeDirectories {
     this.#keeper.onDeleted = (nodeId, directory) => this.#forget(nodeId, directory);
   }
 
-  /** The directories of the current nodes. */
   get directories(): Directories {
     return this.#keeper.directories;
   }
@@ -187,8 +185,7 @@ export class NodeDirectories {
     const survey = surveyAt(readOnlyFileSystem, this.#layout, this.directories);
     const early = decide(survey, this.#places);
     if (early.kind === 'refuse' && early.error.details.option === 'nodes') throw early.error;
-    // Lock existing directories first, so that a missing one is created only if no other process
-    // holds them.
+    // Lock existing directories first, and create missing ones only if that succeeds.
     const isMissing = (id: NodeId): number =>
       Number(!isKnown(findingIn(survey, this.directories[id] ?? '')));
     for (const nodeId of this.#names.toSorted((a, b) => isMissing(a) - isMissing(b))) {
@@ -218,8 +215,7 @@ export class NodeDirectories {
   async retry(nodeId: NodeId): Promise<void> {
     refuseNewerFiles(readOnlyFileSystem, [this.directories[nodeId] ?? '']);
     const admit = (): Promise<void> => inSteps((fs) => this.#admitAgain(fs, nodeId));
-    // Share an attempt that is in progress, because two concurrent attempts would lock each other
-    // out.
+    // Share an attempt in progress, because two concurrent ones would lock each other out.
     const taking = this.#taking.get(nodeId) ?? this.#take(nodeId).then(admit);
     this.#taking.set(nodeId, taking);
     await taking.finally(() => this.#taking.delete(nodeId));
@@ -310,9 +306,6 @@ export class NodeDirectories {
     });
   }
 
-  /**
-   * Runs a change after all earlier ones have finished. Rejects once the directories are closed.
-   */
   #inTurn(change: () => Promise<void>): Promise<void> {
     if (this.#isClosed) return Promise.reject(closed());
     const done = this.#changing.then(change);
@@ -461,8 +454,7 @@ export class NodeDirectories {
     for (const { directory, identity } of nodes) {
       checkCodec(identity.codec, codec, directory);
       if (identity.format1Log === undefined) continue;
-      // Check only the slots. The names that the state machines declare are known only to the
-      // nodes.
+      // Check only the slots, because only the nodes know the state machines' declared names.
       const own = machineSlots.map((slot) => [slot, identity.machines?.[slot] ?? '']);
       checkMachines(identity.machines, Object.fromEntries(own), directory);
     }
@@ -553,8 +545,7 @@ export class NodeDirectories {
     if (refusal === undefined && identity !== undefined) {
       // The node continues with its old files, so any staged replacements would become outdated.
       yield* untilDurable(directory, discardStaged(fs, directory));
-      // A bootstrap may have been interrupted in its second pass, when all directories were already
-      // complete.
+      // A bootstrap may have stopped in its second pass, with all directories complete.
       if (identity.state !== 'founded' || identity.codec !== codec) {
         writeIdentity(fs, directory, { ...identity, state: 'founded', codec });
         yield* untilDurable(directory);
