@@ -9,8 +9,9 @@
  * fit into one commit, and concurrent calls share commits (group commit). Only one commit is in
  * flight at a time, which preserves the order of the calls.
  *
- * A "rule" in this file is the name of a feature, such as `group`, that a balsa 0.4.0 worker would
- * ignore. A job that needs such a feature is rejected while a 0.4.0 worker is alive.
+ * Workers of different balsa releases can share a queue, but a 0.4.0 worker would ignore newer
+ * features such as `group`. A job that needs such a feature is rejected while a 0.4.0 worker is
+ * alive.
  */
 
 import type { BalsaTransaction } from '../../api/balsa-store.js';

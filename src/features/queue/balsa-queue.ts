@@ -55,7 +55,7 @@ interface JobExtras {
    * does not use up an attempt, and the job keeps its priority and its place in its group.
    *
    * @example
-   *     mails.work((job) => (isThrottled ? job.snooze(30_000) : send(job.data)));
+   * mails.work((job) => (isThrottled ? job.snooze(30_000) : send(job.data)));
    */
   snooze(ms: number): undefined;
 }
@@ -157,8 +157,8 @@ export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
    * if the job timed out, but not if the wait did.
    *
    * @example
-   *     const { id } = await reports.add({ user }, { keepMs: 3_600_000 });
-   *     const url = await reports.result(id, { timeoutMs: 60_000 });
+   * const { id } = await reports.add({ user }, { keepMs: 3_600_000 });
+   * const url = await reports.result(id, { timeoutMs: 60_000 });
    */
   result(id: string, options?: QueueCallOptions): Promise<R>;
   result(id: string): Promise<R>;

@@ -52,9 +52,9 @@ export type * from './types.js';
  * results.
  *
  * @example
- *     const mails = openQueue<Mail>(store, 'mails');
- *     await mails.add({ to: 'ann@example.com' });
- *     const worker = mails.work((job) => send(job.data), { concurrency: 8 });
+ * const mails = openQueue<Mail>(store, 'mails');
+ * await mails.add({ to: 'ann@example.com' });
+ * const worker = mails.work((job) => send(job.data), { concurrency: 8 });
  */
 export function openQueue<T = Value, R = unknown>(
   store: BalsaStore,

@@ -3,10 +3,10 @@
 const brand: unique symbol = Symbol.for('balsa.permanent-error');
 
 /**
- * Throw this error from a handler to fail the job immediately, even if it has attempts left.
+ * Throw this from a handler to fail the job immediately, even if it has attempts left.
  *
  * @example
- *     if (!(await store.has(job.data.user))) throw new PermanentError('no such user');
+ * if (!(await store.has(job.data.user))) throw new PermanentError('no such user');
  */
 export class PermanentError extends Error {
   /** Takes the same arguments as `new Error`. */

@@ -128,7 +128,7 @@ export interface ScheduleOptions<T = Value> extends JobOptions, AddCallOptions {
   readonly timeZone?: string;
   /** The data of each job. Without this option, `job.data` is `undefined`. */
   readonly data?: T;
-  /** With `skip`, no job is added while the schedule's previous job is still waiting or running. */
+  /** With `skip`, no job is added while the schedule's previous job is waiting or running. */
   readonly overlap?: 'allow' | 'skip';
 }
 
@@ -348,10 +348,10 @@ export interface Queue<T = Value, R = unknown> {
    * the store.
    *
    * @example
-   *     await store.transaction(async (tx) => {
-   *       tx.set('order/7', order);
-   *       await mails.add({ to: order.email }, { tx });
-   *     });
+   * await store.transaction(async (tx) => {
+   *   tx.set('order/7', order);
+   *   await mails.add({ to: order.email }, { tx });
+   * });
    */
   add(data: T, options?: AddOptions): Promise<AddResult>;
 

@@ -131,9 +131,9 @@ export class Finish {
   }
 
   /**
-   * Runs the transaction, and retries it with fewer of the queue's own writes if it is rejected. If it
-   * is too large, the `alone` key of a last attempt is deleted separately afterwards. If the store is
-   * full, a kept job is stored without its result, or waits for space.
+   * Runs the transaction, and retries it with fewer of the queue's own writes if it is rejected. If
+   * it is too large, the `alone/…` key of a last attempt is deleted separately afterwards. If the
+   * store is full, a kept job is stored without its result, or waits for space.
    */
   async #transact<R>(code: FinishCode<R>, bounds: Bounds): Promise<R> {
     const { record } = this.#owner.stored;

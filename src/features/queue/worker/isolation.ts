@@ -1,7 +1,8 @@
 /**
  * Poison job detection for the job queue. A poison job crashes the process that runs it, which also
  * costs every other job in that process an attempt. To fail only the culprit, a crash counts
- * against a job's last attempt only if that job was running alone.
+ * against a job's last attempt only if that job was running alone. Jobs that allow fewer than three
+ * attempts are exempt, and never get an extra run.
  *
  * Every attempt starts through `Isolation.enter`. All workers that use the same store in this
  * thread share one `Isolation`. If a last attempt is alone, an `alone/…` key records that for crash

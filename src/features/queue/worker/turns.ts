@@ -18,7 +18,10 @@ export class Turns {
   slots = 0;
   /** Whether another worker uses tickets to claim jobs on etcd (`tickets.ts`). */
   hasPeers = false;
-  /** The number of jobs of dead workers that stay active because a full store rejects their takeover. */
+  /**
+   * The number of jobs of dead workers that stay active because a full store rejects their
+   * takeover.
+   */
   orphans = 0;
   readonly #turnsMax: number;
 

@@ -24,7 +24,10 @@ const advice = "Listen to the worker's event 'error' to get each one.";
 
 export class Warnings {
   readonly #queueName: string;
-  /** The warnings of this interval. A full store has its own limit, so other errors cannot hide it. */
+  /**
+   * The warnings emitted in this interval. Full-store errors have their own limit, so that other
+   * errors cannot crowd them out.
+   */
   readonly #emitted = { fullStore: new Set<string>(), other: new Set<string>() };
   #intervalStartMs = -Infinity;
 
