@@ -79,7 +79,10 @@ export class AnswerWriter {
    */
   #isPlain = true;
 
-  /** `bytesMax` limits the size of a response. */
+  /**
+   * If the buffer has to grow for a response longer than `bytesMax`, adding the outcome throws
+   * `RAFT_VALUE_TOO_LARGE`.
+   */
   constructor(bytesMax: number = Number.POSITIVE_INFINITY) {
     this.#bytesMax = bytesMax;
   }
@@ -165,11 +168,7 @@ export class AnswerWriter {
     this.#view.setUint32(place, code, true);
   }
 
-  /**
-   * Completes the response and returns its bytes, which are valid until the next `begin`. A
-   * response that outgrows `bytesMax` has already thrown `RAFT_VALUE_TOO_LARGE` while its outcomes
-   * were added.
-   */
+  /** Completes the response and returns its bytes, which are valid until the next `begin`. */
   finish(index: number, revision: number): ByteRange {
     const view = this.#view;
     view.setUint32(answerStart, this.#at - answerStart, true);
