@@ -111,9 +111,10 @@ export const messageFields = {
     /** The `prevLogIndex` of the request, which lets the leader recognize a stale rejection. */
     prevLogIndex: 'number',
     /**
-     * On rejection, the follower's last index that is at most `prevLogIndex` and whose term is at
-     * most `prevLogTerm`. The logs are certain to differ after it, up to `prevLogIndex`, so the
-     * leader can skip whole terms at a time (§5.3, dissertation 3.5).
+     * On rejection, the last index at which the two logs may match. This is the follower's last
+     * index that is at most `prevLogIndex` and whose term is at most `prevLogTerm`. The logs are
+     * certain to differ after it, up to `prevLogIndex`, so the leader can skip whole terms at a
+     * time (§5.3, dissertation 3.5).
      */
     conflictIndex: 'number?',
     /** On rejection, the term of the follower's entry at `conflictIndex`. */
@@ -191,8 +192,8 @@ export const messageFields = {
   /** Leader to its chosen successor: start an election immediately (dissertation 3.10). */
   'timeout-now': {},
   /**
-   * Follower to leader: requests the index to apply before serving a linearizable read
-   * (dissertation 6.4).
+   * Follower to leader: requests a read index (dissertation 6.4). The follower must apply the log
+   * up to that index before it serves a linearizable read.
    */
   'read-index': {
     /** The id of the request. A node never reuses an id, even after a restart. */

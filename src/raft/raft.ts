@@ -259,7 +259,7 @@ export class Raft {
     compactThrough(this.#state.log, index);
   }
 
-  /** Reports that the caller has saved a snapshot that covers the log up to entry (index, term). */
+  /** Reports that the caller has saved a snapshot of the log up to entry (index, term). */
   snapshotTaken(index: number, term: number): void {
     const state = this.#state;
     assert(index <= state.lastApplied, 'only what was applied is in a snapshot');
@@ -331,8 +331,8 @@ export class Raft {
   }
 
   /**
-   * Returns the highest index after which the log still holds at least `byteLength` payload bytes.
-   * Use it to choose how far to compact.
+   * Returns the highest index with at least `byteLength` payload bytes after it in the log. Use it
+   * to choose how far to compact.
    */
   indexLeaving(byteLength: number): number {
     return indexLeaving(this.#state.log, byteLength);

@@ -36,7 +36,7 @@ export interface Leadership {
   readonly currentTerm: number;
 }
 
-/** A batch of work for the caller: what to persist, send and apply, and which reads to serve. */
+/** A batch of work for the caller: what to persist, send and apply, and reads to serve. */
 export interface Ready {
   /** The batch number, starting at 1. Pass it to `durable()` if your writes are asynchronous. */
   readonly batch: number;
