@@ -16,7 +16,7 @@ import type { Delivered } from './messenger.js';
  */
 export type StartHandlers<Data = unknown> = (context: ActorContext<Data>) => Handlers;
 
-/** The optional `Behavior` members that a message actor can have in addition to its handlers. */
+/** The optional `Behavior` members that a message actor can have besides its handlers. */
 export type MessageActorOptions = Omit<Behavior, 'turn'>;
 
 /**
@@ -27,10 +27,9 @@ export type MessageActorOptions = Omit<Behavior, 'turn'>;
  * terminates the actor, and its supervisor decides whether to restart it.
  *
  * @example
- *
  * await runActor(messageActor(() => {
- *     let total = 0;
- *     return { add: ({ by }: { by: number }) => (total += by), read: () => total };
+ *   let total = 0;
+ *   return { add: ({ by }: { by: number }) => (total += by), read: () => total };
  * }));
  */
 export function messageActor<Data = unknown>(

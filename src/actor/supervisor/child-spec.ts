@@ -18,8 +18,8 @@ import type { ActorId } from '../space.js';
 import type { Inheritance } from './preloads.js';
 
 /**
- * When a child is restarted: `permanent` always, `transient` unless it exited normally, and
- * `temporary` never.
+ * When a child is restarted. A `permanent` child always is, a `transient` one is unless it exited
+ * normally, and a `temporary` one never is.
  */
 export type RestartType = 'permanent' | 'transient' | 'temporary';
 

@@ -48,8 +48,8 @@ const unusedRings: RingOptions = { controlBytes: 1024, bulkBytes: 1024 };
 export type ActorName = string | ActorId;
 
 /**
- * Starts, connects and watches actors. If a child dies of an error that neither `subscribe` nor
- * `monitor` reports to anybody, the process gets the warning `BALSA_ACTOR_CRASHED`.
+ * Starts, connects, monitors and restarts actors. If a child dies of an error and no `subscribe` or
+ * `monitor` listener is notified, the process emits the warning `BALSA_ACTOR_CRASHED`.
  *
  * @example
  * await using supervisor = new Supervisor();
@@ -355,9 +355,7 @@ export class Supervisor implements AsyncDisposable {
     };
   }
 
-  /**
-   * Returns the state of all children and the counters of all links, without contacting any actor.
-   */
+  /** Returns the state of all children and the counters of all links. No actor is contacted. */
   counters(): SupervisorCounters {
     return {
       children: this.#children.all.map(({ id, actor, incarnation, state }) => {
