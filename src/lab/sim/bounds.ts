@@ -1,4 +1,11 @@
-/** All internal bounds of the database that a run can change. No two have the same name. */
+/**
+ * The database's internal limits (batch sizes, buffer sizes, work per loop iteration), merged into
+ * one object for the simulator. A scenario can override any of them with a tiny value, so that a
+ * short run exercises the code that handles reaching the limit.
+ *
+ * The limits of nodes, storage, clients and gateways share one namespace here, so no two of them
+ * may have the same name.
+ */
 import { type ClientBounds, clientBounds } from '../../client/bounds.js';
 import { batchMaxDefault } from '../../client/options.js';
 import { type NodeBounds, nodeBounds } from '../../replica/bounds.js';
@@ -6,10 +13,11 @@ import { type GatewayBounds, gatewayBounds } from '../../sharing/gateway/bounds.
 import { type StorageBounds, storageBounds } from '../../storage/bounds.js';
 
 export interface SimBounds extends NodeBounds, StorageBounds, ClientBounds, GatewayBounds {
-  /** See `ClientOptions`. */
+  /** The maximum number of calls that a client sends in one batch. See `ClientOptions`. */
   readonly batchMax: number;
 }
 
+/** The limits that a real cluster uses. */
 export const simBounds: SimBounds = {
   ...nodeBounds,
   ...storageBounds,
@@ -18,7 +26,10 @@ export const simBounds: SimBounds = {
   batchMax: batchMaxDefault,
 };
 
-/** What the nodes, the clients and the gateways of a run get. */
+/**
+ * Returns the limits for the nodes, clients and gateways of a run: the defaults, with the
+ * scenario's overrides applied.
+ */
 export function boundsOf({ bounds }: { readonly bounds?: Partial<SimBounds> }): SimBounds {
   return { ...simBounds, ...bounds };
 }

@@ -1,4 +1,11 @@
-/** A client of the simulator: the real one of the store, under virtual time. */
+/**
+ * A client thread in the simulator. `SimClient` wraps the store's real client (`EmbeddedClient`)
+ * and gives it a virtual clock, a simulated mailbox and simulated links to the nodes.
+ *
+ * The wrapper also models what can happen to the thread: it can stall, exit, and be replaced by a
+ * new one. Everything that would run on the thread, such as timers and the handling of incoming
+ * frames (messages), goes through `do`, which postpones it during a stall.
+ */
 
 import type { ActorId } from '../../actor/space.js';
 import type { MemberTable } from '../../base/memory/member-table.js';
@@ -14,10 +21,10 @@ import type { SimNode } from './node.js';
 import type { End } from './wire.js';
 
 const wakeMsMax = 0.1;
-/** How long the holder of revoked leases goes on without knowing. */
+/** The range of delays, in ms, before a client finds out that its leases were revoked. */
 const unawareMs = { min: 20, max: 200 } as const;
 
-/** What a client needs of the world in which it runs. */
+/** The parts of the simulated `World` that a client depends on. */
 export interface ClientWorld extends SimEnvironment {
   readonly members: MemberTable;
   readonly nodes: readonly SimNode[];
@@ -25,31 +32,51 @@ export interface ClientWorld extends SimEnvironment {
   stir(): void;
 }
 
-/** How the clients of a world differ. */
+/** The settings that can differ between the clients of one simulated cluster. */
 export interface SimClientOptions {
-  /** The main thread has opened the cluster. It looks at the calendar for all. */
+  /**
+   * Whether this client is the main thread, which opened the cluster. The main thread watches the
+   * wall clock for jumps on behalf of all threads.
+   */
   readonly isMain: boolean;
-  /** Whether `store.id` is its name in the network. Default: it follows from the actor. */
+  /**
+   * Whether `store.id` is the client's name in the simulated network. By default, `store.id` is
+   * derived from the actor id.
+   */
   readonly isNamed?: boolean;
-  /** Default: every other client reads with messages only. */
+  /**
+   * Whether the client reads keys directly from the nodes' shared memory. By default, clients with
+   * an even actor id do, and the others read only by sending requests.
+   */
   readonly readsMemory?: boolean;
-  /** See `ClientSetup`. */
+  /** Returns the revision at which a new watch starts. See `ClientSetup`. */
   readonly newestRevision?: () => number;
-  /** Draws how long it takes to notice a frame, in ms. Default: a moment. */
+  /**
+   * Generates the delay, in ms, between a frame's arrival and the client waking up to read it.
+   * Default: a random time of up to 0.1 ms.
+   */
   readonly drawWakeMs?: () => number;
-  /** Sets the timers that only ask for lost news. Default: they are like all others. */
+  /**
+   * The clock for timers that only poll for updates that a fault may have dropped. By default they
+   * are scheduled like all other timers.
+   */
   readonly polls?: Pick<Clock, 'setTimer'>;
-  /** Default: what the scenario says. */
+  /** Client options that override those derived from the scenario. Default: none. */
   readonly limits?: ClientOptions;
 }
 
-/** Marks the clock of a simulated store, for all copies of balsa. */
+/**
+ * A property key that marks the clock of a simulated store. The symbol is registered globally, so
+ * that every copy of balsa in the process recognizes it.
+ */
 export const simulatedKey: unique symbol = Symbol.for('balsa.simulated');
 
 export class SimClient {
   readonly id: string;
   readonly actor: ActorId;
-  /** It is closed while the thread is gone. The next thread has a new one. */
+  /**
+   * The store client. It is closed when the thread exits, and `start` replaces it with a new one.
+   */
   store: EmbeddedClient;
   readonly clock: Clock;
   readonly #world: ClientWorld;
@@ -77,7 +104,7 @@ export class SimClient {
     this.store = this.#connect();
   }
 
-  /** The thread ends, and closes nothing. */
+  /** Simulates the thread exiting abruptly, without releasing its leases, locks or watches. */
   exit(): void {
     if (this.store.isClosed) return;
     this.store.stop();
@@ -89,7 +116,10 @@ export class SimClient {
       node.tell(({ replica }) => replica.detachClient(this.actor));
   }
 
-  /** Another thread takes its place. A new process counts the incarnations of its actors anew. */
+  /**
+   * Starts a new thread in place of one that exited. The actor's incarnation (the number of times
+   * it has been started) begins at 1 again in a new process.
+   */
   start({ isNewProcess }: { readonly isNewProcess: boolean }): void {
     if (!this.store.isClosed) return;
     const incarnation = isNewProcess ? 1 : this.#incarnation + 1;
@@ -101,7 +131,10 @@ export class SimClient {
     }
   }
 
-  /** A timer that is due may still be disposed while it waits for the end of a stall. */
+  /**
+   * Sets a timer that fires on this client's thread. A timer that came due during a stall can still
+   * be cancelled until the stall ends.
+   */
   #setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer {
     let isDisposed = false;
     const time = (options?.isPoll && this.#options.polls) || this.#world.time;
@@ -162,6 +195,7 @@ export class SimClient {
     return client;
   }
 
+  /** Puts a frame into the client's mailbox, and schedules the client to wake up and read it. */
   receive(frame: SimFrame): void {
     this.#inbox.put(frame);
     if (this.#isWoken) return;
@@ -175,30 +209,32 @@ export class SimClient {
     });
   }
 
-  /** A node has died, and the supervisor has told so. */
+  /** Delivers the supervisor's notification that a node has died. */
   peerDown(): void {
     this.do(() => this.store.peerDown());
   }
 
-  /** A node is gone for good. */
+  /** Drops the unread frames from a node that was removed permanently. */
   forget(node: ActorId): void {
     this.#inbox.forget(node);
   }
 
-  /** Stops the thread of the client, as a long garbage collection does. */
+  /** Suspends the client's thread, as a long garbage collection would. */
   stall(): void {
     this.#isStalled = true;
   }
 
-  /** Lets it go on with what has waited. */
+  /** Ends a stall, and runs the work that was postponed during it. */
   resume(): void {
     this.#isStalled = false;
     for (const action of this.#waiting.splice(0)) this.do(action);
   }
 
   /**
-   * Says whether the nodes hear nothing of it: it is cut off, stalled, or never runs again. Then it
-   * does not read shared memory, and loses each lease after its `ttlMs`. This cuts no link.
+   * Marks the client as silent, or clears the mark. A silent client is one that the nodes receive
+   * nothing from, because it is partitioned, stalled, or will never run again. It does not read
+   * shared memory, and it loses each of its leases after the lease's `ttlMs`. This method does not
+   * itself cut any link.
    */
   setSilent(isSilent: boolean): void {
     if (!this.#world.wiring.space.silences.of(this.actor).setSilent(isSilent)) return;
@@ -206,7 +242,10 @@ export class SimClient {
     this.do(() => this.store.noticeFaults());
   }
 
-  /** The next leader to run ends all its leases and locks. It learns so a little later. */
+  /**
+   * Revokes all leases and locks of this client. The next leader to run releases them, and the
+   * client finds out a little later.
+   */
   endLeases(): void {
     const { wiring, nodes, time } = this.#world;
     wiring.space.silences.of(this.actor).revoke();
@@ -216,12 +255,14 @@ export class SimClient {
     });
   }
 
-  /** Whether calls wait for the end of the tick. */
+  /** Whether any calls are waiting to be sent at the end of the current tick (as in `nextTick`). */
   get hasUnsentCalls(): boolean {
     return this.#tickEnds.length > 0;
   }
 
-  /** Ends the tick and sends its calls. False if there were none. */
+  /**
+   * Ends the current tick, which sends the calls made during it. Returns false if there were none.
+   */
   endTick(): boolean {
     const callbacks = this.#tickEnds;
     if (callbacks.length === 0) return false;
@@ -230,7 +271,7 @@ export class SimClient {
     return true;
   }
 
-  /** Runs what the thread of the client has to do, when it can. */
+  /** Runs `action` on the client's thread: immediately, or when the current stall ends. */
   do(action: () => void): void {
     if (this.#isStalled) {
       this.#waiting.push(action);

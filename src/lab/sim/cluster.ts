@@ -1,6 +1,12 @@
 /**
- * A simulated cluster with the methods of `Cluster`, so that one nemesis and one runner of scripts
- * serve both. Each method is done when it returns.
+ * Fault injection for the simulator. `SimulatedCluster` extends `World` (real nodes and clients
+ * under virtual time) with the control methods of a real `Cluster`: partition, pause, crash,
+ * restart and so on. The same nemesis (the component that injects faults according to a plan) and
+ * the same script runner can therefore drive both kinds of cluster. Unlike those of `Cluster`, the
+ * fault methods here are synchronous.
+ *
+ * `simulate` adds the faults that exist only in simulation, such as clock jumps, power loss, bit
+ * rot and process exits.
  */
 
 import type { CallOptions, ReadOptions, SetResult, Value } from '../../api/store.js';
@@ -21,9 +27,12 @@ import type { SimNode } from './node.js';
 import { World } from './world.js';
 
 export class SimulatedCluster extends World implements FaultTarget {
-  /** Called when `get` or `set` has its answer. */
+  /** Called when a `get` or `set` has succeeded or failed. */
   onAnswer: () => void = () => {};
-  /** Called when the process has ended, and when the next one has begun, before its nodes start. */
+  /**
+   * Called when the simulated process has exited, and again when the next one has started but its
+   * nodes have not.
+   */
   onProcess: () => void = () => {};
 
   get options(): { readonly seed: number } {
@@ -42,7 +51,7 @@ export class SimulatedCluster extends World implements FaultTarget {
     this.discard();
   }
 
-  /** What partitions hold back between nodes, oldest first. */
+  /** Returns the messages between nodes that partitions are holding back, oldest first. */
   held(): readonly { source: string; destination: string; record: MessageRecord }[] {
     return this.wiring.network.held().flatMap(({ frame }) => {
       const record = recordOf(frame.payload);
@@ -93,17 +102,21 @@ export class SimulatedCluster extends World implements FaultTarget {
   disk(ids: readonly string[], faults: DiskFaults): void {
     const isSound = Object.keys(faults).length === 0;
     for (const [position, node] of this.#those(ids).entries()) {
-      // Disks that fail by one seed would all fail at once.
+      // Give each disk its own seed. With the same seed, all disks would fail simultaneously.
       diskOf(node)?.fail(isSound ? faults : { ...faults, seed: (faults.seed ?? 0) + position });
       if (isSound && node.isRefused) node.start();
     }
   }
 
+  /**
+   * Starts a membership change. The returned function makes the simulated operator give up on it.
+   */
   change(fault: ChangeFault, ids: readonly string[]): Undo {
     const attempt = this.operators.beginFault(fault, ids);
     return () => this.operators.end(attempt);
   }
 
+  /** Injects a fault that exists only in simulation, and returns the function that ends it. */
   simulate(fault: SimulatedFault, ids: readonly string[], prng: Prng): Undo {
     const nodes = this.#those(ids);
     switch (fault.kind) {
@@ -151,7 +164,10 @@ export class SimulatedCluster extends World implements FaultTarget {
     }
   }
 
-  /** Mends all disks and starts all nodes, except for these. */
+  /**
+   * Ends all disk faults, and resumes or restarts all nodes. The `absent` nodes are crashed
+   * instead.
+   */
   heal(absent: readonly string[]): void {
     for (const node of this.nodes) {
       diskOf(node)?.mend();
@@ -173,7 +189,7 @@ export class SimulatedCluster extends World implements FaultTarget {
   }
 
   #exitThread(position: number): Undo {
-    // The main thread ends only with its process.
+    // The first client is the main thread, which exits only together with its process.
     const client = position === 0 ? undefined : this.clients[position];
     client?.exit();
     return () => this.host.isRunning && client?.start({ isNewProcess: false });

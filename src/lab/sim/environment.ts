@@ -1,4 +1,9 @@
-/** What simulated nodes and clients share. `World` provides it. */
+/**
+ * The services that the simulator's nodes, clients and membership operators have in common: the
+ * run's settings, the virtual clock, the simulated process, the network and the random generator.
+ * `World` implements this interface, and those components depend on it instead of on `World`
+ * itself.
+ */
 import type { Prng } from '../../base/prng.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import type { ProcessHost } from './process-host.js';
@@ -8,9 +13,9 @@ import type { End, Wiring } from './wire.js';
 
 export interface SimEnvironment {
   readonly setup: Pick<Scenario, 'options' | 'seed'> & {
-    /** The voters that the cluster begins with. */
+    /** The ids of the cluster's initial voters. */
     readonly nodes: readonly string[];
-    /** What makes each custom machine, by its name. Default: none. */
+    /** A factory for each custom state machine, by name. Default: none. */
     readonly machines?: ReadonlyMap<string, (nodeId: string) => Machine>;
   };
   readonly time: VirtualTime;

@@ -1,11 +1,21 @@
-/** Frames that an actor has not read yet. It reads control frames first, as in a mailbox. */
+/**
+ * The mailbox of a simulated node or client: the frames (encoded messages) that have arrived but
+ * have not been read yet. It replaces the shared-memory ring buffers that real actors use.
+ *
+ * As in a real mailbox there are two lanes, and control frames are read before bulk frames. The
+ * reader can put a sender on hold, which leaves that sender's bulk frames queued and so applies
+ * backpressure to it.
+ */
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
 
-/** A frame on its way, or at its end. */
+/** A frame that is in flight or waiting in a mailbox. */
 export interface SimFrame extends Frame {
   readonly destinationIncarnation: number;
-  /** Called when the frame was read or lost, so that its room is free. Copies use no room. */
+  /**
+   * Called when the frame has been read or lost, to free the capacity that it occupied on its link.
+   * Duplicates made by the network occupy no capacity.
+   */
   readonly settle: () => void;
 }
 
@@ -15,7 +25,7 @@ export class Inbox {
   readonly #held = new Set<ActorId>();
   #frames = 0;
 
-  /** Frames read since the beginning. */
+  /** The total number of frames read so far. */
   get frames(): number {
     return this.#frames;
   }
@@ -25,6 +35,9 @@ export class Inbox {
     else this.#bulk.push(frame);
   }
 
+  /**
+   * Passes all readable frames to `handler`, control frames first, and returns how many it read.
+   */
   drain(handler: (frame: Frame) => void): number {
     const before = this.#frames;
     const control = this.#control;
@@ -39,7 +52,9 @@ export class Inbox {
     return this.#frames - before;
   }
 
-  /** Frames are not reused here, so there is nothing to give back. */
+  /**
+   * Does nothing: simulated frames do not share reusable buffers, so there is nothing to release.
+   */
   release(): void {}
 
   hold(source: ActorId): void {
@@ -50,7 +65,7 @@ export class Inbox {
     this.#held.delete(source);
   }
 
-  /** The actor has died. What it had not read is lost. */
+  /** Discards all unread frames, because the actor that owns this mailbox has died. */
   clear(): void {
     for (const frame of [...this.#control, ...this.#bulk]) frame.settle();
     this.#control = [];
@@ -58,7 +73,7 @@ export class Inbox {
     this.#held.clear();
   }
 
-  /** Drops the frames of a node that is gone: its actor may become another node. */
+  /** Drops the frames from a removed node, whose actor id may be reused by another node. */
   forget(source: ActorId): void {
     const isKept = (frame: SimFrame): boolean => frame.source !== source;
     for (const frame of [...this.#control, ...this.#bulk]) if (!isKept(frame)) frame.settle();

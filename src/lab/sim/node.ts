@@ -1,6 +1,13 @@
 /**
- * A node of the simulator. It does under virtual time what `replica/node/node.ts` does on a thread.
- * Anything may happen between two of its turns.
+ * A Raft node in the simulator. `SimNode` runs a real replica (Raft core, storage and state
+ * machine) under virtual time, doing the job that `replica/node/node.ts` does on a worker thread.
+ *
+ * The node runs in loop iterations, called _turns_ in the code. In each one it advances its clock,
+ * reads its mailbox, does the resulting work and sends its messages. It then sleeps until a frame
+ * arrives or a timer is due. Any other event, including a crash, can occur between two iterations.
+ *
+ * A `SimNode` and its disk outlive crashes. Each `start` boots a new _incarnation_ of the replica
+ * from what the disk retained.
  */
 
 import type { ActorId, Space } from '../../actor/space.js';
@@ -21,15 +28,22 @@ import { Inbox, type SimFrame } from './inbox.js';
 import { recordOf } from './scenario.js';
 import { LocalClock } from './virtual-time.js';
 
-/** Runs are short, and there are many of them. */
+/**
+ * The default address space for a node's keys. It is small, because runs are short and numerous.
+ */
 const memoryBytesMax = 2 ** 28;
-/** How long a thread that was woken may take to run, in ms. */
+/** The longest time, in ms, between waking a node and the node running. */
 const wakeMsMax = 0.1;
 
-/** Memory of ended runs, zeroed. Mapping new memory is a good part of a short run. */
+/**
+ * Zeroed store memory from finished runs, kept for reuse. Mapping new memory would account for a
+ * large part of a short run.
+ */
 const spare: SharedArrayBuffer[] = [];
 
-/** What a node tells the world in which it runs. */
+/**
+ * The parts of the simulated `World` that a node depends on, and the events that it reports there.
+ */
 export interface NodeWorld extends SimEnvironment {
   readonly members: MemberTable;
   readonly slots: {
@@ -37,13 +51,25 @@ export interface NodeWorld extends SimEnvironment {
     report(membership: RaftMembership): void;
   };
   readonly onMembership?: ((reported: RaftMembership & { term: number }) => void) | undefined;
-  /** Of a shared store. `drained` is called when a node has read its mail, and not applied it. */
+  /**
+   * The gateway through which other processes reach a shared store, if the run has one. `drained`
+   * is called when a node has read its mailbox but has not applied the contents yet.
+   */
   readonly gateway?: (ReplicaRecord['gateway'] & { drained(node: SimNode): void }) | undefined;
   turned(node: SimNode): void;
   digested(node: SimNode, report: DigestReport): void;
+  /**
+   * Reports that the node stopped because of a storage error that the injected disk faults explain.
+   */
   refused(node: SimNode, error: unknown): void;
+  /** Reports that the node threw an unexpected error. */
   failed(node: SimNode, error: unknown): void;
+  /**
+   * Announces that a node has died. `endedTerm` is its term, if it was the leader and the other
+   * nodes are to be notified too.
+   */
   tellDeath(endedTerm: number | undefined): void;
+  /** Counts a rare event, so that tests can verify that some runs cover it. */
   reach(what: string): void;
 }
 
@@ -53,17 +79,20 @@ export class SimNode {
   readonly row: MemberRow;
   readonly disk: Disk;
   readonly clock: LocalClock;
-  /** The keys of its store, which clients read. */
+  /** The shared memory that holds the node's keys. Clients read from it directly. */
   readonly memory: SharedArrayBuffer;
-  /** How often its actor was started, also as an earlier node. */
+  /**
+   * How many times this node's actor has been started, including as an earlier node in the same
+   * slot.
+   */
   incarnation: number;
-  /** Whether the node is down because of its storage. */
+  /** Whether the node is down because its storage failed, is damaged or was lost. */
   isRefused = false;
-  /** Whether it has ended for this run of its process. Its disk stays. */
+  /** Whether the node has been stopped until the simulated process restarts. Its disk is kept. */
   isShelved = false;
   readonly #firstBytes: number;
   readonly #world: NodeWorld;
-  /** Draws how long it takes until a node that was woken runs. */
+  /** Generates the node's wake-up delays. */
   readonly #prng: Prng;
   readonly #inbox = new Inbox();
   #booted: BootedReplica | undefined;
@@ -73,10 +102,10 @@ export class SimNode {
   #isWoken = false;
   #isLost = false;
   #isDiscarded = false;
-  /** The node waits for its disk until then. */
+  /** The virtual time until which the node is blocked on its disk. */
   #stalledUntilMs = 0;
 
-  /** `clockRate` says how fast its clock runs, 1 being right. */
+  /** `clockRate` is the speed of the node's clock relative to virtual time; 1 is accurate. */
   constructor(world: NodeWorld, self: MemberRow, disk: Disk, clockRate: number) {
     const { storeMemoryBytes = memoryBytesMax } = world.setup.options;
     const used = spare.pop();
@@ -93,7 +122,7 @@ export class SimNode {
     this.clock = new LocalClock(world.time, clockRate);
   }
 
-  /** What runs; `undefined` while the node is down. */
+  /** The running replica, or `undefined` while the node is down. */
   get booted(): BootedReplica | undefined {
     return this.#booted;
   }
@@ -102,7 +131,7 @@ export class SimNode {
     return this.#booted !== undefined;
   }
 
-  /** The storage of the current incarnation, or of the last one. */
+  /** The storage of the current incarnation, or of the last one if the node is down. */
   get storage(): Storage | undefined {
     return this.#storage;
   }
@@ -115,11 +144,15 @@ export class SimNode {
     return this.#world.wiring.space;
   }
 
-  /** Frames read since the beginning. */
+  /** The total number of frames that the node has read so far. */
   get frames(): number {
     return this.#inbox.frames;
   }
 
+  /**
+   * Boots a new incarnation from the node's disk. Does nothing if the node is already up or cannot
+   * run.
+   */
   start(): void {
     const { wiring, ends, host, members, setup } = this.#world;
     if (this.#booted !== undefined || !host.isRunning || this.#isLost || this.#isDiscarded) return;
@@ -180,7 +213,10 @@ export class SimNode {
     this.#world.onMembership?.({ ...membership, term: this.#booted?.raft.currentTerm ?? 0 });
   }
 
-  /** What this incarnation is started with. */
+  /**
+   * Returns the startup settings for this incarnation. A node that restarts or joins picks a random
+   * set of option overrides from the scenario's `restarts`.
+   */
   #nextRecord(): ReplicaRecord {
     const { setup, slots, prng } = this.#world;
     const { seed, nodes: initialMembers } = setup;
@@ -197,7 +233,7 @@ export class SimNode {
     };
   }
 
-  /** Gives the memory back. The node never runs again. */
+  /** Releases the node's memory for reuse by later runs. The node never runs again. */
   discard(): void {
     if (this.#isDiscarded) return;
     this.#isDiscarded = true;
@@ -208,24 +244,28 @@ export class SimNode {
     spare.push(this.memory);
   }
 
-  /** Unless `announce` is true, only the clients are told. */
+  /**
+   * Kills the node. Clients are always notified of the death. The other nodes are notified only if
+   * `announce` is true and this node was the leader.
+   */
   crash({ announce = true }: { readonly announce?: boolean } = {}): void {
     if (this.#booted !== undefined) this.#die({ announce });
   }
 
+  /** Kills the node and keeps it down until the simulated process restarts. */
   shelve(): void {
     this.crash();
     this.isShelved = true;
   }
 
-  /** The node dies, and its disk is gone. It never runs again. */
+  /** Kills the node and treats its disk as lost. The node never runs again. */
   lose(): void {
     this.crash();
     this.#isLost = true;
     this.isRefused = true;
   }
 
-  /** Another node is gone for good. */
+  /** Drops the unread frames from another node that was removed permanently. */
   forget(node: ActorId): void {
     this.#inbox.forget(node);
   }
@@ -248,7 +288,7 @@ export class SimNode {
   }
 
   resume(): void {
-    // Its actor may be another node by now.
+    // The actor id of a lost node may belong to another node by now.
     if (this.#isLost) return;
     this.#space.resume(this.actor);
     this.wake();
@@ -259,7 +299,7 @@ export class SimNode {
     this.wake();
   }
 
-  /** Makes the node run soon. */
+  /** Schedules the node's next loop iteration after a short wake-up delay. */
   wake(): void {
     if (this.#isWoken || this.isPaused || this.#booted === undefined) return;
     this.#isWoken = true;
@@ -267,12 +307,18 @@ export class SimNode {
     time.setTimer(setup.options.wakeMs ?? wakeMsMax * this.#prng.next(), this.#wokenTurn);
   }
 
-  /** Does something with the running node, which throws when it breaks. */
+  /**
+   * Runs `action` on the replica and wakes the node. Does nothing if the node is down or blocked on
+   * its disk. An error thrown by `action` is handled as a failure of the node.
+   */
   act(action: (booted: BootedReplica) => void): void {
     if (!this.isStalled) this.tell(action);
   }
 
-  /** The same for news that the node must not miss, even if it waits for its disk. */
+  /**
+   * Like `act`, but also runs `action` while the node is blocked on its disk. Use it for
+   * notifications that the node must not miss.
+   */
   tell(action: (booted: BootedReplica) => void): void {
     const booted = this.#booted;
     if (booted === undefined) return;
@@ -308,11 +354,16 @@ export class SimNode {
       this.#world.reach('quiescence');
       return;
     }
-    // Without a minimum, a rounding error could make virtual time stand still.
+    // Without a minimum delay, a rounding error could keep virtual time from advancing.
     const delayMs = this.clock.trueMs(Math.max(0.001, untilMs - this.clock.nowMs()));
     this.#timer = this.#world.time.setTimer(delayMs, () => this.#turn());
   }
 
+  /**
+   * Runs replica code. A storage error that the injected disk faults explain stops the node, and
+   * any other error is reported as a violation. Afterwards the node is blocked for as long as its
+   * disk operations took.
+   */
   #guard(action: () => void): void {
     try {
       action();
@@ -326,7 +377,11 @@ export class SimNode {
     this.#stall(this.disk.takeStalledMs());
   }
 
-  /** As on a thread: clients that wait hear that the outcome is unknown. Nobody else hears. */
+  /**
+   * Stops the node after a storage failure. As on a real thread, closing the replica notifies
+   * waiting clients that their outcome is unknown, and responds to nobody else. After a power loss
+   * the replica is not closed.
+   */
   #refuse(error: unknown): void {
     if (!this.disk.isPowerless) {
       this.isRefused = true;
@@ -336,12 +391,12 @@ export class SimNode {
     this.#world.refused(this, error);
   }
 
-  /** Whether it waits for its disk, and does nothing else. */
+  /** Whether the node is blocked on its disk, and therefore cannot do anything else. */
   get isStalled(): boolean {
     return this.#world.time.nowMs() < this.#stalledUntilMs;
   }
 
-  /** A thread that waits for its disk does nothing else. */
+  /** Blocks the node for `ms`, as a synchronous disk operation blocks a real thread. */
   #stall(ms: number): void {
     if (ms === 0 || this.#booted === undefined) return;
     const { time } = this.#world;

@@ -1,9 +1,15 @@
 /**
- * Plays back what was recorded on threads. Each node gets the same frames, ticks and calls in the
- * same turns, and must be in the same state after each turn.
+ * Replays a run that was recorded on real threads (`balsa sim playback`). Such a run cannot be
+ * reproduced from a seed, but each incarnation of a node (one start until its stop) can write an
+ * _input log_ of everything that it received.
  *
- * Input logs of a whole cluster are played in the order of their times, and the ledger watches: one
- * leader per term, log matching, leader completeness, commits that never change, equal states.
+ * Playback boots a fresh replica for each input log, and gives it the same frames, clock ticks and
+ * calls in the same loop iterations (_turns_). After each iteration, the replica must be in the
+ * recorded state.
+ *
+ * The input logs of a whole cluster are replayed in timestamp order, while a `ClusterHistory`
+ * checks Raft's safety properties: one leader per term, log matching, leader completeness,
+ * committed entries that never change, and equal states on all nodes.
  */
 
 import type { Lane } from '../../actor/mailbox/link.js';
@@ -23,34 +29,37 @@ import { createMemory, openMemoryStorage, type Storage } from '../../storage/ind
 import { ClusterHistory } from './checks/cluster-history.js';
 import type { PlaybackProbe } from './recording/playback-probe.js';
 
-/** A record, with its input log and line. */
+/** One record of an input log, together with the log's name and the record's line number. */
 export interface LoggedLine {
   readonly inputLog: string;
-  /** From 1. */
+  /** The line number, starting at 1. */
   readonly line: number;
   readonly record: InputRecord;
 }
 
-/** Where a node departs from what was recorded. */
+/** The place where a replayed node diverged from the recording, or an invariant was violated. */
 export interface PlaybackDeparture {
   readonly inputLog: string;
   readonly line: number;
-  /** What differs, or the invariant that broke. */
+  /** A description of the difference, or of the violated invariant. */
   readonly text: string;
 }
 
 export interface PlaybackResult {
-  /** The first one; the playback ends with it. */
+  /** The first divergence, if any. Playback stops there. */
   readonly departure: PlaybackDeparture | undefined;
   readonly turns: number;
   readonly frames: number;
   readonly elections: number;
   readonly commitIndex: number;
-  /** Turns after which the whole state was compared, too. */
+  /** The number of loop iterations after which the digest of the whole state was also compared. */
   readonly digests: number;
 }
 
-/** Plays lines, which are in the order in which they happened. `probe` records it. */
+/**
+ * Replays `lines`, which must be in chronological order, up to the first divergence. If `probe` is
+ * given, it records the playback for the dashboard.
+ */
 export async function playBack(
   lines: Iterable<LoggedLine> | AsyncIterable<LoggedLine>,
   probe?: PlaybackProbe,
@@ -126,7 +135,7 @@ class Playback {
   }
 }
 
-/** One incarnation of a node, played back. */
+/** Replays the input log of one incarnation of a node. */
 class Player {
   readonly #booted: BootedReplica;
   readonly #begin: BeginRecord;
@@ -185,7 +194,7 @@ class Player {
     return this.#begin.record.self.id;
   }
 
-  /** Does the turn and tells what the node is then. */
+  /** Replays one loop iteration, and returns a summary of the node's resulting state. */
   turn({ atMs, frames, time, attempts }: Extract<InputRecord, { kind: 'turn' }>): string {
     const { replica } = this.#booted;
     this.#channel.script(attempts);
@@ -214,6 +223,7 @@ class Player {
     return this.#booted.machine.digest();
   }
 
+  /** Reports the node's leadership, new commits and state digest to the cluster history. */
   #watch(): void {
     const { raft, replica, machine } = this.#booted;
     const { id } = this;
@@ -242,7 +252,8 @@ class Player {
   }
 
   #frameOf({ body, ...frame }: LoggedFrame): Frame & Pick<LoggedFrame, 'lateTicks' | 'restMs'> {
-    // Its own buffer, aligned as a ring is: the replica keeps views of it until the flush.
+    // Give each frame its own buffer, aligned as in a ring buffer, because the replica keeps views
+    // of it until the flush.
     const length = Buffer.byteLength(body, 'base64');
     const bytes = Buffer.from(new ArrayBuffer((length + 7) & ~7));
     bytes.write(body, 'base64');
@@ -251,14 +262,20 @@ class Player {
   }
 }
 
-/** The state of a live cluster may be large, so its digest is not computed for every entry. */
+/**
+ * The state digest is computed only at multiples of this index, because the state of a real cluster
+ * may be large.
+ */
 const indexesPerDigest = 64;
 
 type Sender = Pick<Frame, 'source' | 'sourceIncarnation'>;
 
 const refusals = { f: 'full', d: 'dead', t: 'too-large' } as const;
 
-/** Forgets what is sent, unless it is recorded. It has room when there was room on the thread. */
+/**
+ * The outgoing channel of a replayed node. Each attempt to send succeeds or fails exactly as it did
+ * on the real thread. Sent frames are discarded, unless a probe is recording the playback.
+ */
 class PlayedChannel implements Channel {
   bytes: Buffer;
   readonly offset = 0;
@@ -270,24 +287,26 @@ class PlayedChannel implements Channel {
   #begun: Omit<Frame, 'bytes' | 'start' | 'end'> | undefined;
   readonly #sent: Frame[] = [];
 
-  /** `sender` is absent if nobody records. */
+  /** `sender` is `undefined` if no probe is recording. */
   constructor(bytesMax: number, sender: Sender | undefined) {
     this.bytes = Buffer.alloc(2 * bytesMax);
     this.#sender = sender;
   }
 
-  /** The frames that were sent since the last time. */
+  /** Returns the frames that were sent since the previous call. */
   takeSent(): readonly Frame[] {
     return this.#sent.splice(0);
   }
 
-  /** Sets what happens to the next attempts to send. */
+  /**
+   * Sets the recorded outcomes of the next send attempts, one character each (see `SendAttempts`).
+   */
   script(attempts: string): void {
     this.#attempts = attempts;
     this.#next = 0;
   }
 
-  /** The channel, unless there was none. */
+  /** Returns the channel to `to`, or `undefined` if the recorded node had none for this attempt. */
   next(to: ActorId): Channel | undefined {
     this.#destination = to;
     if (this.#attempts[this.#next] !== 'u') return this;
@@ -315,7 +334,7 @@ class PlayedChannel implements Channel {
     this.#sent.push({ ...this.#begun, bytes, start: 0, end: bodyBytes });
   }
 
-  /** Throws if the node has sent less than it did on its thread. */
+  /** Throws if the node made fewer send attempts than it did on its real thread. */
   isSpent(): void {
     if (this.#next < this.#attempts.length) throw new RangeError('it sends less than it did');
   }

@@ -1,16 +1,29 @@
-/** The process in which a simulated cluster lives: its calendar, and the runs of its program. */
+/**
+ * Models the operating-system process that hosts a simulated cluster, and the clocks of its
+ * machine.
+ *
+ * The process can exit and start again; each lifetime is one _run_. Its wall clock can jump, and
+ * its monotonic clock restarts at 0 when the machine reboots. Both clocks are derived from virtual
+ * time. All jumps and downtimes are recorded, so that the checks on key expiry can allow for them.
+ */
 import type { VirtualTime } from './virtual-time.js';
 
-/** The calendar when a scenario begins, in ms since 1970. It can be set back by years. */
+/**
+ * The wall-clock time at the start of a scenario, in ms since 1970. It is large enough to be set
+ * back by years.
+ */
 export const firstWallClockMs = 1_800_000_000_000;
 
-/** A change of the calendar. Times are virtual. */
+/** A jump of the wall clock by `byMs`, at the virtual time `atMs`. */
 export interface Jump {
   readonly atMs: number;
   readonly byMs: number;
 }
 
-/** The time between two runs. `untilMs` is Infinity while it lasts. */
+/**
+ * The period between two runs of the process. `untilMs` is Infinity while the process is still
+ * down.
+ */
 export interface Downtime {
   readonly atMs: number;
   untilMs: number;
@@ -19,7 +32,7 @@ export interface Downtime {
 export class ProcessHost {
   readonly jumps: Jump[] = [];
   readonly downtimes: Downtime[] = [];
-  /** The calendar minus the monotonic clock when the present run began. */
+  /** The wall clock minus the monotonic clock, as of the start of the current run. */
   calendarOffsetMs: number = firstWallClockMs;
   readonly #time: VirtualTime;
   readonly #seed: number;
@@ -35,17 +48,17 @@ export class ProcessHost {
     return this.downtimes.at(-1)?.untilMs !== Number.POSITIVE_INFINITY;
   }
 
-  /** The name of the present run. */
+  /** The unique id of the current run. */
   get run(): string {
     return `${this.#seed}.${this.downtimes.length}`;
   }
 
-  /** The monotonic clock that all threads share. */
+  /** The time on the monotonic clock that all threads of the process share. */
   get clockMs(): number {
     return this.#time.nowMs() - this.#bootMs;
   }
 
-  /** In ms since 1970. */
+  /** The wall-clock time, in ms since 1970. */
   get wallClockMs(): number {
     return this.#time.nowMs() + this.#aheadMs;
   }
@@ -55,17 +68,19 @@ export class ProcessHost {
     this.jumps.push({ atMs: this.#time.nowMs(), byMs });
   }
 
+  /** Records that the process has exited. */
   end(): void {
     this.downtimes.push({ atMs: this.#time.nowMs(), untilMs: Number.POSITIVE_INFINITY });
   }
 
-  /** The monotonic clock begins again at 0. Returns what it showed. */
+  /** Resets the monotonic clock to 0, as a reboot does, and returns its previous reading. */
   reboot(): number {
     const upMs = this.clockMs;
     this.#bootMs += upMs;
     return upMs;
   }
 
+  /** Records that the next run of the process has started. */
   begin(): void {
     const last = this.downtimes.at(-1);
     if (last !== undefined) last.untilMs = this.#time.nowMs();

@@ -1,4 +1,12 @@
-/** The processes of a run: each makes its planned calls, one after the other. */
+/**
+ * Runs the planned client operations of a simulator scenario, and records them for the
+ * linearizability checker.
+ *
+ * A `Process` is a process in Jepsen's sense, not an operating-system process: a logical client
+ * that has at most one call in flight. Several of them can share one store client. All processes
+ * write the invocation and completion of each call to one `HistoryWriter`. A call completes as
+ * `ok`, as `fail` (it certainly had no effect) or as `info` (its outcome is unknown).
+ */
 import type { ReadOptions } from '../../api/store.js';
 import { type HistoryEvent, keyUsed, precondition } from '../check/event.js';
 import type { Json } from '../check/json.js';
@@ -13,30 +21,38 @@ import type { SimClient } from './client.js';
 import type { PlannedOperation, Scenario } from './scenario.js';
 import type { World } from './world.js';
 
+/** Errors that the workload provokes on purpose, and that are not `RAFT_` codes. */
 const ownErrors: readonly string[] = [precondition, keyUsed, interrupted];
 
-/** With `retry`, a call without a limit of its own waits these out. */
+/**
+ * Transient errors. With `retry`, a call that has no timeout of its own must not fail with these.
+ */
 const passingErrors = /^RAFT_(?:TIMEOUT|NO_LEADER|NODE_DOWN|LOG_FULL)$/;
 
-/** What all processes of a run asked and were told. */
+/** Collects the history of a run: every invocation and completion by every process, in order. */
 export class HistoryWriter {
   readonly world: World;
   readonly history: HistoryEvent[] = [];
-  /** Calls by how they ended. */
+  /** The number of completed calls, by outcome. */
   readonly ended = { ok: 0, fail: 0, info: 0 };
   readonly unsettled: UnsettledCalls;
-  /** The first request of each named write. A repeat has to be the same request. */
+  /**
+   * The first request of each idempotent write, by session name. A retry must be the same request.
+   */
   readonly named: Map<string, Request> = new Map();
-  /** The lock that was taken last. */
+  /** The lock that any process acquired most recently. */
   lastLock: Fence | undefined;
   readonly #isObserved: boolean;
-  /** When each process has begun its call. */
+  /** When each process started its current call, in virtual ms. */
   readonly #begunMs = new Map<number, number>();
   #processes = 0;
-  /** The time of the last event, in ns. */
+  /** The timestamp of the last event, in ns. */
   #time = -1;
 
-  /** If nobody watches all keys, revisions are left out: then each key is judged by itself. */
+  /**
+   * Unless an observer watches all keys (`isObserved`), revisions are omitted from the history, and
+   * the checker then checks each key independently.
+   */
   constructor(
     world: World,
     {
@@ -50,18 +66,22 @@ export class HistoryWriter {
     this.#isObserved = isObserved;
   }
 
-  /** The number of a process that nobody has used. */
+  /** Allocates an unused process number. */
   nextProcess(): number {
     this.#processes += 1;
     return this.#processes - 1;
   }
 
-  /** `expectedError` is a code that would otherwise be a violation. */
+  /**
+   * Appends an event to the history. An error that the store should never return is reported as a
+   * violation, unless it is `expectedError`.
+   */
   add(untimed: Omit<HistoryEvent, 'time'>, expectedError?: string): void {
     const { world } = this;
     const { revision, entries, ...others } = untimed;
     const told = this.#isObserved ? untimed : others;
-    // A checker takes events with equal times as concurrent. Here their order is known.
+    // The checker treats events with equal timestamps as concurrent. Their order is known here, so
+    // timestamps increase strictly.
     this.#time = Math.max(this.#time + 1, Math.round(world.time.nowMs() * 1e6));
     const event = { ...told, time: this.#time };
     this.history.push(event);
@@ -71,7 +91,8 @@ export class HistoryWriter {
     const begunMs = this.#begunMs.get(event.process);
     this.#begunMs.delete(event.process);
     if (begunMs !== undefined) world.callFailed(error, begunMs);
-    // A `settle()` of another process may have given up a named write.
+    // Idempotent writes are not timed, because another process's `settle()` may have abandoned
+    // them.
     if (event.type === 'invoke' && !event.writeName)
       this.#begunMs.set(event.process, world.time.nowMs());
     if (error === expectedError) return;
@@ -79,27 +100,29 @@ export class HistoryWriter {
     world.report('client and nodes understand each other', error);
   }
 
-  /** A write was acknowledged with this index. */
+  /** Checks that the log index with which a write was acknowledged is committed. */
   acknowledged(index: number): void {
     if (index <= this.world.invariants.clusterHistory.commitIndex) return;
     this.world.report('acknowledged is committed', `a client was told ${index}`);
   }
 }
 
-/** One call after the other, by plan. */
+/** A logical client that makes the calls of its plan one after the other. */
 export class Process {
   readonly #writer: HistoryWriter;
   readonly #client: SimClient;
   readonly #plan: readonly PlannedOperation[];
   readonly #untilMs: number;
-  /** The value of each key as it was seen last: what a cas expects. */
+  /** The last value seen for each key, which a compare-and-swap uses as its expected value. */
   readonly #seen = new Map<string, Json>();
   #caller: Caller;
-  /** The store of `#caller`. The next run of the process has another one. */
+  /**
+   * The store client that `#caller` uses. It is replaced when the thread or its process restarts.
+   */
   #store: SimClient['store'];
-  /** The revision that the own watch has told last. */
+  /** The last revision that this process's own watch reported. */
   #since: number | undefined;
-  /** The revision that any answer has told last. */
+  /** The last revision reported in any response. */
   #revision: number | undefined;
   #lock: Fence | undefined;
   readonly #name: string;
@@ -108,7 +131,7 @@ export class Process {
   #next = 0;
   #isBusy = false;
 
-  /** No call of the plan begins after `untilMs`. */
+  /** No planned call starts at or after `untilMs`. */
   constructor(
     writer: HistoryWriter,
     client: SimClient,
@@ -125,7 +148,7 @@ export class Process {
     this.#name = `c${this.#number + 1}`;
   }
 
-  /** Why the last call failed, if it did. */
+  /** The error of the last call, if it failed. */
   get lastError(): string | undefined {
     return this.#lastError;
   }
@@ -134,12 +157,12 @@ export class Process {
     return this.#isBusy;
   }
 
-  /** The name of the lock that it holds. */
+  /** The name of the lock that this process holds, if any. */
   get heldLock(): string | undefined {
     return this.#lock?.name;
   }
 
-  /** Sets the timer for the next call. */
+  /** Schedules the next call of the plan. */
   goOn(): void {
     const operation = this.#plan[this.#next];
     const { time } = this.#writer.world;
@@ -154,6 +177,7 @@ export class Process {
     });
   }
 
+  /** Makes one call, records it in the history, and schedules the next one when it completes. */
   call(operation: PlannedOperation): void {
     const request = operation.request
       ? fenced(operation.request, this.#lock)
@@ -167,7 +191,7 @@ export class Process {
     const { consistency, earlyEnd } = operation;
     const node = this.#nodeOf(operation);
     const { requestTimeoutMs, retry } = writer.world.setup.options;
-    // Both would wait for ever if nobody else does anything.
+    // Without a timeout, a watch or a lock would wait forever if no other process acts.
     const timeoutMs = op === 'watch' || op === 'lock' ? requestTimeoutMs : undefined;
     const options: ReadOptions = {
       ...(node && { node }),
@@ -186,7 +210,8 @@ export class Process {
       }
       if (outcome) writer.unsettled.add({ outcome, client: this.#client, end: record });
       else record(answer);
-      // A process that does not know the outcome of its call ends. A new one goes on.
+      // A call with an unknown outcome may still take effect, so continue under a new process
+      // number.
       if (outcome || answer.type === 'info') this.#number = writer.nextProcess();
       this.#isBusy = false;
       this.goOn();
@@ -206,12 +231,19 @@ export class Process {
     );
   }
 
-  /** If the node of the plan does not exist now, the youngest one is asked. */
+  /**
+   * Returns the node to send the call to. If the planned node does not exist at this point, the
+   * most recently added node is used.
+   */
   #nodeOf({ node }: PlannedOperation): string | undefined {
     const { slots, nodes } = this.#writer.world;
     return node === undefined ? undefined : (slots.withId(node) ?? nodes.at(-1))?.id;
   }
 
+  /**
+   * Gives an idempotent write its session name. If the name was used before, returns the original
+   * request, so that this call is a retry.
+   */
   #named(request: Request | undefined, { writeName }: PlannedOperation): Request | undefined {
     if (request === undefined || writeName === undefined) return request;
     const { named, world } = this.#writer;
@@ -220,7 +252,10 @@ export class Process {
     return named.get(writeName);
   }
 
-  /** `undefined` if there is nothing to do, such as a lock to release. */
+  /**
+   * Builds the request for a planned operation. Returns `undefined` if there is nothing to do, for
+   * example for an unlock when no lock is held.
+   */
   #requestOf({
     op,
     key,
@@ -264,7 +299,7 @@ export class Process {
     }
   }
 
-  /** What later requests depend on. */
+  /** Records what later requests depend on: the values and revisions seen, and the lock held. */
   #learn({ op, key, value = null, fencedBy }: Request, answer: Answer): void {
     const { world } = this.#writer;
     if (answer.isRepeat) world.reach('idempotency key repeated');

@@ -1,11 +1,14 @@
-/** A scenario that breaks something, written out: as a test to keep, and as a timeline to read. */
+/**
+ * Formats a failing simulator scenario for `balsa sim shrink`, in two forms: the source of a
+ * regression test, and a condensed timeline of the events that led to the invariant violation.
+ */
 import type { Scenario } from './scenario.js';
 import { runScenario } from './simulation.js';
 import type { Violation } from './world.js';
 
 /**
- * The source of an ava test that fails as long as the scenario breaks something. `seed` is that of
- * the swarm.
+ * Returns the source of an ava test that fails as long as the scenario violates an invariant.
+ * `seed` is the seed from which the scenario was originally generated, before it was shrunk.
  */
 export function testSource(seed: number, scenario: Scenario, violation: Violation): string {
   const { invariant, text } = violation;
@@ -26,12 +29,13 @@ export function testSource(seed: number, scenario: Scenario, violation: Violatio
   return `${lines.join('\n')}\n`;
 }
 
-/** This many of the last lines are kept, except for routine. */
+/** How many of the last trace lines before the violation are kept, not counting routine ones. */
 const tailMax = 60;
 
 /**
- * What led to the violation: every fault, call, vote, leader and change of members, the last lines
- * of everything else, and the state of each node at the end.
+ * Runs the scenario and returns a timeline of what led to the violation. The timeline contains
+ * every fault, call, vote, leader change and membership change, the last lines of everything else,
+ * and the final state of each node.
  */
 export async function timelineOf(seed: number, scenario: Scenario): Promise<string> {
   const lines: string[] = [];
@@ -53,6 +57,9 @@ export async function timelineOf(seed: number, scenario: Scenario): Promise<stri
   return `${[...head, ...kept].join('\n')}\n`;
 }
 
+/**
+ * Whether a trace line is always kept: a fault, a call, an event of a node or an election message.
+ */
 function isLandmark(line: string): boolean {
   const told = /^\s*[\d.]+ {2}(?:fault|\{"process"|n\d+ [a-z]|n\d+ > n\d+ {2}(\S+))/;
   const found = told.exec(line);
@@ -61,7 +68,8 @@ function isLandmark(line: string): boolean {
 }
 
 /**
- * Routine: clients that ask who leads while nobody knows, and heartbeats that no read waits for.
+ * Whether a trace line is routine: a response to a client that is looking for the leader while none
+ * is known, or a heartbeat that no read is waiting for.
  */
 function isRoutine(line: string): boolean {
   return /> client \d+ {2}(?:refusal|leader-hint)|\bheartbeat(?:-response)? .* readId=0 /.test(

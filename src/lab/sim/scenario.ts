@@ -1,6 +1,10 @@
 /**
- * A scenario: everything that decides a run, as plain data. It can be written down, sent to another
- * thread, and made smaller piece by piece until only what breaks is left.
+ * Defines `Scenario`, the input of the deterministic simulator: the cluster and its options, the
+ * faults to inject, and the calls that clients make. A scenario determines a run completely.
+ *
+ * Scenarios are plain data, so they can be printed as JSON, sent to another thread, and shrunk
+ * piece by piece until only the cause of a failure remains. `swarm/swarm.ts` generates them from
+ * seeds, and `simulation.ts` runs them.
  */
 
 import type { Consistency } from '../../protocol/frames.js';
@@ -15,41 +19,56 @@ import type { PlannedOrder } from './coordinator/order.js';
 import type { DiskSizes } from './disk/disk.js';
 import type { End } from './wire.js';
 
-/** Times are virtual ms since the run began; ticks are those of the nodes. */
+/** One simulator run. Times are in virtual ms since the run started, and ticks are Raft ticks. */
 export interface Scenario {
-  /** Fixes all draws of the run that this scenario does not fix. */
+  /** Seeds every random choice of the run that the scenario itself does not specify. */
   readonly seed: number;
-  /** The voters that the cluster begins with. Faults of the kind `change` bring others. */
+  /** The initial number of voters. Faults of the kind `change` add and remove nodes later. */
   readonly nodes: number;
   readonly clients: number;
   readonly options: ScenarioOptions;
-  /** How fast the clock of each node runs, 1 being right. */
+  /** The speed of each node's clock relative to virtual time; 1 is accurate. */
   readonly clockRates: readonly number[];
   readonly faults: readonly PlannedFault[];
   readonly operations: readonly PlannedOperation[];
-  /** Calls of the coordinator of a live cluster. No fault may be a `change` then. Default: none. */
+  /**
+   * Membership changes to request from the real cluster's coordinator. If this is set, no fault may
+   * be of the kind `change`. Default: none.
+   */
   readonly orders?: readonly PlannedOrder[];
-  /** At most one of each kind. Their calls are not in the history. Default: none. */
+  /**
+   * Self-checking workloads, at most one of each kind. Their calls are not recorded in the history.
+   * Default: none.
+   */
   readonly programs?: readonly PlannedProgram[];
   /**
-   * One more process watches all keys, and answers are recorded with their revisions. So the store
-   * is judged as a whole. Default: each key is judged by itself.
+   * Whether an extra client process watches all keys, and responses are recorded with their
+   * revisions. The store is then checked as a whole. By default, each key is checked independently.
    */
   readonly isObserved?: boolean;
   /**
-   * `settle()` is asked this long after each unknown outcome. Calls still open at `safetyMs` are
-   * settled when the cluster has come to rest. Default: it is never asked.
+   * How long after a call fails with an unknown outcome its `settle()` is called, to find out what
+   * happened. Calls that are still unsettled at `safetyMs` are settled once the cluster has
+   * converged. By default, `settle()` is never called.
    */
   readonly settleAfterMs?: number;
-  /** Faults are drawn and operations begin until here; then everything heals. */
+  /**
+   * The length of the fault phase. Faults and operations start before this time; then all faults
+   * end.
+   */
   readonly safetyMs: number;
-  /** A minority that stays down after that until the others have agreed. */
+  /**
+   * A minority of the nodes that stays down after the fault phase, until the others have converged.
+   */
   readonly absent: readonly string[];
-  /** How long the cluster may take to agree, without them and then with them. */
+  /**
+   * How long the cluster may take to converge: first without the `absent` nodes, and again with
+   * them.
+   */
   readonly livenessMs: number;
 }
 
-/** What the nodes, their clients and the machines under them are like. */
+/** The settings of the nodes and their clients, and of the simulated network and disks. */
 export interface ScenarioOptions {
   readonly tickMs: number;
   readonly heartbeatTicks: number;
@@ -61,9 +80,12 @@ export interface ScenarioOptions {
   readonly entryBytesMax: number;
   readonly logBytesMax: number;
   readonly checkpointBytes: number;
-  /** See `ReplicaLimits`. It has no effect beside `disk` or `syncMs`. */
+  /**
+   * The state size from which checkpoints are partial (see `ReplicaLimits`). Ignored if `disk` or
+   * `syncMs` is set.
+   */
   readonly partialBytesMin?: number;
-  /** Room in a snapshot for answers that sessions keep, beside the usual room. Default 0. */
+  /** Additional space in a snapshot for the responses that client sessions cache. Default 0. */
   readonly keptAnswerBytes?: number;
   readonly inflightEntriesMax: number;
   /** Default: half of `bulkBytes`. */
@@ -72,84 +94,117 @@ export interface ScenarioOptions {
   readonly logEntriesMax?: number;
   /** The address space reserved for the keys of a node. Default: 256 MiB. */
   readonly storeMemoryBytes?: number;
-  /** How long a node takes to wake up, above 0. Default: a random time of up to 0.1 ms. */
+  /** How long a node takes to wake up. Must be above 0. Default: a random time of up to 0.1 ms. */
   readonly wakeMs?: number;
   /** Whether each node has a `BlockingDisk`. Do not combine with `syncMs` or `disk`. */
   readonly hasBlockingDisk?: boolean;
-  /** Limits of the store that are scaled down. Default: those of a real cluster. */
+  /** Scaled-down limits for the store. Default: those of a real cluster. */
   readonly store?: StoreOptions;
-  /** Default: that of a real cluster. */
+  /** The size above which the store accepts no new data. Default: that of a real cluster. */
   readonly storeBytesMax?: number;
-  /** Keys that one turn may change. Default: as in a real cluster. */
+  /**
+   * The number of keys that a node may change in one loop iteration. Default: as in a real cluster.
+   */
   readonly applyStepsMax?: number;
-  /** Internal bounds that differ from those of a real cluster. Default: none. */
+  /** Overrides for the database's internal limits. Default: none. */
   readonly bounds?: Partial<SimBounds>;
   readonly sessionsMax: number;
   readonly serialWindowMax: number;
-  /** A node that restarts or joins picks one of these in place of its options. Default: none. */
+  /**
+   * Sets of option overrides. A node that restarts or joins applies a random one. Default: none.
+   */
   readonly restarts?: readonly RestartOptions[];
-  /** How often the nodes compare their digests. Default: never. */
+  /** The interval at which the nodes compare their state digests. Default: never. */
   readonly corruptionCheckMs?: number;
   readonly forwardsMax: number;
   readonly requestTimeoutMs: number;
-  /** The option of all clients. Default false. */
+  /** The `retry` option of all clients. Default false. */
   readonly retry?: boolean;
-  /** Bytes under way on one link, in either lane, and in the control lane to a client. */
+  /**
+   * The bytes that may be in flight on one link: `controlBytes` in the control lane to a node,
+   * `bulkBytes` in the bulk lane, and `answerBytes` in the control lane to a client.
+   */
   readonly controlBytes: number;
   readonly bulkBytes: number;
   readonly answerBytes: number;
-  /** Time under way between two actors when nothing is wrong. */
+  /** The range of one-way latencies on a link without faults. */
   readonly latencyMs: { readonly minMs: number; readonly maxMs: number };
-  /** Time that a sync takes; absent: none, and a crash forgets nothing. */
+  /**
+   * The range of durations of a disk sync. If absent, writes are durable immediately and a crash
+   * loses nothing.
+   */
   readonly syncMs?: { readonly minMs: number; readonly maxMs: number };
-  /** A write-ahead log on a disk that may fail. Absent: memory. */
+  /**
+   * Gives each node a write-ahead log on a simulated disk that can fail. If absent, logs are in
+   * memory.
+   */
   readonly disk?: {
     readonly segmentBytes: number;
-    /** The size of the disk. Default: it has no end. */
+    /** The capacity of the disk. Default: unlimited. */
     readonly freeBytes?: number;
   };
 }
 
-/** Options that may differ between nodes, and between two starts of one. */
+/** The options that may differ between nodes, and between two starts of the same node. */
 type RestartOptions = Partial<
   Pick<ScenarioOptions, 'sessionsMax' | 'serialWindowMax' | 'checkpointBytes' | 'store'>
 >;
 
 /**
- * One call of a client. A process makes its calls one after the other: this one not before `at`.
+ * One planned call to the store. A `process` is a logical client that makes its calls one after the
+ * other, so this call starts at the time `at` or when the previous one completes, whichever is
+ * later.
  */
 export interface PlannedOperation {
   readonly process: number;
   readonly at: number;
-  /** `watch` waits for the next change of any key, `entries` reads all keys. */
+  /**
+   * The kind of call. `watch` waits for the next change to any key, and `entries` reads all keys.
+   */
   readonly op: Exclude<OperationName, 'revoke'>;
   readonly key: string;
-  /** A transaction also reads and writes this key. */
+  /** For a transaction: a second key that it reads and writes. */
   readonly other?: string;
-  /** What is written; different for all operations of a scenario, except for repeats. */
+  /**
+   * The value to write. It is unique within a scenario, except in retries of an idempotent write.
+   */
   readonly value?: string | number | null;
-  /** Of a set: the key ends after this time. */
+  /** For a set: the key expires after this time. */
   readonly ttlMs?: number;
-  /** Of a get: it reads shared memory. */
+  /** For a get: whether it reads shared memory directly, with `peek`. */
   readonly peek?: boolean;
-  /** Of a transaction: it only reads, with `getMany`. */
+  /** For a transaction: whether it only reads, using `getMany`. */
   readonly isReadOnly?: boolean;
-  /** Of a read in an observed run: it names the revision that the process has seen last. */
+  /**
+   * For a read in a run with `isObserved`: whether it reads at the revision that its process saw
+   * last.
+   */
   readonly isPast?: boolean;
-  /** The node that is asked, or the youngest if it does not exist then. Default: the leader. */
+  /**
+   * The node to send the call to. If that node does not exist at the time, the most recently added
+   * node is used. Default: the leader.
+   */
   readonly node?: string;
   readonly consistency?: Consistency;
-  /** Of a write: its session. A later operation with the same name repeats the request. */
+  /**
+   * For a write: the name of a session that makes it idempotent. A later operation with the same
+   * name retries the same request.
+   */
   readonly writeName?: string;
-  /** The whole request. If it is a write and the process holds a lock, that lock fences it. */
+  /**
+   * The complete request, used instead of building one from the other fields. If it is a write and
+   * the process holds a lock, the write is fenced by that lock.
+   */
   readonly request?: Request;
-  /** Of an unlock: it breaks the lock that any process has taken last. */
+  /** For an unlock: whether it breaks the lock that any process acquired most recently. */
   readonly isForced?: boolean;
-  /** How the program ends the call early. */
+  /** How the application interrupts the call: by throwing, by aborting, or with a short timeout. */
   readonly earlyEnd?: EarlyEnd;
 }
 
-/** A program that uses the store, and judges its answers itself (`programs/`). */
+/**
+ * A workload that uses the store like an application and checks the responses itself (`programs/`).
+ */
 export interface PlannedProgram {
   readonly kind:
     | 'feed'
@@ -162,20 +217,22 @@ export interface PlannedProgram {
     | 'queue'
     | 'filling'
     | 'moves';
-  /** The most calls of a burst, keys of a group or a move, or waiters of a lock. */
+  /** The maximum number of calls in a burst, keys in a group or a move, or waiters for a lock. */
   readonly count: number;
   readonly valueBytes: number;
-  /** The longest pause between two rounds. */
+  /** The longest pause between two rounds of the workload. */
   readonly pauseMs: number;
-  /** Of `payments`: they have idempotency keys. Default: sessions. */
+  /**
+   * For `payments`: whether the writes use idempotency keys. By default they use named sessions.
+   */
   readonly hasKeys?: boolean;
 }
 
-/** The smallest log has this many rows. The replica keeps 2,048 of them in reserve. */
+/** The number of entries that the smallest log can hold. The replica reserves 2,048 of them. */
 const entriesMin = 4096;
 const snapshotBytesMin = 2 ** 16;
 
-/** What a node is started with. */
+/** Translates the scenario's options into the startup settings of one node. */
 export function recordOf(
   self: End,
   { options, seed }: Pick<Scenario, 'options' | 'seed'>,
@@ -219,6 +276,7 @@ export function recordOf(
   };
 }
 
+/** Derives the sizes of a node's log and snapshots from the scenario's options. */
 export function diskSizesOf(options: ScenarioOptions): DiskSizes {
   const { logBytesMax, entryBytesMax, keptAnswerBytes = 0, storeBytesMax, disk } = options;
   const usualBytes = disk?.freeBytes ?? Math.max(snapshotBytesMin, logBytesMax / 4);

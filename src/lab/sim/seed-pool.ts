@@ -1,4 +1,7 @@
-/** Runs seeds of the swarm on a pool of threads. */
+/**
+ * Runs a range of simulator seeds in parallel on a pool of worker threads, for `balsa sim`. Each
+ * worker generates the scenario for a seed, simulates it, and sends back a report.
+ */
 import { Piscina } from 'piscina';
 import { builtFile, poolOptions } from '../../built-file.js';
 import type { SeedReport, SeedsTask } from './simulation.js';
@@ -11,16 +14,22 @@ export interface SeedRange {
 export interface SeedPoolOptions extends Omit<SeedsTask, 'firstSeed' | 'count'> {
   readonly threads: number;
   readonly signal: AbortSignal;
-  /** No seed begins once this is true. Those that run still report. Default: never. */
+  /**
+   * Once this returns true, no more seeds are handed out. Those in progress still report. Default:
+   * never.
+   */
   readonly isOver?: () => boolean;
-  /** Called for each seed, in the order in which they end. */
+  /** Called with the report of each seed, in order of completion. */
   readonly onReport: (report: SeedReport) => void;
 }
 
-/** Seeds that a thread gets at once: enough to be busy, few enough to end soon. */
+/** The number of seeds in one task: enough to keep a thread busy, and few enough to finish soon. */
 const seedsPerTask = 2;
 
-/** Resolves when all seeds that have begun have reported. Rejects if the signal ends one. */
+/**
+ * Runs the seeds from `first` to `last`, and resolves when all that were started have reported.
+ * Rejects if the signal aborts a running task.
+ */
 export async function runSeeds(
   { first, last }: SeedRange,
   { threads, signal, isOver, onReport, ...kind }: SeedPoolOptions,
