@@ -1,9 +1,12 @@
 /**
- * Makes a scenario that breaks an invariant as small as possible, and keeps it breaking.
+ * Shrinks a failing simulator scenario (`balsa sim shrink`). The shrinker repeatedly removes or
+ * simplifies faults, calls, workloads, nodes and time, reruns the scenario, and keeps each
+ * reduction that still violates the same invariant.
  *
- * Whatever is left out changes the times of everything after it. So a smaller scenario often no
- * longer breaks, although the cause is still there. Each scenario is therefore tried with a few
- * seeds for what the run itself draws. The plan of faults and calls does not depend on that seed.
+ * Removing anything shifts the timing of everything after it, so a smaller scenario often stops
+ * failing even though the cause is still present. Each candidate is therefore tried with a few
+ * different seeds for the run's own random choices, such as latencies. The planned faults and calls
+ * do not depend on that seed.
  */
 import type { FaultSpec, PlannedFault } from '../faults/fault.js';
 import type { SimBounds } from './bounds.js';
@@ -13,11 +16,11 @@ import { withoutBound } from './swarm/bound-swarm.js';
 import type { Violation } from './world.js';
 
 export interface ShrinkOptions {
-  /** Runs that may be spent. Default: 2,000. */
+  /** The maximum number of simulation runs to spend. Default: 2,000. */
   readonly runsMax?: number;
-  /** Ends it early, with the smallest scenario found so far. */
+  /** Stops shrinking early. The result is the smallest scenario found so far. */
   readonly signal?: AbortSignal;
-  /** Called when a smaller scenario was found. */
+  /** Called each time a smaller failing scenario is found. */
   readonly onProgress?: (scenario: Scenario, runs: number) => void;
   /** Runs a scenario. Default: `runScenario`. */
   readonly run?: (scenario: Scenario) => Promise<RunResult>;
@@ -29,10 +32,13 @@ export interface Shrunk {
   readonly runs: number;
 }
 
-/** Seeds that a smaller scenario is tried with. */
+/** The number of seeds with which each candidate is tried. */
 const triesPerCandidate = 3;
 
-/** Resolves to the smallest scenario found; `undefined` if the given one breaks nothing. */
+/**
+ * Resolves to the smallest scenario found that violates the same invariant as `scenario`, or to
+ * `undefined` if `scenario` violates none.
+ */
 export async function shrinkScenario(
   scenario: Scenario,
   options: ShrinkOptions = {},
@@ -80,7 +86,7 @@ class Shrinker {
     return this.#runs < this.#runsMax && this.#options.signal?.aborted !== true;
   }
 
-  /** Ends the run at the violation, or earlier. */
+  /** Tries to end the fault phase at the time of the violation, and then earlier still. */
   async #shorten(): Promise<void> {
     const { atMs = 0 } = this.#violation ?? {};
     await this.#try(cutAt(this.#current, Math.ceil(atMs)));
@@ -99,7 +105,7 @@ class Shrinker {
     }
   }
 
-  /** Fewer programs, with smaller bursts and values. */
+  /** Tries to remove workloads, and to halve their burst and value sizes. */
   async #reducePrograms(): Promise<void> {
     await this.#reduce('programs');
     for (const { kind } of this.#current.programs ?? []) {
@@ -109,7 +115,9 @@ class Shrinker {
     }
   }
 
-  /** Leaves only those bounds tiny that matter. */
+  /**
+   * Tries to restore each overridden internal limit to its default, leaving only those that matter.
+   */
   async #reduceBounds(): Promise<void> {
     for (const name of Object.keys(this.#current.options.bounds ?? {}) as (keyof SimBounds)[]) {
       const { options } = this.#current;
@@ -118,7 +126,7 @@ class Shrinker {
     }
   }
 
-  /** Fewer nodes, fewer clients, right clocks, quick disks, plain calls. */
+  /** Tries fewer nodes, fewer clients, accurate clocks, instant disks and plainer calls. */
   async #simplify(): Promise<void> {
     for (let nodes = 1; nodes < this.#current.nodes; nodes += 1) {
       if (await this.#try(withNodes(this.#current, nodes))) break;
@@ -142,7 +150,9 @@ class Shrinker {
     await this.#try({ ...this.#current, operations: oneProcess });
   }
 
-  /** Leaves out halves, quarters, … and at last single elements (Zeller's ddmin). */
+  /**
+   * Tries to remove halves of a list, then quarters, and finally single elements (Zeller's ddmin).
+   */
   async #reduce(name: 'faults' | 'operations' | 'orders' | 'programs'): Promise<void> {
     const listOf = (): readonly unknown[] => this.#current[name] ?? [];
     let chunk = listOf().length;
@@ -150,7 +160,7 @@ class Shrinker {
       for (let start = 0; start < listOf().length; ) {
         const list = listOf();
         const rest = [...list.slice(0, start), ...list.slice(start + chunk)];
-        // What was there is gone now, so the next chunk begins at the same place.
+        // After a successful removal, the next chunk begins at the same position.
         if (!(await this.#try({ ...this.#current, [name]: rest }))) start += chunk;
         if (!this.#hasRuns) return;
       }
@@ -158,7 +168,10 @@ class Shrinker {
     }
   }
 
-  /** True if the candidate is smaller and breaks the same invariant; then it is the best one. */
+  /**
+   * Adopts the candidate and returns true if it is smaller than the current scenario and violates
+   * the same invariant.
+   */
   async #try(candidate: Scenario): Promise<boolean> {
     if (sizeOf(candidate) >= sizeOf(this.#current)) return false;
     for (let attempt = 0; attempt < triesPerCandidate && this.#hasRuns; attempt += 1) {
@@ -179,7 +192,9 @@ class Shrinker {
   }
 }
 
-/** How much there is to read in a scenario. */
+/**
+ * Scores a scenario by how much a person has to read to understand it. Shrinking minimizes this.
+ */
 function sizeOf({ nodes, clients, faults, operations, ...rest }: Scenario): number {
   const { clockRates, safetyMs, options, programs = [], orders = [] } = rest;
   const load = programs.reduce(
@@ -204,7 +219,10 @@ function halved(scenario: Scenario, kind: string, size: 'count' | 'valueBytes'):
   return { ...scenario, programs };
 }
 
-/** A write that loses its name keeps only its first call: its value has to stay its own. */
+/**
+ * Removes `field` from all operations. When `writeName` is removed, the retries of each idempotent
+ * write are dropped too, because every write must have a unique value.
+ */
 function without(
   operations: readonly PlannedOperation[],
   field: 'earlyEnd' | 'writeName',
@@ -247,7 +265,10 @@ function withNodes(scenario: Scenario, nodes: number): Scenario {
   };
 }
 
-/** Simpler forms of a fault: with one effect only, without clients or a step, half as long. */
+/**
+ * Yields simpler variants of a fault: a link fault with only one effect or without its choice of
+ * links, a membership change without one of its parts, or the same fault for half as long.
+ */
 function* simplerFaults(planned: PlannedFault | undefined): Generator<PlannedFault> {
   if (planned === undefined) return;
   const { at, until, fault } = planned;

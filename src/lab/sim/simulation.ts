@@ -1,19 +1,29 @@
 /**
- * One run of a scenario.
+ * The entry point of the deterministic simulator, which tests balsa itself. It runs real nodes and
+ * real clients on one thread under virtual time, injects faults, and checks invariants. One seed
+ * determines everything, so every failure can be reproduced.
  *
- *     safety     faults come and go, clients write and read; after every turn of a node the
- *                invariants are checked
- *     liveness   everything heals and nobody calls any more: the cluster has to agree, answer
- *                everybody and come to rest, within a bound and without a new write; at first,
- *                now and then, without a minority that stays down
- *     restoring  if members were to change, the cluster has to get its first size back; a
- *                coordinator has to settle its last change, and to make two more
- *     settling   `settle()` is asked about every outcome that is still unknown
- *     reading    every key is read once, and every lock that nobody holds is taken
- *     finishing  programs do their last checks; then no table may have a row for any of their calls
- *     checking   what the clients saw has to be linearizable
+ * `drawScenario` (`swarm/`) turns a seed into a `Scenario`: plain data that lists the options,
+ * faults and calls. `runScenario` builds a `SimulatedCluster` for it. A `Nemesis` injects the
+ * planned faults, while logical clients (`Process`) make the planned calls and record a history, or
+ * self-checking workloads (`programs/`) use the store. The checks in `checks/` report violations,
+ * and the first violation ends the run. The outcome is a `RunResult`, and `shrink.ts` can minimize
+ * a failing scenario.
  *
- * One seed fixes everything.
+ * A run has these phases:
+ *
+ * 1. Safety. Faults start and end while clients read and write. The invariants are checked after
+ *    every loop iteration of a node.
+ * 2. Liveness. All faults end and no new calls start. The cluster must converge, respond to every
+ *    request and become idle, within a time limit and without a new write. In some scenarios it
+ *    must first do so while a minority stays down.
+ * 3. Restoring. If the scenario had membership changes, the cluster must return to its initial
+ *    size. A membership coordinator must finish its last change and make two more.
+ * 4. Settling. `settle()` is called to find out the outcome of every call that is still unknown.
+ * 5. Reading. Every lock that nobody holds is acquired, and every key is read once.
+ * 6. Finishing. The workloads make their final checks. Afterwards, no client or node may retain any
+ *    state for their calls.
+ * 7. Checking. The history that the clients observed must be linearizable.
  */
 import type { HistoryEvent } from '../check/event.js';
 import { groupBy } from '../check/groups.js';
@@ -35,42 +45,50 @@ import type { PlannedOperation, Scenario } from './scenario.js';
 import { drawScenario, type SwarmKind } from './swarm/swarm.js';
 import type { Violation } from './world.js';
 
-/** What came of a run. */
+/** The outcome of running one scenario. */
 export interface RunResult {
   readonly seed: number;
-  /** The first one; the run ends with it. */
+  /** The first invariant violation, which ended the run. Absent if the run passed. */
   readonly violation?: Violation;
   readonly history: readonly HistoryEvent[];
-  /** Whether the history is linearizable; `unknown` also of a run that broke before. */
+  /** Whether the history is linearizable. Also `unknown` if the run failed before that check. */
   readonly verdict: HistoryVerdict['verdict'];
-  /** Stands for everything that happened, in order. */
+  /** A hash of all events in order. Two runs with the same digest behaved identically. */
   readonly digest: string;
   readonly counts: RunCounts;
 }
 
 export interface RunCounts {
-  /** Virtual time that has passed. */
+  /** The virtual time that elapsed. */
   readonly simulatedMs: number;
-  /** Frames that arrived, turns that were done, faults that came or went, calls that ended. */
+  /**
+   * The number of trace events: frames delivered, loop iterations, faults that started or ended,
+   * and calls.
+   */
   readonly events: number;
-  /** Frames that arrived at a living actor. */
+  /** The number of frames delivered to a running node or client. */
   readonly deliveries: number;
-  /** Calls of clients by how they ended. */
+  /**
+   * The number of client calls by outcome: succeeded (`ok`), had no effect (`fail`), or unknown
+   * (`info`).
+   */
   readonly ok: number;
   readonly fail: number;
   readonly info: number;
   readonly elections: number;
   readonly committed: number;
-  /** The longest virtual time from the end of the faults until the nodes agreed. */
+  /** The longest virtual time that the nodes took to converge after the faults ended. */
   readonly agreedAfterMs: number;
-  /** How often each rare event happened that some runs should have. */
+  /**
+   * Coverage counters: how often each rare event occurred that at least some runs should exercise.
+   */
   readonly reached: Readonly<Record<string, number>>;
 }
 
 export interface TraceOptions {
-  /** Gets a line for everything that happens. */
+  /** Called with a line of text for every event. */
   readonly trace?: (line: string) => void;
-  /** Records everything except for the calls, which are in the history. */
+  /** Records the run for the dashboard, except for the calls, which are in the history. */
   readonly probe?: Probe;
 }
 
@@ -78,10 +96,10 @@ const agreementStepMs = 20;
 
 const lockTriesMax = 3;
 
-/** The key that is written last. */
+/** The key of the final write. Once the observer has seen it, it has seen all earlier changes. */
 const lastKey = 'the end';
 
-/** Runs a scenario to its end, or to the first violation. */
+/** Runs a scenario to its end, or to the first invariant violation. */
 export async function runScenario(
   scenario: Scenario,
   options: TraceOptions = {},
@@ -94,16 +112,16 @@ export async function runScenario(
   }
 }
 
-/** A stretch of seeds: what one thread of the swarm does at once. Structured-cloneable. */
+/** A range of consecutive seeds that one worker thread runs as one task. Structured-cloneable. */
 export interface SeedsTask extends SwarmKind {
   readonly firstSeed: number;
   readonly count: number;
 }
 
-/** What came of a seed, without its history. */
+/** The result of one seed, without its history. */
 export type SeedReport = Omit<RunResult, 'history'>;
 
-/** Runs the seeds up to the first violation. */
+/** Generates and runs the scenario of each seed, stopping after the first one with a violation. */
 export async function runSeeds({ firstSeed, count, ...kind }: SeedsTask): Promise<SeedReport[]> {
   const reports: SeedReport[] = [];
   for (let seed = firstSeed; seed < firstSeed + count; seed += 1) {
@@ -212,7 +230,10 @@ class Simulation {
     };
   }
 
-  /** Waits for the nodes to come to rest. The absent ones are down. */
+  /**
+   * Runs until the cluster has converged, and reports a violation if that takes longer than
+   * `livenessMs`. The `absent` nodes are down and are ignored.
+   */
   async #agree(absent: readonly string[]): Promise<void> {
     const world = this.#world;
     const healedMs = world.time.nowMs();
@@ -231,7 +252,10 @@ class Simulation {
     }
   }
 
-  /** Removes learners and nodes without a disk, and adds or removes voters. */
+  /**
+   * Returns the cluster to its initial size: removes learners and nodes whose storage failed, and
+   * then adds or removes voters.
+   */
   async #restoreSize(): Promise<void> {
     const world = this.#world;
     if (!this.#isServing) world.reach('majority lost for good');
@@ -241,7 +265,7 @@ class Simulation {
     const gone = nodes.flatMap(({ id, isRefused }) =>
       isRefused || !voters.includes(id) ? id : [],
     );
-    // These go first, so that there is room for new nodes.
+    // Remove the `gone` nodes in a first step, to free slots for new nodes.
     for (const size of [voters.filter((id) => !gone.includes(id)).length, this.#scenario.nodes]) {
       if (world.violation !== undefined) return;
       const attempt = operators.resize(size, gone);
@@ -252,12 +276,15 @@ class Simulation {
     world.reach('size restored');
   }
 
-  /** Whether a majority of the voters still has its directory. */
+  /**
+   * Whether a majority of the voters still has usable storage, so that the cluster can make
+   * progress.
+   */
   get #isServing(): boolean {
     return this.#world.operators.hasDisks();
   }
 
-  /** Lets time pass, but no more than the cluster may take to come to rest. */
+  /** Advances the simulation while `isWaiting` returns true, for at most `livenessMs`. */
   async #waitWhile(isWaiting: () => boolean): Promise<void> {
     const world = this.#world;
     const deadlineMs = world.time.nowMs() + this.#scenario.livenessMs;
@@ -268,18 +295,24 @@ class Simulation {
     }
   }
 
-  /** A cluster at rest knows what became of each write, or says that it has forgotten it. */
+  /**
+   * Settles every call whose outcome is still unknown. A converged cluster must either know the
+   * outcome of each write or report that it has forgotten it.
+   */
   async #settleAll(processes: readonly Process[]): Promise<void> {
     const world = this.#world;
     const { unsettled } = this.#writer;
     if (world.violation !== undefined || !this.#isServing) return;
-    // Who waits for a lock or a change has no request at the nodes, and may still be waiting.
+    // A call that waits for a lock or a watch event has no pending request at the nodes, so it may
+    // still be in progress after convergence.
     const isBusy = (): boolean => processes.some((process) => process.isBusy);
     await this.#waitWhile(() => unsettled.isAsking || isBusy());
     if (isBusy() || unsettled.isAsking) world.report('every call ends', 'one has no answer');
-    // One at a time: in a burst they would wait for each other, and some would run out of time.
+    // Settle one call at a time. In a burst they would queue behind each other, and some would time
+    // out.
     for (const call of unsettled.open) await this.#settle(call);
-    // A call for one node is settled by that node, and one whose disk has failed stays down.
+    // A call addressed to one node is settled by that node, which stays down if its disk has
+    // failed.
     const open = unsettled.open.find(({ outcome }) => outcome.problem?.code !== 'RAFT_NODE_DOWN');
     if (open === undefined) return;
     world.report(
@@ -289,8 +322,9 @@ class Simulation {
   }
 
   /**
-   * A try has the time limit of its client, which can be shorter than a way over slow links. So it
-   * is repeated, as its error advises, for as long as the cluster may take to recover.
+   * Settles one call. Each attempt has the client's request timeout, which can be shorter than a
+   * trip over slow links. An attempt that times out is therefore retried, as its error advises, for
+   * as long as the cluster may take to recover.
    */
   async #settle(call: OpenCall): Promise<void> {
     const world = this.#world;
@@ -307,7 +341,10 @@ class Simulation {
     );
   }
 
-  /** A wait for a lock that has failed must leave nothing behind that keeps others waiting. */
+  /**
+   * Checks that every lock that nobody holds can be acquired. A failed wait for a lock must leave
+   * nothing behind that blocks others.
+   */
   async #takeLocks(processes: readonly Process[]): Promise<void> {
     const world = this.#world;
     const [client] = world.clients;
@@ -318,7 +355,7 @@ class Simulation {
     for (const key of new Set(operations.flatMap(({ op, key }) => (op === 'lock' ? key : [])))) {
       if (held.has(keysEnd + key) || world.violation !== undefined) continue;
       const taker = new Process(this.#writer, client);
-      // The session of the client may expire meanwhile. The next try has another one.
+      // The client's session may expire in the meantime. The next attempt uses a new one.
       for (let tries = 0; tries < lockTriesMax && !taker.heldLock && !taker.isBusy; tries += 1) {
         taker.call({ process: 0, at: 0, op: 'lock', key, earlyEnd });
         await this.#waitWhile(() => taker.isBusy);
@@ -328,7 +365,10 @@ class Simulation {
     }
   }
 
-  /** Reads every key, so that the history shows lost writes. Then the observer has to end. */
+  /**
+   * Reads every key, so that a lost write shows up in the history. If there is an observer, then
+   * writes one last key and checks that the observer's watch reports it.
+   */
   async #readAll(): Promise<void> {
     const world = this.#world;
     const [client] = world.clients;
@@ -351,13 +391,14 @@ class Simulation {
       await this.#waitWhile(() => reader.isBusy);
     };
     await writeLast();
-    // The session of the client may have expired, and then nothing was written. Now it has another.
+    // If the client's session had expired, nothing was written. Retry with the new session.
     if (reader.lastError === 'RAFT_SESSION_EXPIRED') await writeLast();
     await this.#waitWhile(() => !observer.keys.has(lastKey));
     if (observer.keys.has(lastKey)) return;
     world.report('a watch tells every change', `it was not told of '${lastKey}'`);
   }
 
+  /** Lets the workloads make their final checks, and verifies that they leave no state behind. */
   async #finishPrograms(): Promise<void> {
     const world = this.#world;
     if (world.violation !== undefined || !this.#isServing) return;
@@ -371,6 +412,9 @@ class Simulation {
     if (text !== undefined) world.report('what has ended leaves nothing behind', text);
   }
 
+  /**
+   * Checks that the history is linearizable, and that tiny limits did not lose any call's outcome.
+   */
   #check(): void {
     if (this.#world.violation !== undefined) return;
     const { verdict, text = '' } = verdictOf(this.#writer.history);

@@ -1,6 +1,9 @@
 /**
- * The trace of a run: a line for everything that happened, and one number that stands for all of
- * them. Two runs with the same number went the same way.
+ * The event trace of a simulator run. Every delivered frame (message), loop iteration of a node,
+ * fault and call is mixed into a running hash, the _digest_. Two runs with the same digest behaved
+ * identically, which is how tests verify that the simulator is deterministic.
+ *
+ * On request, the trace also emits readable lines (`balsa sim replay --trace`).
  */
 
 import { clientFrame } from '../../protocol/frames.js';
@@ -15,12 +18,12 @@ export class Trace {
   #low = 0x9e3779b9;
   #events = 0;
 
-  /** Without a sink no line is made, only the number. */
+  /** `sink` receives the readable lines. Without it, only the digest is computed. */
   constructor(sink?: (line: string) => void) {
     this.#sink = sink;
   }
 
-  /** Everything that was noted so far, in 16 hexadecimal digits. */
+  /** The hash of all events so far, as 16 hexadecimal digits. */
   get digest(): string {
     return hex(this.#high) + hex(this.#low);
   }
@@ -29,14 +32,14 @@ export class Trace {
     return this.#events;
   }
 
-  /** A frame has arrived. */
+  /** Records the delivery of a frame. */
   arrived(nowMs: number, frame: SimFrame, nameOf: (actor: number) => string): void {
     this.#note(nowMs);
     this.#mix(frame.source * 0x10000 + frame.destination);
     this.#mix(frame.kind);
     const { bytes, start, end } = frame;
-    // The first words of a message between nodes say which it is. Frames of clients are padded with
-    // whatever lay there, so they go by their length and their id.
+    // A message between nodes is identified by its first words. Client frames are padded with
+    // arbitrary leftover bytes, so only their length and correlation id are hashed.
     if (frame.kind < clientFrame.write) {
       for (let at = start; at + 4 <= end && at < start + 56; at += 4) {
         this.#mix(bytes.readInt32LE(at));
@@ -52,19 +55,19 @@ export class Trace {
     this.#line(nowMs, `${source} > ${destination}  ${frameName(frame.kind)} ${what}`);
   }
 
-  /** Anything else. The same event must always have the same text. */
+  /** Records any other event, given as text. The text is hashed, so it must be deterministic. */
   note(nowMs: number, text: string): void {
     this.#note(nowMs);
     for (let at = 0; at < text.length; at += 1) this.#mix(text.charCodeAt(at));
     this.#line(nowMs, text);
   }
 
-  /** A line for the reader. It is no part of the number. */
+  /** Emits a line for the reader without affecting the digest. */
   remark(nowMs: number, text: string): void {
     this.#line(nowMs, text);
   }
 
-  /** A node has done a turn. */
+  /** Records that a node has completed a loop iteration. No line is emitted. */
   turned(nowMs: number, node: number, commitIndex: number, currentTerm: number): void {
     this.#note(nowMs);
     this.#mix(node);
@@ -89,7 +92,9 @@ export class Trace {
   }
 }
 
-/** The fields of a message that tell it from others of its kind. */
+/**
+ * Formats a Raft message's fields as `name=value` pairs, omitting its kind, sender and receiver.
+ */
 export function describeMessage(message: Message): string {
   const { kind, from: _from, to: _to, ...fields } = message;
   const parts = Object.entries(fields).map(([name, value]) => {
@@ -102,10 +107,13 @@ function hex(word: number): string {
   return (word >>> 0).toString(16).padStart(8, '0');
 }
 
-/** The terms of this many last entries are shown. */
+/** The number of entries at the end of a log whose terms `nodeText` shows. */
 const termsMax = 16;
 
-/** `n1 leads term 3, commit 4, applied 4, log 1 to 5: terms 1 2 2 3 3`. */
+/**
+ * Describes a node's state in one line, such as `n1 leads term 3, commit 4, applied 4, log 1 to 5:
+ * terms 1 2 2 3 3`.
+ */
 export function nodeText(node: SimNode): string {
   const { id, booted } = node;
   if (booted === undefined) return `${id} is down`;

@@ -1,12 +1,16 @@
 /**
- * Virtual time: it stands still while something happens and jumps to what comes next.
+ * The simulator's clock and event queue. Virtual time does not advance while code runs; instead it
+ * jumps straight to the next timer that is due. The simulator uses no real clock.
  *
- * Timers that are due at the same moment run in the order in which they were set. The simulator has
- * no other clock.
+ * Timers that are due at the same time fire in the order in which they were set, which keeps runs
+ * deterministic.
  */
 import { type Clock, nextTick, type Timer } from '../../base/time/clock.js';
 import { DueHeap } from '../../base/time/due-heap.js';
 
+/**
+ * A scheduled timer. Disposing of it clears `run`, and the heap drops it when it reaches the top.
+ */
 class Appointment implements Disposable {
   readonly dueMs: number;
   readonly sequence: number;
@@ -40,7 +44,7 @@ export class VirtualTime implements Clock {
     return appointment;
   }
 
-  /** When something is due next; `Infinity` if nothing is. */
+  /** The time at which the next timer is due, or `Infinity` if there is none. */
   get nextMs(): number {
     for (;;) {
       const first = this.#heap.first;
@@ -50,12 +54,12 @@ export class VirtualTime implements Clock {
     }
   }
 
-  /** Lets time pass up to `ms`, but not beyond what is due next. */
+  /** Moves the clock forward to `ms` without firing timers. The caller must not pass `nextMs`. */
   advanceTo(ms: number): void {
     if (ms > this.#nowMs) this.#nowMs = ms;
   }
 
-  /** Does the one thing that is due next, at its time. False if nothing is set. */
+  /** Advances to the next timer and fires it. Returns false if no timer is set. */
   runNext(): boolean {
     if (this.nextMs === Number.POSITIVE_INFINITY) return false;
     const next = this.#heap.pop();
@@ -68,7 +72,7 @@ export class VirtualTime implements Clock {
   }
 }
 
-/** The clock of one node: it may run too fast or too slow, and it may jump. */
+/** The clock of one node, derived from virtual time. It can run fast or slow, and it can jump. */
 export class LocalClock {
   readonly #time: VirtualTime;
   readonly #rate: number;
@@ -87,13 +91,16 @@ export class LocalClock {
     this.#jumpedMs += byMs;
   }
 
-  /** The true time that passes while this clock counts `ms`. */
+  /** Converts a duration on this clock to virtual time. */
   trueMs(ms: number): number {
     return ms / this.#rate;
   }
 }
 
-/** Resolves when no promise is left that can settle: ticks of Node.js come after all of these. */
+/**
+ * Resolves once all pending promise callbacks have run. This relies on Node.js draining the
+ * microtask queue before it runs a `nextTick` callback.
+ */
 export function untilSettled(): Promise<void> {
   return new Promise((resolve) => {
     nextTick(resolve);

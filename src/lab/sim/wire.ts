@@ -1,11 +1,16 @@
 /**
- * The links of the simulator: what a replica or a client writes becomes a frame, which the pure
- * network may lose, delay or copy, and which then takes the time that any frame takes.
+ * The simulator's transport between actors (nodes and clients). It replaces the shared-memory ring
+ * buffers that connect real threads.
  *
- *     begin, fill, end ─┬─ clean link ────────────────────────────────┬─ latency ──> the inbox
+ * A sender writes a message to a `Wire`, which turns it into a frame. If the link has a fault, the
+ * frame first passes through the `Network` model, which may drop, delay or duplicate it. Every
+ * frame then takes the normal latency to reach the receiver's inbox.
+ *
+ *     begin, fill, end ─┬─ link without faults ───────────────────────┬─ latency ──> the inbox
  *                       └─ Network.submit ──(loss, delay, …)──> due ──┘
  *
- * Every frame has its own bytes, as across threads: a sender cannot change what was received.
+ * A link has limited capacity and rejects frames when it is full. As between real threads, every
+ * frame has its own bytes, so a sender cannot modify what was received.
  */
 import type { Lane, Refusal } from '../../actor/mailbox/link.js';
 import { type ActorId, allocateSpace, Space, supervisorId } from '../../actor/space.js';
@@ -16,7 +21,7 @@ import { decodeMessage, frameName } from '../../replica/wire.js';
 import type { SimFrame } from './inbox.js';
 import type { VirtualTime } from './virtual-time.js';
 
-/** An actor and the end that it plays in the network. */
+/** A network endpoint: the name of a node or client, and its actor id. */
 export interface End {
   readonly id: string;
   readonly actor: ActorId;
@@ -26,28 +31,37 @@ export interface WiringOptions {
   readonly time: VirtualTime;
   readonly nodes: readonly End[];
   readonly clients: readonly End[];
-  /** All actor ids are below it, also those of later actors. Default: no actor comes later. */
+  /**
+   * An exclusive upper limit for all actor ids, including those of actors added later. By default
+   * there is no allowance for later actors.
+   */
   readonly actorsMax?: number | undefined;
   readonly seed: number | string;
-  /** Draws how long a frame is under way when nothing is wrong, in ms. */
+  /** Generates the latency, in ms, of one frame on a link without faults. */
   readonly drawLatencyMs: () => number;
-  /** Bytes that may be under way on one link; one frame always fits. */
+  /**
+   * The bytes that may be in flight in each lane of a link. An empty lane accepts a frame of any
+   * size.
+   */
   readonly capacity: Readonly<Record<'controlBytes' | 'bulkBytes' | 'answerBytes', number>>;
-  /** A frame has arrived at a living actor. */
+  /** Called when a frame arrives at a running actor. */
   readonly deliver: (frame: SimFrame) => void;
-  /** A frame was sent: for those who watch. */
+  /** Called for every frame that is sent, so that checks and recorders can inspect it. */
   readonly sent: (frame: SimFrame) => void;
-  /** Makes an actor run soon. */
+  /** Rings an actor's doorbell, which wakes it up. */
   readonly ring: (actor: ActorId) => void;
 }
 
 const slabBytes = 2 ** 18;
-/** Many runs are short. */
+/** The first slab of frame memory is smaller, because many runs are short. */
 const firstSlabBytes = 2 ** 15;
-/** If all actors together send more frames at one moment, they are in an endless loop. */
+/**
+ * If the actors send more frames than this without virtual time advancing, they are assumed to be
+ * in an endless loop.
+ */
 const framesAtOnceMax = 20_000;
 
-/** The words that all actors share, with bells that ring under virtual time. */
+/** The control words that all actors share (`Space`), with doorbells that work in virtual time. */
 class SimulatedSpace extends Space {
   readonly #ring: (actor: ActorId) => void;
 
@@ -61,12 +75,15 @@ class SimulatedSpace extends Space {
   }
 }
 
-/** All links, and the network between them. */
+/** All links between the actors, and the network model that applies faults to them. */
 export class Wiring {
   readonly network: Network<SimFrame>;
   readonly options: WiringOptions;
   readonly space: Space;
-  /** How long an actor has been blocked in its current turn. Its next frame leaves that much later. */
+  /**
+   * Returns how long an actor has been blocked during its current loop iteration. The next frame
+   * that it sends departs that much later.
+   */
   blockedMs: (actor: ActorId) => number = () => 0;
   readonly #names = new Map<ActorId, string>();
   readonly #nodes = new Set<ActorId>();
@@ -97,14 +114,14 @@ export class Wiring {
     for (const { actor } of clients) this.space.setIncarnation(actor, 1);
   }
 
-  /** A client that follows a dead one may have its name. */
+  /** Registers a new client. A client that replaces a dead one may reuse its name. */
   addClient({ id, actor }: End): void {
     if (![...this.#names.values()].includes(id)) this.network.addEnd(id, 'clients');
     this.#names.set(actor, id);
     this.space.setIncarnation(actor, 1);
   }
 
-  /** Its actor may have been another node before. */
+  /** Registers a new node. Its actor id may have belonged to another node before. */
   addNode({ id, actor }: End): void {
     this.network.addEnd(id, 'nodes');
     this.#names.set(actor, id);
@@ -112,7 +129,7 @@ export class Wiring {
     for (const wire of this.#wires.values()) wire.readNames();
   }
 
-  /** Whether an actor is a node, or was one. */
+  /** Whether an actor id belongs to a node, or did so earlier. */
   isNode(actor: ActorId): boolean {
     return this.#nodes.has(actor);
   }
@@ -130,20 +147,22 @@ export class Wiring {
     return wire;
   }
 
-  /** Carries on the frames that the network has released by now. */
+  /** Forwards the frames that the network model has released by now. */
   takeDue(): void {
     for (const { frame, isCopy, corruption } of this.network.due(this.options.time.nowMs())) {
       const { payload } = frame;
       if (corruption === undefined) {
         this.carry(isCopy ? { ...payload, settle: () => {} } : payload);
       } else if (!isCopy) {
-        // A flipped bit breaks the checksum of the envelope; the frame is as good as lost.
+        // A flipped bit would fail the envelope's checksum, so a corrupted frame is dropped.
         payload.settle();
       }
     }
   }
 
-  /** The last part of the way of a frame. The frames of a link stay in order. */
+  /**
+   * Delivers a frame after the normal latency. Frames on the same link stay in order in this stage.
+   */
   carry(frame: SimFrame): void {
     const { time, drawLatencyMs } = this.options;
     const wire = this.wire(frame.source, frame.destination);
@@ -161,7 +180,7 @@ export class Wiring {
     else this.options.deliver(frame);
   }
 
-  /** Throws if the actors are in an endless loop. */
+  /** Counts a sent frame, and throws if the actors appear to be in an endless loop. */
   count(): void {
     const nowMs = this.options.time.nowMs();
     this.#framesNow = nowMs === this.#countedMs ? this.#framesNow + 1 : 1;
@@ -169,7 +188,7 @@ export class Wiring {
     if (this.#framesNow > framesAtOnceMax) throw new Error('frames are sent without end');
   }
 
-  /** Room for a frame. It is zeroed, so no run can see the bytes of another one. */
+  /** Returns space for a frame. The space is zeroed, so no run can see the bytes of another. */
   reserve(byteLength: number): { readonly bytes: Buffer; readonly offset: number } {
     if (this.#used + byteLength > this.#slab.length) {
       this.#slab = Buffer.alloc(Math.max(slabBytes, byteLength));
@@ -178,13 +197,16 @@ export class Wiring {
     return { bytes: this.#slab, offset: this.#used };
   }
 
-  /** Keeps what was reserved last. */
+  /** Marks the first `byteLength` bytes of the last reservation as used. */
   take(byteLength: number): void {
     this.#used += (byteLength + 7) & ~7;
   }
 }
 
-/** One direction between two actors. */
+/**
+ * A one-way link between two actors. To send, call `begin`, write the body to `bytes` at `offset`,
+ * and call `end`.
+ */
 export class Wire implements Channel, ClientLink {
   bytes: Buffer = Buffer.alloc(0);
   offset = 0;
@@ -216,7 +238,7 @@ export class Wire implements Channel, ClientLink {
     this.readNames();
   }
 
-  /** Looks up what the network calls its ends. */
+  /** Refreshes the cached network names of the link's two endpoints. */
   readNames(): void {
     const source = this.#wiring.nameOf(this.#source);
     this.#link = { source, destination: this.#wiring.nameOf(this.#destination) };

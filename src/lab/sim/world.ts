@@ -1,9 +1,13 @@
 /**
- * The world of a simulated cluster: real replicas and real clients on one thread, under virtual
- * time, with the invariants that watch them.
+ * The simulator's event loop, and the owner of everything in a simulated cluster: real replicas and
+ * real clients on one thread, their network and disks, the virtual clock, and the invariant checks.
+ * `SimulatedCluster` adds fault injection on top.
  *
- * It does one thing at a time and lets promises settle after each that may have settled one; no
- * other work of the thread can come in between.
+ * The world processes one event at a time, either a timer or a frame that the network releases. An
+ * event that may have settled a promise calls `stir`, and the world then lets all promise callbacks
+ * run before the next event. No other work on the thread can interleave, so a run is deterministic.
+ *
+ * The first invariant violation passed to `report` stops the loop.
  */
 
 import type { MemberRow, MemberTable } from '../../base/memory/member-table.js';
@@ -32,48 +36,54 @@ import { nodeText, Trace } from './trace.js';
 import { untilSettled, VirtualTime } from './virtual-time.js';
 import { type End, Wiring } from './wire.js';
 
-/** An invariant that did not hold. */
+/** A violated invariant. */
 export interface Violation {
   readonly invariant: string;
   readonly text: string;
-  /** Virtual time. */
+  /** The virtual time of the violation. */
   readonly atMs: number;
-  /** What a node has thrown. */
+  /** The error that was thrown, if the violation is an exception. */
   readonly error?: unknown;
 }
 
 export interface WorldOptions {
   readonly seed: number;
-  /** The voters that the cluster begins with. */
+  /** The ids of the cluster's initial voters. */
   readonly nodes: readonly string[];
   readonly clients: number;
-  /** How many there may be with those of `addClient`. Default: no more. */
+  /** The maximum number of clients, including those added with `addClient`. Default: `clients`. */
   readonly clientsMax?: number;
-  /** What makes each custom machine, by its name. Default: none. */
+  /** A factory for each custom state machine, by name. Default: none. */
   readonly machines?: ReadonlyMap<string, (nodeId: string) => Machine>;
   readonly options: ScenarioOptions;
-  /** How fast the clock of the node in each slot runs; default: right. */
+  /** The speed of the clock of the node in each slot, relative to virtual time. Default 1. */
   readonly clockRates?: readonly number[];
-  /** Whether the first client watches the calendar. Its timer never ends. Default false. */
+  /**
+   * Whether the first client watches the wall clock for jumps. Its timer runs forever. Default
+   * false.
+   */
   readonly hasWallClock?: boolean;
-  /** Default: one of its own, at 0. */
+  /** The virtual clock to use. Default: a new one that starts at 0. */
   readonly time?: VirtualTime;
-  /** Gets a line for everything that happens. */
+  /** Called with a line of text for every event. */
   readonly trace?: ((line: string) => void) | undefined;
-  /** Whether to check invariants at each step, which keeps a record of every entry. Default true. */
+  /**
+   * Whether to check the invariants at each step, which keeps a record of every log entry. Default
+   * true.
+   */
   readonly checksInvariants?: boolean;
-  /** Records everything. */
+  /** Records the run for the dashboard. */
   readonly probe?: Probe | undefined;
 }
 
-/** Actor ids of clients begin after those of all nodes. */
+/** The actor id of the first client. All nodes have lower ids. */
 export const firstClientActor = 100;
 
-/** An actor beside the nodes that is no `SimClient`. */
+/** An actor that is neither a node nor a `SimClient`. */
 interface Guest {
   receive(frame: SimFrame): void;
   peerDown(): void;
-  /** Frees the room of the frames that it has not read. */
+  /** Drops the actor's unread frames, which frees their capacity on the links. */
   discard(): void;
 }
 
@@ -82,35 +92,42 @@ export class World implements NodeWorld, ClientWorld {
   readonly host: ProcessHost;
   readonly trace: Trace;
   readonly wiring: Wiring;
-  /** The nodes that exist now. The founders do not run before they are started. */
+  /** The nodes that currently exist. The initial members are down until the caller starts them. */
   readonly nodes: readonly SimNode[];
   readonly slots: NodeSlots;
   readonly operators: Operators;
   readonly clients: SimClient[];
   readonly invariants: Invariants;
-  /** Draws everything that is random during the run. */
+  /** The source of all randomness during the run. */
   readonly prng: Prng;
-  /** Draws when each node hears that a leader has ended. */
+  /** Decides when each node is notified that a leader has died. */
   readonly #news: Prng;
-  /** How often each rare event happened that some runs should have. */
+  /**
+   * Coverage counters: how often each rare event occurred that at least some runs should exercise.
+   */
   readonly reached: Map<string, number> = new Map();
   readonly setup: WorldOptions;
-  /** See `EndedCalls`. */
+  /**
+   * The duration of the shortest call that failed with `RAFT_SESSION_EXPIRED`. See `EndedCalls`.
+   */
   forgottenAfterMs: number = Number.POSITIVE_INFINITY;
   readonly members: MemberTable;
   readonly ends: { readonly clients: End[] };
-  /** Hears of each frame that a client sends, before the network judges it. */
+  /** Called for each frame that a client sends, before the network applies any fault to it. */
   onClientFrame: ((frame: SimFrame) => void) | undefined;
-  /** Hears of each configuration that a leader counts with. */
+  /** Called with each configuration that a leader starts to use. */
   onMembership: ((reported: ReportedMembership) => void) | undefined;
-  /** By actor: the gateway of a shared store, and the client in its process. */
+  /**
+   * Additional actors by actor id: the gateway of a shared store, and the client in the host
+   * process.
+   */
   readonly guests: Map<number, Guest> = new Map();
   gateway: NodeWorld['gateway'];
   readonly #digests = new DigestTally();
   #deliveries = 0;
   #violation: Violation | undefined;
   #isStirred = false;
-  /** For the trace. */
+  /** The nodes that were leaders when last seen. Used only to trace leader changes. */
   readonly #leading = new Set<string>();
   readonly #afterTurns = new Set<() => void>();
 
@@ -144,17 +161,17 @@ export class World implements NodeWorld, ClientWorld {
     this.operators = new Operators(this);
   }
 
-  /** The first invariant that broke. Nothing is done any more once one has. */
+  /** The first invariant violation. Once there is one, no further events are processed. */
   get violation(): Violation | undefined {
     return this.#violation;
   }
 
-  /** Frames that arrived at a living actor. */
+  /** The number of frames delivered to a running actor. */
   get deliveries(): number {
     return this.#deliveries;
   }
 
-  /** Connects one more client while the nodes run. */
+  /** Connects an additional client to the running nodes. */
   addClient<Client extends SimClient>(id: string, make: (self: End) => Client): Client {
     const self = { id, actor: firstClientActor + this.clients.length };
     this.wiring.addClient(self);
@@ -165,33 +182,36 @@ export class World implements NodeWorld, ClientWorld {
     return client;
   }
 
-  /** Starts a new node. It is no member until a leader adds it. */
+  /** Creates and starts a new node. The node is not a member until a leader adds it. */
   addNode(name?: string): SimNode {
     const node = this.makeNode(name);
     node.start();
     return node;
   }
 
-  /** Makes a new node that is down. */
+  /** Creates a new node without starting it. */
   makeNode(name?: string): SimNode {
     const row = this.slots.nextRow(name);
     if (row.incarnationsBefore) this.reach('slot used again');
     this.wiring.addNode(row);
     const node = this.#createNode(row);
-    // The machine may have rebooted.
+    // Align the node's clock with the machine's monotonic clock, which a reboot may have reset.
     node.clock.jump(this.host.clockMs - this.time.nowMs());
     this.note(`${row.id} is made in slot ${row.slot}`);
     return node;
   }
 
-  /** A leader has just accepted a change that is to end with these voters. */
+  /** Records that a leader has just accepted a membership change that should result in `voters`. */
   proposed(node: SimNode, steps: readonly MemberChange[], voters: readonly string[]): void {
     const text = steps.map(({ kind, id }) => `${kind} ${id}`).join(', ');
     this.note(`${node.id} begins change ${node.booted?.raft.membership.index}: ${text}`);
     this.invariants.proposed(node, voters);
   }
 
-  /** Ends a node for good. No configuration that counts may have it. */
+  /**
+   * Stops a node permanently and frees its slot. The node must not be a member of any configuration
+   * that can still take effect.
+   */
   retireNode(node: SimNode): void {
     if (!this.nodes.includes(node)) return;
     node.lose();
@@ -203,7 +223,7 @@ export class World implements NodeWorld, ClientWorld {
     this.tellDeath(undefined);
   }
 
-  /** The first violation ends the run. */
+  /** Reports an invariant violation. The first one ends the run, and later ones are ignored. */
   report(invariant: string, text: string, error?: unknown): void {
     if (this.#violation !== undefined) return;
     this.#violation = { invariant, text, atMs: this.time.nowMs() };
@@ -213,26 +233,28 @@ export class World implements NodeWorld, ClientWorld {
     for (const node of this.nodes) this.trace.remark(this.time.nowMs(), `then ${nodeText(node)}`);
   }
 
-  /** Counts a rare event that some runs should have. */
+  /** Counts a rare event, so that tests can verify that some runs cover it. */
   reach(what: string): void {
     this.reached.set(what, (this.reached.get(what) ?? 0) + 1);
   }
 
-  /** A call that began at `begunMs` has just ended with this code. */
+  /** Records that a call which started at `begunMs` has just failed with `code`. */
   callFailed(code: string, begunMs: number): void {
     if (code !== 'RAFT_SESSION_EXPIRED') return;
     this.forgottenAfterMs = Math.min(this.forgottenAfterMs, this.time.nowMs() - begunMs);
   }
 
-  /** A line for the trace. */
+  /** Adds an event to the trace, and lets the probe record the current state of every node. */
   note(text: string): void {
     this.trace.note(this.time.nowMs(), text);
     for (const node of this.nodes) this.#record(node);
   }
 
   /**
-   * Tells all clients, a little later, that a node has died. If it was the leader of a term, the
-   * nodes are told, too. Some hear it late, as if the program was busy, and some never.
+   * Simulates the supervisor's notification that a node has died. All clients receive it 1 ms
+   * later. If the node was the leader of `endedTerm`, the other nodes are notified too, so that
+   * they can hold an election early. Some nodes get the notification late, as if the application
+   * were busy, and some never get it.
    */
   tellDeath(endedTerm: number | undefined): void {
     const { run } = this.host;
@@ -246,7 +268,8 @@ export class World implements NodeWorld, ClientWorld {
   #callElection(endedTerm: number): void {
     const prng = this.#news;
     const living = this.nodes.flatMap(({ booted }) => (booted ? [booted.raft.status()] : []));
-    // On threads, the supervisor may know only an older state of the logs.
+    // A real supervisor may have outdated information about the logs, so sometimes pick the
+    // successor at random.
     const isKnown = prng.chance(0.8);
     const successor = isKnown ? failoverCandidate(living) : prng.pick(this.nodes).id;
     for (const node of this.nodes) {
@@ -260,33 +283,41 @@ export class World implements NodeWorld, ClientWorld {
     }
   }
 
-  /** Does everything that is due before `ms`, and stops there. */
+  /** Processes all events that are due up to the time `ms`, and then advances the clock to `ms`. */
   async runUntil(ms: number): Promise<void> {
     while (this.#do(ms)) if (this.#isStirred) await this.settle();
     if (this.#violation === undefined) this.time.advanceTo(ms);
   }
 
-  /** Asks before each thing that it does. Also ends if nothing is due, or an invariant broke. */
+  /**
+   * Processes events while `isGoingOn` returns true, calling it before each one. Also returns when
+   * no event is left or an invariant is violated.
+   */
   async runWhile(isGoingOn: () => boolean): Promise<void> {
     do if (this.#isStirred) await this.settle();
     while (isGoingOn() && this.#do(Number.MAX_VALUE));
   }
 
-  /** Does the one thing that is due next. False if there is nothing, or an invariant broke. */
+  /** Processes the next event. Returns false if there is none or an invariant has been violated. */
   async step(): Promise<boolean> {
-    // A call that was made between two steps is sent before time passes.
+    // Send any call that was made between two steps before time advances.
     if (this.#isStirred) await this.settle();
     if (!this.#do(Number.MAX_VALUE)) return false;
     if (this.#isStirred) await this.settle();
     return true;
   }
 
-  /** Says that something was done that may settle promises. */
+  /**
+   * Signals that promises may have been settled, so that their callbacks run before the next event.
+   */
   stir(): void {
     this.#isStirred = true;
   }
 
-  /** Runs the callbacks of settled promises, and ends the tick of every client. */
+  /**
+   * Runs pending promise callbacks and lets every client send the calls that they made, until
+   * nothing is left to do at the current time.
+   */
   async settle(): Promise<void> {
     while (this.#isStirred) {
       this.#isStirred = false;
@@ -295,11 +326,12 @@ export class World implements NodeWorld, ClientWorld {
     }
   }
 
-  /** Gives the memory back. */
+  /** Releases the memory of all nodes for reuse by later runs. */
   discard(): void {
     for (const node of this.slots.ever) node.discard();
   }
 
+  /** Processes the next event if it is due by `untilMs`. Returns whether it did. */
   #do(untilMs: number): boolean {
     if (this.#violation !== undefined) return false;
     const { time, wiring } = this;
@@ -315,7 +347,7 @@ export class World implements NodeWorld, ClientWorld {
     return true;
   }
 
-  /** A node has done a turn. */
+  /** Called after each loop iteration of a node, to trace it and check the invariants. */
   turned(node: SimNode): void {
     const { booted } = node;
     if (booted === undefined) return;
@@ -328,7 +360,10 @@ export class World implements NodeWorld, ClientWorld {
     for (const look of this.#afterTurns) look();
   }
 
-  /** A node has finished a digest of the corruption check. */
+  /**
+   * Called when a node has computed a state digest for the corruption check. All digests must
+   * agree.
+   */
   digested({ id }: SimNode, report: DigestReport): void {
     const { agreeing, outvoted, disputed } = this.#digests.add(
       id,
@@ -340,18 +375,22 @@ export class World implements NodeWorld, ClientWorld {
     if (found) this.report('the corruption check finds nothing', `${found} at ${report.index}`);
   }
 
-  /** Calls `look` between any two turns of nodes, until the result is disposed. */
+  /** Calls `look` after every loop iteration of any node, until the returned object is disposed. */
   afterEachTurn(look: () => void): Disposable {
     this.#afterTurns.add(look);
     return { [Symbol.dispose]: () => void this.#afterTurns.delete(look) };
   }
 
-  /** The storage of a node let it down, and it has stopped: it may be started again. */
+  /**
+   * Called when a node has stopped because of an injected storage fault. It may be started again.
+   */
   refused(node: SimNode, error: unknown): void {
     this.note(`${node.id} stops: ${node.isRefused ? textOf(error) : 'its power is lost'}`);
   }
 
-  /** A node threw: on a thread its actor would have died. */
+  /**
+   * Called when a node has thrown an unexpected error, which would have killed a real node's actor.
+   */
   failed(node: SimNode, error: unknown): void {
     this.report('a node never fails', `${node.id}: ${textOf(error)}`, error);
   }

@@ -1,9 +1,13 @@
-/** Whether a cluster that nobody disturbs has come to rest, and if not, why not. */
+/**
+ * The simulator's convergence check, used after all faults have ended. A cluster has converged when
+ * it has one leader, all nodes have the same log and state, and no request is pending. If it has
+ * not converged, the check says why.
+ */
 import { isMember } from '../../../raft/configuration.js';
 import type { SimClient } from '../client.js';
 import type { SimNode } from '../node.js';
 
-/** Who leads the highest term in which any of these nodes does. */
+/** Returns the leader with the highest term among `nodes`, or `undefined` if none is a leader. */
 export function leaderOf(nodes: readonly SimNode[]): SimNode | undefined {
   let found: SimNode | undefined;
   for (const node of nodes) {
@@ -14,7 +18,7 @@ export function leaderOf(nodes: readonly SimNode[]): SimNode | undefined {
   return found;
 }
 
-/** What is still missing; `undefined` when all agree and nothing waits. */
+/** Returns the first reason why the cluster has not converged, or `undefined` if it has. */
 export function disagreement(
   nodes: readonly SimNode[],
   clients: readonly SimClient[],
@@ -27,7 +31,7 @@ export function disagreement(
   const digest = led.machine.digest();
   for (const node of nodes) {
     if (!isMember(led.raft.configuration, node.id)) return `${node.id} runs, and is no member`;
-    // Its directory has lost something: it stays away until somebody repairs it.
+    // The node's storage has lost data, so the node stays down until somebody repairs it.
     if (node.isRefused) continue;
     const booted = node.booted;
     if (booted === undefined) return `${node.id} is down`;
