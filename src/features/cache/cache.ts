@@ -1,4 +1,19 @@
-/** The handle of a cache: it checks arguments, and reads. docs/internals/cache.md has the design. */
+/**
+ * Implements the public `Cache` interface: a size-limited cache whose entries are keys in a balsa
+ * store.
+ *
+ * Each `openCache` call creates one `StoreCache`, called a _handle_. Handles with the same name
+ * share their entries, across threads and processes. The handle validates arguments, serializes
+ * values, and delegates the rest:
+ *
+ * - `Reader` looks up entries and checks that they are still valid.
+ * - `Writer` batches `set`, `delete`, `invalidate` and `clear` into atomic commits.
+ * - `Loader` handles a miss in `getOrLoad`, so that only one caller loads the value.
+ * - `SpaceAllocator` keeps writes within the size limit and starts eviction.
+ * - `Reporter` stores statistics and recently read keys in the background.
+ *
+ * docs/internals/cache.md describes the design.
+ */
 
 import type { BalsaStore, BalsaTransaction } from '../../api/balsa-store.js';
 import type { Call } from '../../api/bounds/bounded-call.js';
@@ -35,10 +50,13 @@ import { Writer, type Written } from './writes/writer.js';
 
 const callNames = ['get', 'set', 'getOrLoad', 'delete', 'invalidate', 'clear', 'stats'];
 
-/** A loaded value that is too large to cache is still packed, so that each caller gets a copy. */
+/**
+ * The size limit for serializing a loaded value that is too large to cache. Such a value is still
+ * serialized, so that each waiting caller can get its own copy.
+ */
 const copyBytesMax = 2 ** 28;
 
-/** A handle warns about at most this many different classes. */
+/** A handle emits `BALSA_CACHE_CLASS_LOST` for at most this many different classes. */
 const warnedClassesMax = 100;
 
 const unlimited = new CallLimit(undefined);
@@ -50,7 +68,10 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   readonly #limit: CallLimit;
   readonly #loader: Loader;
   readonly #reporter: Reporter;
-  /** Loads have a writer of their own, so an invalidation never waits for their room. */
+  /**
+   * The writer for explicit changes. Loads use a separate writer (in `#parts`), so an invalidation
+   * is never queued behind a load that is waiting for space.
+   */
   readonly #writer: Writer;
   readonly #warnedClasses = new Set<string>();
 
@@ -66,7 +87,8 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const space = new CacheSpace(store, name, traits, limits);
     const notes = new Notes(limits.notesMax);
     const bound = new Bound(options.bytesMax);
-    // A failing callback must not fail the call, which goes on without the store.
+    // Ignore errors from the user's `onError`. They must not fail the call, which continues without
+    // the store.
     const report = async (error: unknown): Promise<void> => await options.onError?.(error);
     const onError = (error: unknown): void => void report(error).catch(() => undefined);
     const onUsageCounters = (usageCounters: UsageCounters): void =>
@@ -115,6 +137,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const target = { key: storeKey, ttlMs: this.#ttlOf(checked), tags: tags.links };
     const steps = packed && [...tags.steps, ...valueSteps(space, target, packed)];
     const isCached = steps !== undefined && fits(space, steps, bytesMax);
+    // If the value is too large to cache, remove the key so that its old value is not served.
     const written = await this.#write(isCached ? steps : removalOf([storeKey]), checked);
     this.#reporter.wake();
     return isCached && !written.isTooLarge;
@@ -142,7 +165,8 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const keys = [this.#space.keys.entry(checkKey(key))];
     const change = changeOf(options);
     if (change.tx) this.#removeWithin(change.tx, keys, change);
-    // A read through `tx` would make the transaction conflict with the cache.
+    // Read through the store, because a read through `tx` would make the transaction conflict with
+    // the cache's own writes.
     const read = (call: Call) => this.#space.records(keys, call.bind(this.#space.store));
     const record = change.tx
       ? (await this.#limit.run(read, change))[0]
@@ -189,6 +213,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     });
   }
 
+  /** Records a hit, or a miss if `value` is `undefined`, and returns `value`. */
   #count(value: Value | undefined): Value | undefined {
     const { counts } = this.#parts.notes;
     if (value === undefined) counts.misses += 1;
@@ -217,7 +242,8 @@ export class StoreCache<T = Value> implements api.Cache<T> {
 
   readonly #warnOfLostClass = (className: string): void => {
     const warned = this.#warnedClasses;
-    // The adapters, whose cache names begin like this, restore their own values.
+    // Caches whose names start with `balsa:` belong to balsa's adapters, which restore the types of
+    // their values themselves.
     if (this.name.startsWith('balsa:') || warned.has(className)) return;
     if (warned.size === warnedClassesMax) return;
     warned.add(className);
@@ -235,6 +261,7 @@ function removalOf(keys: readonly string[]): Step[] {
   return keys.map((key) => removal(key));
 }
 
+/** Returns a function that throws once the call is aborted, so the writer can skip the call. */
 function checkOf({ signal }: Call): (() => void) | undefined {
   return signal && (() => signal.throwIfAborted());
 }

@@ -1,6 +1,19 @@
 /**
- * `balsa/cache`: a cache with a bound of its own, whose entries are invalidated with the data. It
- * stands on the public store, so it works embedded, shared, on etcd and in `simulate`.
+ * `balsa/cache`: a size-limited cache whose entries can be invalidated along with your data.
+ *
+ * The cache is built on the public store API, so it works with an embedded store, a shared store,
+ * etcd and `simulate`. `openCache` returns a _handle_ (`Cache`). All handles with the same name
+ * share their entries and their size limit.
+ *
+ * Each entry is one key in the store. The module is organized as follows:
+ *
+ * - `cache.ts` is the handle, and `reader.ts` is its read path.
+ * - `writes/` queues writes and commits them in batches.
+ * - `loads/` implements `getOrLoad`, which takes a lock so that only one caller loads a missing
+ *   key.
+ * - `capacity/` enforces the size limit. Writers reserve space from shared counters, and an
+ *   eviction pass deletes the least recently used entries when space runs low.
+ * - `format/` defines the stored keys and values.
  */
 import type { BalsaStore } from '../../api/balsa-store.js';
 import type { Value } from '../../api/store.js';
@@ -10,11 +23,13 @@ import type { Cache, CacheOptions } from './types.js';
 export type * from './types.js';
 
 /**
- * Opens the cache of this name, which has up to 128 bytes. It needs no closing. From then on, all
- * caches of the store give room back when the store fills up.
+ * Opens a named cache in `store`.
  *
- * `T` is the type of its values, which only the compiler checks. Throws
- * `RAFT_INVALID_OPTION`.
+ * The name can be up to 128 bytes long. You don't need to close the cache. Once it is open, every
+ * cache in the store evicts entries automatically when the store runs low on space.
+ *
+ * `T` is the type of the cached values, and is checked only at compile time. Throws
+ * `RAFT_INVALID_OPTION` if an argument is invalid.
  *
  * @example
  * const pages = openCache<string>(store, 'pages', { bytesMax: 32 * 2 ** 20, ttlMs: 60_000 });

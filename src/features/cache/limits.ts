@@ -1,17 +1,30 @@
-/** The bounds of a cache that have no option. Tests make them tiny. */
+/**
+ * The cache's internal limits, which users cannot configure. Tests pass tiny values to reach edge
+ * cases with little data.
+ */
 
 export interface CacheLimits {
-  /** The room that a writer takes beyond its next commit. */
+  /**
+   * The most space that a handle reserves ahead of time, unless its next commit alone needs more.
+   */
   readonly grantBytesMax: number;
-  /** Keys whose hits wait for a report. Further hits are only counted. */
+  /**
+   * The most keys whose hits a handle remembers until it reports them for eviction order. Further
+   * hits only count in the statistics.
+   */
   readonly notesMax: number;
-  /** What the writes that wait in one handle may take. */
+  /**
+   * The most bytes that the queued writes of one handle may hold. Removals may use twice as much.
+   */
   readonly waitingBytesMax: number;
-  /** Commits in a row that may fail because of other processes. */
+  /** How many consecutive attempts to write may fail because of conflicts with other processes. */
   readonly conflictsMax: number;
-  /** A sweep reads or deletes so many records in one step. */
+  /** How many records an eviction pass reads or deletes in one step. */
   readonly pageRecords: number;
-  /** It remembers so many of the oldest records. To evict more, it needs a second pass. */
+  /**
+   * How many of the oldest records an eviction pass remembers as candidates. To evict more, it has
+   * to scan the cache a second time.
+   */
   readonly poolRecords: number;
 }
 

@@ -1,13 +1,21 @@
-/** What a handle has yet to report. Lost notes make eviction less exact, and never break the bound. */
+/**
+ * A cache handle's in-memory log of reads: hit, miss and load counts, and the keys that were hit.
+ *
+ * A read does not write to the store. It is recorded here, and `Reporter` stores the log in the
+ * background, so that eviction can spare recently read entries. Losing this data makes eviction
+ * less accurate, but never lets the cache exceed its size limit.
+ */
 
 export class Notes {
   /**
-   * The store's keys of the entries that were read in this period, by the user's key. A further hit
-   * needs only this lookup, and not even the key of the store has to be joined again.
+   * Maps the user's key to the store key for each entry that was already hit in the current
+   * reporting period. A repeated hit needs only this lookup, and does not even rebuild the store
+   * key. `Reporter` clears the map when a new period begins.
    */
   readonly recent: Map<string, string> = new Map();
-  /** The store's keys that wait for a report. */
+  /** The store keys whose hits have not been reported yet. */
   readonly hits: Set<string> = new Set();
+  /** The counts that have not been added to the stored statistics yet. */
   readonly counts = { hits: 0, misses: 0, loads: 0 };
   readonly #sizeMax: number;
 

@@ -1,4 +1,7 @@
-/** The options and arguments of a cache. */
+/**
+ * Validates the options of `openCache` and the arguments of the cache's methods, and fills in
+ * defaults. The `Checked…` types are the validated forms of the public types in `types.ts`.
+ */
 import { type Bounds, callTimeout } from '../../api/bounds/call-limit.js';
 import {
   abortSignal,
@@ -99,7 +102,7 @@ export function checkKey(key: unknown): string {
   return key;
 }
 
-/** The argument of `invalidate`. */
+/** Validates the argument of `invalidate`, which is one tag or a list of tags. */
 export function checkTags(tags: unknown): readonly string[] {
   if (typeof tags === 'string') return [tags];
   return checkOption({ ...anyTags, expected: 'a string, or a list of strings' }, 'tags', tags);

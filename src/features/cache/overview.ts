@@ -1,4 +1,8 @@
-/** The caches of a store and their figures, for `stats`, the dashboard and `balsa cache`. */
+/**
+ * Lists the caches in a store, computes their statistics, and clears them, without needing an open
+ * cache handle. Used by `Cache.stats`, the dashboard, the `balsa cache` command, and the code that
+ * shrinks caches when the store fills up.
+ */
 import type { BalsaStore } from '../../api/balsa-store.js';
 import { namesBelow } from '../shared/names.js';
 import { traitsOf } from '../shared/traits.js';
@@ -11,12 +15,18 @@ import { cacheLimits } from './limits.js';
 import type { Notes } from './notes.js';
 import type { CacheStats } from './types.js';
 
-/** Its `bytesMax` is that of the handle that was opened last, or 0 before the first write. */
+/**
+ * The name and statistics of a cache. `bytesMax` is the size limit of the most recently opened
+ * handle, or 0 before the first write.
+ */
 export interface CacheOverview extends CacheStats {
   readonly name: string;
 }
 
-/** To read a larger cache would take too long, so its size is the upper bound of the ledger. */
+/**
+ * The largest cache whose exact size is measured by reading it. A larger one would take too long to
+ * read, so the upper bound from its usage counters is reported instead.
+ */
 const countedBytes = 2 ** 26;
 
 export function cacheNamesFrom(store: BalsaStore, first?: string): AsyncGenerator<string> {
@@ -31,7 +41,10 @@ export async function cacheOverviewOf(store: BalsaStore, name: string): Promise<
   return { name, ...(await statsOf({ space: spaceOf(store, name) }, store)) };
 }
 
-/** With the parts of a handle, if there is one. `store`: the view of the call. */
+/**
+ * Computes the statistics of a cache. A handle passes its `bound` and `notes`, so that the result
+ * reflects its own size limit and unreported counts. `store` carries the call's timeout and signal.
+ */
 export async function statsOf(
   {
     space,
@@ -52,7 +65,10 @@ export async function statsOf(
   return { entries, bytes, bytesMax, hits, misses, hitRatio, loads, evictions };
 }
 
-/** Reads all records of a cache and returns their size, without the ledger and expired entries. */
+/**
+ * Reads all records of a cache and returns their total size, excluding the usage counters and
+ * expired entries.
+ */
 export async function countBytes(space: CacheSpace, store: BalsaStore): Promise<number> {
   let bytes = 0;
   for await (const page of pagesOf(space, ['', '~'], store)) {
@@ -63,7 +79,7 @@ export async function countBytes(space: CacheSpace, store: BalsaStore): Promise<
   return bytes;
 }
 
-/** Does what `clear()` of a handle does. Resolves to false if the cache has no keys. */
+/** Deletes all keys of a cache, like `Cache.clear`. Resolves to false if it had none. */
 export async function clearCache(store: BalsaStore, name: string): Promise<boolean> {
   return (await store.delete({ prefix: new CacheKeys(name).prefix })).existed;
 }

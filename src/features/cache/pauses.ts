@@ -1,4 +1,8 @@
-/** The pauses of a cache. Fake timers do not stall them. */
+/**
+ * The cache's retry support: a sleep, randomized exponential backoff after write conflicts, and the
+ * `RAFT_OVERLOADED` error for giving up. The waits use real timers, so fake timers in a user's
+ * tests do not stall them.
+ */
 import { RaftError } from '../../base/errors.js';
 import { afterReal, random } from '../shared/ambient.js';
 import type { CacheSpace } from './format/space.js';
@@ -7,14 +11,17 @@ export function pause(ms: number): Promise<undefined> {
   return new Promise((resolve) => afterReal(ms, () => resolve(undefined)));
 }
 
-/** Throws if a writer has had too many conflicts in a row. */
+/** Throws `RAFT_OVERLOADED` if a writer has had too many consecutive conflicts. */
 export function checkConflicts({ limits }: CacheSpace, conflicts: number): void {
   if (conflicts > limits.conflictsMax) {
     throw overloaded('other writers have kept this one from finding room in the cache; try again');
   }
 }
 
-/** Before an attempt that follows so many conflicts. */
+/**
+ * Waits before the next attempt, given the number of consecutive conflicts so far. The first retry
+ * is immediate, and later ones wait up to 100 ms. Throws after too many conflicts.
+ */
 export async function backOff(space: CacheSpace, conflicts: number): Promise<void> {
   checkConflicts(space, conflicts);
   if (conflicts > 1) await pause(random() * Math.min(2 ** conflicts, 100));

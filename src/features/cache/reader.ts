@@ -1,4 +1,16 @@
-/** What the record of an entry means for a caller: a hit, a running load, or a miss. */
+/**
+ * The cache's read path. Looks up a key and classifies it as a hit, a load in progress, or a miss.
+ *
+ * The store key of an entry holds a _record_: either the cached value, or a _load lock_ (`claim`)
+ * that `getOrLoad` puts there while it loads the value. A record can link to other keys:
+ *
+ * - Tags. Each tag's key holds a random token, which the record copies. Invalidating a tag deletes
+ *   its key, so the record is valid only while all of its tokens still match.
+ * - Chunks, which hold a value that is too large for one key. The entry is a miss if one is gone.
+ *
+ * `peek` is a synchronous fast path through shared memory, and `find` is the general path. Both
+ * record the hit, so that eviction can spare the entry.
+ */
 
 import type { BalsaStore } from '../../api/balsa-store.js';
 import type { Value } from '../../api/store.js';
@@ -18,7 +30,10 @@ import {
 import type { CacheSpace } from './format/space.js';
 import type { Notes } from './notes.js';
 
-/** The right to fill a key. A write, a delete or an invalidation ends it. */
+/**
+ * A load lock: the right to fill a key with a loaded value. Overwriting or deleting the key, or
+ * invalidating one of `tags`, cancels the lock.
+ */
 export interface Claim {
   readonly token: string;
   readonly tags: readonly TagLink[];
@@ -26,9 +41,9 @@ export interface Claim {
 
 export interface Miss {
   readonly kind: 'miss';
-  /** The record that is there, but is no longer valid, or lacks a tag of the call. */
+  /** The record at the key, if there is one that is no longer valid or lacks a requested tag. */
   readonly stale: StoredRecord | undefined;
-  /** The tags of `stale` if that record is still valid, and only lacks a tag of the call. */
+  /** The tags of `stale`, if that record is still valid and only lacks a requested tag. */
   readonly validTags?: readonly TagLink[];
 }
 
@@ -37,15 +52,22 @@ export type Found =
   | { readonly kind: 'claim'; readonly claim: Claim }
   | Miss;
 
-/** Only `get` lets the event loop run between reads, so it has to come regularly. */
+/**
+ * The most consecutive reads that use the fast path. `store.peek` never yields to the event loop,
+ * so a loop of hits must regularly go through `store.get`, which does.
+ */
 const peeksInRow = 16;
-/** A guest refuses each `peek`, and an error costs as much as ten reads. */
+/**
+ * How many reads skip the fast path after `store.peek` throws. In a client process of a shared
+ * store it always throws, and each error costs as much as ten reads.
+ */
 const readsAfterRefusal = 1_024;
 const noTags: readonly string[] = [];
 
 export class Reader {
   readonly #space: CacheSpace;
   readonly #notes: Notes;
+  /** Counts consecutive fast-path reads. Negative while the fast path is suspended. */
   #turn = 0;
 
   constructor(space: CacheSpace, notes: Notes) {
@@ -54,8 +76,9 @@ export class Reader {
   }
 
   /**
-   * The value, if shared memory shows a hit at once. That saves the promise and the timeout of a
-   * read, which would cost a third more. `undefined` means that the caller has to ask.
+   * Returns the cached value if shared memory shows a hit immediately. This avoids the promise and
+   * the timeout of an asynchronous read, which would cost a third more. `undefined` does not mean a
+   * miss: the caller must then use `find`.
    */
   peek(key: string, tags: readonly string[] = noTags): Value | undefined {
     this.#turn = this.#turn < peeksInRow ? this.#turn + 1 : 0;
@@ -67,7 +90,8 @@ export class Reader {
       if (record === undefined || isExpired(record)) return undefined;
       if (hasLinks(record) || tags.length > 0) {
         const links = linksOf(record);
-        // To copy a large value takes long, so the event loop may have to run first.
+        // Leave chunked values to `find`. Copying one takes a long time, so the event loop may need
+        // to run first.
         if (links.chunks || links.claim || !this.#covers(links, tags)) return undefined;
         const records = this.#space.linkedKeys(links).map((one) => this.#peekAt(one));
         if (!isValid(links, records)) return undefined;
@@ -80,7 +104,11 @@ export class Reader {
     }
   }
 
-  /** `store`: the view of the call. A hit in a guest comes this way, so it has no async function. */
+  /**
+   * Reads a key from `store`, which carries the call's timeout and signal. An entry that lacks one
+   * of `tags` is a miss. Every hit in a client process takes this path, so it avoids the overhead
+   * of an async function.
+   */
   find(key: string, store: BalsaStore, tags: readonly string[] = noTags): Promise<Found> {
     const noted = this.#notes.recent.get(key);
     const storeKey = noted ?? this.#space.keys.entry(key);
@@ -95,11 +123,12 @@ export class Reader {
 
   #peekAt(storeKey: string): StoredRecord | undefined {
     const stored = this.#space.store.peek(storeKey);
-    // A proxy may make every method asynchronous.
+    // A proxy around the store may make every method asynchronous, which rules out the fast path.
     if (isThenable(stored)) throw stored.then(undefined, () => undefined);
     return this.#space.fromValue(stored);
   }
 
+  /** Reads the tags and chunks that a record links to, and classifies the record. */
   async #follow(
     record: StoredRecord,
     store: BalsaStore,
@@ -116,7 +145,7 @@ export class Reader {
     return { kind: 'hit', value };
   }
 
-  /** Whether the invalidation of each wanted tag would end a record with these links. */
+  /** Whether the links include every wanted tag, so that invalidating any of them takes effect. */
   #covers({ tags = [] }: Links, wanted: readonly string[]): boolean {
     return wanted.every((tag, at) => {
       const path = tagPath(tag);
@@ -125,7 +154,10 @@ export class Reader {
   }
 }
 
-/** A token never comes back, so a tag that has it now had it when the record was read. */
+/**
+ * Whether all linked records exist and every tag still has the linked token. Tokens are never
+ * reused, so a tag that matches now also matched when the record was read.
+ */
 function isValid(
   { tags = [] }: Links,
   linked: (StoredRecord | undefined)[],

@@ -1,4 +1,14 @@
-/** Reports the notes of a handle in the background. It holds up no write, and keeps no thread alive. */
+/**
+ * Writes a cache handle's read activity to the store in the background, so that reads themselves
+ * never write. The reporter never delays a write, and its timer does not keep the thread alive.
+ *
+ * Each report does three things:
+ *
+ * 1. It adds the handle's hit, miss and load counts to the stored statistics.
+ * 2. It starts eviction if the cache is over its size limit.
+ * 3. It writes _access reports_: records that list the hashes of recently read keys. Eviction uses
+ *    them to spare those entries.
+ */
 import { isRaftError } from '../../base/errors.js';
 import { afterInBackground, newToken, random } from '../shared/ambient.js';
 import type { SpaceAllocator } from './capacity/space-allocator.js';
@@ -15,12 +25,25 @@ interface ReporterParts {
   readonly onError: (error: unknown) => void;
 }
 
+/**
+ * The delay before a report grows from `min` to `max`. `retry` is the longest pause after a
+ * conflict.
+ */
 const delayMs = { min: 50, max: 800, retry: 200 } as const;
-/** etcd keeps each report in its history. So one waits for so many calls, or so many delays. */
+/**
+ * etcd keeps every report in its history, so there a report is postponed until the handle has
+ * served `calls` reads, or the timer has fired `delays` times.
+ */
 const onEtcd = { calls: 32, delays: 32 } as const;
-/** A key is reported once while this share of the bound is written. */
+/**
+ * The length of a reporting period, measured in bytes written to the cache, as a fraction of its
+ * size limit. A key is reported at most once per period.
+ */
 const periodShare = 1 / 16;
-/** Fewer keys wait for the timer. */
+/**
+ * When a period ends, at least this many unreported keys are reported immediately. Fewer keys wait
+ * for the timer.
+ */
 const earlyKeys = 16;
 
 export class Reporter {
@@ -34,7 +57,10 @@ export class Reporter {
     this.#parts = parts;
   }
 
-  /** Call it after each use of the handle. */
+  /**
+   * Schedules a report, unless one is already scheduled. Call this after each use of the handle.
+   * `delays` counts the timer runs of a report that is being postponed on etcd.
+   */
   wake(delays = 1): void {
     if (this.#isDue) return;
     this.#isDue = true;
@@ -50,6 +76,7 @@ export class Reporter {
     });
   }
 
+  /** Starts a new reporting period if the shared counters show that enough was written. */
   onUsageCounters({ taken, state }: UsageCounters): void {
     const period = Math.floor(taken / (1 + periodShare * state.bytesMax));
     if (period === this.#period) return;
@@ -58,7 +85,7 @@ export class Reporter {
     if (this.#parts.notes.hits.size >= earlyKeys) void this.#inTurn(() => this.#reportHits());
   }
 
-  /** It never rejects. */
+  /** Reports now, after any report in progress. Never rejects: errors go to `onError`. */
   report(): Promise<void> {
     return this.#inTurn(async () => {
       await this.#reportCounts();
@@ -67,6 +94,7 @@ export class Reporter {
     });
   }
 
+  /** Runs `work` after all earlier work has finished. */
   #inTurn(work: () => Promise<void>): Promise<void> {
     this.#last = this.#last.then(work).catch((error) => {
       if (!isRaftError(error, 'RAFT_STOPPED')) this.#parts.onError(error);
@@ -78,7 +106,7 @@ export class Reporter {
     const { space, notes, allocator } = this.#parts;
     for (; ; await pause(random() * delayMs.retry)) {
       const [usageCounters, counts] = [await UsageCounters.read(space), { ...notes.counts }];
-      // Counts alone do not create a cache.
+      // Don't create the keys of an empty cache just to store statistics.
       if (usageCounters.kind === 'none') return;
       const names = (['hits', 'misses', 'loads'] as const).filter((name) => counts[name] > 0);
       const sums = Object.fromEntries(

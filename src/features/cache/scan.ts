@@ -1,7 +1,9 @@
 /**
- * Lists the entries of a cache. The adapters need this to iterate over their keys. A scan changes
- * neither the counters of hits nor the order of eviction. It finds only plain keys (`isPlain`), and
- * does not check whether the tags of an entry were invalidated.
+ * Lists the entries of a cache, for the adapters that have to iterate over their keys.
+ *
+ * A scan affects neither the hit counters nor the eviction order. It finds only keys that are
+ * stored verbatim (`isPlain`), not those stored as a hash, and it does not check whether an entry's
+ * tags were invalidated.
  */
 import type { BalsaStore } from '../../api/balsa-store.js';
 import type { ReadOptions, Value } from '../../api/store.js';
@@ -11,11 +13,14 @@ import { isExpired, kindOf, linksOf, payloadOf, type StoredRecord } from './form
 import { CacheSpace } from './format/space.js';
 import { cacheLimits } from './limits.js';
 
-/** So many keys of chunks fit into a request of any store. */
+/**
+ * How many chunks of a large value are read at a time. This many keys fit in a request to any
+ * store.
+ */
 const chunksPerRead = 64;
 
 export class CacheScan {
-  /** The key of an entry in the store is this, followed by its key in the cache. */
+  /** The store key of an entry is this prefix followed by the entry's cache key. */
   readonly prefix: string;
   readonly #space: CacheSpace;
 
@@ -24,7 +29,10 @@ export class CacheScan {
     this.prefix = this.#space.keys.entry('');
   }
 
-  /** The entries whose keys begin with `start`, at one revision. `store`: the view of a call. */
+  /**
+   * Yields the unexpired entries whose keys begin with `start`, as of `revision`. `store` carries
+   * the call's timeout and signal.
+   */
   async *entries(
     store: BalsaStore,
     start: string,
@@ -38,8 +46,9 @@ export class CacheScan {
   }
 
   /**
-   * The value of the entry that a key of the store has held at a revision, even if it has expired
-   * since. `undefined` for a claim, and if a chunk had been evicted.
+   * Decodes the cached value from `stored`, the raw value of an entry's key, even if the entry has
+   * since expired. The chunks of a large value are read at the revision in `at`. Returns
+   * `undefined` if the key holds a load lock instead of a value, or if a chunk had been evicted.
    */
   async valueIn(store: BalsaStore, stored: Value, at: ReadOptions): Promise<Value | undefined> {
     const record = this.#recordIn(stored);
