@@ -1,9 +1,19 @@
 /**
- * One pass over the records of a cache, a page at a time. It relies on no earlier count, so it finds
- * all room again, whatever has freed it: a TTL, a transaction, or the end of a process.
+ * The scanning phase of the cache's eviction pass (`Sweep`). It reads all records of a cache a page
+ * at a time, adds up their size, collects garbage, and ranks the rest for eviction.
  *
- * It remembers hits and the users of tags in tables of a fixed size. A collision there only keeps a
- * record longer, and each epoch has other collisions.
+ * A _record_ is one key in the store: an entry or load lock, a tag, a chunk of a large value, or an
+ * _access report_ (the hashes of keys that a handle recently read). The _epoch_ is the store
+ * revision at which the pass began, and only records written before it are deleted. Garbage is
+ * anything that can no longer be read, such as an expired or invalidated entry, or chunks without
+ * an entry. Eviction approximates LRU: an entry's age is the number of revisions since it was
+ * written or last reported.
+ *
+ * The scan does not rely on any earlier count, so it recovers all free space, whether a TTL, a
+ * transaction or a process exit freed it.
+ *
+ * Accesses and tag reference counts are kept in fixed-size hash tables that do not resolve
+ * collisions. A collision only keeps a record longer, and the hash function differs in each epoch.
  */
 import { accessDigits, accessOf, numberAt } from '../format/keys.js';
 import { headerBytes, isExpired, type Links, linksOf, payloadOf } from '../format/record.js';
@@ -11,30 +21,41 @@ import type { CacheSpace } from '../format/space.js';
 import { type Candidate, Pool } from './pool.js';
 import { bytesOf, chunkTokensOf, type Item, pagesOf, requestsOf, type Scanned } from './records.js';
 
-/** An entry that so many reports name ages so many times more slowly. So it outlasts a crawler. */
+/**
+ * How many times more slowly an entry ages if 0, 1, or at least 2 access reports list it. This lets
+ * frequently read entries outlast a crawler that touches each key once.
+ */
 const slowdowns = [1, 2.5, 3] as const;
+/** The fraction of the capacity that access reports may take. Older reports become garbage. */
 const reportsShare = 1 / 20;
 const tableBits = { min: 12, max: 22 } as const;
 const none: readonly never[] = [];
 
 export class Census {
-  /** Of the records from before the epoch. Grants of the epoch pay for the others. */
+  /**
+   * The total size of the records written before the epoch. Later records are accounted for by the
+   * space that their writers reserved in this epoch.
+   */
   bytes = 0;
-  /** The part of `bytes` that the directory of version 1 takes. */
+  /** The part of `bytes` that is taken by the page directory of format version 1. */
   directoryBytes = 0;
   readonly pool: Pool;
-  /** The sweep empties this list. */
+  /** The records to delete even if there is enough space. The eviction pass drains this list. */
   readonly garbage: Item[] = [];
   readonly #space: CacheSpace;
   readonly #epoch: number;
   readonly #capacity: number;
   readonly #bits: number;
-  /** For each key, four times the age of its last report, plus the count of its reports up to 2. */
+  /**
+   * By key hash: the age of the key's latest access report times four, plus the number of its
+   * reports (at most 2). 0 if the key was never reported.
+   */
   readonly #accesses: Uint32Array;
+  /** By tag hash: the number of valid entries and load locks that have the tag. */
   readonly #tagUsers: Uint32Array;
   #isComplete = false;
 
-  /** `hits`: the keys that this handle has read, and not reported yet. */
+  /** `hits` contains the store keys that this handle has read but not yet reported. */
   constructor(
     space: CacheSpace,
     { epoch, capacity, hits }: { epoch: number; capacity: number; hits: Iterable<string> },
@@ -50,10 +71,14 @@ export class Census {
     for (const key of hits) this.#access(accessOf(key), epoch);
   }
 
-  /** Yields after each page, and after each large value that does not tell its size. */
+  /**
+   * Scans the cache and fills `bytes`, `garbage` and `pool`. Yields after each page, and after each
+   * large value whose entry does not record the size of its chunks.
+   */
   async *scan(): AsyncGenerator<void> {
     const space = this.#space;
-    // Pins are read before entries, so a value that is being written shows one of the two.
+    // A pin is a marker that protects the chunks of a large value until its entry is written.
+    // Reading pins before entries ensures that we see at least one of the two.
     const [tokens] = await Promise.all([chunkTokensOf(space), this.#addReports()]);
     for await (const page of pagesOf(space, ['e', '~'])) {
       const links = page.map((one) => (this.#letterOf(one) === 'e' ? linksOf(one.record) : {}));
@@ -65,6 +90,7 @@ export class Census {
       }
       yield;
     }
+    // No entry links to the remaining chunks. They are garbage unless they are pinned.
     for (const [token, count] of tokens) {
       const [first, ...chunks] = await this.#chunksOf(token);
       if (first && count === Infinity) this.#offer(first, this.#epoch - first.revision, chunks);
@@ -74,7 +100,11 @@ export class Census {
     this.#isComplete = true;
   }
 
-  /** The oldest records of so many bytes, up to a page. After the scan, with their unused tags. */
+  /**
+   * Takes the oldest records from the pool until they add up to `bytes`, up to one page and only
+   * down to `rankMin`. Once the scan is complete, the result includes the tags that they leave
+   * unused.
+   */
   async victims(bytes: number, rankMin: number): Promise<Item[]> {
     const space = this.#space;
     const [victims, tagKeys]: [Item[], string[]] = [[], []];
@@ -101,15 +131,18 @@ export class Census {
     return victims;
   }
 
+  /** Counts one scanned record, and classifies it as garbage, an eviction candidate, or neither. */
   #add(one: Scanned, links: Links, chunks: readonly Item[], tags: Map<string, unknown>): void {
     const { key, revision, bytes, record } = one;
     const [letter, isOld] = [this.#letterOf(one), this.#count(one)];
     if ('opx'.includes(letter)) {
-      // No grant pays for the directory of version 1.
+      // The page directory of format version 1 is not covered by reserved space, so count even the
+      // keys that were written after the epoch.
       if (!isOld) this.bytes += bytes;
       this.directoryBytes += bytes;
     } else if (letter === 't') {
-      // A writer may be about to use a tag again, so it stays while there is room.
+      // A writer may be about to reuse an unused tag, so keep the tag while there is space. Its age
+      // makes it the first to be evicted.
       const isUnused = this.#addUsers(this.#space.keys.pathOf(key), 0) === 0;
       if (isOld && isUnused) this.#offer(one, 2 * this.#epoch);
     } else if (isExpired(record) || links.tags?.some(([path, token]) => tags.get(path) !== token)) {
@@ -139,7 +172,11 @@ export class Census {
     }
   }
 
-  /** Chunks are older than their entry. If all are there, an old entry saves reading them. */
+  /**
+   * Counts the chunks that an entry links to, and returns those from before the epoch. Chunks are
+   * older than their entry, so they need not be read if the entry predates the epoch, records their
+   * size, and none of them is missing.
+   */
   async #linkedChunks(entry: Item, links: Links, tokens: Map<string, number>): Promise<Item[]> {
     const { chunks, bytes } = links;
     const isWhole = chunks && tokens.get(chunks.token) === chunks.pages.length;
@@ -151,7 +188,9 @@ export class Census {
     return keys.map((key, at) => ({ key, revision: 0, bytes: at === 0 ? bytes : 0 }));
   }
 
-  /** Counts the pin and the chunks of a value, and resolves to those from before the epoch. */
+  /**
+   * Reads and counts the pin and the chunks of a large value. Returns those from before the epoch.
+   */
   async #chunksOf(token: string): Promise<Item[]> {
     const chunks: Item[] = [];
     for await (const page of pagesOf(this.#space, [`c/${token}`, `c/${token}.`])) {
@@ -160,7 +199,10 @@ export class Census {
     return chunks;
   }
 
-  /** By path. A token never comes back, so an entry that has another one is garbage for good. */
+  /**
+   * Reads the current token of each linked tag, by path. Tokens are never reused, so an entry with
+   * a different token is permanently invalid.
+   */
   async #tokensOfTags(links: readonly Links[]): Promise<Map<string, unknown>> {
     const [space, tokens] = [this.#space, new Map<string, unknown>()];
     const keyOf = (path: string): string => space.keys.prefix + path;
@@ -173,7 +215,10 @@ export class Census {
     return tokens;
   }
 
-  /** True if the record is from before the epoch. A sweep deletes no other. */
+  /**
+   * Adds a record to `bytes` and returns true if it was written before the epoch. An eviction pass
+   * deletes only such records.
+   */
   #count({ revision, bytes }: Item): boolean {
     if (revision < this.#epoch) this.bytes += bytes;
     return revision < this.#epoch;
@@ -188,6 +233,7 @@ export class Census {
     return access ? Math.min(age, access >>> 2) / (slowdowns[access & 3] ?? 1) : age;
   }
 
+  /** Records that the key with this hash was reported as read at `revision`. */
   #access(hash: number, revision: number): void {
     const slot = this.#slotOf(hash);
     const earlier = this.#accesses[slot];
@@ -195,18 +241,24 @@ export class Census {
     this.#accesses[slot] = 4 * age + (earlier ? 2 : 1);
   }
 
-  /** Returns how many valid entries have the tag. */
+  /** Adds `count` to the reference count of a tag, and returns the new count. */
   #addUsers(path: string, count: number): number {
     const slot = this.#slotOf(accessOf(path));
     this.#tagUsers[slot] = (this.#tagUsers[slot] ?? 0) + count;
     return this.#tagUsers[slot];
   }
 
-  /** Multiply-shift hashing. */
+  /**
+   * Maps a hash to a table slot by multiply-shift hashing, with a multiplier that depends on the
+   * epoch.
+   */
   #slotOf(hash: number): number {
     return Math.imul(hash, Math.imul(2 * this.#epoch + 1, 0x9e3779b1)) >>> (32 - this.#bits);
   }
 
+  /**
+   * The first character after the cache's prefix, which gives the type of key (see `CacheKeys`).
+   */
   #letterOf({ key }: Item): string {
     return key.charAt(this.#space.keys.prefix.length);
   }

@@ -1,24 +1,32 @@
-/** The eviction pool of a sweep: the oldest records that it has seen, and a histogram of all ages. */
+/**
+ * Holds the candidates for eviction while the cache's eviction pass scans its records.
+ *
+ * The pool keeps a fixed number of the oldest records seen so far, and drops the youngest when it
+ * is full. Records are bucketed by _rank_, a logarithmic measure of age: a higher rank is older and
+ * is evicted first. Each bucket also counts the bytes of its dropped records. The buckets therefore
+ * form a histogram of all ages, which gives the age threshold for a second scan if the pool was too
+ * small.
+ */
 import type { TagLink } from '../format/record.js';
 import { bytesOf, type Item } from './records.js';
 
 export interface Candidate extends Item {
   readonly tags: readonly TagLink[] | undefined;
-  /** They are deleted with it. */
+  /** The chunks of a large value, which are deleted together with its entry. */
   readonly chunks: readonly Item[];
 }
 
-/** Ages that differ by less than a hundredth have the same rank, which saves a sort. */
+/** Ages within about 1% of each other share a rank, which avoids sorting. */
 const ranksPerDoubling = 64;
 
 export class Pool {
-  /** The highest rank of a candidate that has found no place. */
+  /** The highest rank of any candidate that was dropped because the pool was full, or 0. */
   droppedRank = 0;
   #placesLeft: number;
-  /** No candidate has a rank outside these. */
+  /** Every kept candidate has a rank from `#lowest` to `#highest`. */
   #lowest = Infinity;
   #highest = -1;
-  /** `bytes` includes the dropped candidates. */
+  /** The buckets, by rank. `bytes` includes the dropped candidates. */
   readonly #ranks: { readonly kept: Candidate[]; bytes: number }[] = [];
 
   constructor(places: number) {
@@ -40,7 +48,7 @@ export class Pool {
     }
   }
 
-  /** Removes the oldest candidate, if it has at least this rank. */
+  /** Removes and returns the oldest candidate, unless its rank is below `rankMin`. */
   take(rankMin: number): Candidate | undefined {
     for (; this.#highest >= rankMin; this.#highest -= 1) {
       const rank = this.#ranks[this.#highest];
@@ -53,7 +61,7 @@ export class Pool {
     return undefined;
   }
 
-  /** The rank down to which records must be evicted to free so many bytes. */
+  /** Returns the rank down to which records must be evicted to free `bytes`. */
   rankFor(bytes: number): number {
     let rank = this.#ranks.length;
     for (let left = bytes; left > 0 && rank > 0; ) left -= this.#ranks[--rank]?.bytes ?? 0;

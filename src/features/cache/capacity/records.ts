@@ -1,13 +1,20 @@
-/** Reads and deletes the records of a cache in bulk. The store tells no size without the value. */
+/**
+ * Bulk reads and deletes of a cache's _records_: the store keys that hold its entries, tags, chunks
+ * of large values and access reports. Eviction and `stats` use these functions. Measuring a cache
+ * requires reading its values, because the store does not report the size of a key.
+ */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { isRaftError } from '../../../base/errors.js';
 import type { StoredRecord } from '../format/record.js';
 import { type CacheSpace, requestBytesOf } from '../format/space.js';
 
-/** What a sweep needs to delete a record, and to free its room. */
+/** What eviction needs to know to delete a record and account for the freed space. */
 export interface Item {
   readonly key: string;
-  /** 0 for a chunk that was not read. No chunk is written twice, so its delete needs no check. */
+  /**
+   * The revision that the delete checks, or 0 for a chunk that was not read. A chunk is never
+   * rewritten, so deleting it needs no check.
+   */
   readonly revision: number;
   readonly bytes: number;
 }
@@ -18,7 +25,11 @@ export interface Scanned extends Item {
 
 export const pageBytes: number = 2 ** 20;
 
-/** The records from one path up to another. A long scan may go on at a later revision. */
+/**
+ * Yields pages of the records whose paths (keys without the cache's prefix) lie strictly between
+ * `from` and `to`, skipping the usage counters. If the scan's revision is compacted away, the scan
+ * resumes at a later one, so the result is not necessarily a consistent snapshot.
+ */
 export async function* pagesOf(
   space: CacheSpace,
   [from, to]: readonly [string, string],
@@ -28,7 +39,7 @@ export async function* pagesOf(
   let [page, bytesOfPage]: [Scanned[], number] = [[], 0];
   for (let gt = prefix + from; ; ) {
     try {
-      // `simulate` knows the calls of a cache by the prefix.
+      // `prefix` is included because `simulate` uses it to recognize the cache's calls.
       const range = { prefix, gt, lt: prefix + to };
       for await (const { key, value, revision } of store.entries(range)) {
         gt = key;
@@ -49,7 +60,10 @@ export async function* pagesOf(
   }
 }
 
-/** The tokens of all large values, with the number of their chunks, or `Infinity` if they have a pin. */
+/**
+ * Maps the token (id) of each large value to its number of chunks. The number is `Infinity` if the
+ * value has a pin, the marker that protects chunks while they are being written.
+ */
 export async function chunkTokensOf({ store, keys }: CacheSpace): Promise<Map<string, number>> {
   const [prefix, tokens] = [`${keys.prefix}c/`, new Map<string, number>()];
   for (let gt = prefix; ; ) {
@@ -65,7 +79,10 @@ export async function chunkTokensOf({ store, keys }: CacheSpace): Promise<Map<st
   }
 }
 
-/** A key that has changed has lost the counted record, too, and keeps its new one. */
+/**
+ * Deletes the records whose keys have not changed since they were read. A changed key keeps its new
+ * record. The scanned record is gone in either case, so the caller can count all items as freed.
+ */
 export async function deleteUnchanged(space: CacheSpace, items: readonly Item[]): Promise<void> {
   for (let left of requestsOf(space, items, ({ key }) => key)) {
     while (left.length > 0) {
@@ -82,7 +99,7 @@ export async function deleteUnchanged(space: CacheSpace, items: readonly Item[])
   }
 }
 
-/** Divides a list, so that the keys of each part fit into one request. */
+/** Splits a list into parts whose keys each fit in one request. */
 export function* requestsOf<T>(
   { traits, batchBytesMax }: CacheSpace,
   list: readonly T[],

@@ -1,35 +1,48 @@
 /**
- * The `bytesMax` of a handle. The handle that was opened last stores its own, and the others keep
- * to that one while it is in use. So a deployment lowers the bound while the old processes still run.
+ * Decides which size limit applies when handles open the same cache with different `bytesMax`.
+ *
+ * The most recently opened handle stores its limit in the cache's shared `State`. While that limit
+ * is in use, the other handles obey it if it is lower than their own. A new deployment can
+ * therefore lower the limit while the old processes are still running.
  */
 import { nowMs } from '../../shared/ambient.js';
 import type { State } from '../format/usage-counters.js';
 
-/** A stored bound ends when no handle with that bound has been used for so long. */
+/**
+ * A stored limit stops restricting other handles once no handle with that limit has been active for
+ * this many milliseconds.
+ */
 const heldMs = 5_000;
 
+/** The size limit of one cache handle. */
 export class Bound {
   readonly bytesMax: number;
   readonly #openedAt = Math.floor(nowMs());
+  /** Whether this handle has successfully updated the shared state. */
   isStored = false;
 
   constructor(bytesMax: number) {
     this.bytesMax = bytesMax;
   }
 
-  /** The bound that this handle keeps to. */
+  /** Returns the limit that this handle must obey, given the stored state. */
   in(state: State): number {
     return this.#prevails(state) ? this.bytesMax : Math.min(this.bytesMax, state.bytesMax);
   }
 
-  /** Whether the others have to learn of this bound before the handle writes. */
+  /**
+   * Whether the handle must store its limit before it writes, so that other handles learn of it.
+   */
   isNewIn(state: State): boolean {
     return (
       this.#openedAt > state.openedAt || (this.bytesMax !== state.bytesMax && this.#prevails(state))
     );
   }
 
-  /** What this handle has to store, if anything. */
+  /**
+   * Returns the state fields that this handle should store, if any: its own limit, or a fresh
+   * `usedAt` that keeps the stored limit in effect.
+   */
   changeOf(state: State): Partial<State> | undefined {
     const [{ bytesMax }, usedAt] = [this, Math.floor(nowMs())];
     if (this.#prevails(state)) return { bytesMax, openedAt: this.#openedAt, usedAt };
@@ -38,7 +51,10 @@ export class Bound {
       : undefined;
   }
 
-  /** A stored time in the future shows that the wall clock was set back. */
+  /**
+   * Whether this handle's limit overrides the stored one. A stored `openedAt` in the future means
+   * that the wall clock was set back, so it does not count as newer.
+   */
   #prevails({ bytesMax, openedAt, usedAt }: State): boolean {
     if (bytesMax === 0 || this.#openedAt > openedAt) return true;
     if (this.bytesMax > bytesMax && nowMs() - usedAt > heldMs) return true;

@@ -1,6 +1,17 @@
 /**
- * The room of one handle. It takes a grant with an `increment`, which cannot lose a race, and spends
- * it without a further write. Each commit that spends some must check the epoch of the grant.
+ * Reserves space for the writes of one cache handle, so that all handles together stay within the
+ * cache's size limit.
+ *
+ * The handles share two counters in the store (`UsageCounters`): `taken`, the bytes ever reserved,
+ * and `freed`, the bytes reclaimed. A handle reserves a block of bytes, called a _grant_, by
+ * incrementing `taken`, which cannot conflict with other handles. It may use the grant once the
+ * result minus `freed` is within the capacity. Later writes draw on the grant without touching the
+ * counters.
+ *
+ * When the cache is nearly full, the allocator starts an eviction pass (`Sweep`), or waits for
+ * another handle's pass to raise `freed`. Each pass begins a new _epoch_, which cancels all unused
+ * grants, including those of dead processes. Every commit that uses a grant must therefore check
+ * its epoch.
  */
 import type { ExpiryOptions } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
@@ -18,12 +29,15 @@ import { dueBytesOf, isSweeping, Sweep, silenceMs, watermarks } from './sweep.js
 export interface SpaceAllocatorParts {
   readonly space: CacheSpace;
   readonly bound: Bound;
-  /** The keys that the handle has read, and not reported yet. */
+  /**
+   * The store keys that the handle has read but not yet reported. Eviction treats them as fresh.
+   */
   readonly hits: ReadonlySet<string>;
   readonly onUsageCounters: (usageCounters: UsageCounters) => void;
   readonly onError: (error: unknown) => void;
 }
 
+/** One reading of everything that determines the capacity. */
 interface View {
   readonly usageCounters: UsageCounters;
   readonly usage: Usage | undefined;
@@ -33,13 +47,19 @@ interface View {
 const pollMsMax = 50;
 
 export class SpaceAllocator {
-  /** What the records could take at the last look. */
+  /**
+   * How many bytes the records may take, as of the last reading. This is the size limit minus
+   * overhead, or less if the store is low on space or the cache is shared with format version 1.
+   */
   capacity: number;
   readonly #parts: SpaceAllocatorParts;
-  /** The part of the capacity that no sweep can free. */
+  /** The part of the capacity that eviction cannot free. */
   #fixedBytes = 0;
   #grant = { epoch: 0, bytes: 0 };
-  /** Grants follow what it has spent of late, so a quiet or short-lived handle wastes little. */
+  /**
+   * The bytes written recently. The size of a grant follows this, so that a quiet or short-lived
+   * handle wastes little space.
+   */
   #spentBytes = 0;
   #refilling: Promise<boolean> | undefined;
   #sweeping: Promise<void> | undefined;
@@ -50,18 +70,26 @@ export class SpaceAllocator {
     this.capacity = parts.bound.bytesMax;
   }
 
-  /** Whether `take` needs no request. */
+  /** Whether the current grant covers `bytes`, so that `take` needs no request to the store. */
   has(bytes: number): boolean {
     return this.#grant.bytes >= bytes;
   }
 
-  /** The limit is a quarter of a bound that is shared with version 1. */
+  /**
+   * Whether a write of `bytes` is too large for the capacity. The maximum is about half the
+   * capacity, which equals a quarter of the size limit when the cache is shared with format version
+   * 1.
+   */
   isTooLarge(bytes: number, capacity: number = this.capacity): boolean {
     const bytesMax = capacity / 2 + usageCountersBytes(this.#parts.space) / 4;
     return bytes > Math.min(Math.max(0, capacity - this.#fixedBytes), bytesMax);
   }
 
-  /** Resolves to the epoch in which it has the room. `undefined` if `entryBytes` are too many. */
+  /**
+   * Reserves `bytes` for a commit, waiting for eviction if necessary, and resolves to the epoch
+   * that the commit must check. Resolves to `undefined` if `bytes` or `entryBytes`, the size of the
+   * whole entry being written, is too large for the cache.
+   */
   async take(bytes: number, entryBytes: number): Promise<number | undefined> {
     while (!this.has(bytes)) {
       if (this.#refilling) await this.#refilling;
@@ -77,12 +105,17 @@ export class SpaceAllocator {
     return this.#grant.epoch;
   }
 
-  /** The other writer of the handle begins no sweep during this commit, which would make it fail. */
+  /**
+   * Registers a commit in flight. The handle's other writer waits for it before starting an
+   * eviction pass, because the new epoch would make the commit fail.
+   */
   spendOn(commit: Promise<unknown>): void {
     this.#spending = commit.catch(() => undefined);
   }
 
-  /** Takes back what a commit has not spent. */
+  /**
+   * Returns the bytes that a commit did not use to the grant, if that is still of the same epoch.
+   */
   refund(epoch: number, bytes: number): void {
     if (epoch === this.#grant.epoch) this.#grant.bytes += bytes;
   }
@@ -91,7 +124,10 @@ export class SpaceAllocator {
     if (epoch === this.#grant.epoch) this.#grant = { epoch: 0, bytes: 0 };
   }
 
-  /** Writes a record that is worth no sweep. False if there is no room to spare. */
+  /**
+   * Writes an auxiliary record, such as an access report, that is not worth evicting anything for.
+   * Resolves to false if there is no spare space or the epoch has changed.
+   */
   async offer(path: string, payload: string, expiry?: ExpiryOptions): Promise<boolean> {
     const { space } = this.#parts;
     const [key, record] = [
@@ -105,20 +141,24 @@ export class SpaceAllocator {
     const write = () => space.store.atomic().check({ key: space.keys.epoch, revision: epoch });
     if (epoch === this.#grant.epoch && this.has(bytes)) this.#grant.bytes -= bytes;
     else {
-      // A plain `increment` would create the counter again after a `clear`.
+      // Check the epoch, because a plain `increment` would recreate the counter after a `clear`.
       await write().increment(space.keys.taken, bytes).commit();
       if ((await UsageCounters.read(space)).taken - sweep.freed > spareMax) return false;
     }
     return (await write().set(key, space.toValue(record), expiry).commit()).succeeded;
   }
 
-  /** Stores a change of `state`, and the bound of this handle. False after a conflict. */
+  /**
+   * Stores `change` in the shared state, along with this handle's size limit if that needs storing.
+   * Creates any missing counters. Resolves to false after a conflict.
+   */
   async update(usageCounters: UsageCounters, change?: Partial<State>): Promise<boolean> {
     const { space, bound } = this.#parts;
     const own = bound.changeOf(usageCounters.state);
     if (!own && !change && usageCounters.kind === 'whole') return true;
     const write = usageCounters.withState({ ...change, ...own });
-    // No grant outlasts the bound under which it was given.
+    // A changed size limit begins a new epoch, so that no grant outlives the limit it was made
+    // under.
     const isNew =
       usageCounters.kind === 'whole' && own && bound.bytesMax !== usageCounters.state.bytesMax;
     if (isNew) write.set(space.keys.epoch, space.toValue(''));
@@ -127,7 +167,10 @@ export class SpaceAllocator {
     return succeeded;
   }
 
-  /** Brings the cache within the bound of this handle, if that is the stored one. */
+  /**
+   * Starts an eviction pass if the cache is over capacity and this handle's limit is the stored
+   * one.
+   */
   async trim(): Promise<void> {
     const view = await this.#look();
     const { usageCounters } = view;
@@ -138,15 +181,20 @@ export class SpaceAllocator {
     if (await sweep.begin()) this.#run(sweep, view, 0);
   }
 
-  /** Resolves when no sweep of this handle runs. */
+  /** Resolves when this handle's eviction pass, if any, has finished. */
   async swept(): Promise<void> {
     await this.#sweeping?.catch(() => undefined);
   }
 
+  /**
+   * Adds at least `bytes` to the grant, starting an eviction pass if one is due. Resolves to false
+   * if the write is too large for the cache.
+   */
   async #refill(bytes: number, entryBytes: number): Promise<boolean> {
     const { space, bound } = this.#parts;
     for (let attempts = 0, isStuck = false; ; attempts += 1) {
-      // Grants are served in the order of their `increment`, so a backoff would lose the place.
+      // Retry without backoff. Grants are served in the order of their `increment`, so pausing
+      // would lose our place.
       checkConflicts(space, attempts);
       let view = await this.#look();
       while (view.usageCounters.kind !== 'whole' || bound.isNewIn(view.usageCounters.state)) {
@@ -155,7 +203,8 @@ export class SpaceAllocator {
       }
       const [{ usageCounters }, capacity] = [view, this.#capacityIn(view)];
       if (this.isTooLarge(Math.max(bytes, entryBytes), capacity)) return false;
-      // If the last sweep left enough space, other writers got it first. That is no reason to fail.
+      // If the last pass left enough space, other writers simply got it first. Don't count that
+      // toward the conflict limit.
       if (usageCounters.sweep.keptBytes + bytes <= watermarks.high * capacity)
         attempts = Math.min(attempts, 1);
       const usual = Math.min(this.#spentBytes / 2, capacity / 64, space.limits.grantBytesMax);
@@ -167,7 +216,8 @@ export class SpaceAllocator {
       const isFree = !this.#sweeping && (isStuck || !isSweeping(usageCounters));
       isStuck = false;
       if (isDue && isFree) {
-        // Other writers are waiting. Let one of them begin the sweep, which gives it the first grant.
+        // Other writers are already waiting. Let one of them begin the pass, which gives it the
+        // first grant.
         if (attempts === 0 && usageCounters.paidBytes > capacity) {
           await pause(pollMsMax);
           continue;
@@ -191,7 +241,12 @@ export class SpaceAllocator {
     }
   }
 
-  /** Waits until a sweep has raised `freed` so far. It needs no wall clock to see that one is dead. */
+  /**
+   * Polls until an eviction pass has raised the `freed` counter to the given value (`granted`).
+   * Resolves to `ended` if the epoch changes or the pass finishes short of that, and to `stuck` if
+   * its heartbeat stops. A dead pass is detected by adding up our own pauses, without the wall
+   * clock.
+   */
   async #await(epoch: number, freed: number): Promise<'granted' | 'ended' | 'stuck'> {
     const { space } = this.#parts;
     const startMs = nowMs();
@@ -205,7 +260,8 @@ export class SpaceAllocator {
       if (usageCounters.epoch !== epoch) return 'ended';
       if (usageCounters.sweep.freed >= freed) return 'granted';
       if (usageCounters.sweep.aliveAt === 0) {
-        // The next sweep ends the grants that this one has covered, so their owners get time first.
+        // The next pass will cancel the grants that this one made space for, so give their owners
+        // time to use them first.
         await pause(Math.min(Math.abs(nowMs() - startMs) / 2, pollMsMax));
         return 'ended';
       }
@@ -215,6 +271,7 @@ export class SpaceAllocator {
     return 'stuck';
   }
 
+  /** Runs an eviction pass that has begun, in the background. */
   #run(sweep: Sweep, view: View, writeBytes: number): void {
     const { hits, onError } = this.#parts;
     this.#sweeping = sweep
@@ -225,6 +282,7 @@ export class SpaceAllocator {
     this.#sweeping.catch((error) => isRaftError(error, 'RAFT_STOPPED') || onError(error));
   }
 
+  /** Reads the usage counters and the store's free space, and updates `capacity`. */
   async #look(): Promise<View> {
     const { space, onUsageCounters } = this.#parts;
     const found = await Promise.all([
@@ -244,7 +302,7 @@ export class SpaceAllocator {
     const { space, bound } = this.#parts;
     const bytesMax = bound.in(usageCounters.state);
     const whole = bytesMax - usageCountersBytes(space);
-    // The half of a tiny bound still has room for the largest entry.
+    // Even with a tiny size limit, our half must have space for the largest allowed entry.
     const half = Math.max(whole / 2, bytesMax / 4 + this.#fixedBytes);
     const own = isShared(usageCounters) ? Math.min(whole, half) : whole;
     return Math.max(0, Math.min(own, usage ? shareOf(usage, bytes) : own));

@@ -1,4 +1,11 @@
-/** The caches of a store take at most three quarters of the room that its other data leaves. */
+/**
+ * Shrinks the caches in a store as the store fills up, so that they don't crowd out other data.
+ * Together, the caches may use at most 75% of the space that the other data leaves.
+ *
+ * `guardStore` polls the store's free space in the background: once per second, or every 100 ms
+ * while it is changing. When the caches exceed their share, `shrinkCaches` runs an eviction pass
+ * (`Sweep`) on each of them, including caches that this process never opened.
+ */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { isRaftError } from '../../../base/errors.js';
 import { afterInBackground } from '../../shared/ambient.js';
@@ -17,19 +24,25 @@ interface CacheSize {
 const lookMs = { growing: 100, idle: 1_000 } as const;
 const guarded = new WeakSet<object>();
 
-/** What caches may take that now have at most so many bytes. */
+/** Returns how many bytes caches may use in the store, given that they now use at most `bytes`. */
 export function shareOf({ storeBytes, storeFreeBytes }: Usage, bytes: number): number {
   return 0.75 * (Math.min(bytes, storeBytes) + storeFreeBytes);
 }
 
-/** From now on, all caches of the store give room back. It keeps no store or thread alive. */
+/**
+ * Starts polling the store's free space and shrinking its caches, once per store. Does nothing in
+ * `simulate` or on etcd. The polling keeps neither the store nor the thread alive.
+ */
 export function guardStore({ store, traits, observer }: CacheSpace): void {
   if (observer || guarded.has(store) || (traits.isEtcd && traits.client !== store)) return;
   guarded.add(store);
   lookLater(new WeakRef(store), lookMs.growing, Infinity);
 }
 
-/** `settledBytes`: the free room at the last look that has left nothing to do. */
+/**
+ * Schedules the next poll. `settledBytes` is the free space at the last poll that found nothing to
+ * do. The caches are not inspected while the free space stays at that value.
+ */
 function lookLater(weak: WeakRef<BalsaStore>, ms: number, settledBytes: number): void {
   afterInBackground(ms, async () => {
     const store = weak.deref();
@@ -44,16 +57,20 @@ function lookLater(weak: WeakRef<BalsaStore>, ms: number, settledBytes: number):
   });
 }
 
-/** Shrinks all caches by the same factor. Resolves to true if there was no need. */
+/**
+ * Shrinks all caches by the same factor to fit their share. Resolves to true if they already fit.
+ */
 export async function shrinkCaches(store: BalsaStore, usage: Usage): Promise<boolean> {
   if (usage.storeBytes <= shareOf(usage, usage.storeBytes)) return true;
   const caches = await upperBoundsOf(store);
   if (caches.length === 0 || factorOf(usage, totalBytesOf(caches)) >= 1) return true;
-  // A sweep counts its own cache, but it also needs the real size of the others.
+  // An eviction pass measures its own cache, but its target also depends on the actual size of the
+  // others, so measure them all first.
   let current = usage;
   if (caches.length > 1) {
     for (const cache of caches) {
-      // This capacity is too large for any eviction, so only expired and invalidated entries go.
+      // This capacity is too large to cause eviction, so only expired and invalidated entries are
+      // deleted.
       await sweepCache(cache.space, (bytes) => 2 * bytes);
       cache.bytes = await countBytes(cache.space, store);
     }
@@ -67,7 +84,7 @@ export async function shrinkCaches(store: BalsaStore, usage: Usage): Promise<boo
   return false;
 }
 
-/** The ratio of the space that the caches may take to the `bytes` that they take. */
+/** The ratio of the space that the caches may use to the `bytes` that they do use. */
 function factorOf(usage: Usage, bytes: number): number {
   return shareOf(usage, bytes) / Math.max(1, Math.min(bytes, usage.storeBytes));
 }
@@ -76,17 +93,23 @@ function totalBytesOf(caches: readonly CacheSize[]): number {
   return caches.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
+/** Lists the caches with an upper bound on the size of each, taken from its usage counters. */
 async function upperBoundsOf(store: BalsaStore): Promise<CacheSize[]> {
   const caches: CacheSize[] = [];
   for await (const name of cacheNamesFrom(store)) {
     const space = spaceOf(store, name);
     const bytes = (await UsageCounters.read(space)).paidBytes;
-    // A sweep may not be able to free the last few bytes, and must not try that for ever.
+    // Skip nearly empty caches. Eviction may be unable to free the last few bytes, and must not
+    // keep trying forever.
     if (bytes > usageCountersBytes(space)) caches.push({ space, bytes });
   }
   return caches;
 }
 
+/**
+ * Runs one eviction pass, unless one is already running. A cache of format version 1 only gets its
+ * missing usage counters, so that a later call can evict from it.
+ */
 async function sweepCache(space: CacheSpace, capacityOf: (bytes: number) => number): Promise<void> {
   try {
     const usageCounters = await UsageCounters.read(space);
@@ -95,7 +118,8 @@ async function sweepCache(space: CacheSpace, capacityOf: (bytes: number) => numb
     const sweep = new Sweep(space, usageCounters, { hasOldPages: await hasOldPages(space) });
     if (await sweep.begin()) await sweep.run({ capacityOf });
   } catch (error) {
-    // A full store has no room for the ledger that a cache of version 1 lacks.
+    // A cache of format version 1 lacks the usage counters, and a full store has no space to create
+    // them. Delete the whole cache instead.
     if (!isRaftError(error, 'RAFT_OVERLOADED') || error.details['resource'] !== 'store')
       throw error;
     await space.store.delete({ prefix: space.keys.prefix });

@@ -1,12 +1,23 @@
 /**
- * A sweep frees room: it begins an epoch, counts the older records, and deletes some. It raises
- * `freed` as it deletes, and at the end of its scan by all that it has not found.
+ * The cache's eviction pass, which frees space when a cache is nearly full.
  *
- * A sweep evicts only after it has counted all records. The ledger is no basis for that decision,
- * because it also includes records that were overwritten or deleted, and grants that were not used.
+ * Writers reserve space in blocks (_grants_) by incrementing the shared counter `taken`, and may
+ * write while `taken - freed` is within the capacity. Only an eviction pass raises `freed`:
  *
- * No older record can appear after the epoch has begun, so its count stays true for ever. A sweep
- * may therefore die at any step, or run beside another one. The heartbeat only saves double work.
+ * 1. It begins a new _epoch_, which cancels all unused grants.
+ * 2. It scans the records written before the epoch (`Census`), and deletes expired and invalidated
+ *    ones. Whatever the scan did not find counts as freed.
+ * 3. If the cache is still too full, it evicts the least recently used records, raising `freed` as
+ *    it goes.
+ *
+ * A pass evicts only after it has measured all records. The counters cannot justify eviction,
+ * because they also include overwritten and deleted records, and unused grants.
+ *
+ * No record from before the epoch can appear later, so the measured size remains a valid upper
+ * bound forever. A pass can therefore crash at any step, or run concurrently with another. Its
+ * heartbeat only avoids duplicate work.
+ *
+ * "Old pages" are the page directory in which format version 1 accounts for space (`version-1.ts`).
  */
 import { afterInBackground, nowMs } from '../../shared/ambient.js';
 import type { CacheSpace } from '../format/space.js';
@@ -15,44 +26,57 @@ import { replaceDirectory, unusedPageBytes } from '../format/version-1.js';
 import { Census } from './census.js';
 import { bytesOf, deleteUnchanged, type Item, pageBytes } from './records.js';
 
-/** Shares of the capacity. A sweep begins early, so that writers have room while it runs. */
+/**
+ * Thresholds, as fractions of the capacity. A pass begins at `high`, so that writers still have
+ * space while it runs, and evicts down to `low`. Auxiliary records are not written above `urgent`.
+ */
 export const watermarks = { urgent: 0.97, high: 0.94, low: 0.82 } as const;
-/** A scan of a larger cache takes long enough that writers need extra headroom. */
+/** Above this capacity, a scan takes long enough that writers need extra headroom. */
 const longScanBytes = 8 * pageBytes;
-/** A writer that waits takes over after pauses of so long without a heartbeat. */
+/**
+ * A writer that is waiting for space takes over after polling this long without seeing a heartbeat.
+ */
 export const silenceMs = 400;
-/** All others go by the wall clock, which has to allow for a slow store and for skew. */
+/**
+ * Everyone else considers a pass dead when its heartbeat is this old by the wall clock. The value
+ * has to allow for a slow store and for clock skew.
+ */
 const deadMs = 5_000;
 
+/** Whether some process is running an eviction pass, judging by its heartbeat. */
 export function isSweeping({ sweep }: UsageCounters): boolean {
   return sweep.aliveAt > 0 && Math.abs(nowMs() - sweep.aliveAt) < deadMs;
 }
 
-/** Above so many paid bytes, a sweep is due. A long scan begins sooner, to end before the room does. */
+/**
+ * Returns the number of reserved bytes above which a pass is due. A large cache starts earlier, so
+ * that the scan finishes before space runs out.
+ */
 export function dueBytesOf({ sweep }: UsageCounters, capacity: number): number {
   const headroom = capacity > longScanBytes ? (capacity - sweep.keptBytes) / 3 : 0;
   return Math.min(watermarks.high * capacity, capacity - headroom);
 }
 
 export interface SweepPlan {
-  /** Returns the capacity of the cache, given the bytes that its records take. */
+  /** Returns the capacity of the cache, given the total size of its records. */
   readonly capacityOf: (bytes: number) => number;
-  /** The size of the write that started the sweep. Default: 0. */
+  /** The size of the write that triggered the pass. Default: 0. */
   readonly writeBytes?: number;
-  /** The keys that this handle has read, and not reported yet. */
+  /** The store keys that this handle has read but not yet reported. */
   readonly hits?: Iterable<string>;
 }
 
+/** One eviction pass. Call `begin`, and then `run` if that succeeds. */
 export class Sweep {
-  /** 0 until it has begun. */
+  /** The store revision at which the pass began, or 0 before `begin` succeeds. */
   epoch = 0;
   readonly #space: CacheSpace;
   readonly #usageCounters: UsageCounters;
   readonly #hasOldPages: boolean;
-  /** The most that the records from before the epoch still take. */
+  /** An upper bound on the size of the remaining records from before the epoch. */
   #keptBytes: number;
   #isCounted = false;
-  /** Not stored yet. */
+  /** The number of evictions not yet added to the stored statistics. */
   #evictions = 0;
 
   constructor(
@@ -66,10 +90,13 @@ export class Sweep {
     this.#keptBytes = usageCounters.paidBytes;
   }
 
-  /** Ends all grants. False if another sweep came first. */
+  /**
+   * Begins a new epoch, which cancels all grants. Resolves to false if another pass began first.
+   */
   async begin(): Promise<boolean> {
     const [space, usageCounters] = [this.#space, this.#usageCounters];
-    // Until one sweep has deleted them, the pages may be those of an old process that has long gone.
+    // Until one pass has deleted them, old pages may be left over from a version 1 process that
+    // exited long ago. After that, they show that such a process is still writing.
     const isInherited = usageCounters.sweep.keptBytes === 0;
     if (this.#hasOldPages && !isInherited) usageCounters.sweep.sharedAt = nowMs();
     const write = usageCounters
@@ -98,7 +125,8 @@ export class Sweep {
         writeBytes,
       });
       if (!this.#hasOldPages) return;
-      // This gives version 1 new room, so it comes last: a short process may not get to evict.
+      // Replacing the directory gives version 1 processes new space, so do it last: a short-lived
+      // process may exit before it gets to evict.
       await replaceDirectory(space);
       leavesOldPages = false;
       this.#keptBytes -= leavingBytes;
@@ -110,8 +138,8 @@ export class Sweep {
   }
 
   /**
-   * Evicts if the count shows that the cache is full. `leavingBytes` is the size of the directory of
-   * version 1, which the sweep deletes afterwards in any case.
+   * Evicts records if the scan shows that the cache is full. `leavingBytes` is the size of the
+   * version 1 page directory, which the pass deletes afterwards in any case.
    */
   async #evict(
     census: Census,
@@ -119,21 +147,24 @@ export class Sweep {
     sizes: { capacity: number; leavingBytes: number; writeBytes: number },
   ): Promise<void> {
     const [{ capacity, leavingBytes, writeBytes }, { low, high }] = [sizes, watermarks];
-    // Above the high watermark, another sweep would begin and end the grant for the write.
+    // Stay below the high watermark even after the triggering write. Otherwise another pass would
+    // begin and cancel the grant for that write.
     const fullBytes = Math.min(low * capacity, high * capacity - writeBytes);
     const liveBytes = this.#keptBytes - bytesOf(census.garbage) - leavingBytes;
     if (liveBytes <= fullBytes) return void (await this.#shrink(census, Infinity, 0));
-    // Also make space for the other waiting writers, plus a margin that delays the next sweep.
+    // Also make space for the other waiting writers, plus a margin that delays the next pass.
     const wantedBytes = await this.#wantedBytes();
     const spareBytes = Math.min(wantedBytes, (high - low) * capacity);
     const targetBytes =
       leavingBytes + Math.min(fullBytes, high * capacity - wantedBytes - spareBytes);
     await this.#shrink(census, targetBytes, census.pool.droppedRank);
     if (this.#keptBytes <= targetBytes || census.pool.droppedRank === 0) return;
-    // In a flood, a second pass would read many new records that only the next sweep may evict.
+    // During a flood of writes, a second scan would read many new records that only the next pass
+    // may evict. Skip it if the waiting writers already have enough space.
     const isCovered = this.#keptBytes - leavingBytes + wantedBytes <= capacity;
     if (wantedBytes > (1 - high) * capacity && isCovered) return;
-    // The pool was too small, but its histogram tells from which age on records have to go.
+    // The pool did not hold enough candidates, but its histogram gives the age above which records
+    // must be evicted. Scan again and evict those.
     const rank = census.pool.rankFor(this.#keptBytes - targetBytes);
     const second = newCensus();
     for await (const _ of this.#scan(second)) {
@@ -143,7 +174,7 @@ export class Sweep {
     await this.#shrink(second, targetBytes, 0);
   }
 
-  /** Yields after each page. Deletes expired and invalidated entries as it goes. */
+  /** Runs the scan, deleting expired and invalidated entries as it goes. Yields after each page. */
   async *#scan(census: Census): AsyncGenerator<void> {
     for await (const _ of census.scan()) {
       yield;
@@ -152,13 +183,19 @@ export class Sweep {
     }
   }
 
-  /** The grants of its epoch. After a takeover, the next sweep provides for them. */
+  /**
+   * Returns the bytes that writers have reserved in this epoch. Returns 0 if another pass has taken
+   * over, because that pass makes space for them.
+   */
   async #wantedBytes(): Promise<number> {
     const { epoch, taken } = await UsageCounters.read(this.#space);
     return epoch === this.epoch ? taken - this.#usageCounters.taken : 0;
   }
 
-  /** Deletes the garbage, and evicts down to the target. False if there was nothing to delete. */
+  /**
+   * Deletes the garbage, then evicts candidates of at least `rankMin` until `targetBytes` remain.
+   * Resolves to false if there was nothing to delete.
+   */
   async #shrink(census: Census, targetBytes: number, rankMin: number): Promise<boolean> {
     const space = this.#space;
     const isEntry = ({ key }: Item): boolean => key[space.keys.prefix.length] === 'e';
@@ -177,7 +214,10 @@ export class Sweep {
     }
   }
 
-  /** Gives the freed room to the writers. Only the records of version 1 can make `freed` fall. */
+  /**
+   * Stores the new `freed`, which makes the space available to writers. `freed` can fall only
+   * because of records from version 1 processes, which do not reserve space through `taken`.
+   */
   async #store(change?: Partial<SweepState>): Promise<void> {
     const [freed, evictions] = [
       this.#usageCounters.taken - Math.max(0, this.#keptBytes),
@@ -191,7 +231,7 @@ export class Sweep {
     }));
   }
 
-  /** Returns what stops it. */
+  /** Starts refreshing `aliveAt` periodically. Returns a function that stops the heartbeat. */
   #startHeartbeat(): () => Promise<void> | undefined {
     let beating: Promise<void> | undefined;
     const onEnd = (): void => {
@@ -208,6 +248,7 @@ export class Sweep {
     };
   }
 
+  /** Updates the stored state of the pass by compare-and-set, unless the cache was cleared. */
   async #update(change: (sweep: SweepState) => Partial<SweepState>): Promise<void> {
     for (;;) {
       const usageCounters = await UsageCounters.read(this.#space);
