@@ -1,26 +1,34 @@
 /**
- * The keys of a cache, below `balsa-cache/v1/NAME/`. They are stored data (docs/formats.md).
+ * Builds the store keys of a cache, which all lie below `balsa-cache/v1/NAME/`. The layout is a
+ * stored format (docs/formats.md).
  *
- *     a/TOKEN           a report of accesses
- *     c/TOKEN-          the pin of a large value, which keeps its chunks while they are written
- *     c/TOKEN-N         a chunk of a large value
- *     e/KEY, e#HASH     an entry, or the claim of its load
- *     lease             a probe of the lease of a claim
- *     state, state-…    the ledger
- *     t/TAG, t#HASH     the token of a tag
+ *     a/TOKEN           an access report: hashes of recently read keys, which guide eviction
+ *     c/TOKEN-          a pin, which protects a large value's chunks while they are written
+ *     c/TOKEN-N         chunk N of a value that is too large for one key
+ *     e/KEY, e#HASH     an entry, or the lock that is held while its value is being loaded
+ *     lease             a probe, written to test whether the lease of a load lock still exists
+ *     state, state-…    the usage counters, which enforce the size limit and hold statistics
+ *     t/TAG, t#HASH     a tag's current token; deleting it invalidates the tagged entries
+ *
+ * A TOKEN is a random id. A key or tag that is too long, or is not well-formed Unicode, is replaced
+ * by its HASH. A _path_ is a key without the cache's prefix.
  */
 import { createHash } from 'node:crypto';
 import { isWellFormed } from '../../../protocol/text.js';
 import { escapedName } from '../../shared/arguments.js';
 
-/** Of all keys of all caches. */
+/** The prefix of every key of every cache, in any format version. */
 export const featurePrefix = 'balsa-cache/';
 
 export const rootPrefix = 'balsa-cache/v1/';
 
+/** The number of base-36 digits for each key hash in an access report. */
 export const accessDigits = 5;
 
-/** In UTF-8 it has at most 600 bytes, which fit into a key beside the longest prefix. */
+/**
+ * The longest key or tag that is stored verbatim. In UTF-8 that is at most 600 bytes, which fits in
+ * a store key even after the longest prefix.
+ */
 const plainLengthMax = 200;
 
 export class CacheKeys {
@@ -48,11 +56,12 @@ export class CacheKeys {
     return this.prefix + tagPath(tag);
   }
 
+  /** Returns the key of a chunk. With `''` as the index, returns the key of the value's pin. */
   chunk(token: string, at: number | ''): string {
     return `${this.prefix}c/${token}-${at}`;
   }
 
-  /** The key without the prefix, as links have it. */
+  /** Strips the cache's prefix from a key. Records refer to tags in this form. */
   pathOf(key: string): string {
     return key.slice(this.prefix.length);
   }
@@ -62,24 +71,30 @@ export function tagPath(tag: string): string {
   return isPlain(tag) ? `t/${tag}` : `t#${hashOf(tag)}`;
 }
 
-/** How a report names a key: by FNV-1a. A collision only keeps an entry longer. */
+/**
+ * Returns the hash (FNV-1a) that identifies a key in an access report. A collision only keeps an
+ * entry in the cache longer.
+ */
 export function accessOf(key: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < key.length; at += 1) hash = Math.imul(hash ^ key.charCodeAt(at), 0x1000193);
   return (hash >>> 0) % 36 ** accessDigits;
 }
 
-/** Whether the key of the store has this key or tag as it is, and not its hash. */
+/** Whether a cache key or tag appears verbatim in its store key, rather than as a hash. */
 export function isPlain(text: string): boolean {
   return text.length <= plainLengthMax && isWellFormed(text);
 }
 
-/** In base 36, so that the texts sort as the numbers do. */
+/** Formats a number in base 36 with a fixed width, so that the strings sort in numeric order. */
 export function digitsOf(number: number, length: number): string {
   return number.toString(36).padStart(length, '0');
 }
 
-/** The reverse of `digitsOf`. Each hit calls it, and `parseInt` would need a substring. */
+/**
+ * Parses a number written by `digitsOf`. This runs on every hit, so it avoids the substring that
+ * `parseInt` would need.
+ */
 export function numberAt(text: string, start: number, length: number): number {
   let number = 0;
   for (let at = start; at < start + length; at += 1) {
@@ -89,7 +104,7 @@ export function numberAt(text: string, start: number, length: number): number {
   return number;
 }
 
-/** UTF-8 would make all lone surrogates equal. */
+/** Hashes the text as UTF-16, because UTF-8 would make all lone surrogates equal. */
 function hashOf(text: string): string {
   return createHash('sha256').update(text, 'utf16le').digest('base64url');
 }

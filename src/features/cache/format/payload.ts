@@ -1,4 +1,10 @@
-/** A user's value as text or bytes, and back. This does not depend on the codec of the store. */
+/**
+ * Serializes a value for the cache (`pack`) and restores it (`unpack`).
+ *
+ * The result is a _payload_, either a string or bytes, plus a one-letter kind that says how to
+ * decode it. The cache does its own serialization so that it supports the same values whichever
+ * codec the store uses.
+ */
 import { isUint8Array } from 'node:util/types';
 import type { Value } from '../../../api/store.js';
 import { isRaftError, orNothing } from '../../../base/errors.js';
@@ -8,7 +14,15 @@ import { isWellFormed } from '../../../protocol/text.js';
 import { attached, decodeValue, valueToBytes } from '../../../protocol/value.js';
 import { applyToJson, customToJsonOf, type ToJsonOptions } from './to-json.js';
 
-/** `s`: a string. `j`: JSON. `b`: a Buffer. `u`: a Uint8Array. `v`: any value, in the codec `balsa`. */
+/**
+ * How a payload is decoded:
+ *
+ * - `s`: a string
+ * - `j`: JSON
+ * - `b`: a `Buffer`
+ * - `u`: a `Uint8Array`
+ * - `v`: any other value, encoded with the `balsa` codec
+ */
 export type ValueKind = 's' | 'j' | 'b' | 'u' | 'v';
 
 export type Payload = string | Uint8Array;
@@ -23,8 +37,9 @@ export interface Packed {
 const jsonLevelsMax = 32;
 
 /**
- * Encodes a value, after applying its `toJSON` methods. Returns `undefined` if the value is far too
- * large, or if its `toJSON` returns `undefined`. Throws `RAFT_VALUE_NOT_CLONEABLE`.
+ * Serializes a value after applying its `toJSON` methods. Returns `undefined` if the value is
+ * certain to exceed `options.bytesMax`, or if its `toJSON` returns `undefined`. Throws
+ * `RAFT_VALUE_NOT_CLONEABLE` if the value cannot be serialized.
  */
 export function pack(value: Value, options: ToJsonOptions): Packed | undefined {
   try {
@@ -50,18 +65,22 @@ function packSimple(value: Value, valueBytesMax: number): Packed | undefined {
     if (isWellFormed(value)) return { kind: 's', payload: value, isLossless: true };
   } else if (isUint8Array(value) && !customToJsonOf(value)) {
     checkValueSize({ byteLength: value.length, valueBytesMax });
-    // Beside empty bytes, the codec would store the header in twice the room.
+    // Store an empty array as an empty string. Paired with empty bytes, the record's header would
+    // take twice as much space in the codec.
     const payload = attached(value).length === 0 ? '' : Buffer.from(value);
     return { kind: Buffer.isBuffer(value) ? 'b' : 'u', payload, isLossless: true };
   }
-  // JSON is parsed natively, which pays for all else that a hit does.
+  // Prefer JSON, because native parsing is fast enough to offset the rest of the cost of a hit.
   const json = orNothing(() => (isJson(value, new Set(), 0) ? JSON.stringify(value) : undefined));
   if (json === undefined) return undefined;
   checkValueSize({ byteLength: json.length, valueBytesMax });
   return { kind: 'j', payload: json, isLossless: true };
 }
 
-/** The payload of a text may have become bytes, as it does in chunks, and that of bytes Base64. */
+/**
+ * Restores a value. The payload may have changed type in storage: text comes back as bytes if it
+ * was split into chunks, and bytes come back as Base64 if the store's codec cannot hold them.
+ */
 export function unpack(kind: string, payload: Payload): Value {
   if (kind === 's' || kind === 'j') {
     const text = typeof payload === 'string' ? payload : bufferOf(payload).toString();
@@ -72,12 +91,12 @@ export function unpack(kind: string, payload: Payload): Value {
   return kind === 'b' ? bytes : decodeValue(bytes, 0, bytes.length);
 }
 
-/** A value that shares no memory with the packed one. */
+/** Unpacks a copy of the value that shares no memory with the payload. */
 export function copyOf({ kind, payload }: Packed): Value {
   return unpack(kind, typeof payload === 'string' ? payload : Buffer.from(payload));
 }
 
-/** Of a payload that was stored as bytes. */
+/** Returns the bytes of a binary payload, decoding Base64 if it was stored as text. */
 export function bytesIn(payload: Payload): Buffer {
   return typeof payload === 'string' ? Buffer.from(payload, 'base64') : bufferOf(payload);
 }
@@ -86,7 +105,7 @@ function isPlainBytes(payload: Payload): boolean {
   return typeof payload !== 'string' && !Buffer.isBuffer(payload);
 }
 
-/** Whether JSON gives the same copy as `structuredClone`. */
+/** Whether a JSON round trip would produce the same copy as `structuredClone`. */
 function isJson(value: unknown, seen: Set<object>, level: number): boolean {
   if (typeof value === 'number') return Number.isFinite(value) && !Object.is(value, -0);
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return true;

@@ -1,11 +1,17 @@
 /**
- * What the key of an entry, a tag or a chunk holds: a header, and a payload after it.
+ * Encodes and decodes a cache _record_: the value stored at the key of an entry, a tag or a chunk
+ * of a large value. A record is a text header followed by a payload:
  *
- *     PAGE  EXPIRY  KIND  LINKS  newline  payload
- *     9     9       1     JSON
+ *     field    PAGE  EXPIRY  KIND  LINKS  newline  payload
+ *     length   9     9       1     JSON
  *
- * Only version 1 has pages (`version-1.ts`). An expiry of 0 means none. Most records have no
- * links. A payload of bytes is the second element of a pair, whose first one is the header.
+ * - PAGE is used only by format version 1 (`version-1.ts`), and is all `z` otherwise.
+ * - EXPIRY is the expiry time in ms since 1970, in base 36. 0 means that the record never expires.
+ * - KIND is a `RecordKind`.
+ * - LINKS lists the tags and chunks that the record depends on. Most records have none.
+ *
+ * A record with a text payload is one string. With a binary payload it is the pair
+ * `[header, bytes]`.
  */
 import { nowMs } from '../../shared/ambient.js';
 import { digitsOf, numberAt } from './keys.js';
@@ -13,20 +19,30 @@ import type { Payload, ValueKind } from './payload.js';
 
 export type StoredRecord = string | readonly [header: string, payload: Uint8Array];
 
-/** Beside those of values, `l`: the claim of a load. `t`: a tag. `c`: a chunk or a pin. `a`: any other. */
+/**
+ * What a record holds. A `ValueKind` marks a cached value, and the other kinds are:
+ *
+ * - `l`: a load lock, which occupies an entry's key while the value is being loaded
+ * - `t`: the token of a tag
+ * - `c`: a chunk of a large value, or the pin that protects chunks while they are written
+ * - `a`: anything else, such as an access report
+ */
 export type RecordKind = ValueKind | 'l' | 't' | 'c' | 'a';
 
-/** The record is valid while the tag at this path has this token. */
+/** A reference to a tag. The record is valid only while the tag's key at `path` holds `token`. */
 export type TagLink = readonly [path: string, token: string];
 
-/** The other records that a record needs. */
+/** A record's references to other records. Stored as JSON in the header. */
 export interface Links {
   readonly tags?: readonly TagLink[];
-  /** The value is in chunks with this token. `pages` has a number for each chunk. */
+  /**
+   * Set if the value is stored in chunks, whose keys contain `token`. `pages` has one number per
+   * chunk. Version 2 writes zeros and uses only the length.
+   */
   readonly chunks?: { readonly token: string; readonly pages: readonly number[] };
-  /** What the chunks cost together. Version 1 does not tell. */
+  /** The total stored size of the chunks. Absent in records written by format version 1. */
   readonly bytes?: number;
-  /** Names a claim. */
+  /** The unique token of a load lock. Set only if the record is one. */
   readonly claim?: string;
 }
 
@@ -43,7 +59,7 @@ const kindAt = pageDigits + timeDigits;
 const linksAt = kindAt + 1;
 const newline = 0x0a;
 
-/** Of a record without links. */
+/** The header length of a record without links. */
 export const headerBytes: number = linksAt + 1;
 
 const noLinks: Links = {};
@@ -54,7 +70,10 @@ export function recordOf({ kind, expiresAt, links, payload }: Content): StoredRe
   return typeof payload === 'string' ? header + payload : [header, payload];
 }
 
-/** The store deletes the record, too. But etcd does that late, and `peek` may still show it. */
+/**
+ * Whether the record's expiry time has passed. The store also deletes expired records, but etcd
+ * does so late, and `store.peek` may still return them.
+ */
 export function isExpired(record: StoredRecord): boolean {
   const expiresAt = numberAt(textOf(record), pageDigits, timeDigits);
   return expiresAt > 0 && expiresAt <= nowMs();

@@ -1,4 +1,11 @@
-/** The keys of one cache in one store: how they are read under its codec, and what they cost. */
+/**
+ * Gives the parts of a cache access to its keys in one store.
+ *
+ * `CacheSpace` bundles the store, the cache's key names and the size limits of a request. It
+ * converts _records_ (the header and payload of an entry, tag or chunk) to and from values that the
+ * store's codec accepts. It also computes a record's _cost_: the bytes that it takes in the store,
+ * which count toward the cache's size limit.
+ */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import type { Value } from '../../../api/store.js';
 import { orNothing } from '../../../base/errors.js';
@@ -10,17 +17,17 @@ import { CacheKeys, featurePrefix } from './keys.js';
 import type { Payload } from './payload.js';
 import type { Links, StoredRecord } from './record.js';
 
-/** A record with the revision that a commit can check. That of a missing key is 0. */
+/** A record and its revision, for a compare-and-set. A missing key has revision 0. */
 export interface Versioned {
   readonly record: StoredRecord | undefined;
   readonly revision: number;
 }
 
-/** What the store counts for a key with a TTL, beside its name and its value. */
+/** The store's overhead for a key with a TTL, in addition to the key's name and value. */
 const keyBytes = 40;
-/** The most that a codec puts around a text, and around a pair. */
+/** The most bytes that a codec adds around a string, and around a `[header, bytes]` pair. */
 const frameBytes = { text: 2, pair: 12 } as const;
-/** etcd refuses a request of 1.5 MiB. */
+/** The size limit of one commit. etcd rejects requests of 1.5 MiB. */
 const commitBytesMax = 2 ** 20;
 
 const feature = { name: 'the cache', prefix: featurePrefix };
@@ -30,12 +37,13 @@ export class CacheSpace {
   readonly traits: StoreTraits;
   readonly limits: CacheLimits;
   readonly keys: CacheKeys;
-  /** What the records of one commit may cost. */
+  /** The maximum total cost of the records in one commit. */
   readonly batchBytesMax: number;
-  /** What one record may cost. */
+  /** The maximum cost of one record. A larger value is split into chunks. */
   readonly recordBytesMax: number;
-  /** Other codecs store only texts, so bytes become Base64. */
+  /** Whether the codec can store bytes inside a value. If not, binary payloads become Base64. */
   readonly hasBytes: boolean;
+  /** Whether the codec stores only raw bytes, so that records must be encoded as UTF-8. */
   readonly isRaw: boolean;
 
   constructor(store: BalsaStore, name: string, traits: StoreTraits, limits: CacheLimits) {
@@ -50,7 +58,7 @@ export class CacheSpace {
     this.isRaw = orNothing(() => codec.encode(0)) === undefined;
   }
 
-  /** What tells `simulate` of the calls of the cache. `undefined` outside a simulation. */
+  /** The hook that reports the cache's calls to `simulate`. `undefined` outside a simulation. */
   get observer(): FeatureObserver | undefined {
     return simulatedObserver(feature);
   }
@@ -68,7 +76,10 @@ export class CacheSpace {
     return (isText ? bufferOf(value as Uint8Array).toString() : value) as T | undefined;
   }
 
-  /** What a key with this payload adds to `storeBytes`, or a few bytes more. */
+  /**
+   * Returns how much a key with this payload adds to the store's `storeBytes`. May overestimate by
+   * a few bytes.
+   */
   costOf(key: string, payload: Payload): number {
     const own = keyBytes + Buffer.byteLength(key);
     if (typeof payload === 'string') return own + frameBytes.text + this.bytesOf(payload);
@@ -81,20 +92,22 @@ export class CacheSpace {
     return this.costOf(key, record[1]) + this.bytesOf(record[0]);
   }
 
-  /** The keys of the tags, and then those of the chunks. */
+  /** Returns the store keys that a record links to: its tags first, then its chunks. */
   linkedKeys({ tags = [], chunks }: Links): string[] {
     const tagKeys = tags.map(([path]) => this.keys.prefix + path);
     if (chunks === undefined) return tagKeys;
     return [...tagKeys, ...chunks.pages.map((_, at) => this.keys.chunk(chunks.token, at))];
   }
 
-  /** What a text adds to a value. JSON escapes some characters. */
+  /** Returns the encoded size of a string, including the escapes that the JSON codec adds. */
   bytesOf(text: string): number {
     if (this.hasBytes || this.isRaw) return Buffer.byteLength(text);
     return Buffer.byteLength(JSON.stringify(text)) - frameBytes.text;
   }
 
-  /** At one revision. `store`: the view of a call. */
+  /**
+   * Reads several records at a single revision. Pass `store` to apply a call's timeout and signal.
+   */
   async records(
     keys: readonly string[],
     store: BalsaStore = this.store,
@@ -109,7 +122,10 @@ export class CacheSpace {
   }
 }
 
-/** What the delete or the check of a key may add to a request. A delete is sent as a range. */
+/**
+ * Returns the most bytes that deleting or checking a key adds to a request. The key counts twice
+ * because a delete is sent as a range.
+ */
 export function requestBytesOf(key: string): number {
   return 2 * Buffer.byteLength(key) + 16;
 }

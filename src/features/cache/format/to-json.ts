@@ -89,8 +89,9 @@ class Copier {
     this.#partCount += 1;
     this.#checkSize(0);
     const toJSON = isObject(part) && customToJsonOf(part);
-    // The codec turns a nested `Buffer` into a `Uint8Array`, which has a different JSON form. Programs
-    // rely on that in plain data, but the result of a `toJSON` must keep its JSON.
+    // The codec turns a nested `Buffer` into a `Uint8Array`, which has a different JSON form.
+    // Applications rely on that in plain data, but the result of a `toJSON` must keep its JSON
+    // form.
     if (!toJSON && this.#resultDepth > 0 && Buffer.isBuffer(part)) {
       this.#partCount += part.length;
       this.#checkSize(0);

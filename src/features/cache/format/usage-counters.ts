@@ -1,15 +1,30 @@
 /**
- * The four keys that say how much room a cache has. All but `state` keep their length, so a full
- * store accepts the writes of a sweep.
+ * Reads and updates a cache's _usage counters_: four store keys through which all processes enforce
+ * the cache's size limit.
  *
- * Invariant: the records, and the unused grants of this epoch, take at most `taken - freed` bytes.
+ *     state         the size limit and the statistics
+ *     state-taken   `taken`: the total bytes that writers have ever reserved
+ *     state-sweep   `freed`: the total bytes reclaimed; also the status of eviction
+ *     state-epoch   an empty value, whose revision is the current epoch
+ *
+ * A writer reserves a block of bytes (a _grant_) by incrementing `taken`. An eviction pass begins a
+ * new _epoch_, which cancels all unused grants, and then raises `freed`.
+ *
+ * Invariant: the cache's records plus the unused grants of this epoch take at most `taken - freed`
+ * bytes.
+ *
+ * All values except `state` have a fixed length, so a full store still accepts an eviction pass's
+ * updates.
  */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import type { Atomic, StoreEntry } from '../../../api/store.js';
 import { digitsOf, numberAt } from './keys.js';
 import type { CacheSpace } from './space.js';
 
-/** `bytes`, `clock`, `evicted`, `nextPage` and `evictions` belong to the directory of version 1. */
+/**
+ * The fields of the `state` key, in stored order. `bytes`, `clock`, `evicted`, `nextPage` and
+ * `evictions` belong to the page directory of format version 1 (`version-1.ts`).
+ */
 const stateFields = [
   'bytes',
   'bytesMax',
@@ -25,29 +40,42 @@ const stateFields = [
 ] as const;
 const sweepFields = ['freed', 'aliveAt', 'sharedAt', 'evictions', 'keptBytes'] as const;
 const sweepDigits = 11;
-/** Of the four values together. */
+/** The space allowed for the four values together. */
 const valueBytes = 191;
-/** The counter starts here, so that it always has 16 digits. */
+/** The initial value of `taken`, chosen so that the counter always has 16 digits. */
 const origin = 1e15;
 
-/** `bytesMax` is that of the handle that was opened at `openedAt`, and last used at `usedAt`. */
+/**
+ * The contents of the `state` key. `bytesMax` is the size limit of the handle that was opened at
+ * `openedAt`, and `usedAt` is when a handle with that limit was last active.
+ */
 export type State = Record<(typeof stateFields)[number], number>;
 /**
- * `aliveAt`: the last heartbeat of a running sweep, or 0. `keptBytes`: what the last sweep has counted
- * and not deleted. For `sharedAt`, see `version-1.ts`.
+ * The contents of the `state-sweep` key, which eviction passes maintain.
+ *
+ * - `freed`: the total bytes reclaimed, on the same scale as `taken`.
+ * - `aliveAt`: the time of the running pass's last heartbeat, or 0 if no pass is running.
+ * - `sharedAt`: when a pass last found that a process of format version 1 was also writing.
+ * - `evictions`: the number of entries evicted.
+ * - `keptBytes`: the bytes that the last pass counted and did not delete.
  */
 export type SweepState = Record<(typeof sweepFields)[number], number>;
 
-/** One reading of the keys. */
+/** A snapshot of the four keys, with methods that build compare-and-set updates from it. */
 export class UsageCounters {
   readonly state: State;
   readonly sweep: SweepState;
-  /** The sum of all grants. */
+  /** The sum of all grants, plus `origin`. */
   readonly taken: number;
-  /** A revision. A grant is valid only within its epoch. */
+  /** The revision of the epoch key. A grant is valid only within its epoch. */
   readonly epoch: number;
-  /** A revision, which tells this ledger from one after a `clear`. */
+  /**
+   * The revision that created the counters. Distinguishes them from those created after a `clear`.
+   */
   readonly createdAt: number;
+  /**
+   * Which keys exist: all four (`whole`), `state` without the full set (`version 1`), or `none`.
+   */
   readonly kind: 'none' | 'version 1' | 'whole';
   readonly #space: CacheSpace;
   readonly #entries: ReadonlyMap<string, StoreEntry>;
@@ -73,7 +101,7 @@ export class UsageCounters {
     return new UsageCounters(space, entries);
   }
 
-  /** The most that the records take. */
+  /** The bytes reserved and not yet freed, which is an upper bound on the size of the records. */
   get paidBytes(): number {
     return this.kind === 'whole' ? this.taken - this.sweep.freed : this.state.bytes;
   }
@@ -82,7 +110,10 @@ export class UsageCounters {
     return this.#entries.get(key)?.revision ?? 0;
   }
 
-  /** A write that changes `state`, if nobody else has done so. It creates the keys that are missing. */
+  /**
+   * Builds a write that changes `state`, provided that nobody has changed it since this snapshot.
+   * The write also creates any missing keys.
+   */
   withState(change: Partial<State>): Atomic {
     const [space, state] = [this.#space, { ...this.state, ...change }];
     const write =
@@ -94,6 +125,7 @@ export class UsageCounters {
     return this.#replace(write, space.keys.state, stateFields.map((name) => state[name]).join());
   }
 
+  /** Builds a write that changes `state-sweep`, provided that nobody has changed it since. */
   withSweep(change: Partial<SweepState>): Atomic {
     const [{ store, keys }, sweep] = [this.#space, { ...this.sweep, ...change }];
     const texts = sweepFields.map((name) => digitsOf(Math.floor(sweep[name]), sweepDigits));
@@ -105,6 +137,7 @@ export class UsageCounters {
   }
 }
 
+/** Returns the space that the four keys themselves take in the store. */
 export function usageCountersBytes(space: CacheSpace): number {
   return 4 * space.costOf(space.keys.sweep, '') + valueBytes;
 }

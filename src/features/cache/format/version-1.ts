@@ -1,9 +1,15 @@
 /**
- * Version 1 has the same records, but pays for them in a directory: the keys `p/`, `o/` and `x/`. A
- * sweep counts those records as its own, and deletes the directory when it has evicted.
+ * Keeps the cache compatible with processes that use format version 1, as during a rolling upgrade.
  *
- * In a rolling upgrade, each version gets half of the bound. An old process sees the other half as
- * a page of unused room, which it evicts last.
+ * Both versions store entries in the same way, but account for space differently. Version 2 uses
+ * counters (`UsageCounters`). Version 1 groups records into _pages_, which it lists in a
+ * _directory_: the keys `p/` (pages), `o/` (their eviction order) and `x/` (their expiry times). A
+ * version 2 eviction pass counts version 1 records as its own, and deletes the directory after
+ * evicting.
+ *
+ * While both versions are writing, each gets half of the size limit. To reserve its half, version 2
+ * leaves an empty placeholder page in the directory. A version 1 process counts that page as used
+ * space and evicts it last.
  */
 import type { Atomic } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
@@ -12,10 +18,12 @@ import { digitsOf } from './keys.js';
 import type { CacheSpace } from './space.js';
 import { UsageCounters, usageCountersBytes } from './usage-counters.js';
 
+/** The priority of the placeholder page, which sorts after that of every real page. */
 const lastPriority = '10000000000';
+/** How long the size limit stays split after a version 1 process was last detected. */
 const sharedMs = 60_000;
 
-/** Whether a process of version 1 has stored a record since the last sweep. */
+/** Whether a version 1 process has stored a record since the last eviction pass. */
 export async function hasOldPages(space: CacheSpace): Promise<boolean> {
   return (await firstOldPage(space)) !== undefined;
 }
@@ -25,12 +33,15 @@ async function firstOldPage({ store, keys }: CacheSpace): Promise<string | undef
   return undefined;
 }
 
-/** Whether a recent sweep has found such pages, which were younger than the sweep before it. */
+/**
+ * Whether a version 1 process appears to be active: a recent eviction pass found pages that were
+ * written after the previous pass.
+ */
 export function isShared({ sweep }: UsageCounters): boolean {
   return sweep.sharedAt > 0 && Math.abs(nowMs() - sweep.sharedAt) < sharedMs;
 }
 
-/** What the page of unused room takes itself. No sweep evicts it. */
+/** Returns the size of the placeholder page's own keys, which are never evicted. */
 export function unusedPageBytes(space: CacheSpace): number {
   return unusedPage(space, { room: 0, page: 0 }).reduce(
     (sum, [key, text]) => sum + space.costOf(key, text),
@@ -50,9 +61,12 @@ function unusedPage(
 }
 
 /**
- * Version 1 must not count bytes that are on no page: it would try to evict them for ever. This
- * process may end at any step, so the count goes before the pages. One key of the index goes last,
- * so that the next sweep finishes what this one has left.
+ * Replaces the version 1 directory with the placeholder page, or with nothing if the store is full.
+ *
+ * This process may crash between any two writes, so their order matters. The byte count is reset
+ * before the pages are deleted, because version 1 would try forever to evict bytes that are on no
+ * page. One `o/` key is deleted last, so that the next eviction pass notices unfinished work and
+ * completes it.
  */
 export async function replaceDirectory(space: CacheSpace): Promise<void> {
   const { prefix } = space.keys;
@@ -86,7 +100,9 @@ function withUnusedPage(space: CacheSpace, usageCounters: UsageCounters): Atomic
   return write;
 }
 
-/** Tries again after a conflict, unless the cache has been cleared. */
+/**
+ * Commits the write that `writeOf` builds, retrying after conflicts unless the cache was cleared.
+ */
 async function changeUsageCounters(
   space: CacheSpace,
   writeOf: (usageCounters: UsageCounters) => Atomic,
