@@ -1,11 +1,23 @@
-/** The lease of a handle's claims, so that they end with its thread. It is open while it is used. */
+/**
+ * Manages the store lease that a cache handle attaches to its load locks.
+ *
+ * A _load lock_ is a record that `getOrLoad` writes at a key while it loads the value. The lease
+ * makes the store delete the locks if their thread dies, so that another process can take over. All
+ * locks of a handle share one reference-counted lease, which is opened on demand and closed after a
+ * second without use.
+ */
 import type { Lease } from '../../../api/store.js';
 import { afterInBackground, type Cancel } from '../../shared/ambient.js';
 import type { CacheSpace } from '../format/space.js';
 
+/** One load lock's reference to the shared lease. */
 export interface LeaseUse {
   readonly lease: Promise<Lease>;
-  /** If the claim may still be in the store, the lease gets no more claims, and ends it soon. */
+  /**
+   * Releases the reference. Pass `gone` if the lock is known to be out of the store, and `left` if
+   * it may still be there. After `left`, the lease takes no new locks and is closed when its last
+   * user finishes, which deletes the leftover lock.
+   */
   end(claim: 'gone' | 'left'): void;
 }
 
@@ -16,7 +28,10 @@ interface Shared {
 }
 
 const idleMs = 1_000;
-/** How long others wait for a loader whose death the store cannot see, as on etcd. */
+/**
+ * The lease's TTL: how long others wait for a dead loader if the store cannot detect its death
+ * directly, as on etcd.
+ */
 const ttlMs = 3_000;
 
 export class ClaimLease {
@@ -52,17 +67,24 @@ export class ClaimLease {
     return shared;
   }
 
+  /** Stops handing out this lease, so that the next `use` opens a new one. */
   #retire(shared: Shared): void {
     if (this.#current === shared) this.#current = undefined;
   }
 
-  /** A lease whose `close` fails ends as soon as the store can be reached. */
+  /**
+   * Closes a lease. Errors are ignored, because a lease whose `close` fails is still released as
+   * soon as the store is reachable.
+   */
   #close(shared: Shared): void {
     this.#retire(shared);
     shared.lease.then((lease) => this.#hidden(() => lease.close())).catch(() => undefined);
   }
 
-  /** `simulate` cannot tell from a key that the call is one of the cache. */
+  /**
+   * Marks a store call as internal to the cache. `simulate` normally recognizes such calls by their
+   * keys, but a lease call has no key.
+   */
   async #hidden<T>(call: () => Promise<T>): Promise<T> {
     return await (this.#space.observer?.hide(call) ?? call());
   }

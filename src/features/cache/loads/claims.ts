@@ -1,4 +1,12 @@
-/** The writes of a load: its claim, and then its value or the release of the claim. */
+/**
+ * Acquires, fills and releases the _load locks_ that let only one caller of the cache's `getOrLoad`
+ * load a missing key.
+ *
+ * A load lock (`claim`) is a record written at the entry's own key. It has a unique token, carries
+ * the entry's tags, and is attached to a lease so that it disappears if its holder dies. The loaded
+ * value replaces the lock only if the lock is still there, and inherits its tag tokens. A delete,
+ * overwrite or invalidation during the load therefore keeps the stale result from being served.
+ */
 import { outcomeSaidBy } from '../../../api/write-outcome.js';
 import { isRaftError } from '../../../base/errors.js';
 import { newToken } from '../../shared/ambient.js';
@@ -23,17 +31,23 @@ import {
 import type { Writer, Written } from '../writes/writer.js';
 import { ClaimLease, type LeaseUse } from './claim-lease.js';
 
-/** What a load is for. */
+/** The entry that a load is meant to produce: its key, TTL and tags. */
 export interface Wanted extends CheckedEntry {
   readonly key: string;
 }
 
-/** A claim of this handle has a use of its lease. */
+/**
+ * A load lock. `use`, the reference to its lease, is set only if this load acquired the lock
+ * itself.
+ */
 export interface HeldClaim extends Claim {
   readonly use?: LeaseUse;
 }
 
-/** `taken`: the key has changed since the miss. `none`: the cache has no room for a claim. */
+/**
+ * The acquired lock, or the reason for failure. `taken` means that the key has changed since the
+ * miss, and `none` that the cache has no space for a lock.
+ */
 export type ClaimResult = HeldClaim | 'taken' | 'none';
 
 export interface ClaimParts {
@@ -46,7 +60,7 @@ export interface ClaimParts {
 export class Claims {
   readonly #parts: ClaimParts;
   readonly #lease: ClaimLease;
-  /** Of the claims that wait for their commit. */
+  /** The total size of the locks that are waiting to be committed. */
   #waitingBytes = 0;
 
   constructor(parts: ClaimParts) {
@@ -55,11 +69,12 @@ export class Claims {
   }
 
   /**
-   * Replaces the record that `miss` found with a claim. `check` throws if no caller waits for the
-   * claim any more.
+   * Acquires the lock by writing it over the record that the miss found, if any. `check` throws
+   * once no caller is waiting for the lock.
    *
-   * The claim also gets the tags of a valid record that it replaces, as far as they fit. Otherwise,
-   * callers that read one key with different tags would keep replacing each other's entries.
+   * The lock also inherits the tags of a valid record that it replaces, as far as they fit.
+   * Otherwise, callers that read one key with different tags would keep replacing each other's
+   * entries.
    */
   async take(
     wanted: Wanted,
@@ -94,7 +109,10 @@ export class Claims {
     }
   }
 
-  /** Replaces the claim with a value, if it is still there. Without a value that fits, it releases it. */
+  /**
+   * Replaces the lock with the loaded value, if the lock is still there. If there is no value, or
+   * it is too large, releases the lock instead.
+   */
   async fill(wanted: Wanted, claim: HeldClaim, packed: Packed | undefined): Promise<void> {
     const steps = packed && this.#valueSteps(wanted, claim, packed);
     if (!steps) return await this.release(wanted, claim);
@@ -107,7 +125,10 @@ export class Claims {
     }
   }
 
-  /** It never rejects: if it fails, the claim ends with its lease. */
+  /**
+   * Deletes the lock if it is still there. Never rejects: if the delete fails, the lock is removed
+   * when its lease is closed.
+   */
   async release({ key }: Wanted, { token, use }: HeldClaim): Promise<void> {
     const storeKey = this.#parts.space.keys.entry(key);
     try {
@@ -118,12 +139,16 @@ export class Claims {
     }
   }
 
+  /** Returns the id of the lease attached to an entry's key, which for a lock is its holder's. */
   async leaseAt(key: string): Promise<string | undefined> {
     const { store, keys } = this.#parts.space;
     return (await store.entry(keys.entry(key)))?.leaseId;
   }
 
-  /** Only a write can tell that of the lease of another process. */
+  /**
+   * Whether a lease has expired or was closed. For another process's lease, the only way to find
+   * out is to attempt a write with it.
+   */
   hasEnded(leaseId: string): Promise<boolean> {
     const probe = this.#parts.allocator.offer('lease', '', { leaseId });
     return probe.then(
@@ -132,7 +157,10 @@ export class Claims {
     );
   }
 
-  /** Omits the tags that the call did not ask for, if the value would not fit with them. */
+  /**
+   * Builds the writes that store the value, or returns `undefined` if it is too large. Drops the
+   * inherited tags if the value would not fit with them.
+   */
   #valueSteps(wanted: Wanted, claim: Claim, packed: Packed): Step[] | undefined {
     const { space, bound } = this.#parts;
     if (packed.payload.length > entryBytesMaxOf(bound.bytesMax)) return undefined;
@@ -146,7 +174,10 @@ export class Claims {
     return stepsWith(claim.tags) ?? stepsWith(claim.tags.filter(isOwn));
   }
 
-  /** More claims would evict the earlier ones before their values come. */
+  /**
+   * Writes a lock, unless the pending locks would exceed 75% of the capacity. More locks than that
+   * would evict the earlier ones before their values arrive.
+   */
   async #write(steps: Step[], bytes: number, check: () => void): Promise<Written | undefined> {
     const { allocator, writer } = this.#parts;
     const bytesMax = 0.75 * allocator.capacity;

@@ -1,11 +1,15 @@
 /**
- * What `getOrLoad` does after a miss.
+ * Handles a miss in the cache's `getOrLoad`. Of all callers that miss a key, in all processes, one
+ * runs the user's `load` function and the others wait for it, which prevents a cache stampede.
  *
- *     put a claim at the key ──> load ──> replace the claim with the value, if it is still there
+ *     write a load lock at the key ──> load ──> replace the lock with the value, if still there
  *
- * The claim is the lock of the load, and also the proof that its value is fresh: whatever would end
- * an entry ends the claim, too. So a caller may take the result of a load if it has seen its claim,
- * or if the load begins after its call. It never takes the result of any other load.
+ * Callers in the same handle share the load's promise, and other handles poll the key. If the store
+ * is full, down or slow, the value is loaded without a lock and is not cached.
+ *
+ * The load lock (`claim`) also proves that the value is fresh, because anything that would delete
+ * or invalidate the entry cancels the lock too. A caller may therefore use the result of a load
+ * only if it has seen that load's lock in the store, or if the load began after its own call.
  */
 
 import assert from 'node:assert';
@@ -36,32 +40,44 @@ interface Loaded {
   readonly packed: Packed | undefined;
 }
 
-/** A load under a claim, in this handle. */
+/** A load that this handle is running under a load lock. */
 interface Run {
-  /** It settles after the claim has been filled or released. */
+  /** Settles after the lock has been replaced with the value or released. */
   readonly result: Promise<Loaded>;
-  /** 0 for the first load of a claim. Further loads get rising numbers. */
+  /**
+   * 0 for the load that acquired the lock. Additional loads under an existing lock get increasing
+   * numbers.
+   */
   readonly serial: number;
 }
 
 /**
- * Which loads of others a call still waits for. It only moves down this list.
+ * The states of a waiting call, which determine whose loads it will still wait for. A call only
+ * moves down this list.
  *
  *     patient   any load
- *     let down  only a load of this handle, because a load elsewhere has ended without a value
- *     late      only a load that this handle began after the call, because `loadWaitMs` has passed
- *     alone     no load, because `loadWaitMs` has passed twice
+ *     let down  only a load in this handle, because one elsewhere finished without a value
+ *     late      only a load that this handle began after the call, because `loadWaitMs` passed
+ *     alone     no load, because `loadWaitMs` passed twice
  */
 const states = ['patient', 'let down', 'late', 'alone'] as const;
 
 interface Waiter {
-  /** The serial number of the latest run when the call began. */
+  /** The serial number of the handle's latest run at the time of the call. */
   readonly serial: number;
   state: (typeof states)[number];
   wake: () => void;
 }
 
-/** `died`: the lease of the claim has ended, so its end says nothing of the next load. */
+/**
+ * The outcome of polling a load lock:
+ *
+ * - `filled`: the key now holds a value.
+ * - `died`: the lock's lease is gone. Its holder died, which does not suggest that the next load
+ *   will fail.
+ * - `no value`: the lock disappeared without leaving a value, or the store did not respond.
+ * - `running`: the lock was still there after `loadWaitMs`.
+ */
 type ClaimEnd = 'filled' | 'died' | 'no value' | 'running';
 
 export interface LoaderParts extends ClaimParts {
@@ -79,11 +95,14 @@ export class Loader {
   readonly #storeWaits: StoreWaits;
   readonly #loadWaits: Timeouts;
   readonly #claims: Claims;
-  /** By key, until the load begins. They resolve to `undefined` if another claim came first. */
+  /**
+   * The attempts to lock and load, by key. Other callers can join one until its load begins. An
+   * attempt resolves to `undefined` if someone else changed the key first.
+   */
   readonly #attempts = new Map<string, Promise<Loaded | undefined>>();
-  /** By key: the latest load that has no claim. */
+  /** For each key, the latest load that is running without a lock. */
   readonly #unclaimed = new Map<string, Promise<Loaded>>();
-  /** By the token of their claim. */
+  /** The running loads, by the token of their lock. */
   readonly #runs = new Map<string, Run>();
   readonly #polls = new Map<string, Promise<ClaimEnd>>();
   #serial = 0;
@@ -96,12 +115,15 @@ export class Loader {
     this.#claims = new Claims(parts);
   }
 
-  /** Resolves to `undefined` if the store fails, or does not answer in time. */
+  /** Looks up a key. Resolves to `undefined` if the store fails or does not respond in time. */
   find(key: string, tags?: readonly string[]): Promise<Found | undefined> {
     return this.#storeWaits.ask(() => this.#parts.reader.find(key, this.#parts.space.store, tags));
   }
 
-  /** `first`: what `find` has found. */
+  /**
+   * Resolves to the value for a call that missed, either by loading it or by waiting for another
+   * caller's load. `first` is the result of the caller's initial `find`.
+   */
   async load(request: Request, first: Found | undefined): Promise<Value> {
     const waiter: Waiter = { serial: this.#serial, state: 'patient', wake: () => undefined };
     const onTimeout = (): void => {
@@ -123,7 +145,10 @@ export class Loader {
     }
   }
 
-  /** Resolves to `undefined` if the caller must read the key again. So does `#afterClaim`. */
+  /**
+   * Handles a key that has no valid value or lock: joins this handle's attempt to load it, or
+   * starts one. Resolves to `undefined` if the caller must read the key again.
+   */
   #afterMiss(
     request: Request,
     miss: Miss | undefined,
@@ -137,11 +162,15 @@ export class Loader {
     return attempt;
   }
 
-  /** A call that waits no longer starts a further load under the claim. The first result fills the key. */
+  /**
+   * Handles a key that is locked for loading. The caller waits for that load if its state allows,
+   * and otherwise starts an additional load under the same lock. The first result fills the key.
+   * Resolves to `undefined` if the caller must read the key again.
+   */
   async #afterClaim(request: Request, claim: Claim, waiter: Waiter): Promise<Loaded | undefined> {
     const [run, { state }] = [this.#runs.get(claim.token), waiter];
     if (run && state !== 'alone' && (state !== 'late' || run.serial > waiter.serial)) {
-      // The caller has seen the claim, so it may take the result even after an invalidation.
+      // The caller has seen the lock, so it may use the result even after an invalidation.
       const poll = this.#poll(request.key, claim);
       const filled = poll.then((end) =>
         end === 'filled' ? this.find(request.key, request.tags) : undefined,
@@ -158,13 +187,18 @@ export class Loader {
     return undefined;
   }
 
-  /** Without `miss`, the store has not answered. Callers share an attempt until its load begins. */
+  /**
+   * Tries to acquire the lock, then loads the value, without a lock if necessary. `miss` is
+   * `undefined` if the store did not respond to the lookup.
+   */
   async #attempt(request: Request, miss: Miss | undefined): Promise<Loaded | undefined> {
     const { key } = request;
-    // The pause lets all calls that time out in the same tick share one load.
+    // Without a store response, pause briefly so that all calls that timed out in the same tick
+    // share one load.
     const claim = await (miss ? this.#claim(request, miss) : pause(0));
     const running = this.#unclaimed.get(key);
-    // A full store refuses at once. Without this wait, each caller would start a load of its own.
+    // A full store rejects the lock immediately. Without this wait, each caller would start its own
+    // load.
     if (claim === 'none' && running) await this.#storeWaits.until(running);
     assert(this.#attempts.delete(key), 'nobody joins an attempt after its load has begun');
     if (claim === 'taken') return undefined;
@@ -178,7 +212,10 @@ export class Loader {
     }
   }
 
-  /** Resolves to `undefined` if the store has not answered in time. */
+  /**
+   * Tries to acquire the lock. Resolves to `none` if the write fails, and to `undefined` if the
+   * store does not respond in time.
+   */
   async #claim(request: Request, miss: Miss): Promise<ClaimResult | undefined> {
     let failure: 'none' | undefined;
     let taking: Promise<ClaimResult> | undefined;
@@ -190,13 +227,15 @@ export class Loader {
       return taking;
     });
     if (claim !== undefined) return claim;
-    // A claim that comes after the load has begun proves nothing.
+    // The load now begins without a lock. A lock that arrives later cannot prove that the value is
+    // fresh, so release it.
     const release = (late: ClaimResult): unknown =>
       typeof late === 'object' && this.#claims.release(request, late);
     taking?.then(release, () => undefined);
     return failure;
   }
 
+  /** Loads the value under a lock, then stores it or releases the lock. */
   #run(request: Request, claim: HeldClaim): Promise<Loaded> {
     const fill = async (): Promise<Loaded> => {
       let loaded: Loaded | undefined;
@@ -214,6 +253,7 @@ export class Loader {
     return run.result;
   }
 
+  /** Calls the user's `load` function and serializes its result. */
   async #call(request: Request): Promise<Loaded> {
     const { notes, pack } = this.#parts;
     const { key, load } = request;
@@ -223,7 +263,10 @@ export class Loader {
     return { request, value, packed };
   }
 
-  /** Resolves when a claim has ended. A watch would miss an invalidated tag, and a store that is down. */
+  /**
+   * Polls the key until the lock is gone or `loadWaitMs` passes. Callers share one poll per lock. A
+   * watch would not do, because it would miss an invalidated tag or a store that is down.
+   */
   #poll(key: string, { token }: Claim): Promise<ClaimEnd> {
     const poll = async (): Promise<ClaimEnd> => {
       const [claims, waits] = [this.#claims, this.#storeWaits];
@@ -252,12 +295,18 @@ function advance(waiter: Waiter, state: Waiter['state']): void {
   waiter.state = state;
 }
 
-/** A copy, as from a hit. The call that ran the load keeps the original, if a copy would be equal. */
+/**
+ * Returns a caller's own copy of the loaded value, as a hit would. The call that ran the load keeps
+ * the original if a copy would be equal to it.
+ */
 function valueFor(caller: Request, { request, value, packed }: Loaded): Value {
   return packed && (request !== caller || !packed.isLossless) ? copyOf(packed) : value;
 }
 
-/** The first of some results, or `undefined` when `loadWaitMs` passes. */
+/**
+ * Settles like the first of `results` to settle, or resolves to `undefined` when `loadWaitMs`
+ * passes.
+ */
 function waitFor<T>(results: readonly Promise<T>[], waiter: Waiter): Promise<T | undefined> {
   return new Promise((resolve, reject) => {
     waiter.wake = () => resolve(undefined);

@@ -1,11 +1,22 @@
-/** How long `getOrLoad` waits for the store, before it goes on without it. */
+/**
+ * Limits how long the cache's `getOrLoad` waits for the store, so that a slow or failing store
+ * never fails the call.
+ *
+ * A request that fails or outlasts `storeWaitMs` (one _period_) is reported to `onError` and
+ * resolves to `undefined`, and `getOrLoad` continues without the cache. The wait is extended while
+ * the handle's write queue is making fast progress, because the delay is then due to a local
+ * backlog.
+ */
 import { type FailedOutcome, RaftError } from '../../../base/errors.js';
 import type { Writer } from '../writes/writer.js';
 import { Timeouts } from './timeouts.js';
 
-/** A writer that completes so many calls in one period has a backlog, and no slow store. */
+/**
+ * If the writer completes at least this many calls in one period, the store is not slow and the
+ * wait is extended.
+ */
 const backlogCalls = 128;
-/** A wait in a backlog ends after so many periods. */
+/** The most periods that a request waits during a backlog. */
 const periodsMax = 10;
 
 export class StoreWaits {
@@ -20,8 +31,9 @@ export class StoreWaits {
   }
 
   /**
-   * Resolves to `undefined` if the request fails or takes too long, and reports that. The request
-   * gets a function that throws once nobody waits for it.
+   * Runs a store request. If it fails or takes too long, reports the error and resolves to
+   * `undefined`. The request receives a function, `check`, that throws once nobody is waiting for
+   * it.
    */
   ask<T>(request: (check: () => void) => Promise<T>): Promise<T | undefined> {
     return new Promise((resolve) => {
@@ -50,7 +62,7 @@ export class StoreWaits {
     });
   }
 
-  /** Resolves when a promise has settled, or after one period. */
+  /** Resolves when `promise` settles or after one period, whichever comes first. */
   until(promise: Promise<unknown>): Promise<void> {
     return new Promise((resolve) => {
       const wait = this.#timeouts.begin(resolve);

@@ -1,17 +1,19 @@
 /**
- * Many waits with the same timeout, on one timer. A timer for each would cost more than a hit.
+ * Runs many timeouts of the same duration on a single timer. The cache's `getOrLoad` uses this
+ * because creating a timer for each call would cost more than a cache hit.
  *
- * A wait ends between its timeout and an eighth more. The timer counts ticks, so a blocked event
- * loop does not end the waits whose answers are already there.
+ * The timer ticks eight times per timeout, so a wait expires up to an eighth late. Time is measured
+ * in ticks rather than by the clock, so a blocked event loop does not expire waits whose responses
+ * have already arrived.
  */
 import { afterInBackground } from '../../shared/ambient.js';
 
-/** A node of a ring, whose oldest wait follows the head. */
+/** A pending timeout. Waits form a circular doubly linked list, with the oldest after the head. */
 export interface Wait {
   previous: Wait;
   next: Wait;
   readonly tick: number;
-  /** `undefined` once the wait has ended. */
+  /** `undefined` once the wait has expired or been cancelled. */
   onTimeout: (() => void) | undefined;
 }
 
@@ -38,13 +40,14 @@ export class Timeouts {
     return wait;
   }
 
-  /** False if it has ended before, as by its timeout. */
+  /** Cancels a wait. Returns false if it had already expired or been cancelled. */
   end(wait: Wait): boolean {
     if (wait.onTimeout === undefined) return false;
     wait.onTimeout = undefined;
     wait.previous.next = wait.next;
     wait.next.previous = wait.previous;
-    // A wait that is kept must not keep all later ones.
+    // Drop the links, so that a wait that is still referenced does not keep all later ones in
+    // memory.
     wait.previous = wait;
     wait.next = wait;
     return true;
@@ -52,7 +55,8 @@ export class Timeouts {
 
   #schedule(): void {
     this.#isTicking = true;
-    // A timer drops the fraction of a millisecond, which would end a short wait early.
+    // Round up, because timers truncate fractions of a millisecond, which would expire a short wait
+    // early.
     afterInBackground(Math.ceil(this.timeoutMs / ticksOfTimeout), () => {
       this.#tick += 1;
       while (this.#tick - this.#head.next.tick > ticksOfTimeout) {

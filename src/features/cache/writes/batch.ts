@@ -1,6 +1,17 @@
 /**
- * One commit of a writer: the next steps of the calls that wait. It first reads the records that it
- * will replace, because its conditions and results need them.
+ * Combines the pending writes of several cache calls into one atomic commit.
+ *
+ * Each call is a `Task` made of _steps_, and each step writes or deletes one key. The cache's
+ * `Writer` uses a batch in three phases:
+ *
+ * 1. `add` collects steps until the batch reaches its size limit.
+ * 2. `read` fetches the records that the steps will replace, which their conditions and results
+ *    need.
+ * 3. `write` applies the steps in memory and builds the commit, with revision checks for the keys
+ *    that a condition or tag depended on.
+ *
+ * A commit that uses reserved space also checks the cache's _epoch_. Each eviction pass begins a
+ * new epoch, which cancels earlier reservations.
  */
 import assert from 'node:assert';
 import type { Atomic, ExpiryOptions } from '../../../api/store.js';
@@ -10,31 +21,40 @@ import { type CacheSpace, requestBytesOf } from '../format/space.js';
 import { UsageCounters } from '../format/usage-counters.js';
 import type { Step } from './steps.js';
 
-/** The steps of one call. */
+/** The steps of one cache call, with its progress and results. */
 export interface Task {
   readonly steps: readonly Step[];
-  /** How many of them are committed. */
+  /** The number of steps that have been committed. */
   done: number;
-  /** Results: whether a condition has failed, and what the last step has replaced or removed. */
+  /** Result: whether a step's condition failed. */
   isRefused: boolean;
+  /** Result: the record that the last applied step replaced or removed. */
   replaced: StoredRecord | undefined;
 }
 
-/** What a key has. It has a revision if the commit must check it. */
+/** The batch's view of one key. `revision` is set if the commit may have to check it. */
 interface Slot {
   record?: StoredRecord | undefined;
   revision?: number;
   write?: ExpiryOptions | 'delete';
   isChecked?: true;
-  /** A tag that the running sweep may delete, unless it is written again. */
+  /**
+   * Set for a tag that the running eviction pass may delete as unused. Rewriting the tag makes that
+   * delete fail its revision check.
+   */
   isAtRisk?: boolean;
 }
 
+/**
+ * The steps of one commit. Its size is limited by the store and to an eighth of the cache's
+ * capacity, which only the first task may exceed.
+ */
 export class Batch<T extends Task> {
-  /** Each task with the number of its steps that will be done afterwards. */
+  /** Maps each task to the number of its steps that will be done once this batch commits. */
   readonly tasks: Map<T, number> = new Map();
-  /** The most that its records take, and after `write` what they do take. */
+  /** The space to reserve for the batch: an upper bound on the size of its records. */
   neededBytes = 0;
+  /** The space that the commit actually uses. Set by `write`. */
   spentBytes = 0;
   readonly #space: CacheSpace;
   readonly #bytesMax: number;
@@ -47,7 +67,10 @@ export class Batch<T extends Task> {
     this.#bytesMax = capacity / 8;
   }
 
-  /** Takes the steps of a task. Only the first task may be split. False if the batch is full. */
+  /**
+   * Adds the remaining steps of a task. Only the first task may be split across batches. Returns
+   * false if the batch is full.
+   */
   add(task: T): boolean {
     const rest = task.steps.slice(task.done);
     const bytes = rest.reduce((sum, step) => sum + step.bytes, 0);
@@ -65,7 +88,7 @@ export class Batch<T extends Task> {
     return true;
   }
 
-  /** Resolves to the present epoch. */
+  /** Reads the current record of every key in the batch. Resolves to the current epoch. */
   async read(): Promise<number> {
     const [space, slots] = [this.#space, [...this.#slots]];
     const plain = slots.filter(([, slot]) => slot.revision === undefined);
@@ -82,7 +105,10 @@ export class Batch<T extends Task> {
     return head.epoch;
   }
 
-  /** After `read`. `epoch` is that of its room. `undefined` if there is nothing to write. */
+  /**
+   * Builds the commit, after `read`. `epoch` is the epoch in which the batch's space was reserved.
+   * Returns `undefined` if there is nothing to write.
+   */
   write(epoch: number): Atomic | undefined {
     const space = this.#space;
     for (const [task, end] of this.tasks) {
@@ -110,7 +136,7 @@ export class Batch<T extends Task> {
     this.#slots.set(key, { ...tag, isAtRisk: tag.revision < epoch });
   }
 
-  /** One check is that of the epoch. */
+  /** Whether the steps still fit in one request. One operation is left over for the epoch check. */
   #fits(steps: readonly Step[]): boolean {
     const { traits, batchBytesMax } = this.#space;
     const bytes = steps.reduce(
@@ -120,6 +146,7 @@ export class Batch<T extends Task> {
     return this.#slots.size + steps.length < traits.operationsMax && bytes <= batchBytesMax;
   }
 
+  /** Applies one step to the batch's view of its key. An existing tag keeps its token. */
   #apply(task: Task, step: Step): void {
     const slot = this.#slots.get(step.key) as Slot;
     const { record } = slot;
@@ -127,7 +154,7 @@ export class Batch<T extends Task> {
     if (step.kind === 'tag') step.token = payloadOf(record ?? recordOf(step.content())) as string;
     const tag = step.kind === 'tag' ? record : undefined;
     if (task.isRefused || (tag && (slot.write || !slot.isAtRisk))) return;
-    // An earlier step of this commit makes the check needless.
+    // No check is needed if an earlier step in this commit already writes the key.
     if ((step.condition || step.kind === 'tag') && slot.write === undefined) slot.isChecked = true;
     task.replaced = record;
     slot.record = step.kind === 'remove' ? undefined : (tag ?? recordOf(step.content()));

@@ -1,4 +1,13 @@
-/** What a handle asks its writer for: the steps of one call, with the most that each may cost. */
+/**
+ * Translates cache operations into _steps_ for the cache's `Writer`. A step writes or deletes one
+ * store key, and knows the most space that it can take, so the writer can reserve that space first.
+ *
+ * A `set` becomes one step per tag, followed by a step for the entry. A value that is too large for
+ * one key is split into chunks, which may take several commits. Its first step writes a _pin_, a
+ * marker that keeps eviction from discarding the chunks as garbage before the entry exists.
+ * `getOrLoad` also writes a _load lock_ (`claimStep`), which occupies the entry's key during the
+ * load.
+ */
 
 import type { ExpiryOptions } from '../../../api/store.js';
 import { newToken, nowMs } from '../../shared/ambient.js';
@@ -13,14 +22,14 @@ import {
 } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
 
-/** Whether a step applies to a key that has this record. */
+/** Decides whether a step may be applied, given the current record at its key. */
 export type Condition = (record: StoredRecord | undefined) => boolean;
 
 interface KeyStep {
   readonly key: string;
-  /** The room that it needs. */
+  /** The space to reserve for the step, in bytes. */
   readonly bytes: number;
-  /** If it does not hold, the call ends here. */
+  /** If the condition does not hold, this step and the remaining steps of the call are skipped. */
   readonly condition?: Condition | undefined;
 }
 
@@ -28,19 +37,24 @@ export interface RemoveStep extends KeyStep {
   readonly kind: 'remove';
 }
 
-/** Writes a record. A `tag` keeps the one that its key has, and learns its token. */
+/**
+ * A step that writes a record. A `tag` step keeps an existing record, and sets `token` to the token
+ * in effect.
+ */
 export interface PutStep extends KeyStep {
   readonly kind: 'put' | 'tag' | 'pin';
-  /** Asked when the commit is made, because links need the results of earlier steps. */
+  /**
+   * Builds the record. Called at commit time, because links need the tag tokens from earlier steps.
+   */
   readonly content: () => Content;
   readonly expiry?: ExpiryOptions | undefined;
-  /** Result: the token of a tag. */
+  /** Result of a `tag` step: the tag's token. */
   token?: string;
 }
 
 export type Step = RemoveStep | PutStep;
 
-/** What the record of an entry or a claim needs beside its value. */
+/** Everything but the value that is needed to write an entry or a load lock. */
 export interface Target {
   readonly key: string;
   readonly ttlMs: number | undefined;
@@ -48,16 +62,21 @@ export interface Target {
   readonly condition?: Condition;
 }
 
-/** For the cost of a record whose links are not known yet. */
+/**
+ * A placeholder with the length of a real token, for sizing records before their tokens are known.
+ */
 const anyToken = 'f'.repeat(12);
-/** After so long, the chunks of a writer that has died are garbage. */
+/** The TTL of a pin. If the writer dies, its chunks become garbage after this time. */
 const pinExpiry = { ttlMs: 60_000 };
 
 export function removal(key: string, condition?: Condition): Step {
   return { kind: 'remove', key, bytes: 0, condition };
 }
 
-/** The steps that give the tags at these paths a token, and the links that follow from them. */
+/**
+ * Returns the steps that ensure that each tag has a token, and a function that returns the links to
+ * those tags. An entry stores the links, and is valid only while its tags keep the same tokens.
+ */
 export function tagSteps(
   space: CacheSpace,
   paths: readonly string[],
@@ -73,6 +92,10 @@ export function tagSteps(
   return { steps, links };
 }
 
+/**
+ * Returns the step that writes a load lock, attached to a lease so that it cannot outlive its
+ * holder.
+ */
 export function claimStep(
   space: CacheSpace,
   { key, tags, condition }: Target,
@@ -84,7 +107,10 @@ export function claimStep(
   return putStep(space, { kind: 'put', key, content, expiry: { leaseId }, condition });
 }
 
-/** The chunks of a large value come first, so a reader never finds the entry without them. */
+/**
+ * Returns the steps that store a value: one step if it fits in a record, and otherwise the pin, the
+ * chunks and the entry. The entry comes last, so a reader never finds it before its chunks.
+ */
 export function valueSteps(space: CacheSpace, target: Target, packed: Packed): PutStep[] {
   const { key, ttlMs, tags, condition } = target;
   const expiresAt = ttlMs === undefined ? 0 : Math.floor(nowMs()) + ttlMs;
@@ -121,7 +147,10 @@ export function valueSteps(space: CacheSpace, target: Target, packed: Packed): P
   ];
 }
 
-/** Whether the store takes the records of these steps, and a cache with this bound does. */
+/**
+ * Whether each record fits in the store, and all together fit in one entry of a cache with the size
+ * limit `bound`.
+ */
 export function fits(space: CacheSpace, steps: readonly PutStep[], bound: number): boolean {
   const bytes = steps.reduce((sum, step) => sum + (step.kind === 'pin' ? 0 : step.bytes), 0);
   return (
@@ -129,7 +158,10 @@ export function fits(space: CacheSpace, steps: readonly PutStep[], bound: number
   );
 }
 
-/** The limit of 64 MiB keeps the copies of one value small beside the heap. */
+/**
+ * Returns the maximum size of one entry: a quarter of the cache's size limit, and at most 64 MiB.
+ * The cap keeps the in-memory copies of a value small compared with the heap.
+ */
 export function entryBytesMaxOf(bound: number): number {
   return Math.min(Math.floor(bound / 4), 2 ** 26);
 }
@@ -138,7 +170,7 @@ function putStep(space: CacheSpace, given: Omit<PutStep, 'bytes'>): PutStep {
   const { kind, key, content, condition, expiry } = given;
   const { links, payload } = content();
   const linkBytes = links ? space.bytesOf(JSON.stringify(links)) : 0;
-  // JSON writes the newline of the header as two bytes.
+  // Add one byte, because JSON escapes the header's newline as two.
   const bytes = space.costOf(key, payload) + headerBytes + 1 + linkBytes;
   return { kind, key, bytes, content, condition, expiry };
 }
@@ -147,6 +179,7 @@ function linksOf(tags: readonly TagLink[], large: Links | undefined): Links | un
   return large || tags.length > 0 ? { tags, ...large } : undefined;
 }
 
+/** Splits a payload into chunks that each fit in one record. */
 function partsOf(space: CacheSpace, { payload }: Packed): Uint8Array[] {
   const bytes = typeof payload === 'string' ? Buffer.from(payload) : payload;
   const key = space.keys.chunk(anyToken, bytes.length);

@@ -1,10 +1,17 @@
 /**
- * A queue of writes. One commit is under way at a time, and the calls that come meanwhile share the
- * next commit. Calls keep their order, except that a removal passes writes of other keys that wait
- * for room.
+ * A cache handle's write queue, which batches calls into atomic commits.
  *
- *     idle <──> gathering ──> preparing (room, reads) <──> committing
- *                   ^──────────────┴───────────────────────────┘
+ * Each call is a list of _steps_ that write or delete one key each. One commit is in flight at a
+ * time, and the calls that arrive meanwhile share the next one. Before a commit, the writer
+ * reserves space from the `SpaceAllocator`, which may have to wait for eviction. A commit that
+ * conflicts with another writer, or whose reservation was cancelled by an eviction pass (a new
+ * _epoch_), is retried.
+ *
+ * Calls are applied in order, with one exception: a removal may overtake writes to other keys that
+ * are waiting for space.
+ *
+ *     idle <──> gathering ──> preparing (reserve space, read) <──> committing
+ *                   ^──────────────┴──────────────────────────────────┘
  */
 
 import assert from 'node:assert';
@@ -19,22 +26,26 @@ import { Batch, type Task } from './batch.js';
 import { removal, type Step } from './steps.js';
 
 export type Written = Pick<Task, 'isRefused' | 'replaced'> & {
-  /** The cache has no room for the value. If the call had no condition, its key has been removed. */
+  /**
+   * True if the cache had no space for the value. The write was then replaced by a removal of its
+   * key, under the same condition if it had one.
+   */
   readonly isTooLarge: boolean;
 };
 
 interface Call extends Task {
-  /** Empty for `clear`, which is a commit of its own. */
+  /** Empty for `clear`, which is committed separately. */
   steps: readonly Step[];
   isTooLarge: boolean;
-  /** The size of its records. */
+  /** The total size of the call's records. 0 for a removal. */
   readonly bytes: number;
-  /** Throws if its caller waits no longer. Then its remaining steps are left out. */
+  /** Throws if the caller is no longer waiting, in which case the remaining steps are skipped. */
   readonly check: (() => void) | undefined;
   readonly resolve: (written: Written | Promise<Written>) => void;
   readonly reject: (error: unknown) => void;
 }
 
+/** The allowed state transitions. */
 const successors = {
   idle: ['gathering'],
   gathering: ['idle', 'preparing'],
@@ -42,28 +53,32 @@ const successors = {
   committing: ['gathering', 'preparing'],
 };
 
-/** What a waiting call takes beside its records. */
+/** The estimated memory of a queued call, in addition to its records. */
 const callBytes = 400;
 
 export class Writer {
-  /** How many calls it has completed. */
+  /** The number of calls completed so far. `StoreWaits` reads this to detect progress. */
   completed = 0;
   readonly #space: CacheSpace;
   readonly #allocator: SpaceAllocator;
   readonly #waiting: { bytes: number };
   readonly #calls = new Set<Call>();
-  /** The calls that need no room. */
+  /** The queued calls that need no space. */
   readonly #removals = new Set<Call>();
   #onRemoval: (() => void) | undefined;
   #state: keyof typeof successors = 'idle';
 
-  /** The writers of a handle share `waiting`. */
+  /** `waiting` counts the bytes of queued calls, and is shared by both writers of a handle. */
   constructor(space: CacheSpace, allocator: SpaceAllocator, waiting: { bytes: number }) {
     this.#space = space;
     this.#allocator = allocator;
     this.#waiting = waiting;
   }
 
+  /**
+   * Queues a call, and resolves once its steps are committed or one of their conditions fails.
+   * Rejects with `RAFT_OVERLOADED` if the queue is full.
+   */
   write(steps: readonly Step[], check?: () => void): Promise<Written> {
     return new Promise((resolve, reject) => {
       const bytes = steps.reduce((sum, step) => sum + step.bytes, 0);
@@ -100,7 +115,8 @@ export class Writer {
   async #run(): Promise<void> {
     for (let conflicts = 0; ; ) {
       this.#enter('gathering');
-      // The callers that the last commit has answered may call again, and join this batch.
+      // Wait a few microtasks, so that callers resumed by the last commit can write again and join
+      // this batch.
       for (let turn = 0; turn < 4; turn += 1) await undefined;
       const batch = this.#gather(this.#calls);
       const [first] = this.#calls;
@@ -142,7 +158,8 @@ export class Writer {
     if (!hasCapacity) await this.#removeDuring(taking, batch);
     const epoch = await taking;
     if (epoch === undefined) {
-      // Otherwise the capacity has fallen, so the next batch is smaller.
+      // Either the first entry is too large, or the capacity has shrunk and the next batch will be
+      // smaller.
       if (allocator.isTooLarge(entryBytes)) refuse(first);
       return 'no room';
     }
@@ -171,7 +188,7 @@ export class Writer {
     return 'done';
   }
 
-  /** Commits removals while a batch waits for its room. */
+  /** Commits removals for as long as the batch `waiting` is blocked on its space reservation. */
   async #removeDuring(taking: Promise<unknown>, waiting: Batch<Call>): Promise<void> {
     let isTaken = false;
     const onTaken = (): void => {
@@ -193,7 +210,10 @@ export class Writer {
     for (const call of waiting.tasks.keys()) if (!this.#calls.has(call)) waiting.tasks.delete(call);
   }
 
-  /** The removals that share no key with an earlier call that has to wait. */
+  /**
+   * Yields the removals that can safely overtake: those that share no key with an earlier call that
+   * has to wait.
+   */
   *#passingRemovals(): Generator<Call> {
     const free = new Set([...this.#removals].flatMap(({ steps }) => steps.map(({ key }) => key)));
     for (const call of this.#calls) {
@@ -215,7 +235,11 @@ export class Writer {
     return 'done';
   }
 
-  /** Deletes the pin of a large value, and chunks that nothing needs. If that fails, a sweep does it. */
+  /**
+   * Cleans up after a call that wrote or replaced a large value: deletes the pin that protected the
+   * new chunks, and any chunks that are no longer needed. If this fails, eviction deletes them
+   * later.
+   */
   #withoutLeftovers(call: Call): Written | Promise<Written> {
     const { store, keys } = this.#space;
     const pin = call.steps.find(({ kind }) => kind === 'pin')?.key;
@@ -228,7 +252,11 @@ export class Writer {
     return allSettled(deletes).then(() => call);
   }
 
-  /** A full store still takes removals, and an ended lease concerns only its claims. */
+  /**
+   * Rejects the calls that an error affects, or all `calls` if it is not specific to some. A full
+   * store still accepts removals, and an expired lease affects only the writes that use a lease
+   * (load locks).
+   */
   #fail(error: unknown, { tasks }: Batch<Call>, calls: Iterable<Call>): void {
     const waiting = [...calls];
     const concerned = waiting.filter((call) => call.steps.some((step) => isAbout(error, step)));
@@ -247,7 +275,7 @@ export class Writer {
   }
 }
 
-/** A value that finds no room must not leave the old one in its place. */
+/** Turns a write that is too large into a removal, so that the key does not keep its old value. */
 function refuse(call: Call): void {
   const { key, condition } = call.steps.at(-1) as Step;
   Object.assign(call, { steps: [removal(key, condition)], done: 0, isTooLarge: true });
