@@ -1,7 +1,14 @@
 /**
- * The checker of linearizability: `import { checkHistory } from 'balsa/chaos'`.
+ * The linearizability checker: `import { checkHistory } from 'balsa/chaos'`.
  *
- * Histories of any store can be checked here, and calls of any object against a model of one's own.
+ * A history is a log of concurrent operations, with the times at which each was invoked and
+ * completed. It is linearizable if every operation appears to take effect atomically at some point
+ * between those two times.
+ *
+ * To check the history of any key-value store, parse its events with `readHistory`, pair them into
+ * operations with `operationsOf`, and pass those to `checkHistory`. `historyPage` renders histories
+ * as an HTML page. To check the calls of any other object against your own sequential `Model`, use
+ * `checkCalls`.
  */
 import '../base/runtime/disposal.js';
 

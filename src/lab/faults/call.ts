@@ -1,4 +1,12 @@
-/** Calls of a store as a history tells of them: what was asked, and what came of it. */
+/**
+ * Executes a workload's requests against a store, and translates each result or error into the
+ * completion event of a Jepsen-style history for the linearizability checker.
+ *
+ * A request is plain data, such as `{ op: 'set', key, value }`. Its completion is `ok` (it took
+ * effect), `fail` (it certainly had no effect) or `info` (it may or may not take effect). The
+ * history recorder of `balsa chaos` and the simulator's client processes both use `Caller`, so they
+ * classify errors in the same way.
+ */
 import type { BalsaStore } from '../../api/balsa-store.js';
 import type {
   CallOptions,
@@ -23,7 +31,8 @@ import { UnknownOutcome } from './unknown-outcome.js';
 import { type Done, expiryOf, seenEntry, writtenBy } from './written.js';
 
 /**
- * How a call has ended. If its outcome is unknown, `settle()` may still find out a better answer.
+ * The result of a call. `outcome` is present if it is unknown whether a write took effect, in which
+ * case `outcome.settle()` may still find out.
  */
 interface Ended extends Done {
   readonly outcome?: UnknownOutcome;
@@ -31,25 +40,34 @@ interface Ended extends Done {
 
 const reads: ReadonlySet<string> = new Set(['get', 'entries', 'count', 'ttl', 'watch']);
 
-/** How long a lease may outlive its thread. No thread ends while it is used. */
+/**
+ * The TTL of a workload's leases: how long a lease may outlive the thread that holds it. No thread
+ * exits while such a lease is in use.
+ */
 const leaseMs = 3_000;
 
-/** One client, with the leases and locks that it holds and the watch that it reads. */
+/**
+ * Executes the requests of one client, and keeps track of the leases and locks that it holds and
+ * the watch that it is reading.
+ */
 export class Caller {
   readonly #store: BalsaStore;
   readonly #clock: Clock;
-  /** By the names that the history gives them. */
+  /** The open leases, keyed by their names in the history. */
   readonly #leases = new Map<string, Lease>();
   readonly #locks = new Map<string, Lock>();
   #watch: { seen: number; readonly changes: AsyncIterator<RevisionChanges> } | undefined;
 
   constructor(store: Store, clock: Clock) {
-    // Only the workloads that need more than a `Store` call more.
+    // Workloads use methods beyond `Store` only if they need them, so the others run on any store.
     this.#store = store as BalsaStore;
     this.#clock = clock;
   }
 
-  /** Makes a call. Rejects only with what is an error neither of the store nor of the program. */
+  /**
+   * Executes one request and resolves to its completion. Store errors and the errors injected by
+   * `earlyEnd` become part of the result; the promise rejects only with other, unexpected errors.
+   */
   async ask(request: Request, options: ReadOptions, earlyEnd?: EarlyEnd): Promise<Ended> {
     const { onceKey, revision } = request;
     let isRepeat = false;
@@ -77,7 +95,10 @@ export class Caller {
     };
   }
 
-  /** Gives the call its time limit or its signal. */
+  /**
+   * Adds the timeout or abort signal of `earlyEnd` to the call's options. Returns the abort timer,
+   * if there is one.
+   */
   #interrupt(
     call: { timeoutMs?: number; signal?: AbortSignal },
     earlyEnd: EarlyEnd,
@@ -155,14 +176,16 @@ export class Caller {
       if (!isRaftError(error)) throw error;
       return error;
     });
-    // Whatever became of the lease, the set was never sent.
+    // Whether or not the lease was created, the `set` was never sent, so it certainly failed.
     if (isRaftError(expiry)) return { answer: { type: 'fail', error: expiry.code } };
     const { key, value = null, ifPresent } = request;
     const all = { ...options, ...expiry, ...(ifPresent && { ifPresent }) };
     return writtenBy(await this.#store.set(key, value, all));
   }
 
-  /** Opens a lease when it is named for the first time. */
+  /**
+   * Returns the expiry options of a `set`. Opens the lease if the request is the first to name it.
+   */
   async #expiry(request: Request): Promise<ExpiryOptions> {
     const { leaseId } = request;
     if (!leaseId) return expiryOf(request);
@@ -171,10 +194,14 @@ export class Caller {
     return { leaseId: lease.id };
   }
 
-  /** Goes on with the watch if the request begins where it stands, and else begins another one. */
+  /**
+   * Waits for the next revision of changes. Continues the current watch if the request's `since`
+   * matches its position, and otherwise starts a new watch.
+   */
   async #next({ range = {}, since }: Request, options: CallOptions): Promise<Answer> {
     const { timeoutMs, signal } = options;
-    // A watch gets its signal when it begins.
+    // A signal can only be passed when a watch starts, so a request with a signal needs a new
+    // watch.
     if (this.#watch === undefined || this.#watch.seen !== since || signal) {
       await this.#watch?.changes.return?.();
       const from = since === undefined ? {} : { since };
@@ -182,7 +209,7 @@ export class Caller {
       this.#watch = { seen: since ?? 0, changes };
     }
     const watch = this.#watch;
-    // The end of the iterator ends a `next` that waits.
+    // To time out, close the iterator, which resolves the pending `next()`.
     using _timer = timeoutMs
       ? this.#clock.setTimer(timeoutMs, () => void watch.changes.return?.())
       : undefined;
@@ -199,8 +226,10 @@ export class Caller {
 }
 
 /**
- * What all engines promise of an answer under an idempotency key. Its `index` is no index. etcd
- * records a failed condition, and the count of a range delete, in a later revision.
+ * Reduces the response to a write with an idempotency key to the fields that every engine
+ * guarantees. The result's `index` is dropped because it is not a log index. The revision of a
+ * failed condition and the count of a duplicate range delete are dropped because etcd records them
+ * in a later revision.
  */
 function keyed({ steps = [], isInteractive }: Request, answer: Answer): Done {
   const { revision: _revision, ...undated } = answer;
@@ -220,11 +249,14 @@ function seenChange(change: Change): SeenEntry {
   return seenEntry(entry);
 }
 
-/** A read that failed has done nothing; a write has, unless the store is sure that it has not. */
+/**
+ * Converts an error into a completion. A failed read had no effect (`fail`). A failed write may
+ * have taken effect (`info`), unless the store is certain that it rejected the write.
+ */
 function failureOf(request: Request, error: unknown, { throws, results }: Run): Ended {
   const { op, steps, onceKey } = request;
   const onlyReads = reads.has(op) || steps?.every(isRead);
-  // A transaction that throws must write nothing, whatever its error says.
+  // A transaction whose callback throws must write nothing, whatever outcome its error claims.
   const type = onlyReads || throws ? 'fail' : 'info';
   if (error instanceof Interrupted) return { answer: { type, error: interrupted } };
   if (!isRaftError(error)) throw error;
@@ -234,11 +266,13 @@ function failureOf(request: Request, error: unknown, { throws, results }: Run): 
     return { answer: { type: 'fail', error: keyUsed } };
   }
   if (error.details.outcome !== 'rejected') {
-    // The commit of a repeat gets the first result, whatever its own code has read.
+    // A duplicate request gets the result of the first one, regardless of what its own callback
+    // read.
     const told = onceKey ? undefined : results;
     return { answer, outcome: new UnknownOutcome(request, error, answer, told) };
   }
-  // The client goes on until the lease has ended.
+  // After a failed revoke or unlock, the client keeps trying until the lease is gone, so the
+  // operation may still take effect.
   const isEnd = op === 'revoke' || op === 'unlock';
   return { answer: { ...answer, type: isEnd ? 'info' : 'fail' } };
 }

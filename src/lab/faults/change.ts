@@ -1,33 +1,46 @@
-/** A change of members as a fault: what an operator tries while other faults come and go. */
+/**
+ * Describes a membership change as a fault, so that the nemesis (the fault injector) can schedule
+ * it alongside partitions and crashes. The fault models an operator who tries to add, promote or
+ * remove nodes while other faults come and go.
+ */
 import type { Selector } from '../../network/selector.js';
 
-/** The operator gives up when the fault ends. What is committed by then stays. */
+/**
+ * A membership change that an operator attempts for the duration of the fault. The operator gives
+ * up when the fault ends, and any steps committed by then remain in effect.
+ */
 export interface ChangeFault {
   readonly kind: 'change';
-  /** How many new nodes become voters. Default 0. */
+  /** The number of new nodes to add as voters. Default 0. */
   readonly add?: number;
-  /** How many new nodes stay learners. Default 0. */
+  /** The number of new nodes to add as learners. Default 0. */
   readonly addLearners?: number;
-  /** All learners become voters. */
+  /** Whether to promote all learners to voters. */
   readonly promotes?: boolean;
-  /** These nodes are removed. Default: none. */
+  /** The nodes to remove. Default: none. */
   readonly nodes?: Selector;
-  /** Instead of the fields above: voters are added or removed until there are this many. */
+  /** An alternative to the fields above: adds or removes voters until there are this many. */
   readonly size?: number;
-  /** Only simulated: `nodes` stay as learners. */
+  /** Simulator only: demotes `nodes` to learners instead of removing them. */
   readonly demotes?: boolean;
-  /** Only simulated: `nodes` lose their disks first, unless a majority needs them. */
+  /** Simulator only: destroys the disks of `nodes` first, unless a majority depends on them. */
   readonly isLost?: boolean;
-  /** Only simulated: all steps are one change, and nobody waits until a learner has caught up. */
+  /**
+   * Simulator only: proposes all steps as a single change, without waiting for learners to catch
+   * up.
+   */
   readonly isHasty?: boolean;
 }
 
-/** Whether the methods of `Cluster` can do it. */
+/** Whether a live cluster can make this change through the methods of `Cluster`. */
 export function isLiveChange({ demotes, isLost, isHasty }: ChangeFault): boolean {
   return !demotes && !isLost && !isHasty;
 }
 
-/** `add a voter`, `remove n2`. `who` names the nodes of the fault. */
+/**
+ * Describes each step of the change, such as `add a voter` or `remove n2`. `who` is the text that
+ * names the fault's `nodes`.
+ */
 export function stepTexts(fault: ChangeFault, who: string): string[] {
   const { add, addLearners, promotes, nodes, size, demotes, isLost } = fault;
   if (size !== undefined) return [`resize the cluster to ${size}`];

@@ -1,27 +1,40 @@
-/** Ways in which a program ends its own call early: it throws, it aborts, or it has little time. */
+/**
+ * The ways in which a test workload interrupts its own store call: it throws inside a transaction,
+ * aborts the call's signal, or sets a very short timeout.
+ *
+ * Workloads attach a random `EarlyEnd` to some requests, to check that the store still reports
+ * correctly whether an interrupted write took effect.
+ */
 import { RaftError } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
 import type { OperationName } from '../check/event.js';
 
 /**
- * An error of the program. `plain` is none of balsa's. The others come from another request, which
- * was `rejected`, or whose outcome is unknown and which `settle()` finds `done`. A store that
- * passes such an error on unchanged makes a claim about the wrong request.
+ * The kind of error that the workload throws or aborts with.
+ *
+ * - `plain`: an ordinary application error, not a `RaftError`.
+ * - `rejected`: the `RaftError` of some other request, which says that the request was rejected.
+ * - `done`: the `RaftError` of some other request with an unknown outcome, whose `settle()` says
+ *   that the request took effect.
+ *
+ * A store that rethrows one of the last two unchanged reports the outcome of the wrong request.
  */
 export type Reason = 'plain' | 'rejected' | 'done';
 
+/** How a call is interrupted. */
 export type EarlyEnd =
-  /** The code of a transaction throws after its last step. */
+  /** The transaction's callback throws after its last step. */
   | { readonly kind: 'throw'; readonly reason: Reason; readonly timeoutMs?: number }
   | { readonly kind: 'abort'; readonly reason: Reason; readonly afterMs: number }
   | { readonly kind: 'timeout'; readonly timeoutMs: number };
 
-/** The error of a call that has ended with a plain error of the program. */
+/** The `error` that the history records for a call that failed with `Interrupted`. */
 export const interrupted = 'interrupted';
 
-/** The plain error of the program. */
+/** The ordinary application error that is used for the reason `plain`. */
 export class Interrupted extends Error {}
 
+/** Creates the error that the workload throws or aborts with. */
 export function errorFor(reason: Reason): Error {
   if (reason === 'plain') return new Interrupted('the program has ended the call');
   return new RaftError('RAFT_TIMEOUT', 'another request has failed', {
@@ -32,7 +45,10 @@ export function errorFor(reason: Reason): Error {
 
 const reasons: readonly Reason[] = ['plain', 'rejected', 'done'];
 
-/** Most times are about as long as a request takes, so the call ends while one is under way. */
+/**
+ * Picks a random interruption for an operation. Most delays are about as long as a request takes,
+ * so that the call is interrupted while its request is in flight.
+ */
 export function drawEarlyEnd(prng: Prng, op: OperationName): EarlyEnd {
   const reason = prng.pick(reasons);
   const limitMs = prng.pick([1, 3, 10, 40]);

@@ -1,4 +1,11 @@
-/** A plan of faults for a live cluster, drawn from one seed. */
+/**
+ * Generates a random schedule of faults (a plan) for a live cluster, deterministically from a seed.
+ *
+ * `balsa chaos` passes the plan to the nemesis, which injects the faults. A plan alternates between
+ * a short fault-free interval and a fault, which a second fault sometimes overlaps. This file also
+ * defines the fault names that users can select, and the random parameters of each. `simulate` uses
+ * `drawNamed` to generate single faults.
+ */
 
 import { invalidOption } from '../../base/options/options.js';
 import { Prng } from '../../base/prng.js';
@@ -10,7 +17,7 @@ import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { FaultSpec, PlannedFault } from './fault.js';
 import { drawPartition, faultKinds, oneWayShapes, shapes } from './kinds.js';
 
-/** What a plan can be made of. */
+/** The names of the faults that a plan can contain. */
 export const nemesisNames = [
   'partition',
   'one-way',
@@ -36,28 +43,34 @@ export const nemesisNames = [
 ] as const;
 export type NemesisName = (typeof nemesisNames)[number];
 
-/** Faults that need data directories. `disk` stands for all of them. */
+/** The faults that need data directories. In a list of names, `disk` selects all of them. */
 export const diskNames: readonly NemesisName[] = nemesisNames.filter((name) => {
   return name.startsWith('disk-');
 });
 
-/** Changes of members. `member` stands for all of them. */
+/** The membership changes. In a list of names, `member` selects all of them. */
 export const memberNames: readonly NemesisName[] = nemesisNames.filter((name) => {
   return name.startsWith('member-');
 });
 
 export interface PlanOptions {
-  /** A safe integer: fixes the whole plan. */
+  /** A safe integer that determines the whole plan. */
   readonly seed: number;
-  /** What to draw from. Empty: no faults. */
+  /** The faults to choose from. An empty list gives an empty plan. */
   readonly names: readonly NemesisName[];
-  /** All faults have ended by then. ms > 0. */
+  /** The length of the run in ms, > 0. Every fault has ended by then. */
   readonly durationMs: number;
-  /** Nodes of the cluster: one or two have no minority, one has no follower. */
+  /**
+   * The number of nodes. It limits the possible faults: a cluster of one or two has no minority,
+   * and a cluster of one has no follower.
+   */
   readonly size: number;
 }
 
-/** Reads `all`, `none` or names with commas. Throws `RAFT_INVALID_OPTION`. */
+/**
+ * Parses `all`, `none` or a comma-separated list of fault names. Throws `RAFT_INVALID_OPTION`,
+ * naming `option`, for an unknown name.
+ */
 export function parseNemesis(option: string, text: string): readonly NemesisName[] {
   if (text === 'all') return nemesisNames;
   if (text === 'none') return [];
@@ -71,15 +84,22 @@ export function parseNemesis(option: string, text: string): readonly NemesisName
   });
 }
 
-/** Long enough for an election, short enough for many. */
+/**
+ * The duration of a fault: long enough for an election, yet short enough that a run has many
+ * faults.
+ */
 const lengths = { minMs: 200, maxMs: 1_800 };
+/** The duration of the fault-free interval before each fault. */
 const calm = { minMs: 50, maxMs: 500 };
-/** A node that is only restarted is down for as long as that takes. */
+/**
+ * The duration of a restart or a leadership transfer. A restarted node is then down only for as
+ * long as restarting takes.
+ */
 const briefMs = 10;
-/** How often a second fault begins during another one. */
+/** The probability that a second fault begins during a fault. */
 const overlapRate = 0.4;
 
-/** Draws a plan in the order of time. Some faults overlap. */
+/** Generates a plan, sorted by start time. Some faults overlap. */
 export function drawPlan(options: PlanOptions): PlannedFault[] {
   const { seed, names, durationMs } = options;
   if (names.length === 0) return [];
@@ -107,17 +127,20 @@ function drawFault(prng: Prng, at: number, options: PlanOptions): PlannedFault {
   return { at, until: Math.min(at + lengthMs, options.durationMs), fault };
 }
 
-/** What a fault must fit. */
+/** The cluster and plan that a generated fault must suit. */
 type Target = Pick<PlanOptions, 'seed' | 'size'> & Partial<Pick<PlanOptions, 'names'>>;
 
-/** Draws a fault of this name that a cluster of this size can have. */
+/** Generates a fault with this name, retrying until it is possible in a cluster of this size. */
 export function drawNamed(name: NemesisName, prng: Prng, target: Target): FaultSpec {
   let fault = kinds[name](prng, target);
   while (!isPossible(fault, target.size)) fault = kinds[name](prng, target);
   return fault;
 }
 
-/** Whether a cluster of this size can have the fault. One or two nodes have no minority. */
+/**
+ * Whether the fault is possible in a cluster of this size. For example, a cluster of one or two
+ * nodes has no minority.
+ */
 function isPossible(fault: FaultSpec, size: number): boolean {
   const context = { nodes: nodesOf(size), leaderId: 'n1', prng: new Prng(0) };
   try {
@@ -129,7 +152,7 @@ function isPossible(fault: FaultSpec, size: number): boolean {
   }
 }
 
-/** The names that a cluster gives its nodes when it gets only their number. */
+/** Returns the default node names for a cluster of this size: `n1`, `n2` and so on. */
 function nodesOf(size: number): string[] {
   return Array.from({ length: size }, (_, position) => `n${position + 1}`);
 }
@@ -160,7 +183,10 @@ const kinds: Readonly<Record<NemesisName, (prng: Prng, options: Target) => Fault
   },
 };
 
-/** The disks that lie must stay a minority. So such a cluster never gets smaller than it began. */
+/**
+ * Whether the plan can contain silent disk corruption. The affected nodes must remain a minority,
+ * so membership changes in such a plan never shrink the cluster below its initial size.
+ */
 function hasLiars({ names = [] }: Target): boolean {
   return names.includes('disk-flip') || names.includes('disk-astray');
 }
@@ -170,7 +196,10 @@ function disk(prng: Prng, faults: DiskFaults): FaultSpec {
   return { kind: 'disk', nodes, faults: { seed: prng.int(0, 2 ** 31), ...faults } };
 }
 
-/** Only the disks of one minority ever lie, because their nodes may never come back. */
+/**
+ * Generates a disk fault that silently corrupts a write. All such faults in a plan hit the same
+ * minority of nodes, because those nodes may never recover.
+ */
 function lyingDisk(prng: Prng, { seed, size }: Target, faults: DiskFaults): FaultSpec {
   const nodes = new Prng(seed).fork('liars').shuffle(nodesOf(size)).slice(0, minorityOf(size));
   const own = { seed: prng.int(0, 2 ** 31), silentMax: 1 };

@@ -1,6 +1,10 @@
 /**
- * Faults as plain data: they can be drawn, written down, sent to another thread and made fewer.
- * They may name nodes by role. Who has the role is found out when a fault begins.
+ * The types that describe an injected fault, such as a partition, a crash or a failing disk. The
+ * nemesis (`nemesis.ts`) applies them to a live or simulated cluster.
+ *
+ * Faults are plain data, so they can be generated randomly, serialized, sent to another thread, and
+ * removed one by one to shrink a failing run. A fault may select nodes by role, such as `leader`.
+ * The role is resolved to node ids when the fault begins.
  */
 import type { PartitionMode } from '../../network/installed.js';
 import type { PartitionShape } from '../../network/partition.js';
@@ -9,49 +13,61 @@ import type { Selector } from '../../network/selector.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import { type ChangeFault, isLiveChange } from './change.js';
 
-/** A fault from `at` until `until`, in ms since the run began. */
+/** A fault that lasts from `at` to `until`, both in ms since the start of the run. */
 export interface PlannedFault {
   readonly at: number;
   readonly until: number;
   readonly fault: FaultSpec;
 }
 
-/** What can be done to a cluster, on threads and under virtual time. */
+/** Any fault that can be injected into a live or simulated cluster. */
 export type FaultSpec =
   | { readonly kind: 'partition'; readonly shape: PartitionShape; readonly mode: PartitionMode }
   | { readonly kind: 'link'; readonly options: LinkOptions }
   | { readonly kind: 'pause'; readonly nodes: Selector }
-  /** The nodes die, and start again at the end. */
+  /** The nodes crash, and restart when the fault ends. */
   | { readonly kind: 'crash'; readonly nodes: Selector }
-  /** Their disks fail; a node that stops because of it starts again at the end. */
+  /** The nodes' disks misbehave. A node that stops as a result restarts when the fault ends. */
   | { readonly kind: 'disk'; readonly nodes: Selector; readonly faults: DiskFaults }
-  /** The leader is asked to hand over. */
+  /** The leader is asked to transfer leadership. */
   | { readonly kind: 'transfer'; readonly to: Selector }
   | ChangeFault
   | SimulatedFault;
 
-/** What can be done to a simulated cluster only. */
+/** The faults that only a simulated cluster supports. */
 export type SimulatedFault =
-  /** The thread of one client, counted from 0, stands still. */
+  /** The thread of one client is paused. `client` is a zero-based index. */
   | { readonly kind: 'stall'; readonly client: number }
-  /** Their clocks jump once, by this much. */
+  /** The nodes' clocks jump once by `byMs`. */
   | { readonly kind: 'clock-jump'; readonly nodes: Selector; readonly byMs: number }
-  /** The calendar of the machine is set, by this much. Monotonic clocks go on. */
+  /** The computer's wall clock jumps by `byMs`. Monotonic clocks are unaffected. */
   | { readonly kind: 'calendar-jump'; readonly byMs: number }
-  /** The thread of a client, from 1, ends without closing anything. Another starts at the end. */
+  /**
+   * A client's thread exits without closing anything, and a new one starts when the fault ends.
+   * `client` is at least 1, because client 0 is the main thread.
+   */
   | { readonly kind: 'thread-exit'; readonly client: number }
-  /** All nodes and clients die, and a new run begins at the end. A reboot resets the clocks. */
+  /**
+   * The process exits with all its nodes and clients, and starts again when the fault ends. A
+   * reboot also resets the clocks.
+   */
   | { readonly kind: 'process-exit'; readonly isReboot: boolean }
-  /** Every sync takes this much longer. */
+  /** Every disk sync on these nodes takes `byMs` longer. */
   | { readonly kind: 'slow-disk'; readonly nodes: Selector; readonly byMs: number }
-  /** Each node loses its power after this many changes of its disk, and starts at the end. */
+  /**
+   * Each node loses power after `changes` more modifications of its disk, and restarts when the
+   * fault ends.
+   */
   | { readonly kind: 'power-loss'; readonly nodes: Selector; readonly changes: number }
-  /** The nodes die, their disks lose one bit or everything, and they start at the end. */
+  /**
+   * The nodes crash, and their disks lose one bit or all data. They restart when the fault ends.
+   */
   | { readonly kind: 'rot'; readonly nodes: Selector; readonly loses: 'bit' | 'all' }
   | { readonly kind: 'campaign'; readonly nodes: Selector };
 
 const liveKinds: readonly string[] = ['partition', 'link', 'pause', 'crash', 'disk', 'transfer'];
 
+/** Whether the fault requires a simulated cluster. */
 export function isSimulated(fault: FaultSpec): boolean {
   return fault.kind === 'change' ? !isLiveChange(fault) : !liveKinds.includes(fault.kind);
 }

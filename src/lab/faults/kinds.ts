@@ -1,4 +1,10 @@
-/** How bad a fault is: the plans for threads and the swarm of the simulator draw from these. */
+/**
+ * Random generators for the network and node faults that live and simulated clusters both support.
+ * The tables here determine which nodes a fault hits and how severe it is.
+ *
+ * The fault plans of `balsa chaos` (`fault-plan.ts`) and the simulator's swarm tests both use them.
+ * An entry that appears several times in a list is picked proportionally more often.
+ */
 
 import type { Prng } from '../../base/prng.js';
 import type { PartitionShape } from '../../network/partition.js';
@@ -6,6 +12,7 @@ import type { LinkOptions } from '../../network/rule.js';
 import type { SelectorRole } from '../../network/selector.js';
 import type { FaultSpec } from './fault.js';
 
+/** The partitions that cut links in both directions. */
 export const shapes: readonly PartitionShape[] = [
   { kind: 'halves' },
   { kind: 'majority-minority' },
@@ -20,6 +27,7 @@ export const shapes: readonly PartitionShape[] = [
   { kind: 'isolate', nodes: 'random follower' },
 ];
 
+/** The partitions that cut links in one direction only. */
 export const oneWayShapes: readonly PartitionShape[] = [
   { kind: 'one-way', from: 'leader' },
   { kind: 'one-way', to: 'leader' },
@@ -27,12 +35,13 @@ export const oneWayShapes: readonly PartitionShape[] = [
   { kind: 'one-way', to: 'random follower' },
 ];
 
+/** Picks one of these partitions. One in three holds messages back instead of dropping them. */
 export function drawPartition(prng: Prng, among: readonly PartitionShape[]): FaultSpec {
   const shape = prng.pick(among);
   return { kind: 'partition', shape, mode: prng.pick(['drop', 'drop', 'hold']) };
 }
 
-/** One link fault in three also hits the links of clients. */
+/** Creates a link fault with these options. One in three also affects the links to clients. */
 export function drawLink(prng: Prng, options: LinkOptions): FaultSpec {
   const between = prng.pick([undefined, undefined, 'everyone' as const]);
   return { kind: 'link', options: between === undefined ? options : { ...options, between } };
@@ -48,7 +57,7 @@ const victims: readonly SelectorRole[] = [
   'all',
 ];
 
-/** Faults that threads and simulated nodes can both have. */
+/** The faults other than partitions that both live and simulated clusters support. */
 type CommonKind =
   | 'loss'
   | 'delay'

@@ -1,4 +1,15 @@
-/** Carries out a plan of faults on a cluster, and takes every one of them back. */
+/**
+ * The nemesis (Jepsen's term for a fault injector): injects a planned list of faults into a cluster
+ * at their scheduled times, and heals every one of them. It drives live clusters (`run`) and
+ * simulated ones (`schedule`) through the same `FaultTarget` interface.
+ *
+ * This directory contains both halves of a Jepsen-style test:
+ *
+ * - Faults. `fault.ts` defines them as plain data, `kinds.ts` and `fault-plan.ts` generate them
+ *   from a seed, the nemesis injects them, and `sentence.ts` describes them for people.
+ * - Client load. `workload.ts` generates requests, `call.ts` executes them against a store, and
+ *   `recorder.ts` records them as a history for the linearizability checker.
+ */
 
 import { isRaftError, RaftError } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
@@ -15,28 +26,28 @@ import { faultSentence, linksOf, type Victims } from './sentence.js';
 
 /** The state of one node. */
 export interface NodeReport {
-  /** Its name, such as `n1`. */
+  /** The node's name, such as `n1`. */
   readonly id: string;
   /** `running`, `paused`, `starting` or `down`. */
   readonly state: string;
-  /** Its role in Raft, such as `leader` or `follower`. */
+  /** The node's Raft role, such as `leader` or `follower`. */
   readonly role: string;
-  /** The latest term that it has seen. */
+  /** The latest term that the node has seen. */
   readonly currentTerm: number;
-  /** The last entry that it knows to be committed. */
+  /** The index of the last entry that the node knows to be committed. */
   readonly commitIndex: number;
-  /** The last entry that it has applied. */
+  /** The index of the last entry that the node has applied. */
   readonly lastApplied: number;
 }
 
-/** Something that is in force until it is released. */
+/** A network fault that stays active until it is released. */
 export interface InForce {
   release(options?: ReleaseOptions): void;
 }
 
 /**
- * What scripts and faults do to a cluster, in the methods of `Cluster`. On threads a method may
- * return a promise. Under virtual time it is done when it returns.
+ * The subset of `Cluster` that scripts and faults use. In a live cluster, a method may return a
+ * promise. In a simulated cluster, it has taken effect when it returns.
  */
 export interface ClusterMethods {
   status(): { readonly leaderId: string | undefined; readonly nodes: readonly NodeReport[] };
@@ -45,48 +56,61 @@ export interface ClusterMethods {
   pause(ids: readonly string[]): unknown;
   resume(ids: readonly string[]): unknown;
   crash(ids: readonly string[], options: { readonly restart: false }): unknown;
-  /** Ends those that run, and starts all. */
+  /** Stops those of the nodes that are running, and then starts all of them. */
   restart(ids: readonly string[]): unknown;
 }
 
-/** What a nemesis acts on. */
+/** The cluster into which a nemesis injects faults. */
 export interface FaultTarget extends ClusterMethods {
-  /** Those that a `link` fault may name. Default: none. */
+  /** The clients that a `link` fault may name. Default: none. */
   readonly clients?: readonly { readonly id: string }[];
   transferLeadership(to: string): unknown;
-  /** `{}` also starts the nodes that stopped because of their disks. */
+  /**
+   * Sets the disk faults of these nodes. `{}` clears them, and also restarts the nodes that stopped
+   * because of their disks.
+   */
   disk(ids: readonly string[], faults: DiskFaults): unknown;
-  /** Begins a change of members, and returns what gives it up. `ids` are the fault's nodes. */
+  /**
+   * Starts a membership change, and returns a function that abandons it. `ids` are the fault's
+   * `nodes`, resolved to ids.
+   */
   change?(fault: ChangeFault, ids: readonly string[]): Undo;
-  /** Returns what takes the fault back. Absent on threads: there these faults are refused. */
+  /**
+   * Injects a simulator-only fault, and returns a function that heals it. A live cluster lacks this
+   * method, so the nemesis rejects a plan that contains such a fault.
+   */
   simulate?(fault: SimulatedFault, ids: readonly string[], prng: Prng): Undo;
 }
 
-/** Takes a fault back. */
+/** Heals a fault. */
 export type Undo = () => unknown;
 
 export interface NemesisOptions {
   readonly target: FaultTarget;
   readonly clock: Clock;
   readonly plan: readonly PlannedFault[];
-  /** Draws the nodes that a fault means by role. */
+  /** The source of randomness for resolving selectors such as `random follower`. */
   readonly prng: Prng;
-  /** Hears what becomes of each fault. Default: nobody does. */
+  /** Called when a fault begins, ends or finds no node to act on. Default: none. */
   readonly onFault?: (news: FaultUpdate) => void;
 }
 
+/**
+ * An event in the life of a fault. `has nobody` means that the fault was skipped because it found
+ * no node to act on.
+ */
 export interface FaultUpdate {
   readonly what: 'begins' | 'ends' | 'has nobody';
   readonly planned: PlannedFault;
-  /** With the leader of the moment when the fault began. */
+  /** The affected nodes and links. Its `leaderId` is the leader at the time the fault began. */
   readonly victims: Victims;
-  /** All that is known, for a trace. */
+  /** A full description for traces. */
   readonly details: string;
 }
 
-/** A fault that happened, in ms of the clock. */
+/** A fault that was injected and has ended. Times are in ms on the nemesis's clock. */
 export interface Happened {
-  /** A sentence, as `n1 is cut off from n2 and n3`. */
+  /** A description, such as `n1 is cut off from n2 and n3`. */
   readonly name: string;
   readonly atMs: number;
   readonly untilMs: number;
@@ -100,15 +124,22 @@ interface Active {
 
 interface Inflicted {
   readonly victims: Victims;
-  /** Settles when the fault is in force. Absent: it is. */
+  /** A promise that settles when the fault has taken effect. Absent if it already has. */
   readonly done?: unknown;
   readonly undo?: Undo | undefined;
 }
 
+/**
+ * Executes one plan of faults. Call `run` for a live cluster, or `schedule` and `stop` for a
+ * simulated one.
+ */
 export class Nemesis {
-  /** The faults that are over, in the order in which they ended. */
+  /** The faults that have ended, in the order in which they ended. */
   readonly happened: Happened[] = [];
-  /** Faults that had nobody to act on, such as the leader while there is none. */
+  /**
+   * The number of faults that found no node to act on, such as a fault for the leader during an
+   * election.
+   */
   missed = 0;
   readonly #options: NemesisOptions;
   readonly #active = new Map<PlannedFault, Active>();
@@ -118,16 +149,19 @@ export class Nemesis {
     this.#options = options;
   }
 
-  /** The faults in force, each as a sentence. */
+  /** Descriptions of the active faults. */
   get inForce(): string[] {
     return [...this.#active].map(([{ fault }, { victims }]) => faultSentence(fault, victims));
   }
 
   /**
-   * On threads: does one step after the other. Resolves at the end of the plan, or early when
-   * `signal` aborts. No fault is left in either case. Rejects with `RAFT_INVALID_OPTION` for a
-   * fault that the target cannot have, and with what the target throws. A fault that finds nobody
-   * is only counted.
+   * Executes the plan on a live cluster, awaiting each start and end of a fault in turn. Resolves
+   * at the end of the plan, or early if `signal` is aborted. Either way, all faults have been
+   * healed.
+   *
+   * Rejects with `RAFT_INVALID_OPTION` if the target does not support a fault in the plan, and with
+   * any error that the target throws. A fault that finds no node to act on is not an error, and is
+   * only counted in `missed`.
    */
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
@@ -144,12 +178,17 @@ export class Nemesis {
     }
   }
 
-  /** Under virtual time: sets a timer for each step. A step is done when its timer returns. */
+  /**
+   * Executes the plan on a simulated cluster by setting a virtual timer for each start and end of a
+   * fault. Each takes effect synchronously in its timer callback.
+   */
   schedule(): void {
     for (const { atMs, act } of this.#steps()) this.#options.clock.setTimer(atMs, act);
   }
 
-  /** Takes back what `schedule` has begun, and begins nothing more. */
+  /**
+   * Heals the active faults that `schedule` started, and prevents the remaining ones from starting.
+   */
   stop(): void {
     this.#isOver = true;
     for (const planned of [...this.#active.keys()]) void this.#end(planned);
@@ -189,7 +228,7 @@ export class Nemesis {
       this.missed += 1;
       const victims = active?.victims ?? { nodes: [], links: [] };
       onFault?.({ what: 'has nobody', planned, victims, details: error.message });
-      // One node may have refused after others were hit.
+      // One node may have rejected the fault after it was applied to others, so those need healing.
       await active?.undo?.();
     }
   }
@@ -212,7 +251,8 @@ export class Nemesis {
     const context: SelectorContext = {
       nodes: nodes.map(({ id }) => id),
       leaderId,
-      // Each fault draws for itself: one that is left out changes nothing for the others.
+      // Each fault has its own random stream, so removing one from the plan does not affect the
+      // others.
       prng: prng.fork(`${at} ${fault.kind}`),
     };
     if (fault.kind === 'link') {
@@ -255,7 +295,7 @@ export class Nemesis {
     }
   }
 
-  /** Starts those of these nodes that are still down. */
+  /** Restarts those of the given nodes that are still down. */
   #restart(ids: readonly string[]): unknown {
     const { target } = this.#options;
     const down = target
@@ -265,7 +305,7 @@ export class Nemesis {
   }
 }
 
-/** Error codes that mean that a fault found no node to act on, or not in time. */
+/** The error codes which mean that a fault found no node to act on, or found none in time. */
 const nobody: ReadonlySet<string> = new Set([
   'RAFT_INVALID_OPTION',
   'RAFT_NO_LEADER',
@@ -274,7 +314,7 @@ const nobody: ReadonlySet<string> = new Set([
   'RAFT_UNKNOWN_NODE',
 ]);
 
-/** `n1-n2` is cut both ways, `n1>n2` that way. */
+/** Formats cut links: `n1-n2` is cut in both directions, and `n1>n2` only from n1 to n2. */
 function linkTexts(links: readonly Link[]): string[] {
   const cut = new Set(links.map(({ source, destination }) => `${source}>${destination}`));
   return links.flatMap(({ source, destination }) => {

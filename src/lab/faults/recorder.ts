@@ -1,4 +1,14 @@
-/** Runs the processes of a workload against stores, and records what they asked and were told. */
+/**
+ * Runs a workload against live stores and records a Jepsen-style history for the linearizability
+ * checker. `balsa chaos` and the live dashboard use it.
+ *
+ * A process is a logical client that makes one call at a time. Each call emits an `invoke` event
+ * and then a completion: `ok`, `fail`, or `info` if the outcome is unknown. After an unknown
+ * outcome, the client continues under a new process number, while the recorder tries to resolve the
+ * old call in the background with `settle()`.
+ *
+ * A full run starts `observe`, awaits `run`, and then calls `finish`.
+ */
 
 import type { Store } from '../../api/store.js';
 import { Prng } from '../../base/prng.js';
@@ -18,52 +28,67 @@ import {
 } from './workload.js';
 
 export interface RecordOptions {
-  /** One process begins for each store. Some workloads let several of them share one. */
+  /**
+   * The stores to use. One process starts per store, although some workloads make several processes
+   * share one.
+   */
   readonly stores: readonly Store[];
   readonly workload: WorkloadName;
-  /** Draws what the processes do. */
+  /** The seed that determines the processes' requests. */
   readonly seed: number;
   readonly clock: Clock;
-  /** When the processes end, on the clock. It is read before each call. */
+  /**
+   * The time on `clock` at which the processes stop. The property is read again before each call.
+   */
   readonly endMs: number;
-  /** Ends them early. */
+  /** Stops the processes early. */
   readonly signal: AbortSignal;
-  /** Time limit of a request in ms. Default 700: more than an election takes. */
+  /** The timeout of a request in ms. Default 700, which is longer than an election takes. */
   readonly timeoutMs?: number;
-  /** Gives out keys and values. Default: a new one. */
+  /** The source of keys and unique values. Default: a new one. */
   readonly shared?: SharedState;
-  /** Hears every event when it happens, so in the order of their times. */
+  /** Called with each event as it happens, so events arrive in timestamp order. */
   readonly onEvent: (event: HistoryEvent) => void;
 }
 
-/** A client goes on as another process when nobody knows whether its last call was done. */
+/**
+ * Identifies who makes a call. A client keeps its name, but gets a new process number after a call
+ * with an unknown outcome.
+ */
 interface Who {
   readonly process: number;
   readonly client: string;
 }
 
-/** Time between two requests of a process, drawn again each time. */
+/** The maximum of the random delay between two requests of a process. */
 const thinkMsMax = 6;
 
 const standardTimeoutMs = 700;
 
-/** How often `settle()` is tried for one call, and the time between two tries. */
+/**
+ * The maximum number of `settle()` attempts for one call. `settleAgainMs` is the delay between
+ * them.
+ */
 const settleTriesMax = 4;
 const settleAgainMs = 100;
 
-/** So many keys are read at the end by every process, so that a lost write is seen. */
+/** The number of recently used keys that every client reads at the end, to expose lost writes. */
 const lastKeysMax = 12;
 
-/** The key that is written last. */
+/** The key of the final write, which tells the observer to stop. */
 const lastKey = 'the end';
 
+/** Runs the processes of one workload, and reports their events to `onEvent`. */
 export class HistoryRecorder {
   readonly #options: RecordOptions;
-  /** When the time of the history is 0, on the clock. */
+  /** The time on the clock that corresponds to time 0 in the history. */
   readonly startMs: number;
   readonly #shared: SharedState;
   readonly #lastKeys = new Set<string>();
-  /** Each ends when `settle()` has ended an operation. One that has rejected stays. */
+  /**
+   * The background `settle()` loops. Each resolves once it has completed its operation. A rejected
+   * one stays in the set, so that `run` and `finish` report its error.
+   */
   readonly #settling = new Set<Promise<void>>();
   readonly #delays: Prng;
   #observing: Promise<void> = Promise.resolve();
@@ -78,12 +103,12 @@ export class HistoryRecorder {
     this.#delays = new Prng(options.seed).fork('settle');
   }
 
-  /** A time of the clock in the whole nanoseconds of the history. */
+  /** Converts a time on the clock to a history timestamp, in integer nanoseconds. */
   nanoseconds(atMs: number): number {
     return Math.round((atMs - this.startMs) * 1e6);
   }
 
-  /** Resolves when every process has ended, with nothing under way. */
+  /** Runs the workload. Resolves when every process has stopped and no call is in flight. */
   async run(): Promise<void> {
     const { stores, workload } = this.#options;
     const { processesPerClient } = needsOf(workload);
@@ -93,8 +118,8 @@ export class HistoryRecorder {
   }
 
   /**
-   * Watches all keys until a last write, which `finish` makes. This tells the check in which order
-   * everything has happened, also what nobody got an answer for.
+   * Watches all keys until it sees the final write, which `finish` makes. The watch shows the
+   * checker the order of all writes, including those whose callers never got a response.
    */
   observe(): Promise<void> {
     this.#observing = this.#observe();
@@ -114,7 +139,10 @@ export class HistoryRecorder {
     }
   }
 
-  /** Every process reads the keys that were used last. Then `observe` ends. */
+  /**
+   * Makes every client read the most recently used keys, and then writes `lastKey` to stop
+   * `observe`.
+   */
   async finish(): Promise<void> {
     const { stores, clock, signal } = this.#options;
     const keys = [...this.#lastKeys];
@@ -135,13 +163,14 @@ export class HistoryRecorder {
         request,
       );
       if (error === 'RAFT_STOPPED') break;
-      // A store may lose this write, too. The observer must not wait for it for ever.
+      // A faulty store may lose this write too, so repeat it until the observer has stopped.
       const until = this.#observing.catch(() => undefined);
       if (type === 'ok' && (await sleep(clock, standardTimeoutMs, { until }))) break;
     }
     await Promise.all(this.#settling);
   }
 
+  /** Runs one client's sequence of requests until the time is up. */
   async #live(store: Store, firstProcess: number): Promise<void> {
     const { workload, seed, clock, signal } = this.#options;
     const prng = new Prng(seed).fork(`client ${firstProcess}`);
@@ -158,11 +187,11 @@ export class HistoryRecorder {
       if (request.op === 'lock' && answer.type === 'ok') {
         unlock = { op: 'unlock', key: request.key, value: answer.value ?? null };
       }
-      // Nobody knows when such an operation ends, so the next one belongs to a new process.
+      // A process may have only one open operation, and this one may take effect at any later time.
       if (answer.type === 'info') process = this.#nextProcess();
       await sleep(clock, prng.next() * thinkMsMax);
     }
-    // The time may end while it holds a lock.
+    // Release the lock if the client still holds one when the time is up.
     if (unlock && !signal.aborted) await this.#ask(caller, { process, client }, unlock);
   }
 
@@ -182,7 +211,8 @@ export class HistoryRecorder {
       end(answer);
       return answer;
     }
-    // The client goes on meanwhile, so `settle()` also has to be right after later writes.
+    // The client continues in the meantime, which tests that `settle()` is still correct after
+    // later writes.
     const settling = this.#settle(outcome).then(end);
     this.#settling.add(settling);
     settling.then(
@@ -192,7 +222,10 @@ export class HistoryRecorder {
     return { ...answer, type: 'info' };
   }
 
-  /** The signal ends the waiting at once. */
+  /**
+   * Calls `settle()` until it finds the outcome or the attempts run out. Aborting the signal
+   * cancels the wait for a pending `settle()` immediately.
+   */
   async #settle(outcome: UnknownOutcome): Promise<Answer> {
     const { clock, signal } = this.#options;
     let delayMs = this.#delays.pick([0, 0, 20, 300]);
@@ -216,13 +249,17 @@ export class HistoryRecorder {
     return this.#processes - 1;
   }
 
-  /** Rounded so that an operation never seems shorter than it was; events stay in their order. */
+  /**
+   * Returns the current history timestamp. Invocations round down and completions round up, so an
+   * operation never appears shorter than it was. Timestamps never decrease.
+   */
   #time(round: (time: number) => number): number {
     const time = round((this.#options.clock.nowMs() - this.startMs) * 1e6);
     this.#latest = Math.max(this.#latest, time);
     return this.#latest;
   }
 
+  /** Records `key` as the most recently used one. */
   #use(key: string): void {
     this.#lastKeys.delete(key);
     this.#lastKeys.add(key);

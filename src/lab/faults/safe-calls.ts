@@ -1,15 +1,22 @@
 /**
- * The calls that make a program safe: writes with idempotency keys and fences, conditions, changes
- * of TTLs, and transactions with ranges. The nemesis and the swarm draw them from here.
+ * Generates random test requests for the store features that applications rely on to be safe under
+ * faults: idempotency keys, writes fenced by a lock, conditional writes, TTL changes, and
+ * transactions that read ranges.
+ *
+ * The `outcomes` workload (`workload.ts`) and the simulator's swarm tests both use this generator.
+ * All requests share a few keys so that they conflict, and some deliberately reuse the idempotency
+ * key of an earlier write.
  */
 import type { Prng } from '../../base/prng.js';
 import type { SeenRange, SeenStep } from '../check/fields.js';
 import type { Request } from './request.js';
 
-/** A lock that somebody has taken. */
+/** The name and fencing token of a lock that some process has acquired. */
 export type Fence = NonNullable<Request['fencedBy']>;
 
-/** The first and the last one lie outside of the prefix of the ranges. */
+/**
+ * The keys that requests use. The first and last lie outside the prefix `o` that the ranges cover.
+ */
 const safeKeys: readonly string[] = ['n', 'o0', 'o1', 'o2', 'o3', 'p'];
 
 const ranges: readonly SeenRange[] = [
@@ -20,23 +27,31 @@ const ranges: readonly SeenRange[] = [
   { prefix: 'o', gte: 'a', lt: 'q' },
 ];
 
-/** A repeat is one of the last writes with a key, whoever has made it. */
+/**
+ * The number of recent writes with an idempotency key, from any process, that may be sent again.
+ */
 const repeatableMax = 12;
 const hourMs = 3_600_000;
 
-/** One for all processes of a run. */
+/** The request generator. All processes in a run share one instance. */
 export class SafeCalls {
   readonly #unique: () => number;
   readonly #keyed: Request[] = [];
-  /** The value that was drawn last for each key: what a cas expects. */
+  /**
+   * The most recently generated value for each key, which a compare-and-swap uses as its expected
+   * value.
+   */
   readonly #values = new Map<string, number>();
 
-  /** `unique` gives a number that no other request has. */
+  /** `unique` must return a number that no other request uses. */
   constructor(unique: () => number) {
     this.#unique = unique;
   }
 
-  /** A call for one process. If it keeps a TTL, a look at that TTL follows it. */
+  /**
+   * Generates one request. If it sets a key with `keepTtl`, a second request follows that reads the
+   * key's TTL.
+   */
   draw(prng: Prng): Request[] {
     const request = this.#call(prng);
     const kept = [request, ...(request.steps ?? [])].find((one) => 'keepTtl' in one);
@@ -48,7 +63,7 @@ export class SafeCalls {
   #call(prng: Prng): Request {
     const drawn = prng.next();
     if (drawn < 0.2) return this.#read(prng);
-    // The last one may still be under way.
+    // Favour the latest write, because it may still be in flight.
     const firsts = prng.chance(0.5) ? this.#keyed.slice(-1) : this.#keyed;
     if (drawn < 0.4 && firsts.length > 0) return this.#repeat(prng, prng.pick(firsts));
     const write = prng.chance(0.35) ? this.#transaction(prng) : this.#write(prng);
@@ -65,7 +80,7 @@ export class SafeCalls {
     return { op, key: '', range: prng.pick(ranges) };
   }
 
-  /** The same write, or another one under its key. */
+  /** Returns the same write again, or sometimes a different write with the same idempotency key. */
   #repeat(prng: Prng, first: Request): Request {
     if (prng.chance(0.75)) return first;
     const { onceKey = '', onceFingerprint } = first;
@@ -91,7 +106,10 @@ export class SafeCalls {
     ])();
   }
 
-  /** Most steps meet on one key, so that they have to see each other. */
+  /**
+   * Generates an interactive transaction. Most steps use the same key, so that later steps must see
+   * the effects of earlier ones.
+   */
   #transaction(prng: Prng): Request {
     const usual = prng.pick(safeKeys);
     const key = (): string => (prng.chance(0.6) ? usual : prng.pick(safeKeys));
@@ -127,17 +145,21 @@ export class SafeCalls {
   }
 }
 
-/** Some end during the run. The others differ by so much that `ttl` tells which one a key has. */
+/**
+ * Picks a TTL. Short ones expire during the run. Long ones are an hour or more apart, so the result
+ * of `ttl` reveals which one a key has.
+ */
 function drawTtl(prng: Prng): number {
   return prng.chance(0.4) ? prng.int(1, 400) : prng.int(1, 9) * hourMs;
 }
 
-/** A write under the lock, if there is one. Reads stay as they are. */
+/** Makes a write conditional on holding the lock, if one is given. Reads are returned unchanged. */
 export function fenced(request: Request, fence: Fence | undefined): Request {
   const isWrite = !['get', 'ttl', 'entries', 'count'].includes(request.op);
   return fence && isWrite ? { ...request, fencedBy: fence } : request;
 }
 
+/** Returns a request that forcibly releases this lock. */
 export function breakOf({ name, token }: Fence): Request {
   return { op: 'unlock', key: name, value: token, isForced: true };
 }

@@ -1,6 +1,7 @@
 /**
- * A fault as a sentence about the cluster: `n1 is cut off from n2`, `the disk of n2 is full`.
- * People read it on the pages, in `balsa top`, and in the list of faults beside a history.
+ * Describes an injected fault in English, such as `n1 is cut off from n2` or
+ * `the disk of n2 is full`. The descriptions appear on the HTML pages, in `balsa top`, and in the
+ * list of faults that accompanies a history.
  */
 import { assertNever } from '../../base/errors.js';
 import { covers } from '../../network/coverage.js';
@@ -10,21 +11,26 @@ import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import { stepTexts } from './change.js';
 import type { FaultSpec } from './fault.js';
 
-/** Whom a fault has met, now that its roles and shapes are resolved. */
+/**
+ * The nodes and links that a fault affects, after its roles and partition shape have been resolved.
+ */
 export interface Victims {
   readonly nodes: readonly string[];
   /** The links that a partition cuts, or that a `link` fault changes. */
   readonly links: readonly Link[];
-  /** This node is called the leader. Leave it out if the fault may outlast the leader. */
+  /**
+   * The node to describe as the leader. Omit it if the fault may outlast that node's leadership.
+   */
   readonly leaderId?: string | undefined;
 }
 
 const dayMs = 86_400_000;
 
 type Named = (ids: readonly string[]) => string;
-/** The first word for one node, the second one for several. */
+/** Chooses the singular form if the fault affects one node, and otherwise the plural. */
 type Either = (one: string, several: string) => string;
 
+/** Returns a sentence that describes the fault and names the affected nodes or links. */
 export function faultSentence(fault: FaultSpec, { nodes, links, leaderId }: Victims): string {
   const named: Named = (ids) => {
     if (ids.length === 1 && ids[0] === leaderId) return `the leader ${leaderId}`;
@@ -74,7 +80,7 @@ export function faultSentence(fault: FaultSpec, { nodes, links, leaderId }: Vict
   }
 }
 
-/** The links between these nodes that a `link` fault changes. */
+/** Returns the links between these nodes that a `link` fault affects. */
 export function linksOf(
   options: LinkOptions,
   nodes: readonly string[],
@@ -88,13 +94,16 @@ export function linksOf(
   });
 }
 
-/** `n1`, `n1 and n2`, `n1, n2 and n3`. */
+/** Joins names as `n1`, `n1 and n2`, or `n1, n2 and n3`. */
 function list(names: readonly string[]): string {
   const last = names.at(-1) ?? 'nobody';
   return names.length < 2 ? last : `${names.slice(0, -1).join(', ')} and ${last}`;
 }
 
-/** `n1 is cut off from n2 and n3`, or of links that are cut one way, `n1 hears nothing from n2`. */
+/**
+ * Describes cut links: `n1 is cut off from n2 and n3` if they are cut in both directions, and
+ * `n1 hears nothing from n2` if only in one.
+ */
 function cutText(links: readonly Link[], named: Named): string {
   const cut = new Set(links.map(({ source, destination }) => `${source} ${destination}`));
   const isMutual = ({ source, destination }: Link): boolean => cut.has(`${destination} ${source}`);
@@ -112,13 +121,16 @@ function cutText(links: readonly Link[], named: Named): string {
   return [...apart, ...deaf].join('; ') || 'no link is cut';
 }
 
-/** From all of the `others`, links lead to each of the `ends`. */
+/** A set of links: one from each of the `others` (sources) to each of the `ends` (destinations). */
 interface Group {
   readonly ends: string[];
   readonly others: readonly string[];
 }
 
-/** Puts ends together that hear the same others. Small groups come first: they are cut off. */
+/**
+ * Groups destinations that have the same sources. Small groups come first, so that the sentence
+ * describes the smaller side as the one that is cut off.
+ */
 function groupsOf(links: readonly Link[]): Group[] {
   const groups = new Map<string, Group>();
   const ends = [...new Set(links.map(({ destination }) => destination))].sort(inOrder);
@@ -132,7 +144,7 @@ function groupsOf(links: readonly Link[]): Group[] {
   return [...groups.values()].sort((one, other) => one.ends.length - other.ends.length);
 }
 
-/** `n2` before `n10`. */
+/** Compares names numerically, so that `n2` sorts before `n10`. */
 function inOrder(one: string, other: string): number {
   return one.localeCompare(other, 'en', { numeric: true });
 }
@@ -157,7 +169,10 @@ function linkText(options: LinkOptions, links: readonly Link[]): string {
   return texts.length === 0 ? `messages${where} arrive as always` : list(texts);
 }
 
-/** Nothing for all links between nodes, else which links. */
+/**
+ * Describes which links a fault affects. Returns an empty string for the default, which is all
+ * links between nodes.
+ */
 function placeText({ between = 'nodes' }: LinkOptions, links: readonly Link[]): string {
   if (between === 'nodes') return '';
   if (between === 'everyone') return ' of nodes and clients';

@@ -1,4 +1,11 @@
-/** The steps of a transaction in a history, made with the method of the store that fits them. */
+/**
+ * Executes a test workload's `transaction` request against a store. The request lists its steps as
+ * plain data.
+ *
+ * To cover more of the store's API, the steps go through the most specific method that can express
+ * them: `deleteMany`, a range `delete`, `getMany`, `atomic()` or `setMany`. All other requests, and
+ * those marked `isInteractive`, use `store.transaction` with a callback.
+ */
 import type { BalsaStore } from '../../api/balsa-store.js';
 import type { Store, TransactionOptions, WriteOptions } from '../../api/store.js';
 import type { SeenStep } from '../check/fields.js';
@@ -6,17 +13,22 @@ import type { Json } from '../check/json.js';
 import type { Request } from './request.js';
 import { type Done, expiryOf, writtenBy } from './written.js';
 
-/** What the code of a transaction does besides its steps, and what its last run has read. */
+/**
+ * The state of a transaction's callback. The caller provides the error to inject, and can inspect
+ * the other fields even if the call rejects.
+ */
 export interface Run {
-  /** For the code to throw, if the steps need code. */
+  /** An error for the callback to throw after its last step, if the steps need a callback. */
   readonly error: Error | undefined;
-  /** They do, and it will. */
+  /** Whether the steps need a callback and that callback will throw `error`. */
   throws?: boolean;
+  /** What each step returned in the callback's latest complete run. */
   results?: readonly Json[];
 }
 
 type Tx = Parameters<Parameters<BalsaStore['transaction']>[0]>[0];
 
+/** Executes the request's steps atomically, and resolves to the response for the history. */
 export async function transact(
   store: BalsaStore,
   request: Request,
@@ -40,7 +52,10 @@ export async function transact(
   return { answer: { type: 'ok', results } };
 }
 
-/** `undefined` if only the code of a transaction can do these steps. */
+/**
+ * Executes the steps with a single store method. Returns `undefined` if they need a transaction
+ * callback.
+ */
 function withoutCode(
   store: BalsaStore,
   steps: readonly SeenStep[],
@@ -61,11 +76,11 @@ function withoutCode(
       : [];
   });
   if (pairs.length < steps.length || pairs[0] === undefined || run.error) return undefined;
-  // The first key comes twice, and nobody may ever see its first value.
+  // Write the first key twice, to check that the overwritten value is never visible.
   return store.setMany([[pairs[0][0], 'replaced'], ...pairs], options).then(writtenBy);
 }
 
-/** One range, or several keys. */
+/** Deletes either one range or several keys. */
 async function remove(
   store: BalsaStore,
   steps: readonly SeenStep[],
@@ -77,7 +92,8 @@ async function remove(
   const result = await (range ? store.delete(range, options) : store.deleteMany(keys, options));
   const { answer, index } = writtenBy(result);
   const { deleted } = result;
-  // Only a count of none or all tells which keys were there.
+  // The store returns only a total, which reveals whether each key existed only if it is none or
+  // all.
   const each = deleted === 0 || deleted >= keys.length ? deleted / keys.length : null;
   return { answer: { ...answer, results: range ? [deleted] : keys.map(() => each) }, index };
 }
@@ -98,7 +114,9 @@ async function commit(
   return writtenBy(await write.commit(options));
 }
 
-/** Returns a promise only for a read. */
+/**
+ * Performs one step in a transaction. Returns a promise for a read, and `undefined` for a write.
+ */
 function take(tx: Tx, step: SeenStep): Promise<unknown> | undefined {
   if (step.op === 'get') return tx.get(step.key);
   if (step.op === 'count') return tx.count(step.range);

@@ -1,25 +1,28 @@
 /**
- * A call whose outcome is unknown, and what `settle()` says about it.
+ * Resolves a test workload's write that failed with an unknown outcome, for example after a
+ * timeout. The store's error has a `settle()` method that tries to find out whether the write took
+ * effect.
  *
- * Its operation stays open in the history until then. It ends as `ok` with its revision, or as
- * `fail`. So the check judges the claim of `settle()` as it judges any answer.
+ * The operation stays open in the recorded history until `settle()` responds, and then completes as
+ * `ok` with its revision or as `fail`. The linearizability checker therefore verifies the result of
+ * `settle()` like any other response.
  */
 import { isRaftError, type RaftError, type Settled } from '../../base/errors.js';
 import type { Answer, Request } from './request.js';
 
-/** After these, another try cannot find out more. */
+/** The errors of `settle()` after which another attempt cannot learn anything more. */
 const finalCodes: ReadonlySet<string> = new Set(['RAFT_SESSION_EXPIRED', 'RAFT_STOPPED']);
 
 export class UnknownOutcome {
-  /** How the operation ends if nobody finds out more. */
+  /** The completion to record if the outcome is never determined. */
   readonly unsettled: Answer;
-  /** Why the last try has found nothing out. */
+  /** The error of the latest failed `settle()` attempt. */
   problem: RaftError | undefined;
   readonly #request: Request;
   readonly #error: RaftError;
   readonly #results: Answer['results'];
 
-  /** `results`: what the last run of a transaction has read. */
+  /** For a transaction, `results` holds what the latest run of its callback read. */
   constructor(request: Request, error: RaftError, unsettled: Answer, results: Answer['results']) {
     this.#request = request;
     this.#error = error;
@@ -28,8 +31,8 @@ export class UnknownOutcome {
   }
 
   /**
-   * Asks once. Resolves to the end of the operation, or to `undefined` if a later try may find out.
-   * Rejects only with what is no error of the store.
+   * Calls the error's `settle()` once. Resolves to the operation's completion, or to `undefined` if
+   * a later attempt may still succeed. Rejects only with errors that do not come from the store.
    */
   async settle(): Promise<Answer | undefined> {
     try {
@@ -43,12 +46,13 @@ export class UnknownOutcome {
 
   #answerOf({ done, revision }: Settled): Answer {
     const { op } = this.#request;
-    // The client goes on until the lease has ended, whatever became of this attempt.
+    // The client keeps trying until the lease is gone, so a failed attempt does not mean `fail`.
     if (op === 'revoke' || op === 'unlock') {
       return done ? { type: 'ok', isSettled: true } : this.unsettled;
     }
     if (!done) return { type: 'fail', error: this.#error.code, isSettled: true };
-    // A caller relies on a lock that is settled as done. Its token is the revision of its key.
+    // A caller may rely on a lock whose acquisition is settled as done. The fencing token is the
+    // revision of the lock's key.
     if (op === 'lock') return { type: 'ok', value: revision ?? 0, isSettled: true };
     return {
       type: 'ok',

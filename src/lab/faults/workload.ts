@@ -1,9 +1,14 @@
 /**
- * What clients do: each process is a generator that yields a request and is told what came of it.
+ * The client workloads that `balsa chaos` and the simulator run while faults are injected. Their
+ * requests and responses form a history, which is then checked for linearizability.
  *
- * An append is a cas from the list that was read to the same list with one more element. A transfer
- * is a cas from all accounts to all accounts. So if an append is lost or doubled, or money appears
- * or disappears, the history is not linearizable.
+ * A workload is an endless generator that represents one process (a logical client). It yields a
+ * request, and receives the response as the value of the `yield`.
+ *
+ * The `append` and `bank` workloads need no checker of their own. An append is a compare-and-swap
+ * (`cas`) from the list that was read to the same list plus one element, and a transfer is a `cas`
+ * on one value that holds all accounts. If an append is lost or duplicated, or money appears or
+ * disappears, the history is not linearizable.
  */
 import type { Prng } from '../../base/prng.js';
 import type { Json } from '../check/json.js';
@@ -11,40 +16,50 @@ import { drawEarlyEnd, type EarlyEnd } from './early-end.js';
 import type { Answer, Request } from './request.js';
 import { breakOf, type Fence, fenced, SafeCalls } from './safe-calls.js';
 
-/** A request, and how the program ends it early. The history tells only of the request. */
+/**
+ * A request, with instructions on how to interrupt the call. Only the request is recorded in the
+ * history.
+ */
 export type WorkloadCall = Request & {
   readonly earlyEnd?: EarlyEnd;
-  /** It has no time limit but that of its store. */
+  /** Whether to omit the per-call timeout, so that only the store's own timeout applies. */
   readonly isPatient?: boolean;
 };
 
+/** One process of a workload: yields requests and receives their responses. */
 export type Requester = Generator<WorkloadCall, never, Answer>;
 
-/** What all processes of a run share. */
+/**
+ * The state that all processes in a run share: unique values, the current keys, and the latest
+ * lock.
+ */
 export class SharedState {
   readonly safeCalls: SafeCalls = new SafeCalls(() => this.unique());
-  /** The lock that was taken last. */
+  /** The most recently acquired lock. */
   lastLock: Fence | undefined;
   #value: number;
   #requests = 0;
   readonly #perKey: number;
 
   /**
-   * A new key replaces an old one after about `perKey` requests. All values are above
-   * `valuesAfter`, so several recorders can write one history.
+   * A new key replaces an old one after about `perKey` requests. All values are greater than
+   * `valuesAfter`, so that several recorders can contribute to one history.
    */
   constructor({ perKey = 300, valuesAfter = 0 }: { perKey?: number; valuesAfter?: number } = {}) {
     this.#perKey = perKey;
     this.#value = valuesAfter;
   }
 
-  /** A value that no other request has. */
+  /** Returns a value that no other request uses. */
   unique(): number {
     this.#value += 1;
     return this.#value;
   }
 
-  /** One of three keys that are in use now. Histories of one key stay short enough to check. */
+  /**
+   * Picks one of the three keys that are currently in use. Rotating the keys keeps the history of
+   * each one short enough to check.
+   */
   key(prefix: string, prng: Prng): string {
     this.#requests += 1;
     const newest = Math.floor(this.#requests / this.#perKey);
@@ -52,7 +67,10 @@ export class SharedState {
   }
 }
 
-/** All keys but those of locks, which the store makes itself, come before this one. */
+/**
+ * An upper bound for the keys that workloads write. Only lock keys, which the store creates itself,
+ * may sort at or after it.
+ */
 export const keysEnd = '~';
 
 /** The workloads by name. */
@@ -74,11 +92,14 @@ export const workloadNames = [
 ] as const;
 export type WorkloadName = (typeof workloadNames)[number];
 
-/** What a workload needs in order to reach its cases. */
+/** The setup that a workload needs to reach the cases it is meant to test. */
 export interface WorkloadNeeds {
-  /** So many processes share a client. Only transactions of one client take turns. */
+  /**
+   * The number of processes that share one client. Transactions queue up behind each other only
+   * within a client.
+   */
   readonly processesPerClient: number;
-  /** Options of the cluster. */
+  /** Options for the cluster. */
   readonly cluster: { readonly sessionsMax?: number; readonly retry?: boolean };
 }
 
@@ -88,7 +109,7 @@ export function needsOf(workload: WorkloadName): WorkloadNeeds {
   return { processesPerClient: 1, cluster: {} };
 }
 
-/** Gets, sets of values that nobody else writes, and deletes. */
+/** Reads, deletes, and writes of unique values. */
 function* register(prng: Prng, shared: SharedState): Requester {
   for (;;) {
     const key = shared.key('r', prng);
@@ -100,8 +121,8 @@ function* register(prng: Prng, shared: SharedState): Requester {
 }
 
 /**
- * Few values, so that many cas match that should, and some that should not if they could. Some
- * delete the key.
+ * Compare-and-swap on only ten distinct values, so that many attempts should succeed, and a faulty
+ * store gets the chance to accept some that should not. Some attempts delete the key.
  */
 function* cas(prng: Prng, shared: SharedState): Requester {
   const seen = new Map<string, Json>();
@@ -124,7 +145,10 @@ function* cas(prng: Prng, shared: SharedState): Requester {
   }
 }
 
-/** Lists are given up at this length: each cas carries two of them. */
+/**
+ * The length at which `append` moves on to new lists, because each `cas` carries two copies of the
+ * list.
+ */
 const elementsMax = 40;
 
 function* append(prng: Prng, shared: SharedState): Requester {
@@ -163,28 +187,34 @@ function* bank(prng: Prng, shared: SharedState): Requester {
   }
 }
 
-/** A read of a key, often of shared memory. */
+/** Returns a read of the key. Half of the reads use `peek`, which reads shared memory directly. */
 function read(key: string, prng: Prng): Request {
   return prng.chance(0.5) ? { op: 'get', key, peek: true } : { op: 'get', key };
 }
 
-/** The same request, which the program ends early at this rate. */
+/**
+ * With probability `rate`, marks the request to be interrupted by a throw, an abort or a timeout.
+ */
 function interrupt(request: Request, prng: Prng, rate: number): WorkloadCall {
   if (!prng.chance(rate)) return request;
   return { ...request, earlyEnd: drawEarlyEnd(prng, request.op) };
 }
 
-/** Reads two keys, and sets both. */
+/** Returns a transaction that reads the keys and then sets all of them to `value`. */
 function exchange(keys: readonly string[], value: number): Request {
   const reads = keys.map((key) => ({ op: 'get', key }) as const);
   const writes = keys.map((key) => ({ op: 'set', key, value }) as const);
   return { op: 'transaction', key: '', steps: [...reads, ...writes] };
 }
 
-/** Writes of several keys at once, some on conditions, and reads that may see half of them. */
+/**
+ * Atomic multi-key writes, some of them conditional, and reads that would expose a partial write.
+ */
 function* transactions(prng: Prng, shared: SharedState): Requester {
   const keys = ['t0', 't1', 't2', 't3', 't4', 't5'];
-  /** Some reads name the revision of the last conditional write of this process. */
+  /**
+   * The revision of this process's latest conditional write. Some reads are made at that revision.
+   */
   let past: Pick<Request, 'revision'> = {};
   for (;;) {
     const [one = '', other = ''] = prng.shuffle(keys);
@@ -216,7 +246,10 @@ function* transactions(prng: Prng, shared: SharedState): Requester {
   }
 }
 
-/** Half of the processes write; the others watch a range, and go on where a watch has ended. */
+/**
+ * About half of the processes write. The others watch a range, and resume from the last revision
+ * they saw when a watch is interrupted.
+ */
 function* watches(prng: Prng, shared: SharedState): Requester {
   const keys = ['w0', 'w1', 'w2', 'w3', 'w4'];
   const ranges = [{ prefix: 'w' }, { prefix: 'w1' }, { gte: 'w2', lt: 'w4' }];
@@ -242,7 +275,7 @@ function* watches(prng: Prng, shared: SharedState): Requester {
   }
 }
 
-/** Keys that end with a lease or after a time. */
+/** Keys that are deleted when a lease is revoked or a TTL expires. */
 function* leases(prng: Prng, shared: SharedState): Requester {
   let lease = `lease ${shared.unique()}`;
   for (;;) {
@@ -259,7 +292,7 @@ function* leases(prng: Prng, shared: SharedState): Requester {
   }
 }
 
-/** Who holds a lock reads a counter and writes the next number. */
+/** Acquires a lock, increments a counter with a separate read and write, and releases the lock. */
 function* locks(prng: Prng): Requester {
   for (;;) {
     const name = `${keysEnd}${prng.int(0, 1)}`;
@@ -274,7 +307,10 @@ function* locks(prng: Prng): Requester {
 const groupKeys = 12;
 const groupPadding = 'x'.repeat(100);
 
-/** Groups of keys that come and go together, by range or by deadline, and locks of their names. */
+/**
+ * Groups of keys that are written together, and removed together by a range delete or a TTL. Each
+ * group also has a lock with its name.
+ */
 function* bursts(prng: Prng, shared: SharedState): Requester {
   for (;;) {
     const name = `g${prng.int(0, 3)}`;
@@ -298,13 +334,19 @@ function* bursts(prng: Prng, shared: SharedState): Requester {
   }
 }
 
-/** A process repeats one of its last named writes. All processes together outrun `sessionsMax`. */
+/**
+ * The number of recent idempotent writes that a process may send again. Each write has its own
+ * session (`writeName`), so all processes together exceed `sessionsMax`.
+ */
 const namedMax = 8;
 
-/** A call without a time limit is aborted after this time, so that a run always ends. */
+/** Aborts a call that has no timeout after 30 s, so that the run always finishes. */
 const givingUp: EarlyEnd = { kind: 'abort', reason: 'plain', afterMs: 30_000 };
 
-/** A few safe calls, sometimes under a lock. Now and then it breaks the lock of another process. */
+/**
+ * Makes a few requests from `SafeCalls`, sometimes fenced by a lock. Occasionally breaks another
+ * process's lock first.
+ */
 function* safeRound(prng: Prng, shared: SharedState): Generator<WorkloadCall, void, Answer> {
   const name = `${keysEnd}1`;
   if (shared.lastLock && prng.chance(0.3)) yield breakOf(shared.lastLock);
@@ -321,7 +363,10 @@ function* safeRound(prng: Prng, shared: SharedState): Generator<WorkloadCall, vo
   if (fence) yield { op: 'unlock', key: name, value: fence.token };
 }
 
-/** Calls that throw, time out or are aborted, writes that are repeated, and fenced writes. */
+/**
+ * Tests the outcomes that the store reports, using calls that throw, time out or are aborted, as
+ * well as duplicate writes and fenced writes.
+ */
 function* outcomes(prng: Prng, shared: SharedState): Requester {
   const named: Request[] = [];
   const lock = { op: 'lock', key: `${keysEnd}0` } as const;

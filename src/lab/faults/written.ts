@@ -1,17 +1,22 @@
-/** The options and results of writes, as a history has them. */
+/**
+ * Converts between the store API's write options and results and their form in a recorded history,
+ * which the linearizability checker reads. `call.ts` and `transaction.ts` use these functions when
+ * they execute a test workload's requests.
+ */
 import type { ExpiryOptions, StoreEntry, WriteResult } from '../../api/store.js';
 import { precondition } from '../check/event.js';
 import type { SeenEntry } from '../check/fields.js';
 import type { Json } from '../check/json.js';
 import type { Answer } from './request.js';
 
-/** What a store has resolved to. */
+/** The result of a store call, converted for the history. */
 export interface Done {
   readonly answer: Answer;
-  /** The index of a write in the log. */
+  /** For a write, its index in the Raft log. */
   readonly index?: number;
 }
 
+/** Returns the store's expiry options for a request or a transaction step. */
 export function expiryOf(write: {
   readonly ttlMs?: number | null | undefined;
   readonly keepTtl?: boolean | null | undefined;
@@ -20,6 +25,10 @@ export function expiryOf(write: {
   return write.keepTtl ? { keepTtl: true } : {};
 }
 
+/**
+ * Converts the result of a write. A failed condition becomes `fail`, with the key's current entry
+ * if the store returned it.
+ */
 export function writtenBy(result: WriteResult & { readonly entry?: StoreEntry }): Required<Done> {
   const { succeeded, revision, index, entry } = result;
   if (succeeded) return { answer: { type: 'ok', revision }, index };
@@ -27,7 +36,9 @@ export function writtenBy(result: WriteResult & { readonly entry?: StoreEntry })
   return { answer: { type: 'fail', error: precondition, revision, ...entries }, index };
 }
 
-/** Leases have other names in the history. */
+/**
+ * Converts an entry. Its lease id is dropped, because the history uses its own names for leases.
+ */
 export function seenEntry({ leaseId: _lease, value, ...rest }: StoreEntry): SeenEntry {
   return { ...rest, value: value as Json };
 }
