@@ -1,4 +1,9 @@
-/** A JSON text that a person has written. `JSON.parse` does not say in which line it is wrong. */
+/**
+ * Parses a hand-written JSON file, such as the command line's options file, with helpful errors.
+ *
+ * Unlike `JSON.parse`, it reports the line of a syntax error, names common mistakes (trailing
+ * commas, comments, curly quotes), and rejects duplicate keys.
+ */
 import { TextError } from './line-reader.js';
 import { stringEnd } from './scanning.js';
 import { lookalikeIn } from './typography.js';
@@ -6,11 +11,14 @@ import { lookalikeIn } from './typography.js';
 interface Token {
   readonly at: number;
   readonly word: string;
-  /** It cannot stand anywhere in JSON. */
+  /** Whether the token is a character that is not valid anywhere in JSON outside a string. */
   readonly isStray: boolean;
 }
 
-/** Throws a `TextError`. It never quotes a value, which may be a password. */
+/**
+ * Parses JSON text, or throws a `TextError`. The error never quotes a value, which could be a
+ * password.
+ */
 export function parseDocument(text: string): unknown {
   let document: unknown;
   try {
@@ -40,7 +48,10 @@ function* tokensOf(text: string): Generator<Token> {
   }
 }
 
-/** `JSON.parse` keeps only the last value of a name. */
+/**
+ * Throws if an object has a duplicate key, because `JSON.parse` would silently keep only the last
+ * value.
+ */
 function refuseRepeats(text: string): void {
   const open: Set<string>[] = [];
   let previous = '';
@@ -56,6 +67,7 @@ function refuseRepeats(text: string): void {
   }
 }
 
+/** Finds the first trailing comma or stray character, and explains it. */
 function faultIn(text: string): { readonly at: number; readonly cause?: string } | undefined {
   let previous: Token | undefined;
   for (const token of tokensOf(text)) {

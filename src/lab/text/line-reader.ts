@@ -1,16 +1,21 @@
 /**
- * The one reader of text that people have saved: histories, scripts, expectations, configurations.
+ * Decodes text files that users supply, such as histories, scripts, expected output and
+ * configuration files, and splits them into lines. The testing tools and the command line read all
+ * such files through `LineReader`, `decodeText` or `linesOf`.
  *
- * It reads UTF-8, UTF-16 and Windows-1252, with or without a byte order mark. Lines end in LF, CRLF
- * or CR. Nothing becomes a replacement character, because different values would become equal.
+ * The reader detects UTF-8, UTF-16 and Windows-1252, with or without a byte order mark. Lines may
+ * end in LF, CRLF or CR. Invalid input is an error and never becomes a replacement character
+ * (U+FFFD), because that would make different values compare equal.
+ *
+ * The other files in this directory help to parse the decoded text and to explain mistakes in it.
  */
 import { isUtf8 } from 'node:buffer';
 
-/** Text that cannot be read. The caller gives it a code and the name of the file. */
+/** An error at a specific line of a text. The caller adds an error code and the file name. */
 export class TextError extends Error {
-  /** From 1. */
+  /** The line number, starting at 1. */
   readonly line: number;
-  /** What follows "line 7". */
+  /** The part of the message that follows "line 7". */
   readonly problem: string;
 
   constructor(line: number, problem: string) {
@@ -20,25 +25,40 @@ export class TextError extends Error {
   }
 }
 
-/** The longest line. A file without line ends must not fill the memory. */
+/** The maximum line length, so that a file without line breaks cannot exhaust memory. */
 const lineLengthMax = 2 ** 26;
 
-/** The bytes 80 to 9f of Windows-1252. Some versions of Node.js decode them wrongly. */
+/**
+ * The characters for bytes 0x80 to 0x9f in Windows-1252. Some versions of Node.js decode them
+ * incorrectly.
+ */
 const windowsCharacters = '€\0‚ƒ„…†‡ˆ‰Š‹Œ\0Ž\0\0‘’“”•–—˜™š›œ\0žŸ';
 
 const advice = 'save the file as UTF-8';
 
-/** Cuts chunks of bytes into lines of text. */
+/**
+ * A streaming decoder. Feed it chunks with `add` and then call `end`. It calls `onLine` for each
+ * line.
+ */
 export class LineReader {
   readonly #onLine: (text: string, line: number) => void;
-  /** Bytes that wait for more: the first one of the file, or half a code unit of UTF-16. */
+  /**
+   * Bytes that cannot be decoded until more arrive: the first byte of the file, or half of a UTF-16
+   * code unit.
+   */
   #held: Buffer = Buffer.alloc(0);
-  /** Bytes are cut into lines as Latin-1, and each line is decoded when it is complete. */
+  /**
+   * The kind of code unit, detected from the first two bytes. `bytes` means UTF-8 or Windows-1252:
+   * the input is split into lines as Latin-1, and each line is decoded once it is complete.
+   */
   #units: 'bytes' | 'utf-16le' | 'utf-16be' | undefined;
-  /** What the first line that is not ASCII was. All others must be the same. */
+  /**
+   * The encoding and number of the first non-ASCII line. All later lines must use the same
+   * encoding.
+   */
   #seen: { readonly isUtf8: boolean; readonly line: number } | undefined;
   #line = 1;
-  /** The line that is not complete yet. */
+  /** The current, incomplete line. */
   #rest = '';
   #isAfterReturn = false;
 
@@ -46,7 +66,9 @@ export class LineReader {
     this.#onLine = onLine;
   }
 
-  /** Throws a `TextError`. */
+  /**
+   * Decodes a chunk and emits the lines that it completes. Throws a `TextError` for invalid input.
+   */
   add(chunk: Uint8Array): void {
     const bytes = Buffer.concat([this.#held, chunk]);
     if (bytes.length >= 2) this.#units ??= unitsOf(bytes);
@@ -57,12 +79,12 @@ export class LineReader {
     this.#cut(whole.toString(isBytes ? 'latin1' : 'utf16le'));
   }
 
-  /** Gives the last line, which is empty if the text ends with a line end. */
+  /** Emits the last line, which is empty if the text ends with a line break. */
   end(): void {
     this.#units ??= 'bytes';
     if (this.#units === 'bytes') this.#cut(this.#held.toString('latin1'));
     else if (this.#held.length > 0) throw this.#refusal('ends in half a character of UTF-16');
-    // Tools of DOS and Windows mark the end of a file with Ctrl-Z.
+    // Some DOS and Windows tools mark the end of a file with Ctrl-Z.
     if (this.#rest.endsWith('\x1a')) this.#rest = this.#rest.slice(0, -1);
     this.#finish();
   }
@@ -88,7 +110,8 @@ export class LineReader {
     if (this.#units !== 'bytes' && /\p{Surrogate}/u.test(text)) {
       throw this.#refusal('has half a character of UTF-16');
     }
-    // Files that were joined have a byte order mark at the start of each.
+    // Check every line for a byte order mark, because concatenated files have one at the start of
+    // each part.
     this.#onLine(text.startsWith('\ufeff') ? text.slice(1) : text, this.#line);
     this.#line += 1;
     this.#rest = '';
@@ -116,14 +139,19 @@ export class LineReader {
 
 const tab = 9;
 
-/** Without a mark, UTF-16 shows by the zero in its first character. */
+/**
+ * Detects UTF-16 by its byte order mark or, without one, by the zero byte in its first character.
+ */
 function unitsOf([first = 0, second = 0]: Buffer): 'bytes' | 'utf-16le' | 'utf-16be' {
   if ((first === 0xff && second === 0xfe) || (first >= tab && second === 0)) return 'utf-16le';
   if ((first === 0xfe && second === 0xff) || (first === 0 && second >= tab)) return 'utf-16be';
   return 'bytes';
 }
 
-/** A whole text, whose lines end in `\n`. Throws a `TextError`. */
+/**
+ * Decodes a complete text, and normalizes its line breaks to `\n`. Throws a `TextError` for invalid
+ * input.
+ */
 export function decodeText(bytes: Uint8Array): string {
   const lines: string[] = [];
   const reader = new LineReader((text) => lines.push(text));
@@ -132,7 +160,9 @@ export function decodeText(bytes: Uint8Array): string {
   return lines.join('\n');
 }
 
-/** The lines of a stream, each as soon as it is complete. Throws a `TextError`. */
+/**
+ * Yields each line of a stream as soon as it is complete. Throws a `TextError` for invalid input.
+ */
 export async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   const lines: string[] = [];
   const reader = new LineReader((text) => lines.push(text));

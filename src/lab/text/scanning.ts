@@ -1,9 +1,16 @@
 /**
- * Finds strings and gaps in JSON and EDN. A regular expression such as `(?:a|b)*` cannot do that:
- * it overflows the stack after a few million repeats.
+ * Scans JSON and EDN (the format of Jepsen's histories) for string literals and the text between
+ * them. The history parsers and the command line use this to inspect or rewrite syntax without
+ * touching the contents of strings.
+ *
+ * The functions use loops because a regular expression such as `(?:a|b)*` overflows the stack after
+ * a few million repetitions.
  */
 
-/** Where the string ends whose quote is at `start`; `undefined` if it is not closed. */
+/**
+ * Returns the index just after the string literal whose opening quote is at `start`, or `undefined`
+ * if the string is unterminated.
+ */
 export function stringEnd(text: string, start: number): number | undefined {
   for (let at = text.indexOf('"', start + 1); at !== -1; at = text.indexOf('"', at + 1)) {
     let backslashes = 0;
@@ -13,7 +20,10 @@ export function stringEnd(text: string, start: number): number | undefined {
   return undefined;
 }
 
-/** The pieces of JSON between its strings, at even places, and the strings at odd ones. */
+/**
+ * Splits JSON into alternating pieces: text outside strings at even indexes, and string literals,
+ * with their quotes, at odd indexes.
+ */
 export function splitAtStrings(json: string): string[] {
   const pieces: string[] = [];
   let end = 0;
@@ -26,21 +36,24 @@ export function splitAtStrings(json: string): string[] {
   return pieces;
 }
 
-/** Changes the pieces between the strings. */
+/** Applies `change` to each piece of text outside string literals. */
 export function mapOutsideStrings(json: string, change: (piece: string) => string): string {
   return splitAtStrings(json)
     .map((piece, at) => (at % 2 === 0 ? change(piece) : piece))
     .join('');
 }
 
-/** The pieces between the strings, with a space for each string. */
+/** Replaces each string literal with a space. */
 export function withoutStrings(json: string): string {
   return splitAtStrings(json)
     .filter((_, at) => at % 2 === 0)
     .join(' ');
 }
 
-/** Where the repeats of a sticky pattern end. It must not match the empty text. */
+/**
+ * Skips all consecutive matches of a sticky pattern from `start`, and returns the index after them.
+ * The pattern must not match the empty string.
+ */
 export function skipAll(pattern: RegExp, text: string, start: number): number {
   let end = start;
   pattern.lastIndex = start;

@@ -1,6 +1,10 @@
-/** Characters that look like others. */
+/**
+ * Explains errors that are caused by look-alike Unicode characters, such as curly quotes pasted
+ * from a word processor. The parsers for histories, scripts and JSON files use it to name a
+ * character in an error message when the user could not spot it by eye.
+ */
 
-/** What word processors and web pages put in the place of quotes, hyphens and spaces. */
+/** The characters that word processors and web pages substitute for quotes, hyphens and spaces. */
 const lookalikes: readonly (readonly [pattern: RegExp, name: string, plain: string])[] = [
   [/[“”„«»]/, 'the curly quote', '"'],
   [/(?<!\p{L})[‘’‚]/u, 'the curly quote', "'"],
@@ -8,7 +12,10 @@ const lookalikes: readonly (readonly [pattern: RegExp, name: string, plain: stri
   [/[\u00a0\u2007\u202f\u200b]/, 'the special space', 'a plain space'],
 ];
 
-/** Names the first of them in a text, and what to write instead. `undefined`: it has none. */
+/**
+ * Describes a look-alike character in the text and what to write instead. Returns `undefined` if
+ * there is none.
+ */
 export function lookalikeIn(text: string): string | undefined {
   for (const [pattern, name, plain] of lookalikes) {
     const [found] = pattern.exec(text) ?? [];
@@ -18,7 +25,10 @@ export function lookalikeIn(text: string): string | undefined {
   return undefined;
 }
 
-/** `differ at character 4: U+00E9 and U+0065`. `undefined` for equal texts. */
+/**
+ * Describes where two texts first differ, as in `differ at character 4: U+00E9 and U+0065`. Returns
+ * `undefined` if they are equal.
+ */
 export function firstDifference(one: string, other: string): string | undefined {
   if (one === other) return undefined;
   const [ones, others] = [[...one], [...other]];
