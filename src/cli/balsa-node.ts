@@ -1,5 +1,12 @@
 #!/usr/bin/env node
-/** `balsa-node`: one node as a process of its own, under the broker of chistributed. */
+/**
+ * Entry point of the `balsa-node` executable, which runs one Raft node as a separate process under
+ * chistributed, a simulator used in a distributed systems course.
+ *
+ * The simulator's broker spawns one such process per node and relays all messages between them over
+ * ZeroMQ. This file parses the broker's arguments, opens the node's storage, and connects the Raft
+ * node (`BrokerNode`) to the broker's sockets.
+ */
 import { systemClock } from '../base/time/clock.js';
 import { BrokerNode, entryBytesMax } from '../lab/chistributed/broker/broker-node.js';
 import { BrokerSockets, loadZeromq } from '../lab/chistributed/broker/broker-sockets.js';
@@ -10,14 +17,14 @@ import { nodeHelp, parseNodeArguments } from './chi/node-arguments.js';
 import { openNodeDirectory } from './chi/node-directory.js';
 import { exitCode, failureOf } from './command.js';
 
-/** Scripts have few entries. */
+/** Scripts write few log entries, so the log's segments and its total size can be small. */
 const segmentBytes = 2 ** 21;
 const logBytesMax = 2 ** 26;
 
-// The broker ends its nodes by SIGTERM and expects them to go: there is nothing to say to anybody.
+// The broker stops its nodes with SIGTERM and expects them to exit. No shutdown message is needed.
 process.on('SIGTERM', () => process.exit(exitCode.ok));
 process.on('SIGINT', () => process.exit(exitCode.interrupted));
-// Standard error may belong to a broker that is gone.
+// Ignore write errors on standard error, which may be a pipe to a broker that has exited.
 process.stderr.on('error', () => {});
 
 try {
@@ -29,7 +36,10 @@ try {
   fail(error);
 }
 
-/** Resolves when the node has begun to connect; it runs until the process is ended. */
+/**
+ * Starts the node, and resolves once it has begun to connect to the broker. The node keeps running
+ * until the process exits.
+ */
 async function runNode(words: readonly string[]): Promise<void> {
   const node = parseNodeArguments(words);
   const { name, peers, pubEndpoint, routerEndpoint, debug } = node;
@@ -42,7 +52,7 @@ async function runNode(words: readonly string[]): Promise<void> {
   const directory = openNodeDirectory(node);
   await lockDirectory(directory);
   log(`keeps its state in ${directory}`);
-  // It is the end of the process that is to be survived, not that of the machine.
+  // The state must survive a killed process but not a machine crash, so writes are not synced.
   const storage = openFileStorage({
     directory,
     directoryId: directoryIdOf('', name),

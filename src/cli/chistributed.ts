@@ -1,5 +1,10 @@
 #!/usr/bin/env node
-/** `balsa-chistributed`: stands in for the tool, with its options, its files and its statuses. */
+/**
+ * Entry point of the `balsa-chistributed` executable, a drop-in replacement for chistributed, a
+ * simulator used in a distributed systems course. It accepts the same options, configuration files
+ * and scripts, and returns the same exit codes, but runs the scripts on a balsa cluster in this
+ * process.
+ */
 import { runTool } from './chi/chistributed-program.js';
 import { Interruption } from './terminal/interruption.js';
 import { createTerminal } from './terminal/terminal.js';

@@ -1,4 +1,14 @@
-/** The list of the commands of `balsa`. `define-command.ts` parses their flags. */
+/**
+ * The top level of the `balsa` command-line tool: registers all commands and runs the requested
+ * one.
+ *
+ * A call goes from `main.ts` to `runCommandLine`, which expands shorthands such as a bare `balsa`,
+ * and then to `runToEnd` (`command.ts`), which checks the arguments, lets Commander dispatch them,
+ * and maps errors to exit codes. Each command is a `CommandMaker` built with `define`
+ * (`define-command.ts`), which parses and validates its flags. A command writes its output to a
+ * `Terminal` and resolves to an exit code. Commands that work on a data directory open it through
+ * `open-directory.ts`.
+ */
 import { Command } from 'commander';
 import { chiCommand } from './chi/chi.js';
 import { runCommand } from './chi/run.js';
@@ -30,13 +40,16 @@ import { simCommand } from './sim/sim.js';
 import type { Terminal } from './terminal/terminal.js';
 import { version } from './version.js';
 
-/** What a newcomer who types nothing but `balsa` gets to see. */
+/** The command that runs when the arguments name none. */
 const defaultCommand = 'start';
 
-/** They are there to show something. `balsa keys | head` has read what it wanted. */
+/**
+ * Commands that only display something. A closed output pipe counts as success for them, because
+ * the reader got what it wanted, as in `balsa keys | head`.
+ */
 const viewers: readonly unknown[] = ['start', 'dashboard', 'top', 'explain', 'keys', 'watch'];
 
-/** Runs one command to its end and resolves to its exit code. Never rejects. */
+/** Runs the command that `args` names and resolves to its exit code. Never rejects. */
 export async function runCommandLine(
   args: readonly string[],
   context: CommandContext,
@@ -47,14 +60,14 @@ export async function runCommandLine(
 }
 
 /**
- * `balsa --nodes 5` is `balsa start --nodes 5`, and `balsa bench --peers etcd` is
- * `balsa bench etcd`.
+ * Expands shorthands so that the arguments begin with a command name: `balsa --nodes 5` becomes
+ * `balsa start --nodes 5`, and `balsa bench --peers etcd` becomes `balsa bench etcd`.
  */
 function withCommand(args: readonly string[]): readonly string[] {
   const [first] = args;
   const others = without(args, '--peers', 'etcd');
   if (first === 'bench' && others.length < args.length) {
-    // The comparison always syncs, and has no baseline.
+    // The comparison with etcd always syncs and has no baseline run, so these flags are redundant.
     const rest = without(others.slice(1), '--sync-policy', 'always');
     return ['bench', 'etcd', ...rest.filter((word) => word !== '--no-baseline')];
   }
@@ -64,7 +77,7 @@ function withCommand(args: readonly string[]): readonly string[] {
     : args;
 }
 
-/** The words without `FLAG VALUE` and `FLAG=VALUE`. */
+/** Returns `args` with every `FLAG VALUE` and `FLAG=VALUE` removed. */
 function without(args: readonly string[], flag: string, value: string): readonly string[] {
   const begins = (at: number): boolean => args[at] === flag && args[at + 1] === value;
   return args.filter((word, at) => word !== `${flag}=${value}` && !begins(at) && !begins(at - 1));
@@ -99,7 +112,10 @@ const makers: readonly CommandMaker[] = [
   compileCommand,
 ];
 
-/** All commands. `end` hears the exit code of the one that ran. */
+/**
+ * Builds the Commander program with all commands. `end` receives the exit code of the command that
+ * ran.
+ */
 export function createProgram(terminal: Terminal, end: (exitCode: number) => void): Command {
   const program = new Command('balsa')
     .description('A Raft cluster on worker threads: watch it, inject faults, measure it.')

@@ -1,25 +1,32 @@
 /**
- * Refuses the words that Commander would drop, or take for something else.
+ * Checks the arguments of a `balsa` command before Commander parses them, and rejects mistakes that
+ * Commander would silently drop or misinterpret:
  *
  *     --prefix a --prefix b     the first value would be dropped
- *     --to --dry-run            the flag would be the value
- *     bench --nodes 5 failover  the subcommand would not get the flag
- *     —json, “data”             a word processor has changed them
+ *     --to --dry-run            the second flag would become the value of the first
+ *     bench --nodes 5 failover  the subcommand would not receive the flag
+ *     —json, “data”             a word processor has replaced the hyphens or quotes
  *
- * What follows `--` or `--flag=` is always taken as it is.
+ * Anything after `--` or `--flag=` is always taken literally. A "word" is one element of `argv`.
  */
 import type { Command, Option as Flag } from 'commander';
 import { describe, invalidOption, invalidValue } from '../base/options/options.js';
 
 const dashes = /[\u2010-\u2015\u2212\ufe58\ufe63\uff0d]/g;
-/** A word with a space had real quotes around it, so its curly ones are meant. */
+/**
+ * Matches an argument that starts with a curly quote and contains no space. An argument with a
+ * space must have been quoted for the shell, so its curly quotes are intentional.
+ */
 const curlyQuoted = /^[“”„‘‚][^ ]*$/;
 
-/** The arguments that are the user's own text. */
+/** Names of the positional arguments that hold arbitrary user text. */
 const freeTexts = ['value', 'command'];
 const mayBeEmpty = [...freeTexts, 'key', 'prefix'];
 
-/** Throws `RAFT_INVALID_OPTION`. Leaves the mistakes that Commander finds to Commander. */
+/**
+ * Checks the arguments of `command`, recursing into the subcommand if they name one. Throws
+ * `RAFT_INVALID_OPTION`. Mistakes that Commander detects itself are left to Commander.
+ */
 export function checkWords(command: Command, words: readonly string[]): void {
   const given = new Map<Flag, string | undefined>();
   let operands = 0;
@@ -50,7 +57,10 @@ function flagIn({ options }: Command, word: string): Flag | undefined {
   return options.find(({ long, short }) => name === long || word === short);
 }
 
-/** The next word, if it is the value of the flag. */
+/**
+ * Returns `word`, the argument after `flag`, if it is that flag's value. Throws if the value is
+ * curly-quoted or looks like another flag.
+ */
 function valueAfter(command: Command, flag: Flag, word: string | undefined): string | undefined {
   if (word === undefined || !(flag.required || (flag.optional && !word.startsWith('-')))) return;
   const name = `${flag.long}`;
@@ -62,6 +72,7 @@ function valueAfter(command: Command, flag: Flag, word: string | undefined): str
   return word;
 }
 
+/** Records a flag's value. Throws if a flag that is not repeatable already has a different one. */
 function noteValue(given: Map<Flag, string | undefined>, flag: Flag, value?: string): void {
   const earlier = given.get(flag);
   if (given.has(flag) && earlier !== value && !flag.description.endsWith('repeatable')) {
@@ -78,14 +89,17 @@ function checkOperand(command: Command, word: string, at: number): void {
   }
   const name = (command.registeredArguments[at] ?? command.registeredArguments.at(-1))?.name();
   if (name === undefined) return;
-  // An empty path would be the working directory.
+  // An empty path would resolve to the working directory.
   if (word === '' && !mayBeEmpty.includes(name)) throw invalidOption(name, 'is empty', 'a word');
   if (curlyQuoted.test(word) && !freeTexts.includes(name)) {
     throw invalidValue(name, word, `straight quotes, ${literal}`);
   }
 }
 
-/** Only the name of a flag of some command counts, so `—Ann` stays a text. */
+/**
+ * Whether `word` is a flag whose hyphens were replaced by typographic dashes. The name must be that
+ * of a real flag of some command, so `—Ann` is still accepted as text.
+ */
 function isPastedFlag(command: Command, word: string): boolean {
   const [head = ''] = word.replace(/^[\u00a0\u200b]+/, '').split(/[=\u00a0]/, 1);
   const plain = head.replace(dashes, '-');

@@ -1,46 +1,61 @@
-/** Runs a command to its end, and turns its errors into a message and an exit code. */
+/**
+ * Runs a CLI command and converts its outcome, including any error or signal, into a message on
+ * standard error and an exit code. Shared by the `balsa` and `balsa-chistributed` executables.
+ */
 import { type Command, CommanderError } from 'commander';
 import { isRaftError } from '../base/errors.js';
 import { printableLines } from '../base/runtime/printable.js';
 import { checkWords } from './command-words.js';
 import type { Terminal } from './terminal/terminal.js';
 
-/** What the exit code of `balsa` says. */
+/** The exit codes of `balsa`. */
 export const exitCode = {
-  /** Done, and every check passed. */
+  /** The command finished, and every check passed. */
   ok: 0,
   /** Something failed, or a check did not pass. */
   failed: 1,
-  /** The command line is wrong, or names something that cannot be used. Nothing was run. */
+  /** The command line is invalid, or names something that cannot be used. Nothing was run. */
   badInput: 2,
-  /** A check did not finish for lack of time or memory, or a change of members may be done. */
+  /**
+   * The result is unknown: a check ran out of time or memory, or a membership change may or may not
+   * have been applied.
+   */
   unknown: 3,
   /** The key or job does not exist, a condition did not hold, or a lock was not free in time. */
   unmet: 4,
-  /** `balsa lock` has lost its lock while the command ran. */
+  /** `balsa lock` lost its lock while its child command was running. */
   lockLost: 5,
-  /** The command of `balsa lock` did not start, as a shell counts. */
+  /**
+   * The child command of `balsa lock` could not be executed (126) or was not found (127), following
+   * the shell convention.
+   */
   cannotRun: 126,
   notFound: 127,
-  /** Ended by Ctrl-C: 128 + 2, as a shell counts. */
+  /** Interrupted by Ctrl-C: 128 + SIGINT (2), following the shell convention. */
   interrupted: 130,
-  /** The reader of the output went away before the work was done: 128 + SIGPIPE. */
+  /** The output pipe was closed before the work was done: 128 + SIGPIPE. */
   brokenPipe: 141,
 } as const;
 
-/** Says with which exit code a command ended. */
+/** The callback through which a command reports its exit code. */
 type End = (exitCode: number) => void;
 
-/** The command writes to `terminal`, and calls `end` when it is done. */
+/**
+ * Registers a command on `program`. When it runs, the command writes to `terminal` and calls `end`
+ * with its exit code.
+ */
 export type CommandMaker = (program: Command, terminal: Terminal, end: End) => void;
 
 export interface CommandContext {
   readonly terminal: Terminal;
-  /** Says with which exit code the command was told to end, if it was. */
+  /** Holds the exit code to use if a signal or a closed pipe has interrupted the command. */
   readonly interruption: { readonly exitCode: number | undefined };
 }
 
-/** Runs one command to its end and resolves to its exit code. Never rejects. */
+/**
+ * Builds the program, runs the command that `args` names, and resolves to its exit code. Never
+ * rejects: errors are printed to standard error.
+ */
 export async function runToEnd(
   args: readonly string[],
   { terminal, interruption }: CommandContext,
@@ -53,11 +68,11 @@ export async function runToEnd(
   try {
     checkWords(program, args);
     await program.parseAsync(args, { from: 'user' });
-    // A command that has come to its verdict keeps it, whether or not anybody reads on.
+    // A command that ran to completion keeps its own exit code, even if its output pipe was closed.
     const isDone = interruption.exitCode === exitCode.brokenPipe && ended !== exitCode.interrupted;
     return isDone ? ended : (interruption.exitCode ?? ended);
   } catch (error) {
-    // The interruption caused this failure.
+    // An error after an interruption is treated as a consequence of it, and is not printed.
     if (interruption.exitCode !== undefined) return interruption.exitCode;
     const failure = failureOf(error);
     if (failure.text !== undefined) {
@@ -67,14 +82,17 @@ export async function runToEnd(
   }
 }
 
-/** How a command ended that threw. */
+/** The exit code and message for a command that threw. */
 export interface Failure {
   readonly exitCode: number;
-  /** For standard error, without a newline; `undefined` when all was said already. */
+  /**
+   * The message for standard error, without a trailing newline, or `undefined` if it has already
+   * been printed.
+   */
   readonly text?: string;
 }
 
-/** Codes that blame what was typed rather than what happened. */
+/** Error codes that indicate bad user input rather than a failure at run time. */
 const badInputCodes: ReadonlySet<string> = new Set([
   'RAFT_INVALID_HISTORY',
   'RAFT_INVALID_OPTION',
@@ -83,12 +101,14 @@ const badInputCodes: ReadonlySet<string> = new Set([
   'RAFT_UNKNOWN_NODE',
 ]);
 
+/** Maps an error thrown by a command to an exit code and a message. */
 export function failureOf(error: unknown): Failure {
-  // Commander has printed the help, the version or the fault by now.
+  // Commander has already printed the help, the version or the usage error.
   if (error instanceof CommanderError) {
     return { exitCode: error.exitCode === 0 ? exitCode.ok : exitCode.badInput };
   }
-  // Nodes that lack the code of a machine need no repair. A bad option has its own advice.
+  // If the cause is a missing or wrong custom state machine, report that cause, because the nodes
+  // themselves need no repair. An invalid-option error is kept, as it carries its own advice.
   const isBadOption = Object(error).code === 'RAFT_INVALID_OPTION';
   if (!isBadOption && error instanceof Error && isRaftError(error.cause, 'RAFT_WRONG_MACHINE'))
     return failureOf(error.cause);
@@ -96,12 +116,14 @@ export function failureOf(error: unknown): Failure {
     const code = badInputCodes.has(error.code) ? exitCode.badInput : exitCode.failed;
     return { exitCode: code, text: `balsa: ${error.code}: ${printableLines(error.message)}` };
   }
-  // Anything else is a defect, and its stack says where.
+  // Any other error is a bug, so print its stack trace.
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
   return { exitCode: exitCode.failed, text: `balsa: unexpected: ${printableLines(text)}` };
 }
 
-/** Commander's message as one line: it puts the suggestion on a second one. */
+/**
+ * Joins a Commander error message into one line. Commander puts its suggestion on a second line.
+ */
 export function oneLine(message: string): string {
   const text = message.trim().replace(/^error: /, '');
   const line = text.replace(/\n\(Did you mean (.*)\?\)$/, ' (did you mean $1?)');

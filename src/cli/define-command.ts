@@ -1,4 +1,11 @@
-/** Defines a command by its help, its flags and its action, and parses the values of the flags. */
+/**
+ * Defines a `balsa` command declaratively, on top of Commander: its help text, positional
+ * arguments, flags and action.
+ *
+ * Each flag is described by a `Setting`, which holds its help text, validator and default. `define`
+ * derives the Commander options from these settings, and passes the parsed and validated values to
+ * the action.
+ */
 import { type Command, Option as Flag } from 'commander';
 import { invalidValue, type Option } from '../base/options/options.js';
 import { hasThousandsDot, type Setting, type ValuesOf } from '../base/options/setting.js';
@@ -9,19 +16,22 @@ type Settings = Readonly<Record<string, Setting<unknown>>>;
 
 interface Definition<S, Words extends readonly unknown[], Others> {
   readonly name: string;
-  /** One line, for the list of commands. */
+  /** A one-line summary for the list of commands. */
   readonly summary: string;
   readonly description: string;
-  /** The arguments, such as `<file>` or `[names...]`, and what each of them means. */
+  /** The positional arguments, such as `<file>` or `[names...]`, each with its help text. */
   readonly words?: Readonly<Record<string, string>>;
-  /** `valueBytes` is `--value-bytes`. */
+  /** The flags, keyed by their name in camel case: `valueBytes` becomes `--value-bytes`. */
   readonly options?: S;
-  /** Examples and exit codes, below the options. */
+  /** Help text printed below the options, usually examples and exit codes. */
   readonly examples?: string;
   readonly commands?: readonly CommandMaker[];
-  /** Adds options that are not described here. */
+  /** Customizes the Commander command, for example to add options that are not in `options`. */
   readonly extend?: (command: Command) => unknown;
-  /** Resolves to the exit code, by default 0. Absent: only the commands below do something. */
+  /**
+   * The command's action. Resolves to the exit code, or to `undefined` for 0. Omitted for a command
+   * that only groups subcommands.
+   */
   readonly run?: (
     options: ValuesOf<S> & Others,
     terminal: Terminal,
@@ -29,6 +39,7 @@ interface Definition<S, Words extends readonly unknown[], Others> {
   ) => Promise<number | undefined>;
 }
 
+/** Turns a definition into a function that registers the command on its parent command. */
 export function define<S extends Settings, Words extends readonly unknown[], Others = unknown>({
   words = {},
   options = {} as S,
@@ -47,7 +58,7 @@ export function define<S extends Settings, Words extends readonly unknown[], Oth
     for (const add of commands) add(command, terminal, end);
     if (run === undefined) return;
     command.action(async (...given: unknown[]) => {
-      // Commander gives the words, then the options, then the command.
+      // Commander passes the positional arguments, then the options, then the command itself.
       const flags = given.at(-2) as Readonly<Record<string, unknown>>;
       const values = { ...flags, ...readSettings(options, flags) } as ValuesOf<S> & Others;
       const code = await run(values, terminal, ...(given.slice(0, -2) as unknown as Words));
@@ -67,7 +78,10 @@ function addSettings(command: Command, settings: Settings): void {
   }
 }
 
-/** A flag that takes a value. It keeps its setting, whose range and default the reference lists. */
+/**
+ * A Commander option that takes a value. It keeps its setting so that the generated CLI reference
+ * can list the range and the default.
+ */
 export class ValueFlag extends Flag {
   readonly setting: Setting<unknown>;
 
@@ -81,7 +95,10 @@ export class ValueFlag extends Flag {
   }
 }
 
-/** The values of the options that were given, and the defaults. Throws `RAFT_INVALID_OPTION`. */
+/**
+ * Parses the flags that were passed and fills in defaults for the rest. Throws
+ * `RAFT_INVALID_OPTION`.
+ */
 function readSettings<S extends Settings>(
   settings: S,
   flags: Readonly<Record<string, unknown>>,
@@ -93,13 +110,17 @@ function readSettings<S extends Settings>(
   return Object.fromEntries(Object.entries(settings).map(read)) as ValuesOf<S>;
 }
 
-/** The value that a word means. Throws `RAFT_INVALID_OPTION`, with the name. */
+/**
+ * Parses one command-line argument with an option's validator, first as a number if it looks like
+ * one and then as it is. Throws a `RAFT_INVALID_OPTION` error that mentions `name`.
+ */
 export function readWord<T>({ accept, expected }: Option<T>, name: string, word: unknown): T {
-  // `1_000` is a number, too; `1e3` is none.
+  // `1_000` counts as a number, but `1e3` does not.
   const isNumber = typeof word === 'string' && /^(?:\d[\d_]*|\d*\.\d+)$/.test(word);
   const number = isNumber ? accept(Number(word.replaceAll('_', '')), name) : undefined;
   if (isNumber && number !== undefined && hasThousandsDot(word)) {
-    // Where fractions are allowed, a dot is a decimal point.
+    // For an integer option, reject `600.000` rather than read it as 600. If the option allows
+    // fractions, the dot is a decimal point.
     const isWhole = [0.5, -0.5].every((half) => accept(Number(word) + half, name) === undefined);
     if (isWhole) throw invalidValue(name, word, `${expected}, without a dot`);
   }

@@ -1,4 +1,9 @@
-/** `HISTORY.faults`: the faults and leaders beside a history, one on each line. */
+/**
+ * Reads `HISTORY.faults`, the companion file that `balsa chaos` writes next to a history of client
+ * operations. Each line is a JSON object that describes either an injected fault or a node's period
+ * as leader. `balsa check` draws these on its HTML timeline; they never affect the linearizability
+ * verdict.
+ */
 import { isRaftError } from '../base/errors.js';
 import { counted } from '../base/format/figures.js';
 import { printable } from '../base/runtime/printable.js';
@@ -7,7 +12,7 @@ import type { Band, PageLeader } from '../lab/check/page/history-page.js';
 import { readInput } from './input-file.js';
 import type { Output } from './terminal/terminal.js';
 
-/** What is known of the cluster behind a history. */
+/** What happened in the cluster while a history was recorded: its faults (`bands`) and leaders. */
 export interface ClusterStory {
   readonly bands: readonly Band[];
   readonly leaders: readonly PageLeader[];
@@ -15,12 +20,18 @@ export interface ClusterStory {
 
 const warningsMax = 10;
 
-/** Where the faults and leaders of a history stand: other checkers need not know of them. */
+/**
+ * Returns the path of a history's companion file. Faults and leaders are stored separately so that
+ * other checkers can read the history without knowing about them.
+ */
 export function faultsFile(history: string): string {
   return `${history}.faults`;
 }
 
-/** Reads the good lines, and warns of the others. They are only shown, and change no verdict. */
+/**
+ * Reads the faults and leaders for the history at path `history`. A missing file yields empty
+ * lists. Invalid lines are skipped with a warning, since the data is only for display.
+ */
 export async function storyOf(history: string, stderr?: Output): Promise<ClusterStory> {
   const file = faultsFile(history);
   const warn = (what: string): void => {
@@ -56,7 +67,8 @@ function itemOf(text: string, line: number): Band | PageLeader {
   if (!isInteger(at) || !isInteger(until ?? at) || (until ?? at) < at) {
     throw refusal('"at" and a later "until" in whole nanoseconds');
   }
-  // With a misspelt `until`, it would seem to last to the end.
+  // Reject unknown keys when `until` is absent: with a misspelt `until`, the interval would appear
+  // to last until the end of the history.
   const [stranger] = until === undefined ? Object.keys(others) : [];
   if (stranger !== undefined) throw refusal(`"until" beside or instead of ${shown(stranger)}`);
   const time = { at, until: until ?? undefined };

@@ -1,9 +1,12 @@
 /**
- * Runs a closed directory for a command, in a process of its own.
+ * Lets a CLI command use a data directory that no process has open, by running the cluster's nodes
+ * in a child process (the host) and connecting to it as a client. This file contains both sides:
+ * `openAsReader` for the command, and `runHostProcess` for the child.
  *
- * People suspend commands that read, or leave them behind a pager. A process that is stopped cannot
- * give a directory up, so the program could not start. This process has no terminal, and gives the
- * directory up whatever has happened to its command. It ends with that command.
+ * The host must release the directory as soon as the user's application wants to open it. The
+ * command cannot guarantee that itself: users suspend read commands or leave them blocked behind a
+ * pager, and a stopped process would keep the application from starting. The child has no terminal,
+ * so it releases the directory whatever state its command is in. It exits when the command does.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { type ErrorRecord, packError, RaftError, unpackError } from '../base/errors.js';
@@ -11,11 +14,15 @@ import { untilAborted } from '../base/time/call-deadline.js';
 import { builtFile } from '../built-file.js';
 import { type Operator, type OperatorOptions, openAsOperator } from '../cluster/shared/operator.js';
 
+/** The parameters of the child process, passed as JSON in its first argument. */
 type Order = Pick<OperatorOptions, 'timeoutMs' | 'mayUpgrade' | 'seed'> & {
   readonly dataDir: string;
 };
 
-/** Does what `openAsOperator` does, but this process never has the directory. */
+/**
+ * Connects to the cluster in `dataDir` like `openAsOperator`, except that this process never owns
+ * the directory. If no process is running the cluster, a child process is forked to host it.
+ */
 export async function openAsReader(dataDir: string, options: OperatorOptions): Promise<Operator> {
   const { timeoutMs, mayUpgrade = false, seed, signal } = options;
   const ends = new Map<ChildProcess, Promise<unknown>>();
@@ -55,6 +62,7 @@ export async function openAsReader(dataDir: string, options: OperatorOptions): P
   }
 }
 
+/** Waits for the child to report that it has opened the directory, or rejects with its error. */
 function untilOpen(child: ChildProcess): Promise<void> {
   return new Promise((resolve, reject) => {
     const fail = (cause?: unknown): void => {
@@ -69,7 +77,11 @@ function untilOpen(child: ChildProcess): Promise<void> {
   });
 }
 
-/** Makes this process such a host. It ends when a program has asked for the directory. */
+/**
+ * The main function of the child process. Opens the directory, reports success or the error to the
+ * parent, and hosts the cluster until an application requests the directory or the parent
+ * disconnects.
+ */
 export async function runHostProcess(): Promise<void> {
   const { dataDir, ...options } = JSON.parse(process.argv[2] ?? '') as Order;
   const left = new AbortController();

@@ -1,13 +1,19 @@
-/** Reads files that a user names. Opening a FIFO, or reading from a device, could last for ever. */
+/**
+ * Reads the input files that a user passes to a CLI command. FIFOs, sockets and devices are
+ * rejected, because opening a FIFO or reading from a device could block forever.
+ */
 import { readFile, stat } from 'node:fs/promises';
 import { decodeText } from '../lab/text/line-reader.js';
 
-/** What this process has open already: whoever redirects it means it. */
+/**
+ * Paths of descriptors that this process already has open. These are always allowed, because the
+ * user redirected them deliberately.
+ */
 const ownDescriptor = /^\/dev\/(?:stdin|fd\/\d+)$/;
 
 /**
- * All of a file, as text whose lines end in `\n`. Rejects with a `TextError`, with the error of the
- * system, or as `refuseEndless` does.
+ * Reads a whole text file and normalizes its line endings to `\n`. Rejects with a `TextError` if
+ * the file cannot be decoded, with the file system's error, or as `refuseEndless` does.
  */
 export async function readInput(path: string): Promise<string> {
   await refuseEndless(path);
@@ -15,8 +21,8 @@ export async function readInput(path: string): Promise<string> {
 }
 
 /**
- * The same for a file that balsa has written, and that may end in the middle of a character. Only
- * its line ends may have changed, as git does that.
+ * Like `readInput`, for a file that balsa wrote itself and that may be truncated in the middle of a
+ * character. The only modification expected is a conversion to CRLF line endings, as git may do.
  */
 export async function readWritten(path: string): Promise<string> {
   await refuseEndless(path);

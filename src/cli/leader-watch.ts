@@ -1,4 +1,8 @@
-/** Notes who leads a cluster in which term. */
+/**
+ * Records which node led a cluster in which term, and for how long, by listening to the cluster's
+ * events. `balsa chaos` saves the result next to its history of client operations, so that the
+ * history's timeline page can show the leaders.
+ */
 
 import { systemClock } from '../base/time/clock.js';
 import type { Cluster } from '../cluster/cluster.js';
@@ -18,7 +22,11 @@ export class LeaderWatch implements Disposable {
     this.#listener = cluster.onAny((event) => this.#hear(event));
   }
 
-  /** In the times of a history. `nanoseconds` turns a time of the clock into one of those. */
+  /**
+   * Returns each leadership period on the history's time axis. `nanoseconds` converts a system
+   * clock time to nanoseconds since the start of the history. Periods that were over by then are
+   * omitted.
+   */
   leaders(nanoseconds: (atMs: number) => number): PageLeader[] {
     return this.#reigns.all.flatMap(({ id: leader, term, from, to }) => {
       const at = Math.max(0, nanoseconds(from));

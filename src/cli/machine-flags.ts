@@ -1,4 +1,8 @@
-/** The flags that give a command the modules of custom state machines. */
+/**
+ * The CLI flags `--machines` and `--state-machine`, which name the modules of the user's custom
+ * state machines. A command needs them to run those state machines for a data directory that no
+ * application has open. The names are checked against those recorded in the directory.
+ */
 import { pathToFileURL } from 'node:url';
 import { invalidOption, optional, text } from '../base/options/options.js';
 import { type Setting, setting, type ValuesOf } from '../base/options/setting.js';
@@ -6,10 +10,11 @@ import type { ClusterOptions } from '../cluster/options.js';
 
 export type MachineModules = Pick<ClusterOptions, 'machines' | 'stateMachine'>;
 
+/** Parses `NAME=FILE,NAME=FILE`. Returns `undefined` if it is malformed or repeats a name. */
 function acceptModules(word: unknown): Record<string, URL> | undefined {
   if (typeof word !== 'string') return undefined;
   const modules = new Map<string, URL>();
-  // A comma belongs to the path unless another name follows.
+  // A comma is part of the path unless another `NAME=` follows it.
   for (const pair of word.split(/,(?=[^,]*=)/)) {
     const [, name, path] = /^([^=]+)=(.+)$/s.exec(pair) ?? [];
     if (name === undefined || path === undefined || modules.has(name)) return undefined;
@@ -30,8 +35,9 @@ export const machineFlags: {
 };
 
 /**
- * `undefined` if the cluster has machines and the flags name none. Throws `RAFT_INVALID_OPTION` if
- * they name other machines than it has.
+ * Returns the modules that the flags name, if they match the state machines of the `stored`
+ * cluster. Returns `undefined` if the cluster has state machines but the flags name none. Throws
+ * `RAFT_INVALID_OPTION` if the flags name a different set.
  */
 export function modulesFor(
   stored: MachineModules,
@@ -44,7 +50,7 @@ export function modulesFor(
   throw invalidOption('the command', `has ${found}`, expected || 'no machine for this cluster');
 }
 
-/** The flags that name these machines, as a person would type them. */
+/** Formats the flags that a user must pass for these state machines, with `FILE` for each path. */
 export function flagsFor({ machines = {}, stateMachine }: MachineModules): string {
   const pairs = Object.keys(machines).map((name) => `${name}=FILE`);
   const named = pairs.length > 0 ? [`--machines ${pairs.sort().join(',')}`] : [];

@@ -1,5 +1,8 @@
 #!/usr/bin/env node
-/** `balsa`: runs one command and gives its exit code. */
+/**
+ * Entry point of the `balsa` executable. Sets up signal handling and the terminal, runs the command
+ * that the arguments name, and sets the process's exit code.
+ */
 import { runCommandLine } from './command-line.js';
 import { Interruption } from './terminal/interruption.js';
 import { createTerminal } from './terminal/terminal.js';
@@ -8,7 +11,8 @@ using interruption = new Interruption();
 const terminal = createTerminal(interruption.signal);
 const args = process.argv.slice(2);
 process.exitCode = await runCommandLine(args, { terminal, interruption });
-// A user's module may have left a timer or a socket. The output is flushed first.
+// A user's benchmark workload may leave a timer or socket open, so flush the output and then exit
+// explicitly.
 if (args[0] === 'bench' && args.some((word) => word.startsWith('--workload'))) {
   process.stdout.write('', () => process.stderr.write('', () => process.exit()));
 }

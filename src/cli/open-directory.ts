@@ -1,15 +1,18 @@
 /**
- * How a command gets at the store in a directory. It joins the process that runs the cluster. If
- * there is none, the use decides:
+ * Opens the store in a data directory for a CLI command. If a process is already running that
+ * cluster, the command connects to it as a client. Otherwise the directory is "closed", and the
+ * command's `Use` decides what happens:
  *
- *     use     commands                                   a closed directory
- *     ask     status, member list                        stays closed: the command reads its files
- *     read    get, keys, watch, export, dashboard, …     as `hold` if that does no harm, or a copy
- *     hold    lock, --control                            runs in a child process (`host-process.ts`)
- *     write   set, delete, changes of members            runs in this process
- *     try     the target of migrate --dry-run            a copy; a running one is refused
+ *     use     commands                                   if the directory is closed
+ *     ask     status, member list                        nothing starts; the command reads the files
+ *     read    get, keys, watch, export, dashboard, …     like `hold` if that is harmless, else a copy
+ *     hold    lock, --control                            a child process runs it (`host-process.ts`)
+ *     write   set, delete, membership changes            this process runs it
+ *     try     the target of migrate --dry-run            a copy; a running cluster is rejected
  *
- * A copy takes no lock, and a command that runs the directory gives it up to a program.
+ * "A copy" means that the nodes run on a temporary copy of the files, which takes no lock on the
+ * original. A command that runs the real directory releases it when the user's application wants to
+ * open it.
  */
 
 import { accessSync, constants, existsSync, readdirSync, statSync } from 'node:fs';
@@ -40,31 +43,43 @@ import { hasOtherOwner, otherOwner } from '../storage/directory/directory-owner.
 import { dataFormat } from '../storage/format.js';
 import { openAsReader } from './host-process.js';
 
+/** How a command intends to use a data directory. See the table at the top of this file. */
 export type Use = 'ask' | 'read' | 'hold' | 'write' | 'try';
 
 export interface Opening extends Omit<OperatorOptions, 'mayHost' | 'delegate'> {
-  /** Options that the directory must not record. With them, a reader always takes a copy. */
+  /**
+   * Cluster options that must not be recorded in the real directory. If they are set, a `read` of a
+   * closed directory always runs on a copy.
+   */
   readonly onCopy?: ClusterOptions | undefined;
 }
 
+/** A client for the store in a data directory, or for a temporary copy of it. */
 export interface OpenedDirectory extends Operator {
   readonly isCopy?: boolean;
   /**
-   * Present if it cannot follow the directory by itself. The signal aborts when it is time to open
-   * that anew: the original of a copy has changed, or the program has ended.
+   * Present if this connection cannot follow changes to the directory automatically. Returns a
+   * signal that aborts when the caller should reopen the directory, because the original of a copy
+   * has changed or the application has exited.
    */
   readonly outdated?: () => AbortSignal;
 }
 
-/** The largest limit, for a cluster that has not recorded its own. */
+/** The largest allowed snapshot size limit, used for a cluster that has not recorded its own. */
 export const snapshotBytesMax: number = 2 ** 31;
-/** How often a program may begin and end under a reader. */
+/**
+ * How many times a reader tries to connect or copy while an application keeps starting and exiting.
+ */
 const triesMax = 3;
 const lookEveryMs = 200;
 
 /**
- * Rejects as `openAsOperator` does: with `RAFT_STORAGE_LOCKED` if a process has the directory and
- * offers no socket in time, as an earlier release does, and with `RAFT_TIMEOUT` if it is frozen.
+ * Opens the store in `dataDir` as `use` requires. Resolves to `undefined` only for `ask`, when no
+ * process is running the cluster.
+ *
+ * Rejects as `openAsOperator` does: with `RAFT_STORAGE_LOCKED` if a process holds the directory but
+ * does not offer a socket in time, as is the case for an earlier release, and with `RAFT_TIMEOUT`
+ * if that process is frozen.
  */
 export function openDirectory(
   dataDir: string,
@@ -85,7 +100,8 @@ export async function openDirectory(
   if (use === 'hold') return await openAsReader(dataDir, opening);
   if (use === 'try') return await openCopy(dataDir, opening);
   if (use === 'read' && !opening.onCopy && isHarmlessToRun(storedClusterIn(dataDir))) {
-    // The disk may be full, and root cannot act as an owner who may not read balsa itself.
+    // Fall back to a copy if the disk is full, or if root cannot switch to the directory's owner
+    // because that user may not read balsa's own code.
     const failures = unless('RAFT_STORAGE_FAILED', 'RAFT_ACCESS_DENIED');
     const operator = await openAsReader(dataDir, opening).catch(failures);
     if (operator !== undefined) return operator;
@@ -101,23 +117,32 @@ export async function openDirectory(
   }
 }
 
-/** Opens a closed directory for this process alone, or founds it. Not even a program can come. */
+/**
+ * Opens a closed directory exclusively for this process, or bootstraps a new cluster in it. The
+ * directory is not released even if an application wants it.
+ */
 export async function openAlone(dataDir: string, given: ClusterOptions): Promise<Cluster> {
   if (clusterIn(dataDir) === undefined) return await openRaw({ ...given, dataDir });
   const stored = closedClusterIn(dataDir);
   checkUpgrade(dataDir, stored, { mayUpgrade: true });
-  // Root cannot act as the owner, because the same process has another store open.
+  // Root cannot switch to the files' owner here, because this process has another store open.
   const foreign = stored.nodes.find(({ directory }) => hasOtherOwner(directory));
   if (foreign !== undefined) throw otherOwner(foreign.directory);
   return await openRaw(optionsOf(stored, given));
 }
 
-/** Values are their stored bytes. `options.codec` says which codec these have, if that is known. */
+/**
+ * Opens a cluster whose values are read and written as their raw stored bytes. `options.codec`
+ * names the codec of those bytes, if it is known.
+ */
 export function openRaw(options: ClusterOptions): Promise<Cluster> {
   return Cluster.open(rawOptionsOf(options));
 }
 
-/** Throws `RAFT_INVALID_OPTION` if a command is about to make a directory of an address. */
+/**
+ * Throws `RAFT_INVALID_OPTION` if `dataDir` does not exist and looks like a network address, so
+ * that a command does not create a directory with that name by mistake.
+ */
 export function refuseAddress(dataDir: string): void {
   if (!isAddress(dataDir) || existsSync(dataDir)) return;
   const expected = `a directory; for one of that name, write ./${dataDir}`;
@@ -125,8 +150,11 @@ export function refuseAddress(dataDir: string): void {
 }
 
 /**
- * Whether the program still starts after a reader has run its nodes. That would upgrade the files,
- * and make new ones that only their owner can use. Root makes them as the owner.
+ * Whether a read-only command can run the nodes in place and still leave the directory usable by
+ * the application. Running them would upgrade files in an older format, and creates files that only
+ * their owner can use. The format must therefore be current, and all files must be writable and
+ * belong to one user: either this user, or anyone if this is root, which creates files as the
+ * owner.
  */
 function isHarmlessToRun({ format, isPartial, nodes, options }: StoredCluster): boolean {
   if (format !== dataFormat || isPartial) return false;
@@ -137,7 +165,7 @@ function isHarmlessToRun({ format, isPartial, nodes, options }: StoredCluster): 
       return names.map((name) => join(folder, name));
     });
     const home = homeOf(resolveStored(options).layout?.founders ?? {});
-    // A program that runs may remove a file at any time.
+    // A running application may delete a file at any time.
     const found = [home, ...folders, ...files].flatMap((path) => {
       const stats = statSync(path, { throwIfNoEntry: false });
       if (stats?.isDirectory()) accessSync(path, constants.W_OK);
@@ -151,7 +179,7 @@ function isHarmlessToRun({ format, isPartial, nodes, options }: StoredCluster): 
   return orNothing(check) === true;
 }
 
-/** Aborts when no process runs the directory any more. */
+/** Returns a signal that aborts when no process is running the cluster any more. */
 function closingOf({ store }: Operator): AbortSignal {
   const closed = new AbortController();
   store.on('takeover-failed', ({ code }) => {
@@ -160,6 +188,7 @@ function closingOf({ store }: Operator): AbortSignal {
   return closed.signal;
 }
 
+/** Copies a closed directory and runs its cluster on the copy, which `close` deletes. */
 async function openCopy(dataDir: string, opening: Opening): Promise<OpenedDirectory> {
   const { timeoutMs: requestTimeoutMs } = opening;
   const given = { ...(requestTimeoutMs && { requestTimeoutMs }), ...opening.onCopy };
@@ -185,7 +214,11 @@ async function openCopy(dataDir: string, opening: Opening): Promise<OpenedDirect
   return { ...operator, isCopy: true, outdated: look, close, [Symbol.asyncDispose]: close };
 }
 
-/** Never rejects. A program that is still starting, or upgrading the files, does not count yet. */
+/**
+ * Polls the original directory until `closing` aborts, and aborts `outdated` once its files have
+ * changed or an application is serving it. An application that is still starting or upgrading the
+ * files does not count yet. Never rejects.
+ */
 async function lookAfter(
   dataDir: string,
   files: CopyAtRest,
@@ -205,13 +238,18 @@ async function lookAfter(
   }
 }
 
-/** The nodes and their places cannot be changed. */
+/**
+ * Applies `given` over the stored options. The nodes and their directories cannot be overridden.
+ */
 function optionsOf({ options }: StoredCluster, given: ClusterOptions): ClusterOptions {
   const { dataDir = '', nodes = [] } = options;
   return { snapshotBytesMax, ...options, ...given, dataDir, nodes };
 }
 
-/** Throws as `storedClusterIn` does, and if the directory does not lead to all nodes. */
+/**
+ * Reads the stored description of a cluster. Throws as `storedClusterIn` does, and also if
+ * `dataDir` is the directory of a single node, from which the others cannot be found.
+ */
 function closedClusterIn(dataDir: string): StoredCluster {
   const stored = storedClusterIn(dataDir);
   if (!stored.isPartial) return stored;
@@ -219,6 +257,9 @@ function closedClusterIn(dataDir: string): StoredCluster {
   throw invalidOption('dataDir', found, 'the dataDir of a cluster');
 }
 
+/**
+ * Returns a `catch` handler that turns these error codes into `undefined` and rethrows the rest.
+ */
 function unless(...codes: readonly ErrorCode[]): (error: unknown) => undefined {
   return (error) => {
     if (!codes.some((code) => isRaftError(error, code))) throw error;

@@ -1,10 +1,13 @@
-/** Reads the options of `openStore` from a file that a flag names. */
+/** Reads `openStore` options from a JSON file, for CLI flags such as `--store-options`. */
 
 import { invalidOption } from '../base/options/options.js';
 import { parseDocument } from '../lab/text/json-document.js';
 import { readInput } from './input-file.js';
 
-/** No options without a file. Rejects with `RAFT_INVALID_OPTION`, which names the flag. */
+/**
+ * Returns the object in `file`, or `{}` if no file was named. Rejects with a `RAFT_INVALID_OPTION`
+ * error that mentions the flag `option` if the file is unreadable or is not a JSON object.
+ */
 export async function readOptionsFile(option: string, file: string | undefined): Promise<object> {
   if (file === undefined) return {};
   const expected = 'a JSON file with one object of options';

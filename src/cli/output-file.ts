@@ -1,6 +1,9 @@
 /**
- * Files and folders that the user names and a command writes. A command tries them before it runs
- * anything: found out at the end, it would cost the whole run.
+ * Checks and writes the output files and directories that a user passes to a CLI command.
+ *
+ * A command checks its outputs (`tryFile`, `tryFolder`) before it does any work, because a bad path
+ * discovered at the end would waste the whole run. An existing file is overwritten only if it is
+ * empty or looks like the same kind of output. Every failure is reported as `RAFT_INVALID_OPTION`.
  */
 import {
   closeSync,
@@ -19,8 +22,9 @@ import { whenFree } from '../base/system/held-files.js';
 import { codeOf } from '../base/system/system.js';
 
 /**
- * How a file begins that a command writes, by the option or argument that names it. A file that
- * begins in another way is not replaced: it may be an input, such as a history after `--html`.
+ * The first bytes of each kind of output, keyed by the flag or argument that names the file. An
+ * existing file that starts differently is never overwritten, since it may be an input, such as a
+ * history accidentally placed after `--html`.
  */
 const beginnings = {
   '--csv': 'nodes,',
@@ -35,7 +39,9 @@ const beginnings = {
 
 type Output = keyof typeof beginnings;
 
-/** Does what writes. A failure becomes `RAFT_INVALID_OPTION`, which names the option. */
+/**
+ * Runs `write`, and converts any failure into a `RAFT_INVALID_OPTION` error that names `option`.
+ */
 export async function writeFor(option: string, write: () => Promise<unknown>): Promise<void> {
   try {
     await write();
@@ -55,8 +61,9 @@ export async function writeOutput(option: Output, file: string, text: string): P
 }
 
 /**
- * As `writeOutput`, but a full disk or a kill leaves the old file, and never half of the new one.
- * A link, a pipe and a file in a read-only folder are written in place.
+ * Like `writeOutput`, but replaces the file atomically, so a full disk or a killed process leaves
+ * the old file rather than half of the new one. A symbolic link, a pipe or a file in a read-only
+ * directory is written in place instead.
  */
 export async function replaceOutput(option: Output, file: string, text: string): Promise<void> {
   await tryFile(option, file);
@@ -74,27 +81,30 @@ export async function replaceOutput(option: Output, file: string, text: string):
 }
 
 /**
- * Rejects with `RAFT_INVALID_OPTION` if the file cannot be written, or is not one that this option
- * may replace. Leaves the file as it was.
+ * Checks that `file` can be written, without modifying it. Rejects with `RAFT_INVALID_OPTION` if it
+ * cannot, or if it holds a different kind of content than this option produces.
  */
 export async function tryFile(option: Output, file: string): Promise<void> {
   await refuseOther(option, file);
   await writeFor(option, async () => {
     if (!existsSync(file) && (await isNew(file))) return;
-    // Without O_NONBLOCK, this would wait until somebody reads a FIFO.
+    // Without O_NONBLOCK, opening a FIFO would block until it has a reader.
     const fd = openSync(file, constants.O_APPEND | constants.O_NONBLOCK | constants.O_WRONLY);
-    // If a FIFO is closed, its reader believes that the output has ended.
+    // Leave a FIFO open, because closing it would signal end of file to its reader.
     if (!fstatSync(fd).isFIFO()) closeSync(fd);
   });
 }
 
-/** Makes the file and removes it again, unless it exists. A link stays, wherever it leads. */
+/**
+ * Tests whether `file` can be created, by creating and then removing it. Returns false if it
+ * already exists. For a dangling symbolic link, the target is tested and the link is left in place.
+ */
 async function isNew(file: string): Promise<boolean> {
   try {
     closeSync(openSync(file, 'wx'));
   } catch (error) {
     if (codeOf(error) !== 'EEXIST') throw error;
-    // A loop of links fails here.
+    // A cycle of symbolic links makes this call throw, which stops the recursion.
     if (statSync(file, { throwIfNoEntry: false }) !== undefined) return false;
     return await isNew(resolve(realpathSync(dirname(file)), readlinkSync(file)));
   }
@@ -102,7 +112,10 @@ async function isNew(file: string): Promise<boolean> {
   return true;
 }
 
-/** Rejects with `RAFT_INVALID_OPTION` if there is a file that this option may not replace. */
+/**
+ * Rejects with `RAFT_INVALID_OPTION` if `file` is a non-empty regular file that does not start like
+ * this option's output.
+ */
 export async function refuseOther(option: Output, file: string): Promise<void> {
   const found = await stat(file).catch(() => undefined);
   if (!found?.isFile() || found.size === 0) return;
@@ -116,7 +129,7 @@ export async function refuseOther(option: Output, file: string): Promise<void> {
   });
 }
 
-/** Makes the folder. Rejects with `RAFT_INVALID_OPTION` if nothing can be written there. */
+/** Creates the directory if necessary. Rejects with `RAFT_INVALID_OPTION` if it is not writable. */
 export function tryFolder(option: string, folder: string): Promise<void> {
   return writeFor(option, async () => {
     await mkdir(folder, { recursive: true });

@@ -1,4 +1,8 @@
-/** What commands ask of a cluster that another process runs in a directory. */
+/**
+ * Attaches the live views (`balsa dashboard` and `balsa top`) to the cluster in a data directory,
+ * which another process is usually running. Also holds two small definitions for other commands
+ * that query such a cluster: `Limit` and `hasMajority`.
+ */
 
 import { flag, invalidOption } from '../base/options/options.js';
 import { type Setting, setting } from '../base/options/setting.js';
@@ -8,6 +12,7 @@ import { hasQuorum } from '../raft/quorum.js';
 import type { MembersView } from '../sharing/socket/operator-messages.js';
 import { openDirectory } from './open-directory.js';
 
+/** The timeout and abort signal of each call to the cluster. */
 export interface Limit {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
@@ -18,10 +23,10 @@ export const controlFlag: Setting<boolean> = setting(
   flag(false),
 );
 
-/** A large store takes its time to start, and does not answer before. */
+/** The timeout for attaching. A large store starts slowly, and does not respond until it has. */
 const attachMsMax = 30_000;
 
-/** Whether so many voters run that they can serve. */
+/** Whether enough voters are running to form a quorum. */
 export function hasMajority({ nodes, configuration }: MembersView): boolean {
   const running = nodes.filter(({ state }) => state === 'running').map(({ id }) => id);
   return hasQuorum(configuration, (id) => running.includes(id));
@@ -33,19 +38,27 @@ export interface ViewFlags {
   readonly control: boolean;
 }
 
+/** A cluster that a live view is attached to, with signals for when its host process changes. */
 export interface View {
   readonly cluster: AttachedCluster;
-  /** What it shows first: the nodes of another process, those of this command, or a copy. */
+  /**
+   * What the view shows initially: nodes that another process runs, nodes that this command runs,
+   * or nodes on a temporary copy of the directory.
+   */
   readonly source: 'other' | 'own' | 'copy';
-  /** Aborts when it shows these no longer. */
+  /** Aborts when the view stops showing that initial source. */
   readonly left: AbortSignal;
-  /** Aborts when the cluster is that of a program, which may be from the start. */
+  /**
+   * Aborts once the view shows a cluster that an application runs. Already aborted if that was the
+   * case from the start.
+   */
   readonly attached: AbortSignal;
 }
 
 /**
- * Shows the cluster in a directory, and then each later process that runs it. Rejects with
- * `RAFT_INVALID_OPTION` if the flags for a new cluster do not fit this one.
+ * Attaches to the cluster in `dataDir`, starting its nodes if no process is running them, and then
+ * follows whichever process runs the directory later. `--nodes` and `--seed` are meant for a new
+ * cluster, so this rejects with `RAFT_INVALID_OPTION` if they conflict with the existing one.
  */
 export async function attach(
   dataDir: string,
@@ -53,13 +66,15 @@ export async function attach(
   signal: AbortSignal,
 ): Promise<View> {
   const opening = { timeoutMs: attachMsMax, seed, signal, mayUpgrade: control };
-  // A view of a program must not run the directory when that program ends.
+  // Try to connect without hosting first: a view of an application's cluster must not take over the
+  // directory when that application exits.
   const first =
     (await openDirectory(dataDir, 'ask', opening)) ??
     (await openDirectory(dataDir, control ? 'hold' : 'read', opening));
   const source = first.isCopy ? 'copy' : first.isHost ? 'own' : 'other';
   const left = new AbortController();
-  // The next look then fails, and connects anew. The close is awaited there.
+  // Closing the connection makes the view's next poll fail and reconnect. That code awaits the
+  // close.
   const leave = (): void => void first.close().catch(() => {});
   first.store.on('host-lost', () => {
     left.abort();

@@ -1,6 +1,10 @@
 /**
- * Exports a cluster that another process runs. A node makes the snapshot, and this process fetches
- * it and writes the file. So the file is this user's, and lies where this user sees it.
+ * Exports a backup from a running cluster, for `balsa snapshot export`.
+ *
+ * One node takes a snapshot, and this process streams it over the cluster's gateway socket and
+ * writes the file. The file therefore belongs to the user who ran the command, and its path is
+ * resolved as that user sees it, even if another process runs the cluster. A ReadIndex beforehand
+ * ensures that the snapshot contains every acknowledged write.
  */
 
 import { isRaftError, RaftError } from '../base/errors.js';
@@ -16,24 +20,28 @@ import { refuseOlder } from './stale-export.js';
 
 export interface ExportTarget extends Pick<BackupDescription, 'codec'> {
   readonly file: string;
-  /** Whether the state of one node will do if no majority answers. Default: false. */
+  /** Whether to export one node's possibly stale state if no majority responds. Default: false. */
   readonly allowStale?: boolean;
 }
 
 export interface RunningExport {
-  /** The last entry that is in the file. */
+  /** The index of the last log entry that the backup includes. */
   readonly index: number;
-  /** Whether a majority has confirmed that nothing later was acknowledged. */
+  /**
+   * Whether a majority confirmed that the backup includes every write acknowledged before the
+   * export began.
+   */
   readonly isWhole: boolean;
 }
 
-/** How often a node may die or be removed under the export. */
+/** How many times the export is retried after its source node crashes or is removed. */
 const deathsMax = 2;
 const retryMs = 100;
 
 /**
- * `timeoutMs` counts for each step, so a large state needs no longer one. Rejects with
- * `RAFT_NO_QUORUM` if too few nodes answer.
+ * Writes a backup of the operator's cluster to `target.file`. `timeoutMs` applies to each step, so
+ * a large state does not need a longer timeout. Rejects with `RAFT_NO_QUORUM` if too few nodes
+ * respond.
  */
 export async function exportRunning(
   operator: Operator,
@@ -53,7 +61,7 @@ export async function exportRunning(
       const index = await fetchInto(target, { operator, limit, ...wanted });
       return { index, isWhole: minIndex !== undefined };
     } catch (error) {
-      // The node may run other exports.
+      // The node may be busy with other exports, so retry until the timeout.
       const mayWait = isRaftError(error, 'RAFT_OVERLOADED') && systemClock.nowMs() < endMs;
       if (!mayWait) deaths += 1;
       const isGone =
@@ -64,7 +72,10 @@ export async function exportRunning(
   }
 }
 
-/** `undefined` if so many nodes are down or cut off that there is no majority. */
+/**
+ * Returns the commit index as confirmed by ReadIndex, or `undefined` if too many nodes are down or
+ * unreachable to form a majority.
+ */
 async function confirmedIndex(operator: Operator, limit: Limit): Promise<number | undefined> {
   const members = await callGateway(operator, ['members'], limit);
   if (!hasMajority(members)) return undefined;
@@ -77,7 +88,10 @@ async function confirmedIndex(operator: Operator, limit: Limit): Promise<number 
   }
 }
 
-/** A follower that has all that is needed spares the leader. Otherwise the node that has most. */
+/**
+ * Chooses the node to export from. Prefers a follower that has applied `minIndex`, to keep the load
+ * off the leader, and otherwise takes the running node that has applied the most.
+ */
 function sourceAmong(nodes: readonly NodeStatus[], minIndex: number): NodeStatus {
   const running = nodes
     .filter(({ state }) => state === 'running')
@@ -95,7 +109,7 @@ interface Source {
   readonly minIndex: number;
 }
 
-/** Resolves to the last entry that is in the file. */
+/** Streams one node's snapshot into the file, and resolves to the index of its last log entry. */
 async function fetchInto({ file, codec }: ExportTarget, source: Source): Promise<number> {
   const { operator, limit, node, minIndex } = source;
   const machines = await callGateway(operator, ['beginExport', node, minIndex], limit);

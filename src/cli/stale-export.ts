@@ -1,21 +1,28 @@
-/** Decides whether an export may be written although it may lack acknowledged writes. */
+/**
+ * The safety checks of `balsa snapshot export` for a stale export, meaning one that may lack
+ * acknowledged writes, for example because no majority is available. Such an export requires
+ * `--allow-stale`, and must never overwrite a newer backup.
+ */
 import { orNothing, RaftError } from '../base/errors.js';
 import { readOnlyFileSystem } from '../storage/file-system/file-system.js';
 import { BackupReader } from '../storage/snapshot/backup-file.js';
 
-/** Why an export may lack acknowledged writes, and how to get one that has them. */
+/** Why an export may lack acknowledged writes, and advice on how to get a complete one. */
 export interface Shortfall {
-  /** Follows the name of the directory in a sentence. */
+  /** The reason, phrased to follow the directory's name in a sentence. */
   readonly why: string;
   readonly advice: string;
 }
 
+/** Builds the `RAFT_SNAPSHOT_STALE` error for a stale export without `--allow-stale`. */
 export function incomplete(dataDir: string, file: string, { why, advice }: Shortfall): RaftError {
   const found = `${dataDir} ${why}, so an export may lack acknowledged writes`;
   return stale(file, `${found}. ${advice}, or accept an older state with --allow-stale`);
 }
 
-/** Throws `RAFT_SNAPSHOT_STALE` if the file is a backup of a later entry than this one. */
+/**
+ * Throws `RAFT_SNAPSHOT_STALE` if `file` already holds a backup of a log index later than `index`.
+ */
 export function refuseOlder(file: string, index: number): void {
   const present = orNothing(() => {
     using backup = new BackupReader(readOnlyFileSystem, file);

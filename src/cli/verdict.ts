@@ -1,4 +1,8 @@
-/** What the commands say and write about a history that was checked. */
+/**
+ * Reports the result of a linearizability check on a history of client operations: as a one-line
+ * summary (`sentence`), an HTML page and an exit code. Used by `balsa check`, `balsa chaos` and
+ * others. `attempt` and `worstOf` let a command run several steps and combine their exit codes.
+ */
 
 import { counted } from '../base/format/figures.js';
 import { shown } from '../lab/check/event.js';
@@ -25,15 +29,19 @@ export const exitCodeOf: Readonly<Record<Verdict, number>> = {
   unknown: exitCode.unknown,
 };
 
-/** The exit code of several things: a violation that was found is never hidden by what failed. */
+/**
+ * Combines the exit codes of several steps into the most severe one. A violation ranks first, so
+ * that it is never hidden by another step's bad input or undecided check.
+ */
 export function worstOf(codes: readonly number[]): number {
   const byWeight = [exitCode.failed, exitCode.badInput, exitCode.unknown];
   return byWeight.find((code) => codes.includes(code)) ?? exitCode.ok;
 }
 
 /**
- * Does one thing of several, and says what is wrong with its input, `about` included; resolves to
- * its exit code. Rejects with any other failure.
+ * Runs one of a command's independent steps and resolves to its exit code. If the step fails
+ * because of bad input, the error is printed with `about` appended, and the command can carry on.
+ * Any other error is rethrown.
  */
 export async function attempt(
   { stderr, signal }: Pick<Terminal, 'stderr' | 'signal'>,
@@ -51,13 +59,15 @@ export async function attempt(
   }
 }
 
-/** Rejects with `RAFT_INVALID_OPTION` if the page cannot be written. */
+/**
+ * Writes the histories' HTML timeline. Rejects with `RAFT_INVALID_OPTION` if it cannot be written.
+ */
 export async function writePage(file: string, histories: readonly PageHistory[]): Promise<number> {
   await writeOutput('--html', file, historyPage(histories));
   return exitCode.ok;
 }
 
-/** One line, of which the first word is the verdict. */
+/** Summarizes a checked history in one line, whose first word is the verdict. */
 export function sentence({ file, operations, result, seconds }: CheckedHistory): string {
   const { verdict, keys } = result;
   const isWhole = keys.some(({ key }) => key === undefined);
