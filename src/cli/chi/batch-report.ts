@@ -1,11 +1,15 @@
-/** What came of a batch: a table for people, JSON, TAP and JUnit for programs. */
+/**
+ * Formats the results of `balsa chi batch`, which runs each chistributed test script (`.chi`) in a
+ * directory many times. The formats are a text table for people, and JSON, TAP and JUnit XML for
+ * other tools.
+ */
 import { fixed } from '../../base/format/figures.js';
 import { escaped as xml } from '../../base/format/markup.js';
 import { spreadOf } from '../../base/format/spread.js';
 import { alignedLines } from '../../base/format/table.js';
 import type { CheckedRun } from './batch-run.js';
 
-/** What came of each script that was run, in the order of their names. */
+/** Aggregates the runs of each script, sorted by script name. */
 function outcomesOf(runs: readonly CheckedRun[]) {
   const names = [...new Set(runs.map(({ script }) => script.name))].sort();
   return names.map((name) => {
@@ -19,11 +23,11 @@ function outcomesOf(runs: readonly CheckedRun[]) {
       runs: own.length,
       passed: own.length - failed,
       failed,
-      /** Distinct standard outputs. */
+      /** The number of distinct standard outputs among the runs. */
       transcripts: new Set(ended.map(({ stdout }) => stdout)).size,
-      /** Lines `ERROR: …` of a run, the fewest and the most. */
+      /** The minimum and maximum number of `ERROR: …` lines in a run. */
       errors: rangeOf(ended.map(({ stdout }) => stdout.match(/^ERROR: /gm)?.length ?? 0)),
-      /** Elections won in a run. */
+      /** The minimum and maximum number of elections won in a run. */
       elections: rangeOf(ended.map(({ elections }) => elections)),
       medianMs: Math.round(times.median),
       maxMs: Math.round(times.max),
@@ -39,7 +43,9 @@ function rangeOf(values: readonly number[]) {
     : { min: Math.min(...values), max: Math.max(...values) };
 }
 
-/** The table, and under it each failed run with its reason and its seed. */
+/**
+ * Formats a table with one row per script, followed by each failed run with its reason and seed.
+ */
 export function batchText(runs: readonly CheckedRun[]): string {
   const head = ['script', 'runs', 'passed', 'transcripts', 'errors', 'elections', 'median', 'max'];
   const rows = outcomesOf(runs).map((outcome) => [
@@ -70,7 +76,7 @@ export function batchJson(runs: readonly CheckedRun[]): string {
   return `${JSON.stringify({ passed, failed: failures.length, scripts, failures })}\n`;
 }
 
-/** Version 14 of the Test Anything Protocol, one test point for each run. */
+/** Formats the runs as version 14 of the Test Anything Protocol, with one test point per run. */
 export function batchTap(runs: readonly CheckedRun[]): string {
   const lines = ['TAP version 14', `1..${runs.length}`];
   for (const [at, run] of inOrder(runs).entries()) {
@@ -81,7 +87,7 @@ export function batchTap(runs: readonly CheckedRun[]): string {
   return `${lines.join('\n')}\n`;
 }
 
-/** JUnit's XML, as continuous integration reads it: a suite for each script. */
+/** Formats the runs as JUnit XML for CI systems, with one test suite per script. */
 export function batchJunit(runs: readonly CheckedRun[]): string {
   const failed = failedRuns(runs).length;
   const lines = [

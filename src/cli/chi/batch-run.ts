@@ -1,4 +1,11 @@
-/** Runs the scripts of a folder many times, in the threads of a pool, and judges each run. */
+/**
+ * The engine of `balsa chi batch`: finds the test scripts in a directory, runs each one repeatedly
+ * on worker threads, and checks every run against the script's expected output.
+ *
+ * The scripts (`.chi`) are in the language of chistributed, a course simulator: they start nodes,
+ * read and write keys, and inject faults. A run uses either a real cluster on threads or a
+ * simulated one in virtual time.
+ */
 import { existsSync } from 'node:fs';
 import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,9 +21,9 @@ import { firstDifference, lookalikeIn } from '../../lab/text/typography.js';
 import { readInput } from '../input-file.js';
 import { writeFor } from '../output-file.js';
 
-/** A script of the folder, with what stands beside it. */
+/** A script, with the configuration and expected output found in the same directory. */
 export interface BatchScript {
-  /** Without its `.chi`. */
+  /** The file name without `.chi`. */
   readonly name: string;
   readonly path: string;
   /** The configuration file, if there is one. */
@@ -24,45 +31,47 @@ export interface BatchScript {
   readonly expectation: Expectation | undefined;
 }
 
-/** One run, judged. */
+/** One run of a script, and whether it passed. */
 export interface CheckedRun {
   readonly script: BatchScript;
-  /** From 1, for each script. */
+  /** The repetition number, counted from 1 for each script. */
   readonly number: number;
   readonly durationMs: number;
-  /** Why it failed; `undefined` when it passed. */
+  /** Why the run failed, or `undefined` if it passed. */
   readonly failure: string | undefined;
-  /** Absent when the thread ended before the run did. */
+  /**
+   * The run's output and exit status, or `undefined` if its thread exited before the run finished.
+   */
   readonly run: BatchRun | undefined;
 }
 
-/** The flags of `balsa chi batch` that say how scripts are run. */
+/** The flags of `balsa chi batch` that control how scripts are run. */
 export interface RunFlags {
   readonly repeat: number;
   readonly parallel: number;
-  /** The limit of one run, in s. */
+  /** The time limit of one run, in seconds. */
   readonly timeout: number;
-  /** Seeds run 1 of every script; run n has this plus n - 1. */
+  /** The seed of each script's first run. Run n uses `seed + n - 1`. */
   readonly seed: number | undefined;
   readonly virtualTime: boolean;
-  /** The folder where transcripts are stored. It has to be there. */
+  /** The directory in which to save each run's output. It must already exist. */
   readonly transcripts: string | undefined;
 }
 
 const worker = builtFile('workers/run-script.js');
 
 /**
- * A thread that does not end in time gets this much more. A busy machine takes long to load the
- * code, and that does not count as time of the run.
+ * Extra time beyond the run's limit before its thread is terminated. A busy machine can be slow to
+ * load the code, and that does not count towards the run's own limit.
  */
 const graceMs = 60_000;
 
 /**
- * The scripts of a folder in the order of their names. The configuration of `NAME.chi` is
- * `NAME.conf`, else `chistributed.conf` in the folder; its expectation is `NAME.expected`.
+ * Returns the scripts in a directory, sorted by name. The configuration of `NAME.chi` is
+ * `NAME.conf`, or else the directory's `chistributed.conf`. Its expected output is `NAME.expected`.
  *
- * Rejects with `RAFT_INVALID_SCRIPT` for a folder that cannot be read or has no scripts, and for
- * an expectation that is not one.
+ * Rejects with `RAFT_INVALID_SCRIPT` if the directory is unreadable or has no scripts, or if an
+ * expected-output file is invalid.
  */
 export async function findScripts(folder: string): Promise<BatchScript[]> {
   const files = await readdir(folder).catch((cause: NodeJS.ErrnoException) => {
@@ -73,7 +82,7 @@ export async function findScripts(folder: string): Promise<BatchScript[]> {
   if (names.length === 0) {
     throw new RaftError('RAFT_INVALID_SCRIPT', `there are no scripts (*.chi) in ${folder}`);
   }
-  // Its script would pass whatever it prints.
+  // Detect a misnamed `.expected` file, whose script would otherwise pass whatever it prints.
   const orphan = files.find((file) => {
     const isMeant = /\.expected(?:\.txt)?$/i.test(file);
     return isMeant && !names.some((name) => file === `${name}.expected`);
@@ -107,7 +116,11 @@ async function readExpectation(path: string): Promise<Expectation> {
   return new Expectation(text, path);
 }
 
-/** Resolves when all runs are done, or the signal has ended them; in no particular order. */
+/**
+ * Runs every script `flags.repeat` times, up to `flags.parallel` at a time, and calls `onRun` after
+ * each run. Resolves to the finished runs, in no particular order, when all are done or `signal`
+ * aborts.
+ */
 export async function runBatch(
   scripts: readonly BatchScript[],
   flags: RunFlags,
@@ -115,7 +128,7 @@ export async function runBatch(
   onRun: (run: CheckedRun) => void,
 ): Promise<CheckedRun[]> {
   const { repeat, parallel, transcripts, virtualTime } = flags;
-  // All scripts once, then all of them again, so that a script that always fails is seen early.
+  // Run all scripts once before repeating any, so that a script that always fails shows up early.
   const waiting = Array.from({ length: repeat }, (_, at) =>
     scripts.map((script) => ({ script, number: at + 1 })),
   ).flat();
@@ -134,13 +147,14 @@ export async function runBatch(
   return checkedRuns;
 }
 
-/** A thread takes several times as long to get ready as a run in virtual time takes. */
+/** Threads are reused in virtual time, where starting one takes several times as long as a run. */
 const virtualRunsPerThread = 100;
 
 /**
- * A thread that is replaced after a number of runs. With a live cluster each run needs a new one:
- * the garbage collector does not count the shared memory of a cluster, so a thread that lives on
- * would hold more and more of it. A simulated cluster gives its memory back.
+ * A worker thread that is replaced after a given number of runs, or after a run that throws or is
+ * interrupted. A real cluster needs a new thread for every run: the garbage collector does not
+ * account for a cluster's shared memory, so a long-lived thread would accumulate it. A simulated
+ * cluster releases its memory.
  */
 class RunThread implements AsyncDisposable {
   readonly #runsMax: number;
@@ -156,7 +170,8 @@ class RunThread implements AsyncDisposable {
       ...poolOptions(worker),
       minThreads: 1,
       maxThreads: 1,
-      // A thread that waits for work must still hear of the threads of its nodes.
+      // An idle thread must not block, because it still has to receive events from its node
+      // threads.
       atomics: 'disabled',
     });
     this.#runs += 1;
@@ -185,7 +200,7 @@ async function runOnce(
   signal: AbortSignal,
 ): Promise<CheckedRun> {
   const limitMs = timeout * 1_000;
-  // Under virtual time runs differ by nothing but their seeds.
+  // In virtual time the seed is the only thing that varies between runs, so always set one.
   const firstSeed = virtualTime ? (seed ?? 0) : seed;
   const task: BatchTask = {
     script: script.path,
@@ -208,6 +223,7 @@ async function runOnce(
   }
 }
 
+/** Returns why a run failed, or `undefined` if it passed. */
 function failureOf(run: BatchRun, script: BatchScript, limitMs: number): string | undefined {
   if (run.ended === 'interrupted') return overTime(limitMs);
   if (run.ended === 'node-crashed') return 'a node crashed while it started';
@@ -226,7 +242,7 @@ function departureText({ line, expected, found }: Departure): string {
   return `line ${line} is ${seen}; expected ${wanted}${cause ? ` (${cause})` : ''}`;
 }
 
-/** Why lines differ that look alike. */
+/** Explains why an output line differs from an expected line that looks the same. */
 function causeOf(expected: readonly string[], found: string): string | undefined {
   const isAlike = (bare: (text: string) => string): boolean =>
     expected.map(bare).includes(bare(found));
@@ -244,7 +260,9 @@ function overTime(limitMs: number): string {
   return `did not finish within ${limitMs / 1_000} s`;
 }
 
-/** `NAME.7.out`, and `NAME.7.err` where something went to standard error. */
+/**
+ * Saves a run's standard output as `NAME.7.out`, and its standard error, if any, as `NAME.7.err`.
+ */
 async function store(
   folder: string,
   { script, number, run }: CheckedRun,

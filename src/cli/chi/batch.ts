@@ -1,4 +1,9 @@
-/** `balsa chi batch`: the scripts of a folder, many times. */
+/**
+ * Defines `balsa chi batch`, which runs every test script (`.chi`) in a directory many times,
+ * compares the output with the expected output, and prints a summary. The scripts are in the
+ * language of chistributed, a course simulator. `batch-run.ts` runs them, and `batch-report.ts`
+ * formats the results.
+ */
 
 import { availableParallelism } from 'node:os';
 import { decimal, flag, invalidOption, optional, text, whole } from '../../base/options/options.js';
@@ -40,7 +45,8 @@ export const batchCommand: CommandMaker = define({
     'the folder, or else from the start commands of the script.',
   words: { '<dir>': 'the folder with the scripts' },
   options,
-  // The original tool has no such command, so its errors read like those of balsa.
+  // The original chistributed has no `batch` command, so use balsa's error format rather than the
+  // one that `balsa chi` imitates.
   extend: (command) => command.copyInheritedSettings(command.parent?.parent ?? command),
   examples: `
 Examples:
@@ -65,7 +71,7 @@ async function run(
   if (flags.tap && flags.json) {
     throw invalidOption('--tap', 'and --json both write to standard output', 'one of them');
   }
-  // Loaded here, so that other commands start without it.
+  // Imported lazily to keep the startup of other commands fast.
   const { findScripts, runBatch } = await import('./batch-run.js');
   const scripts = await findScripts(folder);
   if (flags.transcripts !== undefined) await tryFolder('--transcripts', flags.transcripts);

@@ -1,4 +1,13 @@
-/** `balsa chi`: the simulator of the course, with its options, on a cluster in this process. */
+/**
+ * Defines `balsa chi`, which runs scripts for chistributed on a cluster in this process.
+ * chistributed is a simulator from a distributed systems course; its scripts (`.chi`) start nodes,
+ * read and write keys, and inject faults. The command accepts all of that tool's options, plus
+ * `--seed` and `--virtual-time`.
+ *
+ * `balsa chi`, `balsa run` (`run.ts`) and the drop-in replacement `balsa-chistributed`
+ * (`chistributed-program.ts`) all go through `session.ts` to the interpreter in
+ * `src/lab/chistributed/`. The `batch` subcommand runs a whole directory of scripts.
+ */
 
 import { flag, optional } from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
@@ -41,7 +50,7 @@ Exit codes:
   255  the configuration is wrong`,
   commands: [batchCommand],
   run: async ({ seed, virtualTime, ...given }: ValuesOf<typeof options> & ChiOptions, terminal) => {
-    // Loaded here, so that other commands start without it.
+    // Imported lazily to keep the startup of other commands fast.
     const { lenientConfiguration, runChi, runtimeOf } = await import('./session.js');
     const runtime = runtimeOf({ virtualTime });
     return runChi(terminal, given, { configuration: lenientConfiguration(given), seed, runtime });

@@ -1,16 +1,20 @@
-/** The command line of the tool: from its words to an exit code. */
+/**
+ * The command line of `balsa-chistributed`, a drop-in replacement for the course simulator
+ * chistributed 0.2.0. Unlike `balsa chi`, it runs in strict mode: it accepts only the original
+ * tool's options and script commands, and requires a configuration file.
+ */
 import { Command } from 'commander';
 import { type CommandContext, runToEnd } from '../command.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { addChiOptions, type ChiOptions } from './options.js';
 import { runChi, strictConfiguration } from './session.js';
 
-/** Runs the tool to its end and resolves to its exit code. Never rejects. */
+/** Runs `balsa-chistributed` with these arguments and resolves to its exit code. Never rejects. */
 export function runTool(args: readonly string[], context: CommandContext): Promise<number> {
   return runToEnd(args, context, createTool);
 }
 
-/** The command. `end` hears its exit code. */
+/** Builds the Commander program. `end` receives its exit code. */
 export function createTool(terminal: Terminal, end: (exitCode: number) => void): Command {
   return addChiOptions(new Command('balsa-chistributed'))
     .description('Runs scripts of chistributed 0.2.0 on a cluster in this process.')

@@ -1,6 +1,8 @@
 /**
- * The arguments that the broker of chistributed starts a node with. Unlike `balsa`, this program
- * ignores unknown arguments: they belong to the script.
+ * Parses the arguments of `balsa-node`, the executable that runs one Raft node under the broker of
+ * the course simulator chistributed. The broker passes the node's name, its peers and two ZeroMQ
+ * endpoints. Unlike `balsa`, this parser ignores unknown arguments, because a test script may add
+ * its own.
  */
 import { parseArgs } from 'node:util';
 import { RaftError } from '../../base/errors.js';
@@ -34,12 +36,15 @@ const options = {
   debug: { type: 'boolean' },
 } as const;
 
-/** Node names are kept in the storage, in a field of this many UTF-16 code units. */
+/** Node names are persisted in a storage field that holds this many UTF-16 code units. */
 const nameLengthMax = 64;
 
-/** Throws `RAFT_INVALID_OPTION` for an option that is missing, empty, or has no value. */
+/**
+ * Parses the arguments. Throws `RAFT_INVALID_OPTION` if a required option is missing, an option has
+ * no value or an empty one, or a node name is too long.
+ */
 export function parseNodeArguments(words: readonly string[]): NodeArguments {
-  // Unknown words may stand anywhere, so `--` ends nothing.
+  // Unknown arguments may appear anywhere, so `--` must not end option parsing.
   const args = words.filter((word) => word !== '--');
   const { values } = parseArgs({ args, options, strict: false });
   const name = textOf('--node-name', values['node-name']);

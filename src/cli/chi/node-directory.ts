@@ -1,11 +1,13 @@
 /**
- * Where a node under a broker keeps its state: a directory that outlives the node and not the
- * broker, so that a node that is started again goes on, and the next run begins with nothing.
+ * Chooses the temporary directory in which a `balsa-node` process keeps its Raft state. Such nodes
+ * are spawned by the broker of the course simulator chistributed. The directory outlives the node
+ * but not the broker, so a restarted node recovers its state while the next broker starts empty.
  *
- *     TMP/balsa-node-USER/ROUTER PORT~BROKER/NUMBER-NAME
+ *     TMP/balsa-node-USER/ROUTER_PORT~BROKER/NUMBER-NAME
  *
- * The broker is known by its process: it is the parent of its nodes. On Linux the moment that it
- * was started is part of its name, since numbers of processes come again.
+ * BROKER identifies the broker's process, which is the parent of its nodes. On Linux it includes
+ * the process's start time, because pids are reused. NUMBER is the node's position among the sorted
+ * node names.
  */
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir, userInfo } from 'node:os';
@@ -15,7 +17,7 @@ import { whenFreeSync } from '../../base/system/held-files.js';
 import { markOf, mayLive } from '../../storage/directory/process-mark.js';
 import type { NodeArguments } from './node-arguments.js';
 
-/** Makes the directory of a node, and removes those of brokers that are gone. */
+/** Creates and returns the node's directory, and removes those left by brokers that have exited. */
 export function openNodeDirectory(node: NodeArguments, brokerPid: number = process.ppid): string {
   const root = join(tmpdir(), `balsa-node-${userInfo().username}`);
   const broker = `${portOf(node.routerEndpoint)}~${markOf(brokerPid)}`;
@@ -34,7 +36,10 @@ export function openNodeDirectory(node: NodeArguments, brokerPid: number = proce
   return directory;
 }
 
-/** The number before it tells names apart; this only says whose directory it is. */
+/**
+ * The name in a path can safely be truncated: the number before it makes the path unique, and the
+ * name only shows whose directory it is.
+ */
 const nameLengthMax = 100;
 
 function portOf(endpoint: string): string {

@@ -1,13 +1,16 @@
-/** The options of the tool, with the words in which it refuses what it does not know. */
+/**
+ * The command-line options of chistributed 0.2.0, the course simulator that `balsa chi` and
+ * `balsa-chistributed` replace. Commander's usage errors are reworded to match the original tool's.
+ */
 import { type Command, InvalidArgumentError } from 'commander';
 
-/** Which nodes there are. */
+/** The options that determine the cluster's nodes: a YAML file, and `name=value` overrides. */
 export interface ConfigOptions {
   readonly configFile?: string;
   readonly config?: readonly string[];
 }
 
-/** What the tool is started with. */
+/** The parsed values of all chistributed options. */
 export interface ChiOptions extends ConfigOptions {
   readonly pubPort: number;
   readonly routerPort: number;
@@ -17,10 +20,10 @@ export interface ChiOptions extends ConfigOptions {
   readonly showNodeOutput?: true;
 }
 
-/** The tool whose scripts and texts these are. */
+/** The version string of the original tool whose scripts and output are reproduced. */
 const versionText = 'chistributed, version 0.2.0';
 
-/** Adds the options of chistributed 0.2.0, all of them and no others. */
+/** Adds exactly the options of chistributed 0.2.0 to `command`. */
 export function addChiOptions(command: Command): Command {
   return addConfigOptions(command, 'chistributed.conf')
     .option('--pub-port <n>', 'accepted and ignored: the nodes need no ports', port, 23_310)
@@ -36,6 +39,7 @@ export function addChiOptions(command: Command): Command {
     });
 }
 
+/** Adds `--config-file` and `--config`. `standard` describes the default in the help text. */
 export function addConfigOptions(command: Command, standard: string): Command {
   return command
     .option('--config-file <file>', `YAML file that lists the nodes (default: ${standard})`)
@@ -46,7 +50,7 @@ export function addConfigOptions(command: Command, standard: string): Command {
     );
 }
 
-/** Usage, an empty line, and `Error: …`. */
+/** Formats a usage error as the original tool does: the usage line, a blank line and `Error: …`. */
 function refusalText(command: Command, message: string): string {
   return `Usage: ${nameOf(command)} [options]\n\nError: ${toolMessage(message.trim())}\n`;
 }
@@ -55,7 +59,7 @@ function nameOf(command: Command): string {
   return command.parent === null ? command.name() : `${nameOf(command.parent)} ${command.name()}`;
 }
 
-/** Commander's message in the tool's words. */
+/** Translates a Commander error message into the original tool's wording. */
 function toolMessage(message: string): string {
   const unknown = /unknown option '([^'=]*)/.exec(message);
   if (unknown) return `No such option: ${unknown[1]}`;

@@ -1,4 +1,8 @@
-/** `balsa run FILE.chi`: runs a script of chistributed on a cluster in this process. */
+/**
+ * Defines `balsa run FILE.chi`, which runs one test script on a cluster in this process. The script
+ * is in the language of chistributed, a course simulator. Unlike `balsa chi`, this command does not
+ * go on to read standard input, and exits with 1 if a line could not be run.
+ */
 
 import { flag, optional } from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
@@ -42,7 +46,7 @@ Exit codes:
     terminal,
     file: string,
   ) => {
-    // Loaded here, so that other commands start without it.
+    // Imported lazily to keep the startup of other commands fast.
     const { linesOfStandardInput, reportMistakes, runFor, runtimeOf } = await import(
       './session.js'
     );

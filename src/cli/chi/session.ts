@@ -1,4 +1,12 @@
-/** Runs what `balsa chi` and `balsa-chistributed` were asked for: a script, then lines. */
+/**
+ * Connects the interpreter for chistributed test scripts (`.chi`) to the terminal, on behalf of
+ * `balsa chi`, `balsa run` and `balsa-chistributed`. It finds the configuration, runs the script,
+ * and then feeds the interpreter from standard input, with an interactive shell on a TTY.
+ *
+ * A "mistake" is a script line that could not be run as written, such as a misspelt command. The
+ * original chistributed carries on after such a line, so mistakes are collected and reported at the
+ * end.
+ */
 import { existsSync } from 'node:fs';
 import { RaftError } from '../../base/errors.js';
 import type { ConfigurationSource } from '../../lab/chistributed/configuration.js';
@@ -19,12 +27,14 @@ import { Shell } from '../terminal/shell.js';
 import type { Output, Terminal } from '../terminal/terminal.js';
 import type { ChiOptions } from './options.js';
 
-/** Where the nodes of a script run. */
+/** Chooses where a script's nodes run: in the simulator, or on real threads. */
 export function runtimeOf({ virtualTime }: { readonly virtualTime: boolean }): Runtime {
   return virtualTime ? new Simulated() : new Threads();
 }
 
-/** Runs a script, then the lines of standard input. Resolves to the exit code. */
+/**
+ * Runs the `--run` script, if any, and then the lines of standard input. Resolves to the exit code.
+ */
 export async function runChi(
   terminal: Terminal,
   { run, debug, verbose }: ChiOptions,
@@ -47,18 +57,21 @@ export async function runChi(
         return shell;
       },
       debug: debug === true,
-      // The tool looks at -v last.
+      // As in the original tool, -v takes precedence over --debug.
       logLevel: verbose ? 'info' : debug ? 'debug' : 'warning',
       ...options,
     },
   );
-  // The tool's own text says neither the file nor the line.
+  // The original tool's error text names neither the file nor the line, so report those separately.
   const unplaced = mistakes.filter(({ isInOutput, where }) => isInOutput && !/^input:/.test(where));
   if (!options.isStrict) await reportMistakes(terminal, unplaced, run);
   return exitCode;
 }
 
-/** Prints the mistakes that `NAME.expected` beside the script does not ask for, and counts them. */
+/**
+ * Prints the mistakes to standard error and returns how many it printed. Mistakes whose text
+ * appears in the script's `NAME.expected` file are intentional, and are skipped.
+ */
 export async function reportMistakes(
   { stderr }: Terminal,
   mistakes: readonly Mistake[],
@@ -72,7 +85,7 @@ export async function reportMistakes(
   return unmeant.length;
 }
 
-/** Runs a script with the streams of a command. */
+/** Runs a script with the terminal's output streams and abort signal. */
 export function runFor(terminal: Terminal, options: RunScriptOptions): Promise<RunScriptResult> {
   const outputOf = ({ write, colours }: Output): ChiOutput => {
     return { write, isTTY: colours.isColorSupported };
@@ -85,14 +98,16 @@ export function runFor(terminal: Terminal, options: RunScriptOptions): Promise<R
   });
 }
 
-/** What the tool does: the file, which has to be there, and the overrides. */
+/** The original tool's configuration: a file, which must exist, plus the `--config` overrides. */
 export function strictConfiguration({ configFile, config }: ChiOptions): ConfigurationSource {
   return { file: configFile ?? defaultFile, overrides: config ?? [] };
 }
 
 /**
- * What `balsa chi` does when no file is named: the file beside the script, else the tool's default
- * if it is there, else the overrides, else the nodes that the script starts.
+ * The configuration for `balsa chi`. Without `--config-file`, it uses the first of these that
+ * exists: `NAME.conf` next to the script, `chistributed.conf`, or the `--config` overrides alone.
+ * Failing those, the result for a script is `undefined`, which means the nodes that the script
+ * starts.
  */
 export function lenientConfiguration(options: ChiOptions): ConfigurationSource | undefined {
   const { configFile, config, run } = options;
@@ -107,7 +122,9 @@ export function lenientConfiguration(options: ChiOptions): ConfigurationSource |
 
 const defaultFile = 'chistributed.conf';
 
-/** Rejects with `RAFT_INVALID_SCRIPT` for what is not text. */
+/**
+ * Iterates over the lines of standard input. Rejects with `RAFT_INVALID_SCRIPT` if it is not text.
+ */
 export function linesOfStandardInput(): AsyncIterable<string> {
   const refuse = (error: unknown): never => {
     if (!(error instanceof TextError)) throw error;
@@ -118,7 +135,7 @@ export function linesOfStandardInput(): AsyncIterable<string> {
       const lines = linesOf(process.stdin);
       return {
         next: () => lines.next().catch(refuse),
-        // A read that waits for a writer would keep the process alive.
+        // Destroy the stream, because a pending read would keep the process alive.
         return: async () => {
           process.stdin.destroy();
           return { done: true, value: undefined };

@@ -1,24 +1,31 @@
-/** The live page of a cluster that a command shows: where it is, and how it ends. */
+/**
+ * Serves the live web dashboard for a CLI command's cluster: starts the server, prints its URL,
+ * optionally opens a browser, and waits for Ctrl-C.
+ */
 import { type Dashboard, type PageOptions, servePage } from '../../lab/live/dashboard.js';
 import type { LiveCluster } from '../../lab/live/live-cluster.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { openBrowser } from './browser.js';
 
 export interface LivePageOptions {
-  /** 0: a free one. */
+  /** The port to listen on, or 0 for any free port. */
   readonly port: number;
-  /** Whether a browser is to show it. */
+  /** Whether to open the page in a browser. */
   readonly open: boolean;
-  /** Whether clients start when the page opens. Default: false. */
+  /** Whether to start demo clients that generate load when the page opens. Default: false. */
   readonly hasClients?: boolean;
-  /** Default: `control`. */
+  /** What the page may do: read, also write data, or also inject faults. Default: `control`. */
   readonly access?: PageOptions['access'];
+  /**
+   * For an existing data directory: the access that applies once an application runs the cluster,
+   * and the signal that announces this.
+   */
   readonly handover?: PageOptions['handover'];
-  /** Whether it opens on the data. Default: false. */
+  /** Whether the page opens on the store's data rather than on the cluster view. Default: false. */
   readonly isStoreFirst?: boolean;
 }
 
-/** Serves the page from now on, and says where. */
+/** Starts serving the dashboard and prints its URL. Dispose of the result to stop the server. */
 export async function showLivePage(
   cluster: LiveCluster,
   { port, open, hasClients = false, access = 'control', ...rest }: LivePageOptions,
@@ -38,7 +45,7 @@ export async function showLivePage(
   return page;
 }
 
-/** Resolves when the command is told to end. */
+/** Prints a hint about Ctrl-C, and resolves when the command is interrupted. */
 export function untilEnded({ stdout, signal }: Pick<Terminal, 'stdout' | 'signal'>): Promise<void> {
   stdout.write('Ctrl-C ends it.\n');
   return new Promise((resolve) => {

@@ -1,4 +1,7 @@
-/** Writes the page of a recording: one file to open, or to send to a friend. */
+/**
+ * Implements the CLI's `--html` flag for cluster recordings. It writes the web dashboard and a
+ * recording of a run as one self-contained HTML file, which can be played back offline or shared.
+ */
 
 import { optional, text } from '../../base/options/options.js';
 import { type Setting, setting } from '../../base/options/setting.js';
@@ -13,7 +16,7 @@ export const pageSetting: Setting<string | undefined> = setting(
   optional(text('a file')),
 );
 
-/** Rejects with `RAFT_INVALID_OPTION` if the page cannot be written. */
+/** Writes the page to `file`. Rejects with `RAFT_INVALID_OPTION` if it cannot be written. */
 export async function writeRecording(file: string, recording: Recording): Promise<void> {
   const data: PageData = { recording, isLive: false };
   const content = { title: recording.title, data: data as unknown as Json };

@@ -1,6 +1,11 @@
 /**
- * Faults, calls and the verdict of a recorded run. The input logs of the nodes cannot know them, so
- * they lie beside the input logs, one event on each line. Their times are those of the input logs.
+ * Saves and loads the cluster-wide events of a run recorded with `--record`: injected faults,
+ * client calls and the linearizability verdict.
+ *
+ * Such a recording is a directory of input logs, one per node, that hold everything the node's Raft
+ * core received. These events occur outside the nodes, so they go into a separate file in that
+ * directory, one JSON object per line. Their timestamps use the same clock as the input logs, so a
+ * replay can show both together.
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,17 +18,20 @@ import { readWritten } from '../input-file.js';
 import { writeFor } from '../output-file.js';
 import { type CheckedHistory, sentence } from '../verdict.js';
 
-/** The name is part of the saved format: recordings of earlier releases have it, too. */
+/** This name is part of the saved format, and recordings from earlier releases use it too. */
 const fileName = 'shots.jsonl';
 
 interface Seen {
   readonly faults: readonly RecordedEvent[];
   readonly checked: CheckedHistory;
-  /** When the time of the history was 0, on the clock of the input logs. */
+  /** The time on the input logs' clock that corresponds to time 0 in the history. */
   readonly zeroMs: number;
 }
 
-/** Rejects with `RAFT_INVALID_OPTION` if they cannot be written. */
+/**
+ * Writes a run's events into the recording's directory. Rejects with `RAFT_INVALID_OPTION` if the
+ * file cannot be written.
+ */
 export async function writeEvents(
   directory: string,
   { faults, checked, zeroMs }: Seen,
@@ -45,7 +53,10 @@ export async function writeEvents(
   return exitCode.ok;
 }
 
-/** Empty if there are none: a program that records its own cluster writes only input logs. */
+/**
+ * Reads the events in a recording's directory. Returns an empty list if there is no such file,
+ * since an application that records its own cluster writes only input logs.
+ */
 export async function readEvents(directory: string): Promise<RecordedEvent[]> {
   const text = await readWritten(join(directory, fileName)).catch(() => '');
   const lines = text.split('\n').slice(0, -1);
