@@ -1,65 +1,77 @@
-/** What a chapter of the report is, and what all chapters are made of. */
+/**
+ * The types and HTML building blocks shared by all chapters of `balsa report`, the command that
+ * tests and benchmarks balsa and writes up the results.
+ *
+ * Each chapter is produced by an `Experiment`: a function that takes its settings (`Laboratory`),
+ * runs its measurements and returns a `Chapter`. The functions below render figures, plots, tables,
+ * paragraphs and verdicts.
+ */
 import { type Markup, markup } from '../../base/format/markup.js';
 import { drawLinePlot, type LinePlot } from '../../base/format/plot/line-plot.js';
 import { drawPlot, type Plot, plotWidth } from '../../base/format/plot/plot.js';
 import type { Table } from '../../base/format/table.js';
 
-/** How much a report measures. */
+/** How much a report measures. The `--length` flag selects one of several presets. */
 export interface Effort {
-  /** Time under each kind of fault. */
+  /** How long to run under each kind of fault. */
   readonly faultSeconds: number;
-  /** Whether the scripts run on threads, and not under virtual time. */
+  /** Whether the example scripts run on real threads rather than in virtual time. */
   readonly hasLiveScripts: boolean;
-  /** Failures of each kind, for elections and for downtime. */
+  /** The number of failures of each kind to inject in the re-election and downtime benchmarks. */
   readonly trials: number;
-  /** Elections in virtual time, for each range of timeouts. */
+  /** The number of elections to simulate for each range of election timeouts. */
   readonly virtualTrials: number;
-  /** Runs of each measurement of speed. */
+  /** How many times each throughput measurement is repeated. */
   readonly runs: number;
-  /** Measured time of each of these runs. */
+  /** The measured duration of each of those runs. */
   readonly seconds: number;
-  /** Simulated clusters. */
+  /** The number of clusters to simulate, one per seed. */
   readonly seeds: number;
 }
 
-/** What an experiment has around it. */
+/** The settings and services that the report passes to each experiment. */
 export interface Laboratory {
   readonly effort: Effort;
-  /** The `--length` that stands for this effort. */
+  /** The value of `--length` that selected this effort. */
   readonly length: string;
   readonly seed: number;
   readonly signal: AbortSignal;
-  /** Says to a person what goes on now, and which share of the experiment is done, 0 to 1. */
+  /**
+   * Reports progress: the fraction of the experiment that is done, 0 to 1, and the current step.
+   */
   readonly tell: (done: number, what: string) => void;
-  /** Where the figures come from: the machine and the commit. */
+  /** A description of the machine and commit, for figure captions. */
   readonly origin: string;
 }
 
+/** The result of one experiment, ready to be rendered. */
 export interface Chapter {
   readonly title: string;
-  /** The result for the summary: a figure, and a sentence about it. */
+  /** The headline number for the report's summary. `sentence` is the text that follows it. */
   readonly figure: string;
   readonly sentence: string;
-  /** False if a promise was broken. */
+  /** False if the experiment found a violation of one of balsa's guarantees. */
   readonly isWell: boolean;
-  /** Whether a check came to no verdict. Default: false. */
+  /** Whether a check was left undecided. Default: false. */
   readonly isOpen?: boolean;
   readonly body: Markup;
-  /** What only some readers want to see: it comes after all chapters. */
+  /** Optional detail, placed after all the chapters. */
   readonly appendix?: { readonly title: string; readonly body: Markup };
 }
 
-/** Makes its runs, and writes a chapter about them. */
+/** Runs one experiment and returns the chapter that describes its results. */
 export type Experiment = (laboratory: Laboratory) => Promise<Chapter>;
 
-/** Something measured, with where it comes from. */
+/**
+ * Wraps a result in a `<figure>` whose caption gives its origin and the commands that reproduce it.
+ */
 export function figureOf(content: Markup, origin: string, commands: readonly string[]): Markup {
   const made = commands.map((command) => markup`<code>${command}</code>`);
   const list = made.flatMap((command, at) => (at === 0 ? [command] : [', ', command]));
   return markup`<figure>${content}<figcaption>${origin}. ${list}</figcaption></figure>\n`;
 }
 
-/** A plot for a wide page, and the same for a narrow one; the style of the page hides one. */
+/** Renders a plot twice, for wide and for narrow pages. The stylesheet hides one of the two. */
 export function plotMarkup(plot: Plot | LinePlot): Markup {
   const draw = (width: number): Markup =>
     'rows' in plot ? drawPlot(plot, width) : drawLinePlot(plot, width);
@@ -68,8 +80,8 @@ export function plotMarkup(plot: Plot | LinePlot): Markup {
 }
 
 /**
- * The cells may be markup. Columns of figures are aligned to the right. On a narrow page each row
- * is a list, in which the cells have their heads beside them.
+ * Renders a table whose cells are text or markup. Numeric columns are right-aligned. On a narrow
+ * page, each row becomes a list in which every cell is labelled with its column heading.
  */
 export function tableMarkup({
   head,
@@ -88,13 +100,16 @@ export function tableMarkup({
 <tbody>${lines}</tbody></table>`;
 }
 
-/** Text in which `code` stands between backticks, as in the descriptions of benchmarks. */
+/**
+ * Renders a paragraph, turning text between backticks into `<code>`. Benchmark descriptions use the
+ * same notation.
+ */
 export function prose(text: string): Markup {
   const parts = text.split('`').map((part, at) => (at % 2 ? markup`<code>${part}</code>` : part));
   return markup`<p>${parts}</p>\n`;
 }
 
-/** A verdict that needs no colour to be understood. */
+/** Renders a verdict with a symbol, so that it can be read without colour. */
 export function verdictMarkup(verdict: 'good' | 'bad' | 'open', text: string): Markup {
   const sign = { good: '✓', bad: '✗', open: '?' }[verdict];
   return markup`<span class="${verdict}">${sign} ${text}</span>`;

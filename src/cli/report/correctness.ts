@@ -1,4 +1,8 @@
-/** Whether clients see a correct store, whatever kind of fault there is. */
+/**
+ * The "Correct under faults" chapter of `balsa report`. For each kind of fault, it runs
+ * `balsa chaos` in a child process, which injects that fault into a live cluster and checks the
+ * clients' history for linearizability. The chapter tabulates the verdicts.
+ */
 import { createReadStream } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
@@ -19,10 +23,10 @@ import {
   verdictMarkup,
 } from './chapter.js';
 
-/** One run has all changes of members. */
+/** The `--nemesis` value of each run. All kinds of membership change share the `member` run. */
 type RunName = Exclude<NemesisName, `member-${string}`> | 'member' | 'all';
 
-/** What happens, for people who do not know the names. */
+/** A plain-language description of each fault, for the report's table. */
 const faults: Readonly<Record<RunName, string>> = {
   partition: 'The network splits.',
   'one-way': 'Messages get through in one direction only.',
@@ -44,7 +48,7 @@ const faults: Readonly<Record<RunName, string>> = {
   all: 'All of these, several at a time.',
 };
 
-/** Chaos uses about a core. */
+/** The limit on concurrent runs. Each `balsa chaos` process uses about one core. */
 const parallelMax = 4;
 
 interface Run {
@@ -53,7 +57,7 @@ interface Run {
   readonly operations: number;
   readonly answered: number;
   readonly faults: number;
-  /** What chaos has said, if anything was wrong. */
+  /** The output of `balsa chaos`, if the verdict was not "linearizable". */
   readonly problem: string | undefined;
 }
 
@@ -116,6 +120,7 @@ const verdicts: Readonly<Record<string, Run['verdict']>> = {
 
 const verdictTexts = { good: 'linearizable', bad: 'wrong', open: 'undecided' } as const;
 
+/** Runs `balsa chaos` with one kind of fault, and summarizes the history that it wrote. */
 async function hurt(
   name: string,
   {
@@ -132,7 +137,8 @@ async function hurt(
   const ended = await runBalsa([...words, '--history', history], signal);
   const said = `${ended.stdout}${ended.stderr}`.replaceAll(history, name).trim();
   const verdict = verdicts[ended.exitCode];
-  // It has not come to a verdict, for example because the disk is full.
+  // Any other exit code means that the run produced no verdict, for example because the disk is
+  // full.
   if (verdict === undefined) throw new Error(`balsa ${words.join(' ')}: ${said}`);
   const operations = await readHistory(createReadStream(history));
   return {

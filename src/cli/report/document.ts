@@ -1,18 +1,22 @@
-/** The whole report as one HTML file: a summary, the contents, the chapters. */
+/**
+ * Assembles the chapters of `balsa report` into one self-contained HTML page: a summary, a table of
+ * contents, the chapters, instructions for reproducing the results, a glossary and the appendices.
+ */
 
 import { Markup, markup } from '../../base/format/markup.js';
 import { plotStyle } from '../../base/format/plot/plot-style.js';
 import { webFile } from '../../lab/check/page/web-page.js';
 import { type Chapter, prose, verdictMarkup } from './chapter.js';
 
+/** The report's front matter: when, where and how it was produced. */
 export interface Front {
-  /** Of balsa. */
+  /** The version of balsa. */
   readonly version: string;
-  /** In ms since 1970. */
+  /** When the report was produced, in milliseconds since the Unix epoch. */
   readonly atMs: number;
-  /** The command that has made the report. */
+  /** The command line that produced the report. */
   readonly command: string;
-  /** The machine and the commit. */
+  /** A description of the machine and commit. */
   readonly origin: string;
 }
 
@@ -100,7 +104,7 @@ function tile({ id, title, figure, sentence, isWell }: Chapter & { readonly id: 
 `;
 }
 
-/** What a reader may not know. */
+/** The report's glossary. */
 const words = markup`<dl class="words">
 <dt>Acknowledged</dt><dd>The client was told that its write is done. It must never get lost.</dd>
 <dt>Linearizable</dt><dd>All clients see the store as if there were one copy of it, and as if

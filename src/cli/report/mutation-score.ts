@@ -1,59 +1,70 @@
 /**
- * The score of the mutation tests, as `npm run mutation` records it in docs/mutation-tests.json. The page
- * docs/mutation-tests.md and a chapter of the report are made of it.
+ * The format of `docs/mutation-tests.json`, in which `npm run mutation` records the results of
+ * balsa's mutation tests. Both `docs/mutation-tests.md` and a chapter of `balsa report` are
+ * generated from that file.
+ *
+ * A mutation test injects a known bug into a copy of balsa (a mutant) and checks that the simulator
+ * catches it, either in a random run generated from a seed (swarm testing) or in a fixed scenario
+ * written for that bug.
  */
 import { readFileSync } from 'node:fs';
 import { builtFile } from '../../built-file.js';
 
 export interface MutationScore {
-  /** So many seeds were run for each bug, at most. */
+  /** The maximum number of seeds that were run for each bug. */
   readonly seedsMax: number;
   readonly threads: number;
-  /** How long it took. */
+  /** How long the whole run took. */
   readonly minutes: number;
   readonly commit: string;
-  /** `2 cores of AMD EPYC, linux x64, Node.js v20.20.2`. */
+  /** The hardware and runtime, such as `2 cores of AMD EPYC, linux x64, Node.js v20.20.2`. */
   readonly machine: string;
-  /** Of all bugs together. */
+  /** The total simulated time over all bugs. */
   readonly simulatedHours: number;
   readonly bugs: readonly ScoredBug[];
 }
 
-/** A bug that was put into a copy of balsa, and what caught it. */
+/**
+ * A bug that was injected into a copy of balsa, and what caught it. The optional flags name the
+ * simulator that ran its seeds; without one, it is plain `balsa sim`.
+ */
 export interface ScoredBug {
-  /** Of its mutant. */
+  /** The id of the bug's mutant. */
   readonly id: string;
   readonly pitfall: number | null;
   readonly title: string;
-  /** Where it was seen. */
+  /** Where this bug has been seen in practice. */
   readonly seen: string;
-  /** The first seed that broke an invariant. `null`: none did. */
+  /** The first seed that violated an invariant, or `null` if none did. */
   readonly swarm: { readonly seed: number; readonly invariant: string } | null;
-  /** The seeds are those of `balsa sim --changes`. */
+  /** The seeds ran with membership changes (`balsa sim --changes`). */
   readonly changes?: true;
-  /** The seeds are those of `balsa sim --coordinator`. */
+  /** The seeds ran with `balsa sim --coordinator`. */
   readonly coordinator?: true;
-  /** The seeds are those of a shared store. */
+  /** The seeds ran in the simulation of a store shared between processes. */
   readonly sharing?: true;
-  /** The seeds are those of `test/lab/sim/ownership/`. */
+  /** The seeds ran in the simulation in `test/lab/sim/ownership/`. */
   readonly ownership?: true;
-  /** The seeds are those of `test/lab/sim/directories/`. */
+  /** The seeds ran in the simulation in `test/lab/sim/directories/`. */
   readonly directories?: true;
-  /** The seeds are those of the job queue. */
+  /** The seeds ran in the simulation of the job queue. */
   readonly queue?: true;
-  /** The seeds are those of the cache. */
+  /** The seeds ran in the simulation of the cache. */
   readonly cache?: true;
-  /** The seeds are those of the simulated etcd. */
+  /** The seeds ran against the simulated etcd. */
   readonly etcd?: true;
-  /** The seeds are those that measure a cluster on a bad network. */
+  /** The seeds ran in the simulation that measures a cluster on a bad network. */
   readonly network?: true;
-  /** Until that seed, or else of all seeds. */
+  /** The simulated time up to the first failing seed, or over all seeds if none failed. */
   readonly simulatedMinutes: number;
-  /** What the scenario of this bug broke, if anything. `null`: it has no scenario. */
+  /**
+   * The result of the fixed scenario for this bug, or `null` if it has none. `invariant` is the
+   * invariant that the scenario violated, if any.
+   */
   readonly pinned: { readonly invariant: string | null } | null;
-  /** What makes up for the bug, so that nothing can break. */
+  /** The mechanism, if any, that compensates for the bug so that no invariant can be violated. */
   readonly safeguard: string | null;
-  /** The commit at which it was measured alone, after the others. */
+  /** The commit at which this bug was measured again on its own, after the full run. */
   readonly renewedAt?: string;
 }
 
@@ -63,12 +74,15 @@ export function readScore(): MutationScore {
   return JSON.parse(readFileSync(scoreFile, 'utf8')) as MutationScore;
 }
 
-/** Whether a seed or its scenario breaks an invariant. */
+/** Whether the bug was detected, by either a random seed or its fixed scenario. */
 export function isCaught({ swarm, pinned }: ScoredBug): boolean {
   return swarm !== null || typeof pinned?.invariant === 'string';
 }
 
-/** The command and the machine. Code stands between backticks. Each bug may have its own commit. */
+/**
+ * Describes the command and machine that produced the score, with code in backticks. It refers to
+ * the JSON file for commits, because each bug may have been measured at a different one.
+ */
 export function methodOf({ machine }: MutationScore): string {
   return `\`npm run mutation\` on ${machine}; docs/mutation-tests.json has the commits`;
 }

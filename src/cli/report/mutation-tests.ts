@@ -1,8 +1,11 @@
 /**
- * Whether the simulator finds bugs: on the spot in this version, and in the mutation tests.
+ * The "Testing the tests" chapter of `balsa report`, which shows that the simulator can find bugs.
+ * It presents the results of the mutation tests, which inject known bugs into a copy of balsa, and
+ * then runs the same simulator on the unmodified version.
  *
- * The mutation tests change compiled sources, which an installed package does not have, and takes some
- * minutes. So the report shows the score that was recorded, and says at which commit.
+ * The mutation tests take several minutes and patch compiled sources that an installed package does
+ * not include. The chapter therefore shows the score recorded in `docs/mutation-tests.json`, which
+ * also lists the commits, rather than running them.
  */
 import { availableParallelism } from 'node:os';
 import { count } from '../../base/format/figures.js';
@@ -62,6 +65,7 @@ ${figureOf(markup`<pre>${swarmText(swarm, quiet.colours).trim()}</pre>`, origin,
   };
 }
 
+/** Describes what caught a bug: a random seed, a fixed scenario or nothing. */
 function finderOf(bug: ScoredBug): Markup {
   const kind =
     (bug.changes && ' with changes') ??

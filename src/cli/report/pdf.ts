@@ -1,4 +1,7 @@
-/** Prints a page as PDF with the Chromium or Chrome that is installed. */
+/**
+ * Converts the HTML page of `balsa report` to PDF, using an installed Chromium, Chrome or Edge in
+ * headless mode.
+ */
 import { execFile } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
@@ -15,7 +18,7 @@ const names = [
   ...['microsoft-edge', 'chrome.exe', 'msedge.exe'],
 ];
 
-/** Where browsers are that are not on the path. */
+/** Standard install locations of browsers that are not on `PATH`. */
 const usualPaths = [
   '/Applications/Google Chrome.app/Contents/MacOS/Google Chrome',
   '/Applications/Chromium.app/Contents/MacOS/Chromium',
@@ -24,15 +27,15 @@ const usualPaths = [
 ];
 
 export interface PdfOptions {
-  /** Where the PDF is to be. */
+  /** The path of the PDF to write. */
   readonly pdf: string;
-  /** The folders in which programs are, as in `PATH`. */
+  /** The directories to search for a browser, in the format of `PATH`. */
   readonly path: string;
 }
 
 /**
- * Writes the PDF of a page, or says that there is no browser. Rejects with `RAFT_INVALID_OPTION` if
- * the browser fails. The file appears at once and whole, or not at all.
+ * Prints the HTML in `page` to a PDF, which appears atomically. If no browser is installed, this
+ * prints a notice and still succeeds. Rejects with `RAFT_INVALID_OPTION` if the browser fails.
  */
 export async function writePdf(
   page: string,
@@ -45,7 +48,7 @@ export async function writePdf(
     return exitCode.ok;
   }
   await writeFor('--pdf', async () => {
-    // On the same disk as the PDF, or it could not be moved.
+    // Work on the same file system as the PDF, so that the result can be renamed into place.
     using directory = new ScratchDirectory(dirname(pdf));
     const [source, printed] = ['report.html', 'report.pdf'].map((file) =>
       resolve(directory.path, file),
@@ -73,12 +76,12 @@ function findBrowser(path: string): string | undefined {
 interface PrintJob {
   readonly source: string;
   readonly printed: string;
-  /** Where the browser may write what it likes. */
+  /** A scratch directory for the browser's profile. */
   readonly folder: string;
   readonly signal: AbortSignal;
 }
 
-/** A browser needs some seconds. */
+/** The timeout for the browser, which normally needs a few seconds. */
 const limitMs = 120_000;
 
 async function print(
@@ -88,10 +91,10 @@ async function print(
   const words = [
     ...['--headless', '--disable-gpu', '--no-first-run', '--no-pdf-header-footer'],
     '--generate-pdf-document-outline',
-    // With the usual profile, a browser that is open already would take over.
+    // Use a separate profile, or an already open browser would take over the request.
     `--user-data-dir=${folder}`,
     `--print-to-pdf=${printed}`,
-    // Root cannot have the sandbox, and the page is our own.
+    // Chromium's sandbox does not work as root. The page is our own, so it is trusted.
     ...(process.getuid?.() === 0 ? ['--no-sandbox'] : []),
     pathToFileURL(source).href,
   ];
@@ -103,7 +106,7 @@ async function print(
       if (error === null) done();
       else fail(new Error(stderr.trim().split('\n').at(-1) || error.message));
     });
-    // The option `signal` of `execFile` would not wait until the browser has ended.
+    // Kill the browser ourselves: with its `signal` option, `execFile` would not wait for the exit.
     signal.addEventListener('abort', end);
   });
 }

@@ -1,4 +1,11 @@
-/** `balsa report`: tests and measures everything, and writes it up for people. */
+/**
+ * Defines `balsa report`, which runs balsa's fault tests and benchmarks on this machine and writes
+ * up the results as an HTML page and a PDF.
+ *
+ * Each entry in `experiments` takes an `Effort`, selected by `--length`, and returns one `Chapter`
+ * (`chapter.ts`). The experiments run in sequence, `document.ts` assembles their chapters into a
+ * page, and `pdf.ts` prints it. The exit code says whether any experiment found a violation.
+ */
 import { resolve } from 'node:path';
 import { invalidValue, oneOf, optional, text } from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
@@ -21,7 +28,10 @@ import { writePdf } from './pdf.js';
 import { scripts } from './scripts.js';
 import { downtime, reelection, speed } from './speed.js';
 
-/** In the order of the report, each with the share of the time that it needs, about. */
+/**
+ * The experiments in report order. `share` is each one's approximate relative duration, for the
+ * progress bar.
+ */
 const experiments: Readonly<Record<string, { readonly run: Experiment; readonly share: number }>> =
   {
     correctness: { run: correctness, share: 4 },
@@ -113,7 +123,7 @@ async function run(
     throw invalidValue('chapters', stranger, `some of ${known.join(', ')}`);
   }
   if (resolve(pdf) === resolve(html)) throw invalidValue('--pdf', pdf, 'another file than --html');
-  // Found out now: at the end it would cost all the runs.
+  // Check the output paths first, because a failure at the end would waste all the runs.
   await tryFile('--html', html);
   await tryFile('--pdf', pdf);
   const { seed } = resolveOptions(given === undefined ? {} : { seed: given });
@@ -132,12 +142,15 @@ async function run(
   return worstOf([isWell ? exitCode.ok : exitCode.failed, printed, ...open]);
 }
 
-/** `paper.html` has its PDF in `paper.pdf`. */
+/** Returns the default PDF path for a page: `paper.html` gives `paper.pdf`. */
 function pdfBeside(html: string): string {
   return `${html.replace(/\.html?$/i, '')}.pdf`;
 }
 
-/** `AMD EPYC, 2 cores, linux x64, Node.js v20.20.2, commit 1234abcd`. */
+/**
+ * Describes the machine and code, as in `AMD EPYC, 2 cores, linux x64, Node.js v20.20.2, commit
+ * 1234abcd`.
+ */
 async function originOfFigures(): Promise<string> {
   const { cpu, cores, system, node } = describeMachine();
   const commit = await describeCommit();
@@ -145,7 +158,10 @@ async function originOfFigures(): Promise<string> {
   return `${cpu}, ${cores} cores, ${system}, Node.js ${node}, ${code}`;
 }
 
-/** Makes the experiments one after the other, because each needs the machine for itself. */
+/**
+ * Runs the named experiments and returns their chapters. They run one at a time, because each needs
+ * the whole machine.
+ */
 async function write(
   names: readonly string[],
   given: Omit<Laboratory, 'signal' | 'tell'>,

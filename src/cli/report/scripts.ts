@@ -1,4 +1,9 @@
-/** The example scripts for chistributed, and what they print. */
+/**
+ * The "Scripted scenarios" chapter of `balsa report`. It runs each example script in
+ * `examples/chistributed` once, and tabulates whether its output was as expected. The scripts start
+ * nodes, read and write keys, and partition the network. An appendix shows each script next to its
+ * output.
+ */
 import { readFile } from 'node:fs/promises';
 import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -15,7 +20,7 @@ import {
   verdictMarkup,
 } from './chapter.js';
 
-/** Scripts wait most of the time. */
+/** Scripts spend most of their time waiting, so several can run concurrently. */
 const parallel = 4;
 const limitSeconds = 300;
 
@@ -71,15 +76,15 @@ export async function scripts(laboratory: Laboratory): Promise<Chapter> {
 }
 
 /**
- * The folder as it is typed where the report was made: in a project that has balsa installed, it is
- * under `node_modules`.
+ * Returns the directory's path as a user would type it from the working directory, quoted if
+ * necessary. In a project that has balsa installed, the path leads into `node_modules`.
  */
 function typedPath(folder: string): string {
   const path = relative(process.cwd(), folder) || '.';
   return /^[\w@+./\\:-]+$/.test(path) ? path : `"${path}"`;
 }
 
-/** The comment at the beginning of a script, and the lines that follow. */
+/** Splits a script into its leading comment, which describes it, and the commands that follow. */
 function partsOf(text: string): { readonly about: string; readonly commands: string } {
   const [comment = ''] = /^(?:#.*\n)*/.exec(text) ?? [];
   const about = comment.replaceAll(/^# ?/gm, '').replaceAll('\n', ' ').trim();

@@ -1,4 +1,8 @@
-/** The chapters that are made of benchmarks: elections, downtime, throughput and latency. */
+/**
+ * The three benchmark chapters of `balsa report`: re-election after the leader is cut off, downtime
+ * after a fault, and throughput and latency. Each exported function runs one benchmark from
+ * `benchmarks/` and returns a chapter with its plots, table and headline number.
+ */
 
 import { downtime as downtimeBenchmark } from '../../../benchmarks/downtime.js';
 import type { Benchmark } from '../../../benchmarks/harness/benchmark.js';
@@ -66,7 +70,10 @@ export async function downtime(laboratory: Laboratory): Promise<Chapter> {
   };
 }
 
-/** What throughput is measured of. The store without consensus would take as long again. */
+/**
+ * The throughput workloads, as benchmark flags. The baseline (the store without consensus) is
+ * skipped, because it would double the running time.
+ */
 const loads = {
   '1,024 sets at a time': '--no-baseline',
   '64 sets at a time': '--no-baseline --outstanding 64',
@@ -105,15 +112,19 @@ function medianText(plot: Plot | undefined, mark: PlotMark | undefined): string 
   return mark === undefined ? '' : (plot?.show(mark.median) ?? '');
 }
 
+/** What to measure: the introductory text, the labelled sets of flags, and the runs of each. */
 interface Asked {
   readonly about: string;
   readonly examples: Benchmark['examples'];
   readonly runs: number;
-  /** Columns that the report does without. Default: none. */
+  /** Columns of the benchmark's table to omit from the report. Default: none. */
   readonly hidden?: readonly string[];
 }
 
-/** Runs the examples, and describes them: a text, the plots, the table. */
+/**
+ * Runs the benchmark with each set of flags in `examples`, and renders the introduction, plots and
+ * table.
+ */
 async function measure(
   benchmark: Benchmark,
   { about, examples, runs, hidden = [] }: Asked,

@@ -1,4 +1,8 @@
-/** The graphs of Figure 16: cumulative distributions of the downtime, with Ongaro's quantiles. */
+/**
+ * Builds the plots with which `balsa report` reproduces Figure 16 of the Raft paper: the cumulative
+ * distribution of the time without a leader after a crash. Each range of election timeouts has one
+ * curve, and Ongaro's original quantiles are overlaid as marks.
+ */
 import { count, ms } from '../../../base/format/figures.js';
 import type { LinePlot, LinePoint } from '../../../base/format/plot/line-plot.js';
 import { scaleOf } from '../../../base/format/plot/scale.js';
@@ -10,6 +14,9 @@ import { type Series, seriesOf } from './series.js';
 const pointsMax = 200;
 const logAxisMsMin = 50;
 
+/**
+ * Builds one of the figure's two graphs for one variant of the experiment, such as "with PreVote".
+ */
 export function distributionPlot(
   all: readonly Series[],
   graph: keyof typeof graphs,
@@ -49,7 +56,10 @@ export function distributionPlot(
   };
 }
 
-/** If trials were given up, the curve ends below 100 %. */
+/**
+ * Converts sorted downtimes into a cumulative distribution, thinned to about `pointsMax` points.
+ * Abandoned trials have an infinite downtime, so they make the curve end below 100%.
+ */
 export function cumulative(ascending: readonly number[]): LinePoint[] {
   const ended = ascending.filter(Number.isFinite);
   const step = Math.ceil(ended.length / pointsMax);

@@ -1,17 +1,24 @@
-/** Interprets the results. Each conclusion is drawn only if the run supports it. */
+/**
+ * Writes the discussion for the chapter of `balsa report` that repeats the Raft paper's leader
+ * election experiment (§9.3, Figure 16). It compares the simulated downtimes with the paper's
+ * figures. A conclusion that depends on the results is included only if this run supports it.
+ */
 import { count, counted, fixed, ms, percent } from '../../../base/format/figures.js';
 import { paperFigures, type Range, type Variant } from '../../../lab/sim/elections/figure-16.js';
 import { downtimeText, type Series, seriesOf } from './series.js';
 
 const { median, worst, mean } = paperFigures;
 
-/** Paragraphs. */
+/**
+ * Returns one paragraph per finding. `all` has one series of trials per variant and timeout range.
+ */
 export function findingsOf(all: readonly Series[]): string[] {
   return [ofMedian, ofNarrowest, ofWorst, ofEnd, ofPreVote].map((finding) =>
     finding(all).filter(Boolean).join(' '),
   );
 }
 
+/** The sentences of one paragraph. `false` marks a sentence that the results do not support. */
 type Sentences = (string | false)[];
 
 function ofMedian(all: readonly Series[]): Sentences {
@@ -75,6 +82,7 @@ function ofPreVote(all: readonly Series[]): Sentences {
   ];
 }
 
+/** Formats the mean number of split votes per trial. */
 export function splits({ splitVotes }: Series): string {
   return fixed(splitVotes, 2);
 }

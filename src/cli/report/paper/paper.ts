@@ -1,4 +1,12 @@
-/** The chapter that repeats §9.3 and Figure 16 of the Raft paper on our core. */
+/**
+ * The chapter of `balsa report` that repeats the Raft paper's leader election experiment (§9.3 and
+ * Figure 16) on balsa's Raft core, in virtual time. Each trial crashes the leader of five nodes and
+ * measures the time until a new one is elected.
+ *
+ * `series.ts` runs the trials for each range of election timeouts and each variant of the model.
+ * `quantiles.ts` and `distributions.ts` compare them with Ongaro's measurements in a table and in
+ * plots, and `findings.ts` writes the discussion.
+ */
 import { count, counted, ms } from '../../../base/format/figures.js';
 import { type Markup, markup } from '../../../base/format/markup.js';
 import {
@@ -70,7 +78,7 @@ ${figure(comparison(all, variants))}${findingsOf(all).map(prose)}`,
   };
 }
 
-/** The paper's three figures, and ours. */
+/** Tabulates the three figures that the paper quotes against our results for each variant. */
 function comparison(all: readonly Series[], variants: readonly Variant[]): Markup {
   const quoted = Object.values(paperFigures);
   const { range: narrow } = paperFigures.median;

@@ -1,12 +1,22 @@
-/** Compares the simulated downtimes without PreVote with Ongaro's measurements. */
+/**
+ * Compares balsa's simulated downtimes after a leader crash, without PreVote, with Ongaro's
+ * measurements for Figure 16 of the Raft paper. Produces a table and the summary line for
+ * `balsa report`. The "gap" of a timeout range is the largest difference between the two cumulative
+ * distributions at Ongaro's quantiles.
+ */
 import { count, fixed } from '../../../base/format/figures.js';
 import type { Table } from '../../../base/format/table.js';
 import { largestGap, originalQuantiles } from '../../../lab/sim/elections/original.js';
 import { downtimeText, type Series, seriesOf } from './series.js';
 
-/** A larger gap is reported as a difference. Sampling 200 trials can by itself cause about 0.1. */
+/**
+ * A larger gap is reported as a difference. With 200 trials, sampling error alone can cause about
+ * 0.1.
+ */
 const gapMax = 0.15;
-/** The quartiles appear only in the plots, so that the table fits the page. */
+/**
+ * The percentiles in the table. The quartiles appear only in the plots, so that it fits the page.
+ */
 const columns = [10, 50, 90, 99];
 
 export const quantileLegend: string =

@@ -1,4 +1,9 @@
-/** Runs the series of Figure 16, and sums up each of them. */
+/**
+ * Runs the simulated elections with which `balsa report` reproduces Figure 16 of the Raft paper,
+ * and computes their statistics. A trial crashes the leader and measures the downtime until a new
+ * one is elected. A series is all the trials for one range of election timeouts and one variant of
+ * the model, such as "with PreVote".
+ */
 import { ms } from '../../../base/format/figures.js';
 import { spreadOf } from '../../../base/format/spread.js';
 import { nextTurn } from '../../../base/time/clock.js';
@@ -6,23 +11,29 @@ import { planSeries, type Range, type Variant } from '../../../lab/sim/elections
 import { downtimeMsMax, type ElectionTrial } from '../../../lab/sim/elections/trial.js';
 import type { Laboratory } from '../chapter.js';
 
-/** Times are in ms, and Infinity if they depend on a trial that was given up. */
+/**
+ * The statistics of one series. Times are in milliseconds, and are `Infinity` if they depend on a
+ * trial that was abandoned without a leader.
+ */
 export interface Series {
   readonly variant: Variant;
   readonly range: Range;
-  /** Ascending. */
+  /** The downtime of each trial, in ascending order. */
   readonly downtimes: readonly number[];
   readonly best: number;
   readonly median: number;
   readonly mean: number;
   readonly worst: number;
-  /** On average in a trial. */
+  /** The mean number of split votes per trial. */
   readonly splitVotes: number;
   readonly splitVotesOfWorst: number;
+  /**
+   * The fraction of trials in which a node had already begun a later term than the new leader's.
+   */
   readonly outdatedShare: number;
 }
 
-/** Between turns, Ctrl-C is handled. */
+/** Yield to the event loop after this many trials, so that Ctrl-C is handled. */
 const trialsPerTurn = 20;
 
 export async function runSeries({ effort, seed, signal, tell }: Laboratory): Promise<Series[]> {
@@ -47,7 +58,7 @@ export function seriesOf(all: readonly Series[], variant: Variant, range: Range)
   return found;
 }
 
-/** `287 ms`, or `> 10 s`. */
+/** Formats a downtime, such as `287 ms`, or `> 10 s` for an abandoned trial. */
 export function downtimeText(downtimeMs: number): string {
   return Number.isFinite(downtimeMs) ? ms(downtimeMs) : `> ${downtimeMsMax / 1_000} s`;
 }
