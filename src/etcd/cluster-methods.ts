@@ -1,7 +1,14 @@
-/** What a cluster in this process can do, and an etcd in other processes cannot. */
+/**
+ * Adds stubs for the embedded cluster's methods to the etcd-backed store.
+ *
+ * `openStore` returns either a `Cluster`, whose nodes run in this process, or a store that connects
+ * to an external etcd. Only the former supports fault injection, membership changes, metrics and
+ * the like. If an application calls such a method on etcd, the stub throws an error that explains
+ * why it is unavailable.
+ */
 import { RaftError } from '../base/errors.js';
 
-/** The methods that `Cluster` has beside those of `Store`. */
+/** The methods that `Cluster` has in addition to those of `Store`. */
 export const clusterMethods: readonly string[] = [
   ...['port', 'exportSnapshot', 'transferLeadership', 'crash', 'restart', 'pause', 'resume'],
   ...['partition', 'isolate', 'link', 'rule', 'held', 'inject', 'heal', 'disk', 'slowMotion'],
@@ -11,7 +18,7 @@ export const clusterMethods: readonly string[] = [
   ...['waitForLeader', 'waitForApplied', 'waitForConverged', 'waitUntil'],
 ];
 
-/** Gives a store methods that only say why it has none. */
+/** Defines each of `clusterMethods` on `store` as a stub that throws `RAFT_WRONG_SERVER`. */
 export function refuseClusterMethods(store: object): void {
   for (const method of clusterMethods) {
     const value = (): never => {

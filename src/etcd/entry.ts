@@ -1,22 +1,32 @@
-/** What etcd says of a key, as the store says it. */
+/**
+ * Converts etcd's `KeyValue` and `Event` messages to the entries and changes of balsa's public API.
+ * The etcd-backed store uses these functions for the results of reads, watches and failed
+ * conditional writes. They strip the store's key prefix and decode the value with its codec.
+ */
 import type { Codec } from '../api/codec.js';
 import type { Change, StoreEntry } from '../api/store.js';
 import { decodeAt } from '../api/stored-value.js';
 import type { KeySpace } from './key-space.js';
 import type { Received } from './protobuf/messages.js';
 
-/** What a store makes of the bytes in etcd. */
+/**
+ * What is needed to decode etcd's bytes: the store's key space for keys, and its codec for values.
+ */
 export interface Reading {
   readonly space: KeySpace;
   readonly codec: Codec;
 }
 
+/** Converts a key-value pair to an entry. Throws if the codec cannot decode the value. */
 export function entryOf(kv: Received<'KeyValue'>, { space, codec }: Reading): StoreEntry {
   const entry = keyOf(kv, space);
   return { ...entry, value: decodeAt(codec, kv.value, entry.key) };
 }
 
-/** What a failed check has found. An unreadable value is left out, and does not fail the write. */
+/**
+ * Converts the key-value pair that a failed check found. A value that cannot be decoded is omitted,
+ * so that it does not make the write throw.
+ */
 export function foundEntryOf(kv: Received<'KeyValue'>, reading: Reading): StoreEntry {
   try {
     return entryOf(kv, reading);
@@ -25,7 +35,7 @@ export function foundEntryOf(kv: Received<'KeyValue'>, reading: Reading): StoreE
   }
 }
 
-/** An entry whose value was not read. */
+/** Converts a key-value pair to an entry without a value. */
 export function keyOf(kv: Received<'KeyValue'>, space: KeySpace): StoreEntry {
   return {
     key: space.text(kv.key),
@@ -37,7 +47,10 @@ export function keyOf(kv: Received<'KeyValue'>, space: KeySpace): StoreEntry {
   };
 }
 
-/** `undefined` for an event without a key, which etcd does not send. */
+/**
+ * Converts a watch event to a change. Returns `undefined` for an event without a key, which etcd
+ * never sends.
+ */
 export function changeOf({ type, kv }: Received<'Event'>, reading: Reading): Change | undefined {
   if (kv === undefined) return undefined;
   if (type === 0) return { type: 'set', ...entryOf(kv, reading) };

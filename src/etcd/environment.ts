@@ -1,4 +1,8 @@
-/** What a store on etcd needs of the thread in which it runs. A simulation gives its own. */
+/**
+ * The external dependencies of the etcd-backed store: clocks, gRPC connections, internal limits and
+ * per-thread state. Production code gets the real ones from `loadEnvironment`. A simulation passes
+ * its own, so that the same store code runs in virtual time against a simulated etcd.
+ */
 import type { Metadata } from '@grpc/grpc-js';
 import { type Clock, limitClock, systemClock } from '../base/time/clock.js';
 import { Dialer } from './connection/dialer.js';
@@ -10,19 +14,25 @@ import type { Target } from './transport/protocol.js';
 
 export interface EtcdEnvironment {
   readonly clock: Clock;
-  /** Stands still while the process is frozen. */
+  /** The clock for timeouts, which stops while the process is frozen. */
   readonly limitClock: Clock;
   readonly limits: EtcdLimits;
-  /** What the stores of the thread have seen of each etcd. */
+  /** The newest revision that this thread's stores have seen of each etcd, by its addresses. */
   readonly seen: Map<string, Newest>;
-  /** Throws `RAFT_INVALID_OPTION` for credentials that cannot be used. */
+  /**
+   * Returns a factory for connections to `address`. Throws `RAFT_INVALID_OPTION` if the credentials
+   * are unusable.
+   */
   dialerOf(address: string, options: Omit<Target, 'address'>): ChannelSource;
   newMetadata(): Metadata;
 }
 
 const seen = new Map<string, Newest>();
 
-/** Real time and real sockets. Rejects with `RAFT_GRPC_MISSING`. */
+/**
+ * Creates the production environment, with real time and real sockets. Rejects with
+ * `RAFT_GRPC_MISSING` if `@grpc/grpc-js` cannot be loaded.
+ */
 export async function loadEnvironment(): Promise<EtcdEnvironment> {
   const grpc = await loadGrpc();
   return {

@@ -1,35 +1,39 @@
 /**
- * What a failed request to etcd means: whether it may have had an effect, and whether to repeat it.
+ * Classifies a failed gRPC request of the etcd-backed store. `meaningOf` decides whether the
+ * request may have taken effect and whether a retry could succeed, and builds the `RaftError` for
+ * the caller.
  *
- * Only an answer of etcd itself proves anything, and etcd tells its errors apart by their texts. A
- * proxy may give any status and any text after it has passed the request on. So an answer counts
- * only if its whole text is in `answers`. The status does not count: `etcd grpc-proxy` replaces it.
+ * Only an error from etcd itself can prove that a write was not applied, because a proxy may return
+ * any status and any text after it has forwarded the request. etcd identifies its errors by their
+ * text, so an error counts as etcd's own only if its entire text matches a row of `answers`. The
+ * gRPC status is no evidence, because `etcd grpc-proxy` replaces it.
  */
 import { type ErrorCode, isRaftError, packError, RaftError } from '../base/errors.js';
 
-/** What a failed attempt has done to the store. */
+/** What is known about the effect of a failed attempt on the data in etcd. */
 export type AttemptEffect =
-  /** Nothing, and it never will. */
+  /** The attempt was not applied, and never will be. */
   | 'none'
-  /** It may have been done. If not, it never will be. */
+  /** The attempt may have been applied. If it was not, it never will be. */
   | 'past'
-  /** It may have been done, or may still be. */
+  /** The attempt may have been applied, or may still be applied later. */
   | 'open';
 
 export interface FailureMeaning {
   readonly effect: AttemptEffect;
-  /** A repeat would fail in the same way, at any member. */
+  /** Whether a retry would fail in the same way, at any member. */
   readonly isFinal: boolean;
-  /** As a read reports it. A write gets its outcome from `WriteAttempts`. */
+  /** The error as a read reports it. For a write, `WriteAttempts` supplies the outcome. */
   readonly error: RaftError;
 }
 
+/** Maps an error text to a balsa error code. */
 interface Row {
   readonly text: RegExp;
   readonly code: ErrorCode;
-  /** The same request may succeed later, or at another member. */
+  /** Set if the error is transient: the same request may succeed later, or at another member. */
   readonly mayPass?: true;
-  /** Follows the text of the failure. */
+  /** Advice for the user, appended to the error message. */
   readonly advice?: string;
 }
 
@@ -39,12 +43,16 @@ const sizeLimit = 'etcd accepts 1.5 MiB in one write, unless --max-request-bytes
 const wrongPort =
   'is this the client port of an etcd, and are credentials given if, and only if, it has TLS?';
 
+/** The names of the etcd errors that the store recognizes. */
 export type EtcdAnswer =
   | ('badToken' | 'noUser' | 'badUser' | 'denied' | 'authOff')
   | ('tooLarge' | 'tooMany' | 'invalid' | 'compacted' | 'future' | 'leaseNotFound')
   | ('busy' | 'noLeader' | 'learner' | 'full' | 'corrupt');
 
-/** The answers of etcd, without the word before the first colon. All but `full` prove no effect. */
+/**
+ * etcd's own errors, matched without their `etcdserver:` or `auth:` prefix. All except `full` prove
+ * that the request had no effect.
+ */
 const answers: Readonly<Record<EtcdAnswer, Row>> = {
   badToken: {
     text: /^(?:invalid auth token|revision of auth store is old|revision in header is old)$/,
@@ -82,7 +90,7 @@ const answers: Readonly<Record<EtcdAnswer, Row>> = {
   busy: { text: /^too many requests$/, code: 'RAFT_OVERLOADED', mayPass: true },
   noLeader: { text: /^no leader$/, code: 'RAFT_NO_LEADER', mayPass: true, advice: needsMajority },
   learner: { text: /^rpc not supported for learner$/i, code: 'RAFT_NOT_LEADER', mayPass: true },
-  // etcd also says this after it has applied the write that crosses its quota.
+  // etcd also returns this error after it has applied the write that exceeds its quota.
   full: {
     text: /^mvcc: database space exceeded$/,
     code: 'RAFT_OVERLOADED',
@@ -101,7 +109,10 @@ const answers: Readonly<Record<EtcdAnswer, Row>> = {
   },
 };
 
-/** What gRPC and proxies say. It explains a failure, and proves nothing. The first row counts. */
+/**
+ * Errors from gRPC and from proxies. They explain a failure, but prove nothing about the request's
+ * effect. The first matching row is used.
+ */
 const hints: readonly Row[] = [
   { text: /message larger than max|code 413/, code: 'RAFT_VALUE_TOO_LARGE', advice: sizeLimit },
   {
@@ -123,7 +134,7 @@ const hints: readonly Row[] = [
     code: 'RAFT_WRONG_SERVER',
     advice: 'this is not an etcd of version 3.4 or newer',
   },
-  // The server has closed the connection at once.
+  // The server closed the connection immediately.
   { text: /Failed to connect/, code: 'RAFT_NODE_DOWN', mayPass: true, advice: wrongPort },
   {
     text: /No connection established|Name resolution failed|Connection dropped|ECONNRESET/,
@@ -133,7 +144,7 @@ const hints: readonly Row[] = [
   { text: /deadline exceeded/i, code: 'RAFT_TIMEOUT', mayPass: true },
 ];
 
-/** The statuses of gRPC that say that a repeat is useless. */
+/** The gRPC status codes for which a retry is pointless. Used only if no row matches the text. */
 const finalStatuses: Readonly<Record<number, ErrorCode>> = {
   3: 'RAFT_WRONG_SERVER', // INVALID_ARGUMENT
   5: 'RAFT_WRONG_SERVER', // NOT_FOUND
@@ -145,18 +156,22 @@ const finalStatuses: Readonly<Record<number, ErrorCode>> = {
   16: 'RAFT_ACCESS_DENIED', // UNAUTHENTICATED
 };
 
-/** What grpc-js says of a failed call. `EtcdMember` adds the length of the request. */
+/** The grpc-js error for a failed call. `EtcdMember` adds the length of the request. */
 interface GrpcFailure {
   readonly code: number;
   readonly details: string;
   readonly requestBytes?: number;
 }
 
-/** The answer of etcd in a failure of grpc-js, or in the error that `meaningOf` has made of it. */
+/**
+ * Returns the name of the etcd error in a grpc-js failure, or in the `RaftError` that `meaningOf`
+ * built from it. Returns `undefined` if the failure is not one of etcd's recognized errors.
+ */
 export function answerIn(failure: unknown): EtcdAnswer | undefined {
   if (isRaftError(failure)) return failure.details?.['answer'] as EtcdAnswer | undefined;
   const { details, requestBytes } = detailsOf(failure);
-  // With the length of this request it cannot be about an answer. So nobody has read the request.
+  // The error quotes the length of this request, so it cannot refer to a response. The request was
+  // therefore rejected before anyone read it.
   if (details.startsWith(`grpc: received message larger than max (${requestBytes} vs. `)) {
     return 'tooLarge';
   }
@@ -164,13 +179,16 @@ export function answerIn(failure: unknown): EtcdAnswer | undefined {
   return (Object.keys(answers) as EtcdAnswer[]).find((name) => answers[name].text.test(text));
 }
 
-/** Who was asked. */
+/** The endpoint to which the failed request was sent. */
 export interface Asked {
   readonly address: string;
-  /** What to say about HTTP proxies if there is no connection. */
+  /** A hint about HTTP proxies, which is added to the message if there is no connection. */
   readonly proxyNote?: string | undefined;
 }
 
+/**
+ * Classifies a failed request: its possible effect, whether it is final, and the error to report.
+ */
 export function meaningOf({ address, proxyNote }: Asked, failure: unknown): FailureMeaning {
   const { code: status, details } = detailsOf(failure);
   const answer = answerIn(failure);
@@ -189,14 +207,17 @@ export function meaningOf({ address, proxyNote }: Asked, failure: unknown): Fail
   };
 }
 
-/** Also of an error that no call has caused, such as an answer that is no message. */
+/**
+ * Returns the gRPC status and text of a failure. Also accepts errors that do not come from gRPC,
+ * such as a response that cannot be decoded.
+ */
 function detailsOf(failure: unknown): GrpcFailure {
   const { code, details } = (failure ?? {}) as Partial<GrpcFailure>;
   if (typeof details === 'string' && typeof code === 'number') return failure as GrpcFailure;
   return { code: -1, details: failure ? packError(failure).message : 'no answer' };
 }
 
-/** Without what only grpc-js needs. */
+/** Shortens a grpc-js error text by removing internal details that are of no use to the user. */
 function plain(details: string): string {
   return details
     .replace(/No connection established\. Last error: (?:Error: )?/, 'no connection: ')

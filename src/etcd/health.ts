@@ -1,4 +1,7 @@
-/** Asks every member of an etcd how it is, also those that the URL does not name. */
+/**
+ * Checks the health of every member of an external etcd cluster, for the command line. It queries
+ * the addresses in the `etcd://` URL first, and then any other members in etcd's member list.
+ */
 
 import { RaftError } from '../base/errors.js';
 import { EtcdMember, type MemberCall } from './connection/member.js';
@@ -8,18 +11,21 @@ import { type EtcdOptions, membersOfUrl, resolveEtcdOptions } from './options.js
 import type { Received, ResponseOf } from './protobuf/messages.js';
 
 export interface MemberHealth {
-  /** `HOST:PORT`, or the id of a member that has never started. */
+  /** `HOST:PORT`, or the member id if the member has never started. */
   readonly address: string;
-  /** Absent: it has not answered, or tells only root. */
+  /** The member's status. Undefined if it did not respond, or reveals its status only to root. */
   readonly status: ResponseOf<'status'> | undefined;
   readonly hasAnswered: boolean;
-  /** Why it does not serve. */
+  /** Why the member is unhealthy, or `undefined` if it is healthy. */
   readonly problem: RaftError | undefined;
 }
 
 /**
- * A member is healthy if it has no alarm, and serves a linearizable read. Rejects with
- * `RAFT_ACCESS_DENIED` if the user is refused, because that says nothing about the members.
+ * Returns the health of each member. A member is healthy if it has no alarm and serves a
+ * linearizable read.
+ *
+ * Rejects with `RAFT_ACCESS_DENIED` if etcd rejects the user, because that says nothing about the
+ * members.
  */
 export async function healthOfEtcd(
   target: string,
@@ -40,7 +46,8 @@ export async function healthOfEtcd(
   const { members = [] } = named.find((one) => one.members !== undefined) ?? {};
   const ids = named.map(({ status }) => status?.header?.memberId);
   const others = members.filter(({ id }) => !ids.includes(id));
-  // A named member that is silent may be any of the others, under another address.
+  // An address in the URL that returned no status may be any of the other members, under a
+  // different address. Query the others only if such addresses cannot account for all of them.
   const unnamed = others.length > ids.filter((id) => id === undefined).length ? others : [];
   const asking = unnamed.flatMap(({ id, clientUrl }) => {
     const address = clientUrl.replace(/^\w+:\/\/|\/$/g, '');
@@ -56,7 +63,7 @@ interface Asked extends MemberHealth {
 
 async function askMember(member: EtcdMember, key: Uint8Array, call: MemberCall): Promise<Asked> {
   const { address } = member;
-  // Some versions tell these things only to root.
+  // Some etcd versions reveal the status and the member list only to root.
   const unlessDenied = (failure: unknown): undefined => {
     if (member.explain(failure).error.code !== 'RAFT_ACCESS_DENIED') throw failure;
   };
@@ -65,7 +72,7 @@ async function askMember(member: EtcdMember, key: Uint8Array, call: MemberCall):
   try {
     if (member.login.isNeeded) await member.prepare(call);
     status = await member.call('status', {}, call).catch(unlessDenied);
-    // A learner serves no client.
+    // A learner does not serve client requests.
     if (!status?.isLearner) {
       const listing = member.call('memberList', {}, call).catch(() => undefined);
       const reading = member.call('range', { key }, call);

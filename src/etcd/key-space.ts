@@ -1,8 +1,11 @@
 /**
- * Where the keys of a store are in etcd: behind its prefix.
+ * Maps the keys and ranges of the etcd-backed store to keys in etcd. Every key gets the store's
+ * `prefix` option prepended, and returned keys have it stripped.
  *
- * Keys that begin with the bytes ff ff ff are for balsa itself. No text in UTF-8 has these bytes.
- * Ranges end before them, so nobody sees them. Only the records of `once` can be asked for.
+ * After the prefix, keys that begin with the bytes ff ff ff are reserved for balsa's internal use.
+ * UTF-8 text never contains these bytes. Ranges are clamped to end before the reserved keys, which
+ * hides them from the application. The one exception is the records of the `once` option (the
+ * application's idempotency keys), which can be requested explicitly.
  */
 import { isEmptySpan, keyText } from '../api/key-range.js';
 import type { KeySpan } from '../api/operation.js';
@@ -13,25 +16,27 @@ import type { ResolvedEtcdOptions } from './options.js';
 
 const own = Uint8Array.of(0xff, 0xff, 0xff);
 
-/** A range as etcd wants it. */
+/** A key range in etcd's form, [`key`, `rangeEnd`). An empty `rangeEnd` selects only `key`. */
 export interface EtcdSpan {
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;
 }
 
-/** The span from one key to another one, with both. */
+/** Returns the span from `first` to `last`, both inclusive. */
 export function spanFrom(first: Uint8Array, last: Uint8Array): EtcdSpan {
   return { key: first, rangeEnd: Buffer.concat([last, Uint8Array.of(0)]) };
 }
 
-/** Whether no other key than the first one can be in a span. */
+/** Whether a span can contain only its first key. */
 function isOneKey({ key, rangeEnd }: EtcdSpan): boolean {
   if (rangeEnd.length === 0) return true;
   if (rangeEnd.length !== key.length + 1 || rangeEnd.at(-1) !== 0) return false;
   return Buffer.compare(key, rangeEnd.subarray(0, -1)) === 0;
 }
 
-/** A key as a text for a `Map`. In this encoding, texts have the order of their bytes. */
+/**
+ * Converts a key to a Latin-1 string, for use in a `Map`. The strings sort in the keys' byte order.
+ */
 export function nameOf(key: Uint8Array): string {
   return bufferOf(key).toString('latin1');
 }
@@ -49,7 +54,9 @@ export class KeySpace {
     this.#prefix = Buffer.from(prefix);
   }
 
-  /** The key in etcd. Throws `RAFT_INVALID_OPTION` for one of balsa's own. */
+  /**
+   * Returns the etcd key for an application key. Throws `RAFT_INVALID_OPTION` for a reserved key.
+   */
   inside(key: Uint8Array): Uint8Array {
     if (Buffer.compare(key.subarray(0, own.length), own) === 0 && !isOfOnce(key)) {
       throw invalidOption('key', 'begins with the bytes ff ff ff', 'another one; these are taken');
@@ -57,12 +64,15 @@ export class KeySpace {
     return this.#behindPrefix(key);
   }
 
-  /** A key of balsa itself. */
+  /** Returns the etcd key for one of balsa's internal keys. */
   ownKey(name: string): Uint8Array {
     return this.#behindPrefix(Buffer.concat([own, Buffer.from(name)]));
   }
 
-  /** A key that nobody writes: etcd refuses to watch an empty range. */
+  /**
+   * A key that is never written. It represents the empty range, which etcd does not accept in a
+   * watch.
+   */
   get nothing(): EtcdSpan {
     return { key: this.ownKey('nothing'), rangeEnd: new Uint8Array(0) };
   }
@@ -71,15 +81,16 @@ export class KeySpace {
     return this.#prefix.length > 0;
   }
 
-  /** All keys with the prefix, also those of balsa itself. */
+  /** The span of all keys under the prefix, including balsa's internal keys. */
   get whole(): EtcdSpan {
     const key = this.#prefix;
     const last = key.at(-1);
     if (last === undefined) return { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
-    // No text in UTF-8 has the byte ff.
+    // UTF-8 text never contains the byte ff, so incrementing the last byte cannot overflow.
     return { key, rangeEnd: Buffer.concat([key.subarray(0, -1), Uint8Array.of(last + 1)]) };
   }
 
+  /** Converts an application range to an etcd span that excludes the reserved keys. */
   span(span: KeySpan): EtcdSpan {
     if (isEmptySpan(span)) return this.nothing;
     const { start, end } = span;
@@ -88,24 +99,27 @@ export class KeySpace {
     return { key: this.#behindPrefix(start), rangeEnd: this.#behindPrefix(isOpen ? last : end) };
   }
 
-  /** What the keys of a lock are before their last slash. */
+  /** Returns the stem of a lock. Each holder or waiter of the lock has a key `STEM/LEASE_ID`. */
   lockStem(name: Uint8Array): Uint8Array {
     if (!this.#separateLocks) return this.#behindPrefix(name);
     return Buffer.concat([this.ownKey('locks/'), name]);
   }
 
-  /** Where the keys of all locks are. */
+  /** The span that contains the keys of all locks. */
   get lockSpan(): EtcdSpan {
     if (this.#separateLocks) return { key: this.ownKey('locks/'), rangeEnd: this.ownKey('locks0') };
     return this.span({ start: Uint8Array.of(0), end: undefined });
   }
 
-  /** Whether lock keys have to be left out of a span. A call that names one key gets that key. */
+  /**
+   * Whether lock keys must be filtered out of a span's results. A call for a single key gets that
+   * key even if it is a lock key.
+   */
   hidesLocksIn(span: EtcdSpan): boolean {
     return !this.#separateLocks && !isOneKey(span);
   }
 
-  /** The text of a key that etcd has returned. */
+  /** Converts a key returned by etcd to the application's key string, without the prefix. */
   text(key: Uint8Array): string {
     return keyText(key.subarray(this.#prefix.length));
   }

@@ -1,87 +1,143 @@
-/** The internal bounds of a store on etcd. Stores of one etcd may have different ones. */
+/**
+ * The internal limits and batch sizes of the etcd-backed store, with their defaults. They are not
+ * user options. Simulations substitute tiny values to exercise the edge cases. Stores that use the
+ * same etcd do not have to agree on them.
+ */
 
 export interface EtcdLimits {
-  /** Requests that are under way, without watches and renewals (`connection/request-line.ts`). */
+  /**
+   * The maximum number of requests in flight, not counting watches and lease renewals
+   * (`connection/request-line.ts`).
+   */
   readonly requestsMax: number;
 
   // ── reads ──
-  /** Bytes of a page of entries, as far as the last page tells how long entries are. */
+  /** The target size of a page of entries, estimated from the entry sizes of the previous page. */
   readonly pageBytesMax: number;
-  /** A longer page is refused, and read again with fewer keys (`reads/fitting-page.ts`). */
+  /** A larger page is rejected and requested again with fewer keys (`reads/fitting-page.ts`). */
   readonly answerBytesMax: number;
-  /** Keys of a page without values. */
+  /** The number of keys in a keys-only page. */
   readonly pageKeys: number;
-  /** etcd walks through the rest of a range for each page. So a long scan gets longer pages. */
+  /**
+   * A long scan enlarges its pages so that about this many cover the rest of the range, because
+   * etcd walks the entire remaining range for every page.
+   */
   readonly scanPagesMax: number;
-  /** For a page in descending order, etcd loads at most so many. */
+  /** The most pages' worth of entries that etcd may load to serve one page in descending order. */
   readonly pagesLoadedMax: number;
-  /** Cuts of each of the two kinds, where a range is too long for that. */
+  /**
+   * If a range is too large for `pagesLoadedMax`, it is split at up to this many cut points of each
+   * of the two kinds (`reads/reverse-reader.ts`).
+   */
   readonly cutsMax: number;
-  /** A longer value is not read again to notice a restore. */
+  /** The largest value that is read again and compared to detect a restore (`restore-check.ts`). */
   readonly witnessBytesMax: number;
 
   // ── writes ──
-  /** A longer expected value is compared here. Beside the new one, it may not fit in a request. */
+  /**
+   * The largest expected value that etcd compares. A larger one is compared in the client, because
+   * the request might not fit both it and the new value.
+   */
   readonly comparedBytesMax: number;
-  /** Attempts of a range delete that require a range without new keys. */
+  /**
+   * How many attempts of a range delete require that the whole range has no new keys, before the
+   * delete proceeds piece by piece (`locks/range-delete.ts`).
+   */
   readonly strictAttemptsMax: number;
-  /** The lists of a transaction and of those inside it have at most 128 operations together. */
+  /**
+   * The most pieces (spans between lock keys) per nested transaction of a range delete, and the
+   * most nested transactions. etcd allows 128 operations in a list and a list nested in it
+   * together.
+   */
   readonly groupPiecesMax: number;
-  /** Of the keys in one request of a range delete. Each piece is named four times. */
+  /**
+   * The most key bytes in one request of a range delete. Each piece appears four times in the
+   * request.
+   */
   readonly pieceBytesMax: number;
 
   // ── leases ──
   /**
-   * grpc-js sends one message of a stream in each turn of the event loop, and turns may be long. So
-   * a stream renews one lease for each second of their time, up to this many.
+   * The most leases renewed on one stream. grpc-js sends one message per stream in each event-loop
+   * iteration, and iterations can be slow. A stream therefore renews one lease per second of TTL,
+   * up to this limit.
    */
   readonly renewalsMax: number;
   /**
-   * A lease with so many keys gets no more. etcd does nothing else while it deletes them, and with
-   * authentication it checks all of them for each put.
+   * A shared lease with this many keys accepts no more. etcd is blocked while it deletes a lease's
+   * keys, and with authentication enabled it checks all of them on every put.
    */
   readonly leaseKeysMax: number;
-  /** Older leases of TTLs are forgotten, and end by themselves. */
+  /** The most TTL leases that a store tracks. Older ones are forgotten and left to expire. */
   readonly leasesMax: number;
-  /** The age at which a lease is first checked for keys, and the least pause between scans. */
+  /** The age at which a lease is first checked for keys, and the minimum pause between scans. */
   readonly firstCheckMs: number;
-  /** A lease with less time left is not worth a request. */
+  /** An empty lease with less time left than this is not worth checking or revoking. */
   readonly shortLeaseMs: number;
-  /** Keys of one request that moves them to another lease. Each is a transaction within it. */
+  /** The most keys moved to another lease in one request. Each key takes a nested transaction. */
   readonly movesMax: number;
 
   // ── empty leases ──
-  /** With so many, the next scan of the prefix begins without a pause. */
+  /** Once this many empty leases are waiting, the next scan of the prefix starts immediately. */
   readonly emptyLeasesMax: number;
-  /** A store that closes scans a prefix of up to so many keys for each empty lease. */
+  /** A closing store scans its prefix only if that has at most this many keys per empty lease. */
   readonly closingKeysMax: number;
-  /** Of the first page of that scan. Before 3.7, etcd loads their values, though it sends none. */
+  /**
+   * The number of keys in the first page of a scan. Before 3.7, etcd loads their values even though
+   * it does not send them.
+   */
   readonly scanFirstKeys: number;
-  /** How often the keys of a lease are listed after the scan, at most. */
+  /** The most times that the keys of a lease are listed after the scan. */
   readonly listRounds: number;
-  /** A lease takes more requests to revoke than to grant, so fewer would fall behind the writes. */
+  /**
+   * How many leases are revoked concurrently. Revoking a lease takes more requests than granting
+   * it, so with a smaller batch the cleanup would fall behind the writes.
+   */
   readonly revokesAtOnce: number;
 
   // ── watches ──
-  /** If more waits for the program, a stream ends. The watch opens another when it has read all. */
+  /**
+   * A watch stream is closed when it has buffered more than this for the application. The watch
+   * opens a new stream once the buffer has been consumed.
+   */
   readonly readAheadBytesMax: number;
-  /** Streams on one connection. HTTP/2 recommends that servers allow no fewer (RFC 9113 §6.5.2). */
+  /**
+   * The most watch streams per connection. HTTP/2 recommends that servers allow at least 100 (RFC
+   * 9113 §6.5.2).
+   */
   readonly streamsMax: number;
-  /** Pings of one connection in each tick. They go to the streams that were silent longest. */
+  /**
+   * The most pings per connection and tick. They go to the streams that have been silent longest.
+   */
   readonly pingsMax: number;
-  /** Many watches that begin at once keep etcd busy. It gets one more tick for so many of them. */
+  /**
+   * Opening many watches at the same time keeps etcd busy, so it gets one extra tick to respond for
+   * every this many of them.
+   */
   readonly openingsPerTick: number;
-  /** More deletes in one revision come from a range or a lease, and are read as one range. */
+  /**
+   * The most deleted keys of one revision that the lock key filter reads individually. More than
+   * this come from a range delete or an expired lease, and are read as one range.
+   */
   readonly singleReadsMax: number;
-  /** Reads that one watch makes at the same time, to tell lock keys from data. */
+  /** The most concurrent reads that one watch makes to distinguish lock keys from data. */
   readonly filterReadsMax: number;
 
   // ── locks ──
-  /** Callers that get their lease and their key at the same time. More would delay the renewals. */
+  /**
+   * How many `lock` calls may create their lease and key concurrently. More would delay lease
+   * renewals.
+   */
   readonly enteringMax: number;
-  /** The line of a lock is read only if it has at most so many keys for each waiter of this store. */
+  /**
+   * A lock's wait queue is read in full only if it has at most this many keys per waiter of this
+   * store.
+   */
   readonly keysForWaiter: number;
-  /** If more keys than these were seen before a waiter, etcd is asked which one is left. */
+  /**
+   * If more keys than this were seen ahead of a waiter, it queries etcd for the newest one that
+   * remains instead of checking them one by one.
+   */
   readonly lineChecksMax: number;
 }
 

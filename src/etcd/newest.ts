@@ -1,19 +1,27 @@
 /**
- * The newest revision of an etcd that anybody in this thread has seen.
+ * Tracks the newest revision that any store in this thread has seen of an etcd cluster.
  *
- * A new watch starts after it. So it has every change that begins later, whoever makes it, and none
- * that another store of this thread has waited for.
+ * A watch without an explicit start revision begins right after it. The watch therefore receives
+ * every change that starts later, from any client, and none that another store in this thread has
+ * already awaited.
+ *
+ * Restoring etcd from a backup rewinds its revisions, so the revision belongs to a timeline
+ * (`EtcdTimeline`). When `restore-check.ts` detects a restore, the timeline is replaced, and the
+ * watches and lock waiters of the old one fail.
  */
 import { RaftError } from '../base/errors.js';
 import { WatchStarts } from './watches/watch-starts.js';
 
-/** One history of an etcd. A restore from a backup ends it, and begins another. */
+/**
+ * One continuous history of an etcd cluster. A restore from a backup ends it and starts a new one.
+ */
 export class EtcdTimeline {
   revision = 0;
-  /** '0' until a member has named it. */
+  /** The cluster id, or '0' until a member has reported it. */
   clusterId = '0';
-  /** The newest revision that was seen of the histories before. */
+  /** The newest revision that was seen in any earlier timeline. */
   readonly lostRevision: number;
+  /** Aborted when a restore ends this timeline. */
   readonly end: AbortController = new AbortController();
   readonly starts: WatchStarts = new WatchStarts();
 
@@ -26,6 +34,7 @@ export class EtcdTimeline {
   }
 }
 
+/** Holds the current timeline of one etcd cluster. Shared between stores and reference-counted. */
 export class Newest implements Disposable {
   readonly #all: Map<string, Newest>;
   readonly #name: string;
@@ -37,7 +46,10 @@ export class Newest implements Disposable {
     this.#name = name;
   }
 
-  /** All who give the same addresses share it, until the last one has disposed of it. */
+  /**
+   * Returns the instance for these addresses. All callers that pass the same addresses share it
+   * until the last of them disposes of it.
+   */
   static of(addresses: readonly string[], all: Map<string, Newest>): Newest {
     const name = addresses.toSorted().join();
     const newest = all.get(name) ?? new Newest(name, all);
@@ -50,7 +62,7 @@ export class Newest implements Disposable {
     return this.#timeline;
   }
 
-  /** etcd no longer has this history. It is at `revision` of another one. */
+  /** Records that etcd no longer has the timeline `lost`, and is at `revision` of a new one. */
   lose(lost: EtcdTimeline, revision: number): void {
     if (lost !== this.#timeline) return;
     this.#timeline = new EtcdTimeline(Math.max(lost.revision, lost.lostRevision));
@@ -58,14 +70,17 @@ export class Newest implements Disposable {
     lost.end.abort(restored(revision));
   }
 
-  /** The next etcd at these addresses may be a new one, which counts from 1. */
+  /**
+   * Releases one reference. The last release discards the state, because the next etcd at these
+   * addresses may be a new cluster whose revisions start from 1.
+   */
   [Symbol.dispose](): void {
     this.#users -= 1;
     if (this.#users === 0) this.#all.delete(this.#name);
   }
 }
 
-/** What ends a watch whose history is gone. `revision`: the one that etcd is at. */
+/** Creates the error for a watch whose history was lost. `revision` is etcd's current revision. */
 export function restored(revision: number): RaftError {
   const message =
     'etcd has lost revisions that this client has seen: it was restored from a backup, or ' +

@@ -1,4 +1,7 @@
-/** The options of a store on etcd, and its address. */
+/**
+ * Defines and validates the options that `openStore` accepts for an external etcd cluster, and
+ * parses its `etcd://HOST:PORT,HOST:PORT` URL into member addresses.
+ */
 import { type CallBudget, callBudgetOf } from '../api/call-budget.js';
 import { type ClientLimits, clientLimits } from '../api/client-limits.js';
 import { type CodecName, codecOption } from '../api/codec.js';
@@ -14,80 +17,85 @@ import {
   whole,
 } from '../base/options/options.js';
 
-/** TLS. All files are in the PEM format. */
+/** The TLS certificates and key for connecting to etcd, all in PEM format. */
 export interface EtcdCredentials {
-  /** The CA certificate that signs those of the members. Default: the CAs that Node.js trusts. */
+  /**
+   * The CA certificate that signed the members' certificates. Default: the CAs that Node.js trusts.
+   */
   readonly rootCertificate?: string | Uint8Array;
   /** The client certificate, for members that require one (`--client-cert-auth`). */
   readonly certChain?: string | Uint8Array;
-  /** The key of `certChain`. Give both or neither. */
+  /** The private key of `certChain`. Specify both or neither. */
   readonly privateKey?: string | Uint8Array;
 }
 
-/** How `openStore` connects to a real etcd, and how it keeps its data there. */
+/** Options for how `openStore` connects to an external etcd and stores its data there. */
 export interface EtcdOptions {
   /** Connects with TLS; `{}` is enough for a certificate that Node.js trusts. Default: no TLS. */
   readonly credentials?: EtcdCredentials;
-  /** A user of etcd, if its authentication is enabled. */
+  /** The etcd user name, if etcd has authentication enabled. */
   readonly username?: string;
-  /** The password of `username`. Give both or neither. */
+  /** The password of `username`. Specify both or neither. */
   readonly password?: string;
-  /** A namespace: it is prepended to all keys in etcd, and hidden in the store. */
+  /** A namespace that is prepended to all keys in etcd and hidden from the application. */
   readonly prefix?: string;
   /**
-   * How values are serialized. Default `balsa`, which other programs cannot read; they can read
+   * How values are serialized. Default `balsa`, which other etcd clients cannot read; they can read
    * `json` and `bytes`.
    */
   readonly codec?: CodecName;
-  /** The timeout of `openStore`, and of a call without `timeoutMs`. Whole ms > 0, default 5,000. */
+  /**
+   * The timeout for `openStore` and for calls without `timeoutMs`. Integer ms > 0, default 5,000.
+   */
   readonly requestTimeoutMs?: number;
   /**
-   * Retries calls through transient faults, such as a lost member. Each takes effect exactly once,
-   * because this turns `exactlyOnce` on. Only their own `signal` or `timeoutMs` ends them. Default
-   * false.
+   * Retries calls through transient faults, such as a lost member. Each call takes effect exactly
+   * once, because this option enables `exactlyOnce`. A call keeps retrying until its own `signal`
+   * or `timeoutMs` stops it. Default false.
    */
   readonly retry?: boolean;
   /**
-   * The maximum encoded size of a value, or of all values of one write. etcd does not report its
-   * own limit, `--max-request-bytes`, so set this to the same. 64 to 256 MiB. Default 10 MiB. That
-   * default is the most that etcd recommends.
+   * The maximum encoded size of a value, or of all values in one write. etcd does not report its
+   * own limit, `--max-request-bytes`, so set this option to match it. 64 to 256 MiB. Default 10
+   * MiB. That default is the largest limit that etcd recommends.
    */
   readonly valueBytesMax?: number;
   /**
-   * Encoded bytes of the writes that one client may have in flight. Further ones reject with
-   * `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB. In a container, the default is an eighth of the
-   * memory limit, for all stores of a thread together.
+   * The maximum encoded size of all writes that one client may have in flight. Further writes
+   * reject with `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB. In a container, the default is an
+   * eighth of the memory limit, shared by all stores in a thread.
    */
   readonly outstandingBytesMax?: number;
-  /** Watches that one client may have open. 1 to 8,388,608, default 250,000. */
+  /** The maximum number of open watches per client. 1 to 8,388,608, default 250,000. */
   readonly watchesMax?: number;
   /**
-   * Gives each write an idempotency key. Then a retry is safe, and `error.settle()` can find out
-   * what happened. Without one, a write has an unknown outcome if its member is lost. With one, it
-   * takes longer; docs/benchmarks.md has figures. Default false.
+   * Adds an idempotency key to each write. This makes retries safe, and lets `error.settle()`
+   * determine whether a write was applied. Without the key, a write has an unknown outcome if its
+   * member is lost. With the key, a write takes longer; docs/benchmarks.md has figures. Default
+   * false.
    */
   readonly exactlyOnce?: boolean;
   /**
-   * Keeps the keys of locks apart from the keys of the store. Then `count`, `locks` and range
-   * deletes need not look at each key. All programs that share a lock must agree on this option.
-   * Default false: the keys are where `etcdctl lock` has them.
+   * Stores lock keys separately from the application's keys. `count`, `locks` and range deletes
+   * then do not have to inspect every key. All applications that share a lock must agree on this
+   * option. Default false: lock keys are stored where `etcdctl lock` stores them.
    */
   readonly separateLocks?: boolean;
   /**
-   * Connects through an HTTP proxy. It is taken from `grpc_proxy`, `https_proxy` or `http_proxy`,
-   * unless `no_proxy` names the host. Default false: the store connects directly.
+   * Connects through an HTTP proxy. The proxy is taken from `grpc_proxy`, `https_proxy` or
+   * `http_proxy`, unless `no_proxy` lists the host. Default false: the store connects directly.
    */
   readonly httpProxy?: boolean;
 }
 
-/** `EtcdCredentials`, checked. */
+/** `EtcdCredentials` after validation. */
 export interface Certificates {
   readonly rootCertificate: Buffer | undefined;
   readonly certChain: Buffer | undefined;
   readonly privateKey: Buffer | undefined;
 }
 
-/** `EtcdOptions`, checked. */
+/** `EtcdOptions` after validation, with defaults applied. */
 export interface ResolvedEtcdOptions extends ClientLimits {
   readonly credentials: Certificates | undefined;
   readonly username: string | undefined;
@@ -99,7 +107,10 @@ export interface ResolvedEtcdOptions extends ClientLimits {
   readonly exactlyOnce: boolean;
   readonly separateLocks: boolean;
   readonly httpProxy: boolean;
-  /** What the calls in flight of all stores may take. Absent: each has its own limit. */
+  /**
+   * The memory budget shared by the in-flight calls of all stores. If undefined, each store has its
+   * own limit.
+   */
   readonly callBudget: CallBudget | undefined;
 }
 
@@ -113,7 +124,10 @@ const pem: Option<Buffer | undefined> = {
   },
 };
 
-/** An option that has to be given if another one is, and only then. */
+/**
+ * Builds an option that is required if the option `name` is set (to `other`), and forbidden
+ * otherwise.
+ */
 function together<T>(other: unknown, name: string, option: Option<T>): Option<T | undefined> {
   const { expected, accept } = option;
   return other === undefined
@@ -175,7 +189,10 @@ const url: Option<readonly string[]> = {
   },
 };
 
-/** The members that a URL names, as `HOST:PORT`. Throws `RAFT_INVALID_OPTION`. */
+/**
+ * Parses an `etcd://` URL into distinct `HOST:PORT` addresses. Throws `RAFT_INVALID_OPTION` if it
+ * is malformed.
+ */
 export function membersOfUrl(target: string): readonly string[] {
   return [...new Set(checkOption(url, 'target', target))];
 }

@@ -1,12 +1,16 @@
 /**
- * Notices that etcd was restored from a backup. etcd does not say so, and its watches just wait for
- * revisions that have another meaning by then. There are three signs:
+ * Detects that the etcd cluster behind a store was restored from a backup. etcd does not report a
+ * restore: its watches simply wait for revision numbers that now refer to different changes. Any of
+ * three signs reveals a restore:
  *
- *     a linearizable answer has a lower revision than one that came before the request
- *     an answer names another cluster
- *     a version of a key that this client has seen is not in the history
+ * - A linearizable response has a lower revision than one seen before the request was sent.
+ * - A response has a different cluster id.
+ * - A key version that this client has seen (the witness) is missing from etcd's history.
  *
- * A check is a read of that version. It also keeps the newest revision fresh for the next watch.
+ * `Connection` passes responses to `compare` for the first two. For the third, a periodic check
+ * reads the witness again, which also keeps the newest known revision fresh for the next watch. A
+ * detected restore ends the current timeline (one continuous history of etcd, see `newest.ts`),
+ * which fails its watches.
  */
 import type { Clock, Timer } from '../base/time/clock.js';
 import type { EtcdEnvironment } from './environment.js';
@@ -14,19 +18,19 @@ import { answerIn } from './failure.js';
 import type { EtcdTimeline, Newest } from './newest.js';
 import type { Given, Received } from './protobuf/messages.js';
 
-/** Between two checks, while a watch is open and while none is. */
+/** The interval between checks while a watch is open (`watchedMs`) and while none is (`idleMs`). */
 const watchedMs = 1_000;
 const idleMs = 30_000;
 
-/** A version of a key. */
+/** A version of a key that this client has read or written. */
 export interface SeenVersion {
   readonly key: Uint8Array;
   readonly modRevision: number;
-  /** Absent if it was not read. */
+  /** Undefined if the value was not read. */
   readonly value: Uint8Array | undefined;
 }
 
-/** What was known when a request was sent. */
+/** The timeline and its newest known revision at the time a request was sent. */
 export interface Before {
   readonly timeline: EtcdTimeline;
   readonly revision: number;
@@ -45,14 +49,17 @@ export class RestoreCheck implements Disposable {
   readonly #key: Uint8Array;
   readonly #read: Read;
   #latest: Witness | undefined;
-  /** The latest one before a connection was lost. Those after it may be of another history. */
+  /**
+   * The latest witness from before a connection was lost. Later ones may come from a restored
+   * history, so this is the one to verify.
+   */
   #unchecked: Witness | undefined;
   #checking: Promise<number | undefined> | undefined;
   #watches = 0;
   #timer: Timer | undefined;
   #isClosed = false;
 
-  /** `key`: one that the user may read. */
+  /** `key` is any key that the etcd user may read. A check reads it if there is no witness. */
   constructor({ clock, limits }: EtcdEnvironment, newest: Newest, key: Uint8Array, read: Read) {
     this.#clock = clock;
     this.#valueBytesMax = limits.witnessBytesMax;
@@ -71,7 +78,9 @@ export class RestoreCheck implements Disposable {
     return { timeline, revision: timeline.revision };
   }
 
-  /** Takes the header of a linearizable answer. */
+  /**
+   * Checks the header of a linearizable response for a lower revision or a different cluster id.
+   */
   compare({ timeline, revision: known }: Before, header: Received<'Header'>): void {
     const { clusterId, revision } = header;
     if (timeline.clusterId === '0') timeline.clusterId = clusterId;
@@ -79,6 +88,7 @@ export class RestoreCheck implements Disposable {
     if (isOther || revision < known) this.#newest.lose(timeline, revision);
   }
 
+  /** Keeps a key version as the witness, if it is the newest one seen in the current timeline. */
   remember(timeline: EtcdTimeline, { key, modRevision, value }: SeenVersion): void {
     if (timeline !== this.timeline) return;
     if (this.#latest?.timeline === timeline && modRevision <= this.#latest.modRevision) return;
@@ -86,12 +96,15 @@ export class RestoreCheck implements Disposable {
     this.#latest = { timeline, key, modRevision, value: isShort ? value : undefined };
   }
 
-  /** The next answer may come from an etcd that was restored. */
+  /**
+   * Pins the current witness for the next check, because the next response may come from a restored
+   * etcd.
+   */
   doubt(): void {
     if (this.#unchecked?.timeline !== this.timeline) this.#unchecked = this.#latest;
   }
 
-  /** Checks often, until the result is disposed of. */
+  /** Registers an open watch, which makes checks frequent until the result is disposed of. */
   watch(): Disposable {
     this.#watches += 1;
     if (this.#watches === 1) this.#plan();
@@ -102,7 +115,10 @@ export class RestoreCheck implements Disposable {
     };
   }
 
-  /** Resolves to the revision of etcd, or to `undefined` without an answer. Never rejects. */
+  /**
+   * Runs a check, or joins the one in progress. Resolves to etcd's current revision, or to
+   * `undefined` if etcd did not respond. Never rejects.
+   */
   check(): Promise<number | undefined> {
     this.#checking ??= this.#check()
       .catch(() => undefined)
@@ -133,7 +149,10 @@ export class RestoreCheck implements Disposable {
     return revision ?? (await this.#read({ key: this.#key })).header?.revision;
   }
 
-  /** Resolves to `undefined` if the version cannot be read. */
+  /**
+   * Reads the witness at its revision, and ends the timeline if it differs. Resolves to etcd's
+   * current revision, or to `undefined` if that version cannot be read.
+   */
   async #verify(witness: Witness): Promise<number | undefined> {
     const { timeline, key, modRevision, value } = witness;
     try {
@@ -148,14 +167,15 @@ export class RestoreCheck implements Disposable {
     } catch (error) {
       const answer = answerIn(error);
       if (answer !== 'compacted' && answer !== 'future' && answer !== 'denied') throw error;
-      // A future revision needs nothing here: the next answer has a lower one.
+      // A "future revision" error needs no handling here: the next response has a lower revision,
+      // which `compare` detects.
       if (this.#latest === witness) this.#latest = undefined;
       return undefined;
     }
   }
 }
 
-/** The version of a key that a request and its answer show, if any. */
+/** Returns a key version that a request and its response prove to exist, if there is one. */
 export function versionIn(
   method: string,
   request: Given<'PutRequest'> & Given<'RangeRequest'> & Given<'TxnRequest'>,

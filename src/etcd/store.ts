@@ -1,4 +1,22 @@
-/** The store on a real etcd: what `StoreMethods` asks of an engine. */
+/**
+ * Implements balsa's `Store` API on an external etcd cluster. `openStore` uses this engine instead
+ * of the embedded cluster when it is given an `etcd://` URL.
+ *
+ * `StoreMethods`, which both engines share, builds most of the API on a few primitives: read a
+ * page, commit a list of operations, open a lease and take a lock. `EtcdStore` implements these by
+ * delegating to the other parts of this directory:
+ *
+ *     range reads     PageReader   reads/     pages in either order, without lock keys
+ *     writes          Writer       writes/    one etcd transaction per commit
+ *     watches         Watch        watches/   streams that resume after a failure
+ *     leases          EtcdLease    leases/    leases that renew themselves
+ *     keys with TTL   TtlLeases    leases/    leases shared by keys that expire together
+ *     locks           EtcdLocks    locks/     fair locks, compatible with `etcdctl lock`
+ *
+ * `KeySpace` maps the application's keys to etcd keys. Every request then goes through `Connection`
+ * (connection/), which picks a member and retries when that is safe. It is encoded in protobuf/ and
+ * sent over gRPC by transport/. `failure.ts` decides what a failed request means.
+ */
 
 import { step } from '../api/atomic.js';
 import type { Watch as Changes } from '../api/balsa-store.js';
@@ -50,19 +68,25 @@ import { withAttempts } from './writes/attempts.js';
 import { IdempotencyKeys } from './writes/idempotency-keys.js';
 import { Writer, type Written } from './writes/writer.js';
 
-/** etcd accepts so many checks, and so many writes, in one transaction. */
+/**
+ * By default, etcd accepts at most this many comparisons, and this many writes, in one transaction.
+ */
 const operationsMax = 128;
 const keyBytesMax = 1_024;
-/** How long a store that is closed waits for its leases to end. Later they end by themselves. */
+/**
+ * How long `close` waits for the store's leases to be revoked. Any that remain are left to expire.
+ */
 const closingTimeoutMs = 1_000;
 
-/** Opens the store on the etcd that a URL names. Rejects as a call does. */
+/**
+ * Opens a store on the etcd cluster at an `etcd://` URL. Rejects with the same errors as a call.
+ */
 export async function openEtcdStore(target: string, options?: EtcdOptions): Promise<EtcdStore> {
   const addresses = membersOfUrl(target);
   const resolved = resolveEtcdOptions(options);
   const store = new EtcdStore(await loadEnvironment(), addresses, resolved);
   try {
-    // Finds out whether all of it works: the address, the user, and a majority of the members.
+    // An empty commit verifies the address, the user, and that a majority of the members is up.
     await store.atomic().commit({ timeoutMs: resolved.requestTimeoutMs });
     return store;
   } catch (error) {
@@ -94,7 +118,7 @@ export class EtcdStore extends StoreMethods {
     const connection = new Connection(environment, addresses, options);
     const { codec, requestTimeoutMs, retry, exactlyOnce, valueBytesMax } = options;
     const share = options.callBudget && new BudgetShare(options.callBudget, 'writes');
-    // The idempotency key of a write takes one operation in each list.
+    // A write's idempotency key uses up one operation in each list of the transaction.
     const keysMax = exactlyOnce ? operationsMax - 1 : operationsMax;
     super({
       clock,
@@ -138,13 +162,16 @@ export class EtcdStore extends StoreMethods {
     return (await this.entry<T>(key, options))?.value;
   }
 
-  /** Always throws: nobody can look into the memory of another process. */
+  /** Always throws, because a synchronous read needs the data to be in this process's memory. */
   peek<T = Value>(key: Key): T | undefined {
     keyBytes(key, this.common);
     throw tryGet('this store is an etcd in other processes, and cannot answer at once');
   }
 
-  /** etcd cannot add. An increment that has waited for another one need not read the key. */
+  /**
+   * Increments a key by reading it and writing the sum, because etcd has no increment operation. An
+   * increment that was queued behind another one reuses that one's result instead of reading.
+   */
   override async increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
     const call = checkOption(this.common.options.increment, '', options);
     if (isGuarded(call)) return await super.increment(key, by, options);
@@ -185,7 +212,8 @@ export class EtcdStore extends StoreMethods {
     const grant = await withAttempts(() => grantLease(this.#connection, call));
     const lease = new EtcdLease(this.#connection, grant);
     this.#leases.add(lease);
-    // The caller of a release may leave before its end, and close the store.
+    // Keep tracking the lease until it is revoked, because the caller of a release may close the
+    // store without waiting for it.
     const forget = (): unknown => lease.settled().then(() => this.#leases.delete(lease));
     lease.signal.addEventListener('abort', forget);
     return lease;
@@ -207,11 +235,14 @@ export class EtcdStore extends StoreMethods {
     return await this.#locks.break(name, checkOption(this.common.options.breakLock, '', options));
   }
 
-  /** At least the ms until a lease ends, whoever has opened it; 0 if it has ended. */
+  /**
+   * Returns an upper bound on the milliseconds until a lease expires, or 0 if it is gone. The lease
+   * may belong to any client.
+   */
   async timeLeftOf(leaseId: api.LeaseId, options?: api.CallOptions): Promise<number> {
     const call = checkOption(this.common.options.call, '', options);
     const { ttl } = await this.#connection.call('leaseTimeToLive', { id: leaseId }, call);
-    // etcd rounds down.
+    // etcd rounds the TTL down to whole seconds.
     return Math.max(0, ttl + 1) * 1_000;
   }
 
@@ -231,7 +262,7 @@ export class EtcdStore extends StoreMethods {
         try {
           await this.#connection.call('compact', { revision: checked }, remaining(), attempts);
         } catch (error) {
-          // The repeat of an attempt that was done finds nothing left to do.
+          // A retry fails with "compacted" if an earlier attempt succeeded, which is not an error.
           if (!attempts.isInDoubt || answerIn(error) !== 'compacted') throw error;
         }
       });
@@ -272,7 +303,10 @@ export class EtcdStore extends StoreMethods {
     return call.countsDeleted ? { ...result, deleted } : result;
   }
 
-  /** A range may have the keys of locks, which stay. */
+  /**
+   * Commits the operations. A range delete goes through `RangeDelete` if the range may contain lock
+   * keys, which must not be deleted.
+   */
   async #write(
     operations: readonly StoreOperation[],
     call: CheckedCall,
@@ -292,7 +326,10 @@ export class EtcdStore extends StoreMethods {
     return { space: this.#space, codec: this.common.codec };
   }
 
-  /** Says which revisions there are, if etcd refuses the one that a call names. */
+  /**
+   * Runs a request for a given revision. If etcd rejects that revision as compacted or in the
+   * future, throws an error that includes the oldest or the current revision.
+   */
   async #past<T>(revision: number, call: CheckedCall, run: () => Promise<T>): Promise<T> {
     const endMs = this.common.clock.nowMs() + call.timeoutMs;
     try {
@@ -314,7 +351,7 @@ export class EtcdStore extends StoreMethods {
   async #end(): Promise<void> {
     this.closing.abort(stopped('rejected'));
     this.#connection.stop();
-    // Their keys go now, and not when their time is over.
+    // Revoke the leases so that their keys are deleted now rather than when they expire.
     const closing = Array.from(this.#leases, (lease) => lease.close());
     const until = Promise.allSettled([
       ...closing,
