@@ -1,13 +1,17 @@
 /**
- * Calls to etcd: sent to the right member, repeated where that does no harm, and always settled.
+ * Sends the requests of the etcd-backed store to an etcd cluster. `Connection` picks the member,
+ * limits the number of requests in flight, retries when that is safe, and ensures that every call
+ * settles. It also reopens broken watch streams, and inspects responses for leader changes and
+ * restores from a backup.
  *
- *     call ── a member, and a place in the line? ── send ──> answer
- *                │                                   ├─────> a final failure
- *                │                                   ├─────> a write in doubt that cannot be repeated
- *                │                                   └─────> any other failure: again, until the limit
- *                └── none until the time limit
+ *     call ── member and free slot? ── send ──> response
+ *                │                       ├────> final failure: throw
+ *                │                       ├────> write in doubt and unsafe to retry: throw
+ *                │                       └────> any other failure: retry until the timeout
+ *                └── none before the timeout: throw
  *
- * Its errors are those of a read: `rejected`. A write gets its outcome from its `WriteAttempts`.
+ * Errors thrown here have the outcome `rejected`, which is correct for a read. A write may have
+ * been applied despite an error, so it takes its outcome from its `WriteAttempts` instead.
  */
 
 import { type CheckedCall, remainderOf } from '../../api/call-options.js';
@@ -36,14 +40,17 @@ import { Members } from './members.js';
 import { RequestLine } from './request-line.js';
 
 /**
- * After this time a request that may be repeated goes to another member. Each repeat gets twice the
- * time, because all members may be slow.
+ * The timeout of the first attempt of a retryable request, after which a member is chosen again. It
+ * doubles with each retry, because all members may be slow.
  */
 const attemptTimeoutMs = 1_000;
-/** The waits before a repeat. The last one counts for all that follow. */
+/** The pauses before successive retries. The last value applies to all further retries. */
 const pausesMs = [0, 20, 50, 100] as const;
 const checkCall = { timeoutMs: 5_000, signal: undefined, node: undefined };
-/** For the reads that find empty leases. They go on while the store closes. */
+/**
+ * The call options for the reads that find empty leases. `Connection` recognizes this object, and
+ * still allows such reads while the store is closing.
+ */
 export const cleanUpCall: CheckedCall = { ...checkCall };
 
 export class Connection {
@@ -51,7 +58,7 @@ export class Connection {
   readonly limits: EtcdLimits;
   readonly restores: RestoreCheck;
   readonly renewals: Renewals;
-  /** The option `retry`. */
+  /** The store's `retry` option. */
   readonly retry: boolean;
   readonly #requestTimeoutMs: number;
   readonly #newest: Newest;
@@ -84,17 +91,24 @@ export class Connection {
     });
   }
 
-  /** The newest term of etcd that an answer has shown. */
+  /** The newest Raft term that a response from etcd has reported. */
   get raftTerm(): number {
     return this.#raftTerm;
   }
 
-  /** The call with the time that is left for it, whenever it is asked. */
+  /**
+   * Returns a function that gives the call's options with the timeout reduced by the time elapsed.
+   */
   remainderOf<Call extends CheckedCall>(call: Call): () => Call {
     return remainderOf(call, this.clock);
   }
 
-  /** `write` counts the attempts. Without it, the request reads, or its effect does not matter. */
+  /**
+   * Sends a request and resolves to its response, retrying until the call's timeout.
+   *
+   * `write` records the attempts and says whether a retry is safe. Omit it for reads, and for
+   * requests whose effect does not matter.
+   */
   async call<Method extends MethodName>(
     method: Method,
     request: RequestOf<Method>,
@@ -107,13 +121,14 @@ export class Connection {
     let last: RaftError | undefined;
     for (let attempts = 0; ; attempts += 1) {
       let member = await this.#memberFor(method, call, endMs);
-      // A renewal must be in time, and a call for one member must not wait for another.
+      // Two kinds of request bypass the limit: lease renewals must not be late, and a call for a
+      // specific member must not wait behind calls to another.
       const isInLine = member && method !== 'leaseKeepAlive' && call.node === undefined;
       let place = isInLine ? this.#line.enter() : undefined;
       const waits = isInLine && !place;
       if (waits) [member, place] = await this.#waitInLine(method, call, endMs, last);
       using _ = place;
-      // A call without an end must not wait for one member for ever.
+      // A call without a timeout must not wait forever for a single member.
       const leftMs = endMs < Infinity ? endMs - this.clock.nowMs() : this.#requestTimeoutMs;
       if (member === undefined || leftMs <= 0) throw this.#nobody(call, attempts, last);
       const patienceMs = Math.min(leftMs, attemptTimeoutMs * 2 ** attempts);
@@ -135,7 +150,7 @@ export class Connection {
         const { effect, isFinal, error } = member.explain(failure);
         if (isSent) write?.ended(effect);
         if (isFinal) throw error;
-        // The member is not to blame if the line has taken the time.
+        // Don't blame the member if the call spent most of its time waiting for a slot.
         if (!waits || leftMs >= attemptTimeoutMs) this.#members.leave(member);
         if (!isRepeatable && write?.isInDoubt) throw error;
         last = error;
@@ -145,7 +160,9 @@ export class Connection {
     }
   }
 
-  /** Repeats a request that does no harm twice, until it is answered or the signal comes. */
+  /**
+   * Retries an idempotent request through timeouts, until it gets a response or the signal aborts.
+   */
   async callUntilAnswered<Method extends MethodName>(
     method: Method,
     request: RequestOf<Method>,
@@ -162,8 +179,10 @@ export class Connection {
   }
 
   /**
-   * The responses to a watch. If it breaks, it goes on with a new `create`, at `node` or at any
-   * member. Throws the reason of the signal, and errors that no other member can help with.
+   * Yields the responses of a watch. When the stream breaks, this calls `create` for a new request
+   * and continues at `node`, or at any member if none is given.
+   *
+   * Throws the signal's reason, and errors that switching to another member cannot fix.
    */
   async *watch(
     create: () => Given<'WatchCreateRequest'>,
@@ -185,19 +204,19 @@ export class Connection {
         const { isFinal, error } = member.explain(failure);
         if (isFinal) throw error;
         member.watches.redial();
-        // A proxy that takes its members in turn leads the very next request to another one.
+        // A round-robin proxy routes the very next request to another member, so retry immediately.
         if (attempts.wasIgnored && this.#members.isOnlyOne) continue;
         member.redial();
         this.#members.leave(member);
       }
-      // The next stream must not go on in another history.
+      // Check for a restore first, so that the next stream does not resume in a different history.
       const checked = this.restores.check();
       await sleep(this.clock, pausesMs.at(-1) ?? 0, { signal });
       await sleep(this.clock, checkCall.timeoutMs, { signal, until: checked });
     }
   }
 
-  /** All calls reject with `RAFT_STOPPED`, except those that end a lease. */
+  /** Starts the shutdown: calls reject with `RAFT_STOPPED`, except those that clean up leases. */
   stop(): void {
     this.#isStopped = true;
     this.restores[Symbol.dispose]();
@@ -211,7 +230,7 @@ export class Connection {
     this.#members.close();
   }
 
-  /** Remembers what an answer says about the store. */
+  /** Records the revision, key version and Raft term that a response reveals. */
   #observe(before: Before, method: MethodName, request: object, answer: Answer): void {
     const { header } = answer;
     if (header === undefined) return;
@@ -224,14 +243,14 @@ export class Connection {
     if (timeline !== this.restores.timeline) this.#raftTerm = 0;
     if (header.raftTerm <= this.#raftTerm) return;
     if (this.#raftTerm > 0) {
-      // Another member leads now, and calls are quicker there.
+      // The leader has changed. Find the new one, because calls are faster there.
       void this.#members.look();
       this.renewals.doubt();
     }
     this.#raftTerm = header.raftTerm;
   }
 
-  /** Throws if the call has been aborted, or the store closed. */
+  /** Throws if the call was aborted or the store was closed. */
   #checkOpen(method: MethodName, call: CheckedCall): void {
     call.signal?.throwIfAborted();
     if (!this.#isStopped) return;
@@ -239,7 +258,10 @@ export class Connection {
     if (this.#isClosed || !endsLease) throw stopped('rejected');
   }
 
-  /** Resolves to `undefined` if there is none until the end. */
+  /**
+   * Waits for a usable member. Resolves to `undefined` if there is none by `endMs`, or if there
+   * never can be one.
+   */
   async #memberFor(
     method: MethodName,
     call: CheckedCall,
@@ -259,7 +281,10 @@ export class Connection {
     }
   }
 
-  /** Another member may be chosen meanwhile, or none. Nobody keeps a place while there is none. */
+  /**
+   * Waits for a request slot, and returns it with the member chosen at that time, which may have
+   * changed during the wait. A call does not hold a slot while no member is chosen.
+   */
   async #waitInLine(
     method: MethodName,
     call: CheckedCall,
@@ -288,7 +313,10 @@ export class Connection {
     });
   }
 
-  /** The time is over, or no member will ever serve. `last`: why the last attempt has failed. */
+  /**
+   * Creates the error for a call that timed out or that no member can ever serve. `last` is the
+   * error of the last attempt.
+   */
   #nobody({ timeoutMs }: CheckedCall, attempts: number, last: RaftError | undefined): RaftError {
     const { problem, isHopeless } = this.#members;
     if (isHopeless && problem) return problem;

@@ -1,4 +1,7 @@
-/** Opens connections to one address. */
+/**
+ * Opens gRPC connections from the etcd-backed store to one etcd address, configuring grpc-js for
+ * TLS, HTTP proxies, keepalive and reconnection.
+ */
 import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
 import { invalidOption } from '../../base/options/options.js';
 import type { Certificates } from '../options.js';
@@ -8,37 +11,42 @@ import { SwitchingChannel } from '../transport/switching-channel.js';
 import type { GrpcPackage } from './grpc.js';
 
 const channelOptions = {
-  // The waits between two attempts to connect. The defaults reach two minutes.
+  // The backoff between connection attempts. The default grows to two minutes.
   'grpc.initial_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 1_000,
-  // Finds connections that are dead but were never closed. etcd allows a ping every 5 s.
+  // Keepalive pings detect connections that are dead but were never closed. etcd allows one every 5
+  // s.
   'grpc.keepalive_time_ms': 10_000,
   'grpc.keepalive_timeout_ms': 5_000,
-  // Each client is a connection of its own.
+  // Give each client its own connection instead of sharing one.
   'grpc.use_local_subchannel_pool': 1,
-  // A record in the DNS could tell grpc-js to repeat writes.
+  // Ignore service configs in DNS, which could make grpc-js retry writes.
   'grpc.service_config_disable_resolution': 1,
-  // If a name has several addresses, the next connection may reach another one.
+  // If a name resolves to several addresses, shuffle them so that a new connection may reach
+  // another.
   'grpc.service_config':
     '{"loadBalancingConfig":[{"pick_first":{"shuffleAddressList":true}}],"methodConfig":[]}',
 };
 
-/** Where grpc-js looks for a proxy, in this order. */
+/** The environment variables in which grpc-js looks for a proxy, in order. */
 const proxyVariables = ['grpc_proxy', 'https_proxy', 'http_proxy'];
 
 export class Dialer implements ChannelSource {
-  /** It leaves the URL out, which may hold a password. */
+  /**
+   * A hint for connection errors if a proxy variable is set. It omits the proxy's URL, which may
+   * contain a password.
+   */
   readonly proxyNote: string | undefined;
   readonly #grpc: GrpcPackage;
   readonly #target: Target;
   readonly #credentials: ChannelCredentials;
   readonly #options: ChannelOptions;
 
-  /** Throws `RAFT_INVALID_OPTION` for credentials that cannot be used. */
+  /** Throws `RAFT_INVALID_OPTION` if the credentials are unusable. */
   constructor(grpc: GrpcPackage, address: string, options: Omit<Target, 'address'>) {
     const { credentials: given, httpProxy, answerBytesMax } = options;
-    // grpc-js sends the host as the name of the server, and newer versions of Node.js refuse an IP
-    // address there. So another name is sent, and the certificate is checked against the host.
+    // grpc-js sends the host as the TLS server name (SNI), where newer Node.js versions reject an
+    // IP address. Send a dummy name instead; `tlsOf` still checks the certificate against the host.
     const host = address.replace(/^\[|\]?:\d+$/g, '');
     const isIp = process.getBuiltinModule('node:net').isIP(host) > 0;
     const name = given && isIp ? { 'grpc.ssl_target_name_override': 'etcd.invalid' } : {};
@@ -56,11 +64,12 @@ export class Dialer implements ChannelSource {
     this.proxyNote = variable && `the proxy in ${variable} ${use}`;
   }
 
+  /** Opens a connection that moves to a worker thread if a test installs fake timers. */
   dial(): GrpcChannel {
     return new SwitchingChannel(this.dialHere(), this.#target);
   }
 
-  /** The same, always in this thread. */
+  /** Opens a connection that always stays in this thread. */
   dialHere(): LocalChannel {
     const { address } = this.#target;
     return new LocalChannel(new this.#grpc.Client(address, this.#credentials, this.#options));

@@ -1,7 +1,9 @@
 /**
- * The headers of the requests to one member, and the token in them that says who calls.
+ * Authenticates with one etcd member, and holds the gRPC metadata (request headers) that carries
+ * the resulting token. A new token is requested after etcd rejects the current one.
  *
- * Each member has a login of its own, so a hanging member delays no other.
+ * The etcd-backed store logs in to each member separately, so a member that hangs does not delay
+ * requests to the others.
  */
 import type { Metadata } from '@grpc/grpc-js';
 import { answerIn } from '../failure.js';
@@ -24,7 +26,8 @@ export class Login {
   constructor(empty: Metadata, options: ResolvedEtcdOptions, authenticate: Authenticate) {
     const { username: name, password } = options;
     this.#anonymous = empty;
-    // A member without a leader says so at once, instead of taking what it cannot do.
+    // This header makes a member without a leader fail immediately instead of accepting a request
+    // that it cannot serve.
     this.#anonymous.set('hasleader', 'true');
     this.#metadata = this.#anonymous;
     this.#user = name === undefined ? undefined : { name, password };
@@ -32,12 +35,12 @@ export class Login {
     this.#isNeeded = name !== undefined;
   }
 
-  /** Another object after each login. */
+  /** The headers for the next request. Each login replaces the object. */
   get metadata(): Metadata {
     return this.#metadata;
   }
 
-  /** Whether requests have to wait for `ready`. */
+  /** Whether requests must wait for `ready` to obtain a token. */
   get isNeeded(): boolean {
     return this.#isNeeded;
   }
@@ -46,12 +49,14 @@ export class Login {
     return this.#user !== undefined;
   }
 
-  /** etcd has refused these headers. A later login may have replaced them already. */
+  /**
+   * Records that etcd rejected the headers `used`. Has no effect if a later login replaced them.
+   */
   expire(used: Metadata): void {
     if (used === this.#metadata) this.#isNeeded = this.hasUser;
   }
 
-  /** Gets a token. Requests that come meanwhile wait for the same one. */
+  /** Obtains a token. Concurrent callers share one login request. */
   ready(): Promise<void> {
     if (this.#login) return this.#login;
     const login = this.#logIn().finally(() => {
@@ -61,7 +66,10 @@ export class Login {
     return login;
   }
 
-  /** The next request does not wait for a login that is under way. Its token is still welcome. */
+  /**
+   * Stops later requests from waiting for the login in progress. Its token is still used if it
+   * arrives.
+   */
   giveUp(): void {
     this.#login = undefined;
   }
@@ -71,7 +79,7 @@ export class Login {
     try {
       metadata.set('token', (await this.#authenticate(this.#user ?? {}, this.#anonymous)).token);
     } catch (failure) {
-      // Then anybody may do everything.
+      // If authentication is disabled, no token is needed.
       if (answerIn(failure) !== 'authOff') throw failure;
     }
     this.#metadata = metadata;

@@ -1,4 +1,11 @@
-/** One address of the URL: a member of etcd, or a proxy or load balancer before several. */
+/**
+ * The etcd-backed store's client for one address in its URL. The address may be an etcd member, or
+ * a proxy or load balancer in front of several.
+ *
+ * `EtcdMember` encodes a request, sends it once and decodes the response. Choosing a member and
+ * retrying are left to `Connection`. It keeps separate gRPC connections for ordinary calls, for
+ * large range pages (whose response size is limited), and for watches.
+ */
 
 import type { Metadata } from '@grpc/grpc-js';
 import { ExponentialBackoff } from '../../base/time/backoff.js';
@@ -28,17 +35,22 @@ export interface MemberCall {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** etcd checks a password slowly, on purpose. */
+/** etcd's password check is deliberately slow. */
 const loginTimeoutMs = 10_000;
-/** A connection is replaced at this age at the earliest. It doubles while nothing is answered. */
+/**
+ * The minimum age at which a connection may be replaced. It doubles as long as no response arrives.
+ */
 const redialMs = { min: 250, max: 8_000 } as const;
-/** A NAT may forget an idle connection, and etcd allows no pings on one that has no request. */
+/**
+ * The connection for large pages is replaced after being idle this long. A NAT may drop an idle
+ * connection, and etcd does not allow pings on a connection without active requests.
+ */
 const pagesIdleMs = 10_000;
 
 export class EtcdMember {
   /** `HOST:PORT` */
   readonly address: string;
-  /** What etcd calls it; known once it has answered. */
+  /** The member's id in etcd, known once it has responded to a status request. */
   id: string | undefined;
   readonly login: Login;
   readonly watches: WatchPool;
@@ -47,7 +59,7 @@ export class EtcdMember {
   readonly #calls = new Set<{ cancel(): void }>();
   readonly #dialPages: () => GrpcChannel;
   #client: GrpcChannel;
-  /** The connection of long pages, from the first one on. */
+  /** The connection for large pages, opened on first use. */
   #pages: GrpcChannel | undefined;
   #lastPageAtMs = 0;
   #dialedAtMs: number;
@@ -69,19 +81,21 @@ export class EtcdMember {
     });
   }
 
-  /** Whether a request would be sent at once. */
+  /** Whether the connection is established, so that a request would be sent immediately. */
   get isConnected(): boolean {
     return this.#client.isConnected;
   }
 
-  /** Whether a request need not wait for `prepare`. */
+  /** Whether a request can be sent without calling `prepare` first. */
   get isReady(): boolean {
     return !this.login.isNeeded && this.isConnected;
   }
 
   /**
-   * Logs in and connects. If this fails, it is certain that the request which waits was not sent.
-   * The failure of the request itself could not prove that. Rejects as `call` does.
+   * Logs in and connects. Rejects in the same way as `call`.
+   *
+   * If this step fails, the waiting request was certainly not sent. A failure of the request itself
+   * could not prove that.
    */
   async prepare({ timeoutMs, signal }: MemberCall): Promise<void> {
     const late = (): Error => new Error('Deadline exceeded after a login');
@@ -93,7 +107,7 @@ export class EtcdMember {
     });
   }
 
-  /** Rejects with what grpc-js says, which `explain` understands. */
+  /** Sends a request once. Rejects with the raw grpc-js error, which `explain` classifies. */
   call<Method extends MethodName>(
     method: Method,
     request: RequestOf<Method>,
@@ -105,14 +119,15 @@ export class EtcdMember {
   explain(failure: unknown): FailureMeaning {
     const proxyNote = this.isConnected ? undefined : this.#dialer.proxyNote;
     const meaning = meaningOf({ address: this.address, proxyNote }, failure);
-    // Authentication was enabled after the login. The next attempt has a token.
+    // Authentication was enabled after the login. The next attempt will log in again and have a
+    // token.
     const willLogIn = answerIn(failure) === 'noUser' && this.login.hasUser;
     return willLogIn ? { ...meaning, isFinal: false } : meaning;
   }
 
   /**
-   * Takes a new connection, which a load balancer may lead to another member. Requests that are
-   * under way go on.
+   * Replaces the connection, so that a load balancer may route it to another member. Requests in
+   * flight continue on the old one. Does nothing if the connection is too recent.
    */
   redial(): void {
     const nowMs = this.#clock.nowMs();
@@ -125,7 +140,7 @@ export class EtcdMember {
     this.login.giveUp();
   }
 
-  /** Ends all calls and watches that are under way. */
+  /** Cancels all calls and watches in flight. */
   cancel(): void {
     for (const call of this.#calls) call.cancel();
     this.watches.close();
@@ -153,7 +168,8 @@ export class EtcdMember {
       const ended: Ended = (failure, answer) => {
         this.#calls.delete(call);
         listener?.[Symbol.dispose]();
-        // A load balancer may have led this connection to another member than the main one.
+        // Drop the page connection after a transient failure: a load balancer may have routed it to
+        // a different member than the main connection.
         if (
           !answer &&
           client === this.#pages &&
@@ -172,7 +188,7 @@ export class EtcdMember {
       const listener = signal && onAbort(signal, () => call.cancel());
     });
     const answer = decode(responseName, received) as ResponseOf<Method>;
-    // An empty message would read as a transaction whose conditions have failed.
+    // An empty message would otherwise decode as a transaction whose comparisons failed.
     if (keyMethods.has(method) && answer.header === undefined) {
       throw new Error('the answer is not from etcd: it has no header');
     }
@@ -203,8 +219,9 @@ export class EtcdMember {
 }
 
 /**
- * Renews leases on one stream, and ends with all answers as `Renewed`. The stream stays open until
- * they have come: `etcd grpc-proxy` drops what it was asked as soon as the client has finished.
+ * Renews several leases on one stream, and passes all responses to `ended` as one `Renewed`
+ * message. The stream stays open until they have all arrived, because `etcd grpc-proxy` drops
+ * pending requests as soon as the client closes its side.
  */
 function renew(
   stream: GrpcStream,

@@ -1,12 +1,13 @@
 /**
- * Chooses the member that gets the calls: the leader, because all others only pass them on.
+ * Chooses the etcd member to which the etcd-backed store sends its calls. It requests the status of
+ * every address in the URL and prefers the leader, because followers only forward calls to it.
  *
- * A member that has lost its leader still names it for an election timeout, and what it is sent
- * meanwhile gets lost. So when the leader cannot be reached any more, calls wait until another one
- * leads.
+ * A follower that has lost its leader keeps reporting that leader for an election timeout, and
+ * requests sent to it in the meantime are lost. When the leader becomes unreachable, calls
+ * therefore wait for a new leader before they fall back to a follower.
  *
- * Some versions of etcd tell only root who leads. For other users any member that serves a read is
- * chosen.
+ * Some etcd versions reveal the leader only to root. For other users, any member that serves a
+ * linearizable read is chosen.
  */
 
 import { type ErrorCode, RaftError } from '../../base/errors.js';
@@ -16,28 +17,31 @@ import { needsMajority } from '../failure.js';
 import type { ResponseOf } from '../protobuf/messages.js';
 import type { EtcdMember } from './member.js';
 
-/** Time that a member has to say who leads. */
+/** How long a member has to respond to a status request. */
 const lookTimeoutMs = 1_000;
-/** Between two looks, while nobody can be chosen. */
+/** The pause between rounds of status requests while no member can be chosen. */
 const pauseMs = 50;
-/** How long calls wait for a new leader before they go to any member that names one. */
+/** How long calls wait for a new leader before they go to any member that reports having one. */
 const patienceMs = 3_000;
 
-/** The tests have run on etcd 3.4 to 3.7. An older one is refused, and a newer one warned of. */
+/**
+ * The tests have run on etcd 3.4 to 3.7. An older version is rejected, and a newer one causes a
+ * warning.
+ */
 const oldestMinor = 4;
 const newestMinor = 7;
 let hasWarned = false;
 
-/** What one member has said. */
+/** The result of probing one member. */
 interface Word {
   readonly member: EtcdMember;
-  /** The id of the leader, if it knows one. */
+  /** The id of the leader, if the member knows one. */
   readonly leader?: string;
-  /** It leads, or it serves and nobody will tell who leads. */
+  /** Whether the member is the leader, or serves reads and does not reveal the leader. */
   readonly isBest?: boolean;
-  /** Why it cannot be used. */
+  /** Why the member cannot be used. */
   readonly problem?: RaftError;
-  /** Whether that will not change by itself. */
+  /** Whether the problem is permanent. */
   readonly isRefused?: boolean;
 }
 
@@ -47,28 +51,31 @@ export class Members {
   readonly #key: Uint8Array;
   #chosen: EtcdMember | undefined;
   #looking: Promise<void> | undefined;
-  /** Of the last look, if it chose nobody. */
+  /** The results of the last round of probes, if it did not find the leader. */
   #words: readonly Word[] = [];
   #lostLeaderAtMs: number | undefined;
 
-  /** `key`: one that the user may read. */
+  /**
+   * `key` is any key that the etcd user may read. It is used to probe a member that hides its
+   * status.
+   */
   constructor(clock: Clock, all: readonly EtcdMember[], key: Uint8Array) {
     this.#clock = clock;
     this.#all = all;
     this.#key = key;
   }
 
-  /** The member to call, if one is known and connected. */
+  /** The member to call, if one has been chosen and is connected. */
   get chosen(): EtcdMember | undefined {
     return this.#chosen?.isConnected ? this.#chosen : undefined;
   }
 
-  /** Whether the URL has one address, which may well be that of a load balancer. */
+  /** Whether the URL has a single address, which may be a load balancer. */
   get isOnlyOne(): boolean {
     return this.#all.length === 1;
   }
 
-  /** Why nobody is chosen. */
+  /** Why no member is chosen. */
   get problem(): RaftError | undefined {
     const problems = this.#words.flatMap(({ problem }) => problem ?? []);
     const [first] = problems;
@@ -77,12 +84,12 @@ export class Members {
     return new RaftError(first.code, message, { details: first.details });
   }
 
-  /** Whether no member can ever be used, such as when none of them is an etcd. */
+  /** Whether every member has a permanent problem, for example because none of them is an etcd. */
   get isHopeless(): boolean {
     return this.#words.length > 0 && this.#words.every(({ isRefused }) => isRefused);
   }
 
-  /** The member with this address. Throws `RAFT_UNKNOWN_NODE`. */
+  /** Returns the member with this address. Throws `RAFT_UNKNOWN_NODE` if there is none. */
   named(address: string): EtcdMember {
     const found = this.#all.find((member) => member.address === address);
     if (found) return found;
@@ -90,12 +97,15 @@ export class Members {
     throw unknownNode(address, addresses);
   }
 
-  /** The member has not served a call, so somebody has to be chosen again. */
+  /** Deselects a member that failed to serve a call, so that the next call chooses again. */
   leave(member: EtcdMember): void {
     if (this.#chosen === member) this.#chosen = undefined;
   }
 
-  /** Chooses again. Meanwhile calls go to the member that was chosen before. Never rejects. */
+  /**
+   * Probes all members and chooses again. In the meantime, calls still go to the previously chosen
+   * member. Never rejects.
+   */
   look(): Promise<void> {
     this.#looking ??= this.#look().finally(() => {
       this.#looking = undefined;
@@ -103,7 +113,7 @@ export class Members {
     return this.#looking;
   }
 
-  /** Ends all calls that are under way. */
+  /** Cancels all calls in flight. */
   cancel(): void {
     for (const member of this.#all) member.cancel();
   }
@@ -114,7 +124,7 @@ export class Members {
 
   async #look(): Promise<void> {
     const asked = this.#all.map((member) => this.#ask(member));
-    // The word of the leader is enough. Others may take their time, or never answer.
+    // The leader's response is enough. Other members may be slow, or never respond.
     const leading = asked.map(async (asking) => {
       const { member, isBest } = await asking;
       if (!isBest) throw new Error('it does not lead');
@@ -131,19 +141,23 @@ export class Members {
     }
   }
 
-  /** A member that passes calls on, if the leader itself cannot be reached. */
+  /**
+   * Returns a follower that can forward calls when the leader itself is unreachable, or `undefined`
+   * if calls should keep waiting.
+   */
   #substitute(): EtcdMember | undefined {
     const follower = this.#words.find(({ leader }) => leader !== undefined);
     if (follower === undefined) return undefined;
     const nowMs = this.#clock.nowMs();
     this.#lostLeaderAtMs ??= nowMs;
-    // A leader that has never answered may have an address that is not in our list.
+    // If the leader has never responded, its address may not be in the URL, so waiting is
+    // pointless.
     const hasAnswered = this.#all.some(({ id }) => id === follower.leader);
     const isWorthWaiting = nowMs < this.#lostLeaderAtMs + patienceMs;
     return hasAnswered && isWorthWaiting ? undefined : follower.member;
   }
 
-  /** Never rejects. */
+  /** Probes one member. Never rejects. */
   async #ask(member: EtcdMember): Promise<Word> {
     const word = await this.#wordOf(member).catch((failure): Word => {
       const { error, isFinal } = member.explain(failure);
@@ -161,7 +175,8 @@ export class Members {
     } catch (failure) {
       if (!member.explain(failure).isFinal) throw failure;
     }
-    // Neither a learner nor a member without a leader serves a linearizable read.
+    // The status is unavailable, so probe with a linearizable read. Neither a learner nor a member
+    // without a leader serves one.
     await member.call('range', { key: this.#key }, options);
     return { member, isBest: true };
   }
@@ -184,7 +199,10 @@ function wordIn(status: ResponseOf<'status'>, member: EtcdMember): Word {
   return { member, problem: problemOf(member, 'RAFT_NO_LEADER', why) };
 }
 
-/** Negative if a version is before 3.`minor`, or has no numbers, and positive if it is after it. */
+/**
+ * Compares a version with 3.`minor`. The result is negative if the version is older or cannot be
+ * parsed, and positive if it is newer.
+ */
 function compareTo(version: string, minor: number): number {
   const [, major = 0, given = 0] = /^(\d+)\.(\d+)/.exec(version) ?? [];
   return Number(major) - 3 || Number(given) - minor;

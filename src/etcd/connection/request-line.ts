@@ -1,17 +1,22 @@
 /**
- * Limits the requests of a store that are under way. The others wait for their turn.
+ * Limits how many requests the etcd-backed store has in flight. A request takes a slot (`Place`) or
+ * waits in a queue for one. The queue is FIFO, but switches to LIFO under sustained overload.
  *
- * An attempt has a second. A burst that takes this thread longer would time out as a whole, and its
- * repeats and the renewals of leases with it, again and again.
+ * The first attempt of a request times out after one second. Without a limit, a burst that takes
+ * this thread longer than that would time out as a whole. Its retries would do the same again and
+ * again, and lease renewals would time out with them.
  */
 import { Link, LinkedList } from '../../base/memory/linked-list.js';
 import type { Clock, Timer } from '../../base/time/clock.js';
 import { onAbort } from '../../base/time/on-abort.js';
 
-/** An older request does not count: it may hang at a member that the others no longer use. */
+/**
+ * A request loses its slot after this long, because it may be stuck at a member that other requests
+ * no longer use.
+ */
 const countedMs = 1_000;
 
-/** Of a request that is under way. Dispose of it when that has ended. */
+/** The slot of a request in flight. Dispose of it when the request finishes. */
 class Place extends Link implements Disposable {
   readonly sinceMs: number;
   readonly #leave: (place: Place) => void;
@@ -28,7 +33,7 @@ class Place extends Link implements Disposable {
 }
 
 class Waiter extends Link {
-  /** From then on, it has less time left than an attempt should get. */
+  /** From this time on, the waiter has less time left than an attempt should get. */
   readonly lateMs: number;
   readonly resolve: (place: Place | undefined) => void;
 
@@ -44,7 +49,7 @@ export class RequestLine {
   readonly #places = new LinkedList<Place>();
   readonly #waiters = new LinkedList<Waiter>();
   #free: number;
-  /** It runs while somebody waits. */
+  /** Frees the slots of old requests. Runs only while requests are waiting. */
   #timer: Timer | undefined;
 
   constructor(clock: Clock, requestsMax: number) {
@@ -52,12 +57,15 @@ export class RequestLine {
     this.#free = requestsMax;
   }
 
-  /** `undefined` if the request has to `wait`. */
+  /** Takes a slot. Returns `undefined` if none is free and the request has to `wait`. */
   enter(): Disposable | undefined {
     return this.#free > 0 ? this.#newPlace() : undefined;
   }
 
-  /** Resolves to `undefined` at `endMs`, or when the signal comes. That must not have come yet. */
+  /**
+   * Waits for a slot. Resolves to `undefined` at `endMs`, or when the signal aborts. The signal
+   * must not be aborted already.
+   */
   wait(endMs: number, signal: AbortSignal | undefined): Promise<Disposable | undefined> {
     return new Promise((resolve) => {
       const leftMs = Math.max(0, endMs - this.#clock.nowMs());
@@ -87,7 +95,8 @@ export class RequestLine {
     this.#free += 1;
     const { first, last } = this.#waiters;
     if (first === undefined) return;
-    // Under a lasting overload, each request would be sent just before its end, and all would fail.
+    // Serve the newest waiter if the oldest is short of time. Under sustained overload, FIFO order
+    // would send every request just before its deadline, and all of them would fail.
     const next = this.#clock.nowMs() < first.lateMs ? first : last;
     next?.resolve(this.#newPlace());
   };

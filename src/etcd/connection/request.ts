@@ -1,14 +1,21 @@
-/** Operations of the store as a transaction of etcd. */
+/**
+ * Building blocks for translating balsa's store operations into an etcd transaction: `writesOf`
+ * builds the puts and deletes, `sumOf` computes an increment in the client, and the remaining
+ * functions build comparisons. `Writer` and `Conditions` assemble them into a request.
+ */
 import type { StoreOperation } from '../../api/operation.js';
 import type { LeaseId } from '../../api/store.js';
 import { numberAt, numberLike } from '../../protocol/number.js';
 import type { EtcdSpan, KeySpace } from '../key-space.js';
 import type { Given } from '../protobuf/messages.js';
 
-/** An operation of the store, or a part that only etcd has. */
+/** A store operation, or an operation that only the etcd engine uses. */
 export type EtcdOperation =
   | StoreOperation
-  /** Deletes the spans. If the condition fails, the write does, and has no entries. */
+  /**
+   * Deletes the pieces of a range that lie between lock keys. If `condition` fails, the whole write
+   * fails and returns no entries.
+   */
   | {
       readonly kind: 'pieces';
       readonly spans: readonly EtcdSpan[];
@@ -20,25 +27,28 @@ export type OperationOf<Kind extends StoreOperation['kind']> = Extract<
   { readonly kind: Kind }
 >;
 
-/** What is known of a key that is to be incremented. */
+/** The last known state of a key that is to be incremented. */
 export interface Counter {
-  /** Encoded; `undefined` for a key that does not exist. */
+  /** The encoded value, or `undefined` if the key does not exist. */
   readonly value: Uint8Array | undefined;
-  /** 0 for a key that does not exist. */
+  /** The key's revision, or 0 if the key does not exist. */
   readonly revision: number;
 }
 
-/** What an increment comes to. etcd cannot add, so it gets the sum. */
+/** The result of an increment. etcd has no increment operation, so the client writes the sum. */
 export interface Sum {
   readonly key: Uint8Array;
-  /** Of the key, before. */
+  /** The key's revision before the increment. */
   readonly revision: number;
   readonly total: number;
   /** The total, encoded. */
   readonly value: Uint8Array;
 }
 
-/** `undefined` if the key has another value than a number. */
+/**
+ * Computes an increment. Returns `undefined` if the value is not a number or the sum is not finite.
+ * An existing key keeps its number format, and a new one is written as text if `isText`.
+ */
 export function sumOf(
   { key, by }: OperationOf<'increment'>,
   { value, revision }: Counter,
@@ -52,16 +62,18 @@ export function sumOf(
   return { key, revision, total, value: numberLike(like, total) };
 }
 
-/** Programs in other languages write numbers as text. */
+/**
+ * ASCII `0`, which makes `numberLike` write the number as text, as clients in other languages do.
+ */
 const digit = 0x30;
 
 export interface RequestParts {
   readonly space: KeySpace;
-  /** For each increment, in order. */
+  /** One sum for each increment, in order. */
   readonly sums: readonly Sum[];
-  /** The leases of keys that end after a time, by that time in ms. */
+  /** The leases for keys with a TTL, by TTL in milliseconds. */
   readonly leases: ReadonlyMap<number, { readonly id: LeaseId }>;
-  /** Whether a key of etcd exists if the comparisons hold. */
+  /** Whether an etcd key is certain to exist if the comparisons hold. */
   readonly exists: (key: Uint8Array) => boolean;
 }
 
@@ -71,7 +83,7 @@ export interface EtcdTransaction {
   readonly failure: readonly Given<'RequestOp'>[];
 }
 
-/** What a transaction does if its comparisons hold. */
+/** Builds the success branch of a transaction: the puts and deletes for these operations. */
 export function writesOf(
   operations: readonly EtcdOperation[],
   { space, sums, leases, exists }: RequestParts,
@@ -90,16 +102,16 @@ export function writesOf(
   });
 }
 
-/** What a comparison looks at. */
+/** etcd's enum values for the field that a comparison tests, and for its operator. */
 const target = { createRevision: 1, modRevision: 2, value: 3, lease: 4 } as const;
 const result = { less: 2, notEqual: 3 } as const;
 
-/** Revision 0 stands for a key that does not exist. */
+/** Holds if the key was last modified at `revision`. Revision 0 means that it does not exist. */
 export function revisionIs(key: Uint8Array, revision: number): Given<'Compare'> {
   return { target: target.modRevision, key, modRevision: revision };
 }
 
-/** Revision 0 stands for a key that does not exist. */
+/** Holds if the key was created at `revision`. Revision 0 means that it does not exist. */
 export function createdAt(key: Uint8Array, revision: number): Given<'Compare'> {
   return { target: target.createRevision, key, createRevision: revision };
 }
@@ -108,38 +120,38 @@ export function exists(key: Uint8Array): Given<'Compare'> {
   return { ...createdAt(key, 0), result: result.notEqual };
 }
 
-/** Fails if the key does not exist. */
+/** Holds if the key exists and is attached to a lease. */
 export function hasLease(key: Uint8Array): Given<'Compare'> {
   return { target: target.lease, result: result.notEqual, key };
 }
 
-/** Holds if no key of the span was set after the revision. */
+/** Holds if no key in the span was modified after `revision`. */
 export function setUpTo(span: EtcdSpan, revision: number): Given<'Compare'> {
   return { ...span, target: target.modRevision, result: result.less, modRevision: revision + 1 };
 }
 
-/** Always fails: no key is at this revision. */
+/** Never holds, because no key can have this revision. */
 export function never(key: Uint8Array): Given<'Compare'> {
   return revisionIs(key, Number.MAX_SAFE_INTEGER);
 }
 
-/** Fails if the key does not exist. */
+/** Holds if the key exists and is attached to this lease. */
 export function leaseIs(key: Uint8Array, lease: LeaseId): Given<'Compare'> {
   return { target: target.lease, key, lease };
 }
 
-/** Holds if no key of the span was created after the revision. */
+/** Holds if no key in the span was created after `revision`. */
 export function createdUpTo(span: EtcdSpan, revision: number): Given<'Compare'> {
   const createRevision = revision + 1;
   return { ...span, target: target.createRevision, result: result.less, createRevision };
 }
 
-/** Fails if the span has no keys. */
+/** Holds if the span has at least one key and none of its values is empty. */
 export function noValueIsEmpty(span: EtcdSpan): Given<'Compare'> {
   return { ...span, target: target.value, result: result.notEqual };
 }
 
-/** Fails if the key does not exist. */
+/** Holds if the key exists and has this value. */
 export function valueIs(key: Uint8Array, expected: Uint8Array): Given<'Compare'> {
   return { target: target.value, key, value: expected };
 }

@@ -1,13 +1,16 @@
 /**
- * The part of etcd's API that the store uses: fields by name, each with its number and its kind.
+ * The schema of the subset of etcd's gRPC API that the etcd-backed store uses. It replaces
+ * generated protobuf code: `wire.ts` encodes and decodes messages from this table, and the types
+ * `Given` (to send) and `Received` (decoded) are derived from it.
  *
- * Field numbers and meanings are those of `rpc.proto`, `kv.proto` and `auth.proto` of etcd 3.4.
- * `wire.ts` turns messages into bytes and back. Fields that are not here are skipped.
+ * Each field maps its name to its field number and kind. Numbers and meanings follow `rpc.proto`,
+ * `kv.proto` and `auth.proto` of etcd 3.4. Fields that are not listed are skipped when decoding. A
+ * repeated field declared without `many` decodes to its last element. The kinds are:
  *
- *     bytes, text, flag   as they are
- *     number              an integer up to 2^53, or an enumeration
- *     id                  64 bits, as a hexadecimal text, as etcdctl prints it
- *     a message's name    that message; with `many`, a list of them
+ *     bytes, text, flag   bytes, a string, a boolean
+ *     number              an integer up to 2^53, or an enum
+ *     id                  a 64-bit integer as a hexadecimal string, as etcdctl prints it
+ *     a message name      that message; with `many`, a list of them
  */
 
 export const messages = {
@@ -32,12 +35,12 @@ export const messages = {
     rangeEnd: [2, 'bytes'],
     limit: [3, 'number'],
     revision: [4, 'number'],
-    /** 0 none, 1 upwards, 2 downwards. */
+    /** 0 none, 1 ascending, 2 descending. */
     sortOrder: [5, 'number'],
     /** 0 by key, 2 by `createRevision`, 4 by value. */
     sortTarget: [6, 'number'],
     serializable: [7, 'flag'],
-    /** Leaves out the values, and from etcd 3.7 on the leases. */
+    /** Omits the values. From etcd 3.7 on, it also omits the leases. */
     keysOnly: [8, 'flag'],
     countOnly: [9, 'flag'],
     maxCreateRevision: [13, 'number'],
@@ -52,9 +55,9 @@ export const messages = {
     key: [1, 'bytes'],
     value: [2, 'bytes'],
     lease: [3, 'id'],
-    /** Keeps the value that the key has. */
+    /** Keeps the key's current value. */
     ignoreValue: [5, 'flag'],
-    /** Keeps the lease that the key has. */
+    /** Keeps the key's current lease. */
     ignoreLease: [6, 'flag'],
   },
   PutResponse: { header: [1, 'Header'] },
@@ -64,7 +67,7 @@ export const messages = {
     deleted: [2, 'number'],
   },
 
-  /** One of its fields. */
+  /** A `oneof`: exactly one field is set. */
   RequestOp: {
     range: [1, 'RangeRequest'],
     put: [2, 'PutRequest'],
@@ -77,7 +80,10 @@ export const messages = {
     deleteRange: [3, 'DeleteRangeResponse'],
     txn: [4, 'TxnResponse'],
   },
-  /** Compares what `target` names with what is given. With `rangeEnd`, each key has to pass. */
+  /**
+   * Compares the key's field selected by `target` with the given value. With `rangeEnd`, every key
+   * in the range must pass.
+   */
   Compare: {
     /** 0 equal, 2 less, 3 not equal. */
     result: [1, 'number'],
@@ -124,20 +130,25 @@ export const messages = {
 
   LeaseGrantRequest: { ttl: [1, 'number'] },
   LeaseGrantResponse: { header: [1, 'Header'], id: [2, 'id'], ttl: [3, 'number'] },
-  /** For revoking and renewing. */
+  /** The request for both revoking and renewing a lease. */
   LeaseRequest: { id: [1, 'id'] },
   LeaseRevokeResponse: { header: [1, 'Header'] },
-  /** `ttl`: seconds that are left; 0 or less if the lease has ended. */
+  /**
+   * `ttl` is the remaining time in seconds, or 0 or less if the lease has expired or was revoked.
+   */
   LeaseResponse: { header: [1, 'Header'], id: [2, 'id'], ttl: [3, 'number'] },
   LeaseTimeToLiveRequest: { id: [1, 'id'], withKeys: [2, 'flag'] },
-  /** `ttl`: whole seconds that are left; -1 if the lease is gone. */
+  /** `ttl` is the remaining time in whole seconds, or -1 if the lease is gone. */
   LeaseTimeToLiveResponse: {
     header: [1, 'Header'],
     ttl: [3, 'number'],
-    /** The last of the keys that hang on it. */
+    /** The last of the keys attached to the lease. */
     key: [5, 'bytes'],
   },
-  /** Not messages of etcd: all that is sent, and all that comes, on one stream of renewals. */
+  /**
+   * `Renewals` and `Renewed` are not etcd messages. They bundle all requests and all responses of
+   * one keep-alive stream, so that it can be treated as a unary call.
+   */
   Renewals: { leases: [1, 'LeaseRequest', 'many'] },
   Renewed: { header: [1, 'Header'], leases: [2, 'LeaseResponse', 'many'] },
 
@@ -150,19 +161,19 @@ export const messages = {
     raftIndex: [5, 'number'],
     raftTerm: [6, 'number'],
     raftAppliedIndex: [7, 'number'],
-    /** The last of its alarms and other troubles. */
+    /** The last of the member's alarms and other errors. */
     error: [8, 'text'],
     isLearner: [10, 'flag'],
   },
   MemberListRequest: {},
   MemberListResponse: { header: [1, 'Header'], members: [2, 'Member', 'many'] },
-  /** `clientUrl` is the last of those that it advertises. */
+  /** `clientUrl` is the last of the client URLs that the member advertises. */
   Member: { id: [1, 'id'], clientUrl: [4, 'text'] },
   AuthenticateRequest: { name: [1, 'text'], password: [2, 'text'] },
   AuthenticateResponse: { header: [1, 'Header'], token: [2, 'text'] },
 } as const;
 
-/** Path, request and response of each call. */
+/** The gRPC path, request message and response message of each method. */
 export const methods = {
   range: ['/etcdserverpb.KV/Range', 'RangeRequest', 'RangeResponse'],
   put: ['/etcdserverpb.KV/Put', 'PutRequest', 'PutResponse'],
@@ -183,7 +194,7 @@ export const methods = {
   authenticate: ['/etcdserverpb.Auth/Authenticate', 'AuthenticateRequest', 'AuthenticateResponse'],
 } as const;
 
-/** The calls that read or write keys. Their answers have the revision of the store. */
+/** The methods that read or write keys. Their responses carry etcd's current revision. */
 export const keyMethods: ReadonlySet<MethodName> = new Set(['range', 'put', 'deleteRange', 'txn']);
 
 type Messages = typeof messages;
@@ -192,7 +203,7 @@ export type MethodName = keyof typeof methods;
 export type RequestOf<Method extends MethodName> = Given<(typeof methods)[Method][1]>;
 export type ResponseOf<Method extends MethodName> = Received<(typeof methods)[Method][2]>;
 
-/** The kinds of fields that are no messages. */
+/** The TypeScript type of each scalar field kind. */
 export interface Scalars {
   readonly bytes: Uint8Array;
   readonly text: string;
@@ -201,7 +212,10 @@ export interface Scalars {
   readonly flag: boolean;
 }
 
-/** A message that was read. A field that was not sent has its default; a message has none. */
+/**
+ * A decoded message. An absent scalar field has its default value, and an absent message field is
+ * `undefined`.
+ */
 export type Received<Name extends MessageName> = {
   readonly [Field in keyof Messages[Name]]: Read<Messages[Name][Field]>;
 };
@@ -214,7 +228,7 @@ type Read<Field> = Field extends readonly [number, infer Kind extends MessageNam
       ? Scalars[Kind]
       : never;
 
-/** A message to write. What is left out has its default. */
+/** A message to encode. Omitted fields have their default values. */
 export type Given<Name extends MessageName> = {
   readonly [Field in keyof Messages[Name]]?: Written<Messages[Name][Field]> | undefined;
 };

@@ -1,30 +1,33 @@
 /**
- * Messages as bytes, and back: Protocol Buffers (proto3), as far as etcd's messages need them.
+ * A minimal Protocol Buffers (proto3) encoder and decoder for the etcd messages described in
+ * `messages.ts`. It supports only what they need: varints, length-delimited fields and nested
+ * messages.
  *
- * A message is written from its end to its start. So the length of a part is known when its turn
- * comes, and nothing is measured or moved.
+ * A message is encoded backwards, from its last byte to its first. The length of a field is
+ * therefore known by the time its length prefix is written, and nothing has to be measured in
+ * advance or moved.
  */
 import { type Given, type MessageName, messages, type Received, type Scalars } from './messages.js';
 
-/** The bytes of a message. */
+/** Encodes a message. */
 export function encode<Name extends MessageName>(name: Name, message: Given<Name>): Buffer {
   const output = new Output();
   write(output, name, message as Fields);
   return output.bytes();
 }
 
-/** Throws a `RangeError` if the bytes are no message. */
+/** Decodes a message. Throws a `RangeError` if the bytes are malformed. */
 export function decode<Name extends MessageName>(name: Name, bytes: Buffer): Received<Name> {
   return read(new Input(bytes), name, bytes.length) as Received<Name>;
 }
 
 type Fields = Record<string, unknown>;
 
-/** How a field without a message in it is written and read. */
+/** How one kind of scalar field is encoded and decoded. */
 interface Form<T> {
-  /** Whether a length and bytes follow the tag. Otherwise a number does. */
+  /** Whether the field is length-delimited. Otherwise it is a varint. */
   readonly isLong: boolean;
-  /** Not written, and read where nothing was written. */
+  /** The default value, which is omitted when encoding and assumed for an absent field. */
   readonly standard: T;
   readonly write: (output: Output, value: T) => void;
   readonly read: (input: Input, end: number) => T;
@@ -63,10 +66,11 @@ const forms: { readonly [Kind in keyof Scalars]: Form<Scalars[Kind]> } = {
   },
 };
 
+/** One field of a message, resolved from the schema. */
 interface Plan {
   readonly name: string;
   readonly number: number;
-  /** Absent for a field that is a message. */
+  /** Undefined for a field that is a nested message. */
   readonly form: Form<unknown> | undefined;
   readonly message: MessageName;
   readonly isMany: boolean;
@@ -74,7 +78,7 @@ interface Plan {
 
 const plans = new Map<MessageName, readonly Plan[]>();
 
-/** The fields of a message, in the order of the table. */
+/** Returns the fields of a message in schema order. The result is cached. */
 function planOf(message: MessageName): readonly Plan[] {
   const known = plans.get(message);
   if (known) return known;
@@ -87,6 +91,7 @@ function planOf(message: MessageName): readonly Plan[] {
   return plan;
 }
 
+/** The protobuf wire types: `shortTag` is a varint, and `longTag` is length-delimited. */
 const shortTag = 0;
 const longTag = 2;
 
@@ -107,7 +112,8 @@ function write(output: Output, message: MessageName, fields: Fields): void {
       }
       continue;
     }
-    // In a read, etcd takes an end of no bytes that is sent for a range without an end.
+    // Omit default and empty values. In a read, etcd treats an empty `rangeEnd` that is sent
+    // explicitly as a range without an upper bound.
     if (value === form.standard || (form.isLong && (value as Uint8Array).length === 0)) continue;
     const end = output.length;
     form.write(output, value);
@@ -140,10 +146,10 @@ function read(input: Input, message: MessageName, end: number): Fields {
 }
 
 const firstLength = 256;
-/** The most bytes of a number. */
+/** The maximum length of a varint. */
 const numberBytesMax = 10;
 
-/** Grows towards its start. */
+/** An output buffer that is filled from the end towards the start. */
 class Output {
   #memory = Buffer.allocUnsafe(firstLength);
   #at = firstLength;
@@ -175,7 +181,7 @@ class Output {
     this.#memory[at] = rest;
   }
 
-  /** 64 bits, which may be too many for a number. */
+  /** Writes a 64-bit varint, which may be too large for a `number`. */
   bits(value: bigint): void {
     const groups: number[] = [];
     let rest = value;
@@ -212,7 +218,7 @@ class Input {
       value += (byte & 127) * factor;
       if (byte < 128) return value;
     }
-    // Too long for a number: it is negative, or a revision that nobody reaches.
+    // The varint is too large for a `number`: it is negative, or an unreachably high revision.
     this.at = start;
     return Number(BigInt.asIntN(64, this.bits()));
   }
@@ -227,7 +233,7 @@ class Input {
     throw new RangeError('a number has no end');
   }
 
-  /** Where the part ends that begins with its length here. */
+  /** Reads a length prefix, and returns the offset at which that field ends. */
   end(): number {
     const length = this.number();
     if (!(length >= 0 && this.at + length <= this.#bytes.length)) {
@@ -245,7 +251,7 @@ class Input {
   skip(wireType: number): void {
     if (wireType === shortTag) this.bits();
     else if (wireType === longTag) this.at = this.end();
-    // Fixed numbers of 64 and 32 bits, which etcd does not send yet.
+    // Fixed 64-bit and 32-bit fields, which etcd does not currently send.
     else if (wireType === 1 || wireType === 5) this.at += wireType === 1 ? 8 : 4;
     else throw new RangeError(`a message has no field of type ${wireType}`);
   }

@@ -1,11 +1,16 @@
-/** The thread that holds the connections of a store while the store's own has fake timers. */
+/**
+ * The worker thread that holds the etcd-backed store's gRPC connections while the application's
+ * thread uses fake timers, which would stall grpc-js. It executes the commands that
+ * `thread-channel.ts` posts, and posts back responses and connection states. `protocol.ts` defines
+ * the messages.
+ */
 import { parentPort } from 'node:worker_threads';
 import { Dialer } from '../connection/dialer.js';
 import { type GrpcPackage, loadGrpc } from '../connection/grpc.js';
 import type { GrpcStream, LocalChannel } from './channel.js';
 import { bufferOf, type ChannelEvent, type ChannelFailure, type ChannelOrder } from './protocol.js';
 
-/** Serves the parent thread, until that ends this one. */
+/** Serves the parent thread until the parent terminates this one. */
 export async function serveChannels(): Promise<void> {
   const server = new ChannelServer(await loadGrpc(), (news) => parentPort?.postMessage(news));
   parentPort?.on('message', (order: ChannelOrder) => server.obey(order));
@@ -30,7 +35,8 @@ class ChannelServer {
     else if (order.kind !== 'close') this.#requests.get(id)?.[order.kind]?.();
     else {
       const channel = this.#channels.get(id);
-      // Forget it first: `close` calls `#watchState` at once, and a closed channel cannot be watched.
+      // Remove the channel first: `close` calls `#watchState` synchronously, and a closed channel
+      // cannot be watched.
       this.#channels.delete(id);
       channel?.close();
     }
@@ -62,7 +68,7 @@ class ChannelServer {
     const metadata = new this.#grpc.Metadata();
     for (const [name, value] of Object.entries(order.headers)) metadata.set(name, value);
     const request = { path, metadata, ...(timeoutMs !== undefined && { timeoutMs }) };
-    // A copy, because all of the memory behind a view would be sent.
+    // Copy the bytes, because posting a view would clone its entire underlying buffer.
     const data = (view: Buffer): void =>
       this.#tell({ kind: 'data', id, bytes: new Uint8Array(view) });
     const over = (error?: unknown): void => {

@@ -1,8 +1,13 @@
-/** A connection of gRPC, as the store sees it, and the plain one of this thread. */
+/**
+ * Defines `GrpcChannel`, the minimal gRPC connection interface that the etcd-backed store uses to
+ * send encoded messages. `LocalChannel` implements it with a grpc-js client in the current thread.
+ * Other implementations use a worker thread (`thread-channel.ts`) or a simulated etcd.
+ */
 import type { Client as GrpcClient, Metadata } from '@grpc/grpc-js';
 import { wallClockMs } from '../../base/time/clock.js';
 import { asIs } from './protocol.js';
 
+/** The callback for a finished call. It receives either a failure or the encoded response. */
 export type Ended = (failure: unknown, answer?: Buffer) => void;
 
 export interface GrpcStream {
@@ -17,13 +22,16 @@ export interface GrpcStream {
 export interface GrpcRequest {
   readonly path: string;
   readonly metadata: Metadata;
-  /** etcd learns it, too, and does not begin what nobody waits for any more. Default: no limit. */
+  /**
+   * The timeout, which is also sent to etcd so that it does not start work that nobody is waiting
+   * for. Default: no limit.
+   */
   readonly timeoutMs?: number;
 }
 
-/** What the store needs of a client of grpc-js. */
+/** The part of a grpc-js client that the store needs. */
 export interface GrpcChannel {
-  /** Whether a request would be sent at once. */
+  /** Whether the connection is established, so that a request would be sent immediately. */
   readonly isConnected: boolean;
   call(request: GrpcRequest, bytes: Buffer, ended: Ended): { cancel(): void };
   stream(request: GrpcRequest): GrpcStream;
@@ -32,16 +40,16 @@ export interface GrpcChannel {
 
 /** Opens connections to one address. */
 export interface ChannelSource {
-  /** What an error says about HTTP proxies. */
+  /** A hint about HTTP proxies, for connection errors. */
   readonly proxyNote?: string | undefined;
-  /** It connects with its first request. */
+  /** Creates a channel, which connects when it gets its first request. */
   dial(): GrpcChannel;
 }
 
-/** `connectivityState.READY` of gRPC. */
+/** The value of gRPC's `connectivityState.READY`. */
 const ready = 2;
 
-/** A connection in this thread. */
+/** A gRPC connection in the current thread. */
 export class LocalChannel implements GrpcChannel {
   readonly client: GrpcClient;
 

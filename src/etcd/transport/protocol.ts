@@ -1,17 +1,21 @@
-/** What a store and the thread of its connections tell each other. */
+/**
+ * The messages between the etcd-backed store (`thread-channel.ts`) and the worker thread that holds
+ * its gRPC connections while fake timers are installed (`channel-server.ts`). The store sends
+ * `ChannelOrder` commands, and the worker replies with `ChannelEvent` messages.
+ */
 import type { ResolvedEtcdOptions } from '../options.js';
 
-/** Messages are encoded and decoded in `wire.ts`, not in grpc-js. */
+/** The identity serializer for grpc-js. Messages are encoded and decoded in `wire.ts` instead. */
 export const asIs = (bytes: Buffer): Buffer => bytes;
 
-/** Where a connection leads. */
+/** The address and settings of a connection. */
 export interface Target extends Pick<ResolvedEtcdOptions, 'credentials' | 'httpProxy'> {
   readonly address: string;
-  /** A longer answer fails before it is received. Default: no limit. */
+  /** A larger response fails before its body is received. Default: no limit. */
   readonly answerBytesMax?: number | undefined;
 }
 
-/** Channels and requests have numbers from one series. */
+/** A command for the worker thread. Channels and requests take their ids from the same sequence. */
 export type ChannelOrder =
   | { readonly kind: 'dial'; readonly id: number; readonly target: Target }
   | {
@@ -21,25 +25,26 @@ export type ChannelOrder =
       readonly path: string;
       readonly headers: Readonly<Record<string, string>>;
       readonly timeoutMs: number | undefined;
-      /** Absent: it is a stream. */
+      /** The message of a unary call, or `undefined` to open a stream. */
       readonly bytes: Uint8Array | undefined;
     }
   | { readonly kind: 'write'; readonly id: number; readonly bytes: Uint8Array }
   | { readonly kind: 'end' | 'cancel' | 'close'; readonly id: number };
 
+/** A message from the worker thread: a channel's state, a response, or the end of a request. */
 export type ChannelEvent =
   | { readonly kind: 'state'; readonly id: number; readonly isConnected: boolean }
   | { readonly kind: 'data'; readonly id: number; readonly bytes: Uint8Array }
   | { readonly kind: 'over'; readonly id: number; readonly failure: ChannelFailure | undefined };
 
-/** The parts of an error of grpc-js that the store reads. */
+/** The fields of a grpc-js error that the store reads. */
 export interface ChannelFailure {
   readonly message: string;
   readonly code: number;
   readonly details: string;
 }
 
-/** A `Buffer` arrives in another thread as plain bytes. */
+/** Wraps bytes in a `Buffer` without copying. A posted `Buffer` arrives as a plain `Uint8Array`. */
 export function bufferOf({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {
   return Buffer.from(buffer, byteOffset, byteLength);
 }

@@ -1,8 +1,9 @@
 /**
- * A connection of gRPC that also works under fake timers.
+ * A gRPC connection to etcd that keeps working when an application's tests install fake timers.
  *
- * grpc-js and the sockets of Node.js use the global timers, so fakes stop them. From the moment
- * that fakes are seen, requests go through a thread of their own, where the timers are real.
+ * grpc-js and Node.js sockets use the global timers, so fake timers stall them. `SwitchingChannel`
+ * starts with a connection in the current thread. Once fake timers are detected, it sends all
+ * further requests through a worker thread, where the timers are real.
  */
 
 import { systemClock } from '../../base/time/clock.js';
@@ -11,21 +12,27 @@ import type { Ended, GrpcChannel, GrpcRequest, GrpcStream } from './channel.js';
 import type { Target } from './protocol.js';
 import { ThreadChannel } from './thread-channel.js';
 
-/** Sockets that have met fake timers may keep them, so there is no way back. */
+/** Never reset, because sockets that were exposed to fake timers may keep using them. */
 let isThreadChosen = false;
 
-/** Whether requests need the thread. Call it, too, when grpc-js is loaded. */
+/**
+ * Whether requests must go through the worker thread. Also call this when grpc-js is loaded, to
+ * detect fake timers that are installed at that time.
+ */
 export function needsThread(): boolean {
   if (!isThreadChosen && areTimersFake()) chooseThread();
   return isThreadChosen;
 }
 
-/** All later requests go through the thread, if there can be one. */
+/** Routes all later requests through the worker thread, if its script is available. */
 export function chooseThread(): void {
   isThreadChosen = ThreadChannel.isAvailable();
 }
 
-/** Fakes may come while a request is under way. Then it ends this long after its time limit. */
+/**
+ * Fake timers installed during a request can disable its deadline. A real timer then fails the
+ * request this long after its timeout.
+ */
 const graceMs = 250;
 
 export class SwitchingChannel implements GrpcChannel {

@@ -1,4 +1,8 @@
-/** A channel in another thread (`channel-server.ts`). All of them share one thread. */
+/**
+ * A gRPC connection to etcd that is proxied through a worker thread (`channel-server.ts`). The
+ * etcd-backed store uses it when fake timers would stall grpc-js in the application's thread. All
+ * `ThreadChannel` instances share one worker, which starts with the first request.
+ */
 import { EventEmitter } from 'node:events';
 import { existsSync } from 'node:fs';
 import type { Worker } from 'node:worker_threads';
@@ -11,7 +15,10 @@ import { bufferOf, type ChannelEvent, type ChannelOrder, type Target } from './p
 
 const threadFile = 'workers/etcd-channels.js';
 
-/** It runs while a channel is open, and keeps the process alive while a request is. */
+/**
+ * The shared worker thread. It runs while any channel is open, and keeps the process alive only
+ * while a request is in flight.
+ */
 class ChannelThread {
   readonly channels = new Map<number, ThreadChannel>();
   readonly requests = new Map<number, EventEmitter>();
@@ -77,7 +84,7 @@ export class ThreadChannel implements GrpcChannel {
   readonly #id = ++lastId;
   #isClosed = false;
 
-  /** A bundled program may lack the file of the thread. */
+  /** Whether the worker's script exists. A bundled application may not include it. */
   static isAvailable(): boolean {
     return existsSync(builtFile(threadFile));
   }
@@ -118,7 +125,7 @@ export class ThreadChannel implements GrpcChannel {
     thread.requests.set(id, stream);
     const headers = metadata.getMap() as Record<string, string>;
     thread.send({ kind: 'request', id, channel, path, headers, timeoutMs, bytes });
-    // A request after the close must not leave a channel open.
+    // A request made after `close` must not leave the channel open.
     if (this.#isClosed) this.close();
     return stream;
   }
