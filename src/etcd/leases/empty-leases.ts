@@ -1,30 +1,37 @@
 /**
- * Revokes the leases of TTLs that have no key left. A revoke deletes keys and has no condition, so
- * it needs a proof: the lease was empty at some moment, and an empty lease stays empty.
+ * Revokes the leases that the etcd-backed store granted for keys with a TTL, once they have no keys
+ * left. etcd would otherwise keep them until they expire. `TtlPool` submits candidates, and
+ * `EmptyLeases` verifies and revokes them in batches.
  *
- * It stays empty. All writes of this store with the lease have ended, and no later one gets it.
- * `keepTtl` and `increment` leave a key on the lease that it has, and `move` requires that its
- * source is unchanged. So in every release, another client needs a key that is on the lease already.
+ * A revoke deletes the lease's keys and cannot be made conditional. It is safe only given proof
+ * that the lease was empty at some moment, and that an empty lease stays empty.
  *
- * It was empty. Two things show that, and the store requires both:
+ * The lease stays empty because all of this store's writes with it have finished, and no later
+ * write is given it. `keepTtl` and `increment` leave a key on its current lease, and `move`
+ * requires its source to be unchanged. In every balsa release, another client can therefore use the
+ * lease only through a key that is already attached to it.
  *
- * 1. etcd lists no key for the lease. A linearizable read comes first, and a list of an older term
- *    does not count. `move` puts before it deletes, so it leaves no gap. From etcd 3.6 on that is
- *    enough. But 3.4 and 3.5 leave a key out of the list during a put of that key.
- * 2. A scan of the prefix at one revision finds no key with the lease. It reads no values. So from
- *    3.7 on it shows no leases, but there the list is right.
+ * Two checks show that the lease was empty, and both must pass:
  *
- * That leaves a key on 3.4 or 3.5 that a client has moved out of the prefix, and keeps rewriting. If
- * the user may not write that key, etcd refuses the revoke. If the revision of etcd is the same
- * before and after a list, there was no put, and the list is right. Otherwise nothing within the
- * prefix can give a proof, so the list is read several times. The read before each one waits for
- * the put that is under way, so each list would have to hit the gap of another put.
+ * 1. etcd lists no keys for the lease. A linearizable read precedes the listing, and a listing from
+ *    an older term is ignored. `move` puts before it deletes, so it leaves no gap. From etcd 3.6 on
+ *    this check is sufficient, but 3.4 and 3.5 omit a key from the listing during a put of that
+ *    key.
+ * 2. A scan of the store's prefix at a single revision finds no key with the lease. The scan is
+ *    keys-only, so from 3.7 on it shows no leases, but in those versions the listing is reliable.
  *
- * The proof does not cover a program that has noted the id, and names it in a write after the last
- * key has left. The manual warns of that.
+ * One case remains on 3.4 and 3.5: a key that a client has moved out of the prefix and keeps
+ * rewriting. If the etcd user may not write that key, etcd rejects the revoke. If etcd's revision
+ * is the same before and after a listing, there was no put and the listing is correct. Otherwise
+ * nothing within the prefix can provide proof, so the listing is repeated several times. The read
+ * before each one waits for any put in progress, so every listing would have to coincide with a
+ * different put.
  *
- * A transaction could compare the lease of all keys instead of the scan. But etcd would load the
- * whole prefix at once, and again for each lease.
+ * The proof does not cover an application that saves the lease id and uses it in a write after the
+ * last key is gone. The documentation warns against that.
+ *
+ * A transaction could compare the lease of every key instead of scanning, but etcd would then load
+ * the whole prefix in one request, and again for each lease.
  */
 
 import type { LeaseId } from '../../api/store.js';
@@ -34,15 +41,18 @@ import type { KeySpace } from '../key-space.js';
 import { barePages, type RangeReader } from '../locks/lock-keys.js';
 import { revokeLease } from './lease.js';
 
-/** The pause after a scan is so many times its duration, which bounds its share of etcd's time. */
+/** The pause after a scan is this multiple of its duration, which limits the load on etcd. */
 const pauseFactor = 100;
-/** A fault can make a cheap scan slow. */
+/** The maximum pause, because a fault can make a cheap scan slow. */
 const pauseMsMax = 300_000;
-/** Load makes a cheap scan slow, too. So the pause ends when the revokes cost more than a scan. */
+/**
+ * Load also makes a cheap scan slow, so the pause is cut short once the pending revokes cost more
+ * than a scan: at this many waiting leases, or one per `keysPerLease` scanned keys if that is more.
+ */
 const urgentLeasesMin = 128;
 const keysPerLease = 16;
 
-/** Whether etcd knows the lease, and lists no key for it. */
+/** Whether the lease still exists in etcd and etcd lists no keys for it. */
 export async function listsNoKey(connection: Connection, id: LeaseId): Promise<boolean> {
   const { raftTerm } = connection;
   const list = await connection.call('leaseTimeToLive', { id, withKeys: true }, cleanUpCall);
@@ -53,7 +63,9 @@ export class EmptyLeases {
   readonly #connection: Connection;
   readonly #space: KeySpace;
   readonly #read: RangeReader;
-  /** The leases for the next sweep, each with what to call when it is revoked. */
+  /**
+   * The candidates for the next cleanup pass, each with a callback for when it has been revoked.
+   */
   #waiting = new Map<LeaseId, () => void>();
   #sweeping: Promise<void> | undefined;
   #pauseEndMs = 0;
@@ -67,7 +79,10 @@ export class EmptyLeases {
     this.#read = (request) => connection.call('range', request, cleanUpCall);
   }
 
-  /** Tries once to revoke a lease. No write with it may be under way, or begin later. */
+  /**
+   * Schedules one attempt to revoke a lease. No write with the lease may be in flight or start
+   * later.
+   */
   add(id: LeaseId, revoked: () => void): void {
     this.#waiting.set(id, revoked);
     this.#plan();
@@ -77,7 +92,10 @@ export class EmptyLeases {
     this.#waiting.delete(id);
   }
 
-  /** Sweeps once more, when `adding` has resolved. The leases that stay end by themselves. */
+  /**
+   * Runs a final cleanup pass after `adding` resolves, unless the prefix is too large to scan.
+   * Remaining leases are left to expire.
+   */
   async close(adding: Promise<unknown>): Promise<void> {
     this.#isStopped = true;
     this.#timer?.[Symbol.dispose]();
@@ -104,6 +122,10 @@ export class EmptyLeases {
     this.#timer = clock.setTimer(delayMs, sweep, { keepsAlive: false });
   }
 
+  /**
+   * Scans the prefix once, then revokes the candidates that neither the scan nor a listing found a
+   * key for.
+   */
   async #sweep(): Promise<void> {
     const { clock, limits } = this.#connection;
     const leases = this.#waiting;
@@ -128,9 +150,9 @@ export class EmptyLeases {
     }
   }
 
-  /** Those of the leases for which none of several lists has a key. */
+  /** Returns the leases for which repeated listings all show no keys. */
   async #neverListed(ids: readonly LeaseId[]): Promise<readonly LeaseId[]> {
-    // Without a prefix, the scan has seen all keys.
+    // Without a prefix, the scan covered all keys, so one listing is enough.
     const rounds = this.#space.hasPrefix ? this.#connection.limits.listRounds : 1;
     let left = ids;
     let before: number | undefined;

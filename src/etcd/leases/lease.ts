@@ -1,4 +1,9 @@
-/** Leases that renew themselves, and say when they are lost. */
+/**
+ * Grants, renews and revokes etcd leases for the etcd-backed store.
+ *
+ * `EtcdLease` is the handle behind `store.lease()`, locks and idempotency keys. It is renewed
+ * automatically until it is closed, and aborts its `signal` when it is closed or lost.
+ */
 
 import type { CheckedCall } from '../../api/call-options.js';
 import { leaseEnded } from '../../api/refusal.js';
@@ -8,31 +13,33 @@ import { answerIn } from '../failure.js';
 import { withAttempts } from '../writes/attempts.js';
 import type { Renewable } from './renewals.js';
 
-/** Longer than it takes to elect another leader. */
+/** The timeout for a revoke, chosen to outlast a leader election. */
 const revokeTimeoutMs = 5_000;
 
-/** For requests that no caller waits for. */
+/** The call options for background requests, which no caller waits for. */
 export const backgroundCall = { timeoutMs: 5_000, signal: undefined, node: undefined } as const;
 
 export interface Grant {
   readonly id: LeaseId;
   readonly ttlMs: number;
-  /** It does not end before. */
+  /** The earliest time at which the lease can expire, on the local clock. */
   readonly endMs: number;
 }
 
-/** Opens a lease that nobody renews. etcd counts in whole seconds, and gives at least 2. */
+/** Grants a lease without renewing it. etcd counts TTLs in whole seconds, and grants at least 2. */
 export async function grantLease(
   connection: Connection,
   { ttlMs, ...call }: CheckedCall & { readonly ttlMs: number },
 ): Promise<Grant> {
   const beganMs = connection.clock.nowMs();
-  // A lease whose answer is lost does not matter: nobody knows its id, and it ends by itself.
+  // Retrying is safe. If a response is lost, nobody knows that lease's id and it simply expires.
   const { id, ttl } = await connection.call('leaseGrant', { ttl: Math.ceil(ttlMs / 1_000) }, call);
   return { id, ttlMs: ttl * 1_000, endMs: beganMs + ttl * 1_000 };
 }
 
-/** Gives a lease its full time again. Resolves to its new end, or to 0 if it has ended. */
+/**
+ * Resets a lease to its full TTL. Resolves to its new expiry time, or to 0 if it is already gone.
+ */
 export async function renewLease(connection: Connection, id: LeaseId): Promise<number> {
   const beganMs = connection.clock.nowMs();
   const { leases } = await connection.call('leaseKeepAlive', { leases: [{ id }] }, backgroundCall);
@@ -40,7 +47,7 @@ export async function renewLease(connection: Connection, id: LeaseId): Promise<n
   return ttl > 0 ? beganMs + ttl * 1_000 : 0;
 }
 
-/** Ends a lease and deletes its keys. One that has ended before is no error. */
+/** Revokes a lease, which deletes its keys. Succeeds if the lease is already gone. */
 export async function revokeLease(connection: Connection, id: LeaseId): Promise<void> {
   const timeoutMs = connection.retry ? Number.POSITIVE_INFINITY : revokeTimeoutMs;
   const call = { timeoutMs, signal: undefined, node: undefined };
@@ -74,9 +81,9 @@ export class EtcdLease implements Lease {
     return this.#controller.signal;
   }
 
-  /** For a lease that has ended here: resolves when no revocation is under way. Never rejects. */
+  /** Resolves when no revoke is in flight. Call it after `signal` has aborted. Never rejects. */
   async settled(): Promise<void> {
-    // `close` aborts the signal before it revokes.
+    // `close` aborts the signal before it starts the revoke, so let it get that far.
     await Promise.resolve();
     await this.#closing?.catch(() => undefined);
   }
@@ -84,7 +91,7 @@ export class EtcdLease implements Lease {
   close(): Promise<void> {
     this.#end();
     this.#closing ??= revokeLease(this.#connection, this.id).catch((error) => {
-      // The next call tries again.
+      // Let the next call to `close` try again.
       this.#closing = undefined;
       throw error;
     });

@@ -1,9 +1,11 @@
 /**
- * Renews the leases of a store. Those with the same time are renewed in groups, each on one
- * stream. A stream for each of some thousand waiters would take all the time of the thread.
+ * Keeps the leases of the etcd-backed store alive, and reports those that are lost. Leases with the
+ * same TTL are renewed in groups, with one keep-alive stream per group. With a few thousand lock
+ * waiters, one stream per lease would saturate the thread.
  *
- * A leader that hangs and wakes may revoke the leases that it knew, though its successor has renewed
- * them. etcd tells nobody. So leases that have outlived a leader are renewed often, to find out.
+ * An etcd leader that hangs and then resumes may revoke the leases that it knew of, even though its
+ * successor has renewed them, and etcd does not notify their holders. To detect this quickly,
+ * leases that have outlived a leader are renewed every second.
  */
 
 import type { CheckedCall } from '../../api/call-options.js';
@@ -13,18 +15,22 @@ import type { Clock, Timer } from '../../base/time/clock.js';
 import type { EtcdEnvironment } from '../environment.js';
 import type { Given, Received } from '../protobuf/messages.js';
 
-/** A lease is renewed when this part of its time has passed, or earlier. */
+/** A lease is renewed at the latest when this fraction of its TTL has passed. */
 const renewalShare = 1 / 3;
+/** The renewal interval for leases that have outlived a leader. */
 const doubtedMs = 1_000;
-/** The least time for a renewal. The event loop may have been busy until the lease had ended. */
+/**
+ * The minimum timeout for a renewal. The event loop may have been blocked until after the lease's
+ * expiry time.
+ */
 const renewalTimeoutMs = 1_000;
 
 export interface Renewable {
   readonly id: LeaseId;
   readonly ttlMs: number;
-  /** It does not end before. */
+  /** The earliest time at which the lease can expire, on the local clock. */
   endMs: number;
-  /** It has ended, or nobody knows whether it still lives. */
+  /** Called when the lease is gone, or can no longer be confirmed to exist. */
   readonly lose: () => void;
 }
 
@@ -33,11 +39,11 @@ type Renew = (request: Given<'Renewals'>, call: CheckedCall) => Promise<Received
 interface Group {
   readonly ttlMs: number;
   readonly leases: Set<Renewable>;
-  /** From one renewal to the next. */
+  /** The time between renewals. */
   intervalMs: number;
-  /** Aborted when the last lease has left. */
+  /** Aborted when the last lease leaves the group. */
   readonly controller: AbortController;
-  /** Absent during a renewal. */
+  /** The timer for the next renewal. Undefined while a renewal is in flight. */
   timer: Timer | undefined;
 }
 
@@ -45,7 +51,7 @@ export class Renewals {
   readonly #clock: Clock;
   readonly #groupMax: number;
   readonly #send: Renew;
-  /** The group that new leases join, by their time. */
+  /** The group that new leases join, by TTL. */
   readonly #open = new Map<number, Group>();
   readonly #groups = new Set<Group>();
   readonly #leases = new Map<LeaseId, Renewable>();
@@ -56,7 +62,7 @@ export class Renewals {
     this.#send = send;
   }
 
-  /** Renews a lease until the result is disposed of. */
+  /** Keeps renewing a lease until the result is disposed of. */
   add(lease: Renewable): Disposable {
     const open = this.#open.get(lease.ttlMs);
     const sizeMax = Math.min(this.#groupMax, lease.ttlMs / 1_000);
@@ -76,12 +82,14 @@ export class Renewals {
     };
   }
 
-  /** Another answer of etcd has shown that a lease has ended. It need not be one of this store. */
+  /**
+   * Reports a lease as lost because another response showed it to be gone. Unknown ids are ignored.
+   */
   lose(id: LeaseId): void {
     this.#leases.get(id)?.lose();
   }
 
-  /** Another member leads now. */
+  /** Handles a leader change by switching all existing leases to frequent renewals. */
   doubt(): void {
     this.#open.clear();
     for (const group of this.#groups) {
@@ -124,7 +132,8 @@ export class Renewals {
       }
       this.#plan(group, Math.max(0, beganMs + group.intervalMs - this.#clock.nowMs()));
     } catch (error) {
-      // Younger leases have time for another attempt.
+      // After a timeout, keep the leases that have time for another attempt. Any other error loses
+      // all of them.
       const lastMs = isRaftError(error, 'RAFT_TIMEOUT') ? beganMs + timeoutMs : Infinity;
       for (const lease of leases) if (lease.endMs <= lastMs + renewalTimeoutMs) lease.lose();
       this.#plan(group, 0);

@@ -1,14 +1,16 @@
 /**
- * Gives keys with `ttlMs` their leases. etcd ends only 1,000 leases a second, so keys that end
- * together share one.
+ * Implements the `ttlMs` option of writes on etcd, where a key can expire only through a lease.
+ * etcd expires at most 1,000 leases per second, so keys that expire at about the same time share
+ * one.
  *
  *     lease   |------------------------------|
  *     key a    |--------------------------|
  *     key b      |--------------------------|
- *     key c      |~~~~~~|--------------------------|     its write was slow, so the lease is renewed
+ *     key c      |~~~~~~|--------------------------|     slow write, so the lease is renewed
  *
- * The time of a lease runs from its grant, and that of a key should run from its write. So a lease
- * gets some more time than its keys need, and a write that has taken longer makes up for that.
+ * A lease's TTL runs from its grant, but a key's TTL should run from its write, which comes later.
+ * `take` therefore provides a lease with a safety margin. If a write takes longer than the margin,
+ * `prolong` renews the lease, or moves the keys to another one.
  */
 import type { CheckedCall } from '../../api/call-options.js';
 import type { LeaseId } from '../../api/store.js';
@@ -22,7 +24,7 @@ import { marginMs, TtlLease, TtlPool } from './ttl-pool.js';
 export class TtlLeases {
   readonly #connection: Connection;
   readonly #pool: TtlPool;
-  /** The least time that etcd grants, once it has given more than was asked for. */
+  /** etcd's minimum lease TTL, learned when it grants more than was requested. */
   #grantedMsMin = 0;
 
   constructor(connection: Connection, space: KeySpace) {
@@ -30,7 +32,10 @@ export class TtlLeases {
     this.#pool = new TtlPool(connection, space);
   }
 
-  /** A lease for the keys of a write that begins now. Count the end of the write in `ended`. */
+  /**
+   * Returns a shared or new lease for the keys of a write that starts now. The caller must
+   * increment the lease's `ended` when the write has finished.
+   */
   async take(
     ttlMs: number,
     keys: readonly Uint8Array[],
@@ -57,16 +62,19 @@ export class TtlLeases {
     return lease;
   }
 
-  /** Whether the keys of a write that was done by now would end early. */
+  /**
+   * Whether the lease would expire less than `ttlMs` from now, and so too early for a key just
+   * written.
+   */
   isShort(lease: TtlLease, ttlMs: number): boolean {
     return lease.endMs < this.#connection.clock.nowMs() + ttlMs;
   }
 
-  /** Gives the keys of a slow write their full time from now. Never rejects. */
+  /** Ensures that the keys of a slow write live for their full TTL from now. Never rejects. */
   async prolong(lease: TtlLease, ttlMs: number, keys: readonly Uint8Array[]): Promise<void> {
     const nowMs = this.#connection.clock.nowMs();
     try {
-      // A lease whose time is over takes keys until etcd revokes it, but cannot be renewed.
+      // An expired lease still accepts keys until etcd revokes it, but it cannot be renewed.
       const secondsLeft = lease.endMs > nowMs + marginMs ? 1 : await this.#secondsLeftOf(lease.id);
       if (secondsLeft <= 0) await this.#move(keys, lease, ttlMs);
       while (secondsLeft > 0 && lease.endMs < nowMs + ttlMs) {
@@ -74,21 +82,24 @@ export class TtlLeases {
         if (!(await lease.renewing)) return;
       }
     } catch {
-      // The write is done. If etcd has lost its leader, the next one renews all leases.
+      // The write itself succeeded. If etcd has lost its leader, the next leader renews all leases.
     }
   }
 
-  /** No write gets the lease any more. */
+  /** Stops tracking a lease, so that no further write uses it. */
   forget(lease: TtlLease): void {
     this.#pool.forget(lease);
   }
 
-  /** Resolves when the leases that are known to be empty are gone. Never rejects. */
+  /** Resolves when the leases that are known to be empty have been revoked. Never rejects. */
   async close(): Promise<void> {
     await this.#pool.close();
   }
 
-  /** The grant has the signal and the time limit of another write, so it may fail or hang. */
+  /**
+   * Waits a limited time for a grant that another write started. That grant uses the other write's
+   * signal and timeout, so it may fail or hang.
+   */
   async #waitFor({ granting }: TtlLease, call: CheckedCall): Promise<void> {
     using deadline = new CallDeadline({
       clock: this.#connection.clock,
@@ -106,7 +117,7 @@ export class TtlLeases {
     lease.endMs = granted.endMs;
   }
 
-  /** Resolves to false if the lease has ended. */
+  /** Renews a lease. Resolves to false if it is already gone. */
   async #renew(lease: TtlLease): Promise<boolean> {
     try {
       lease.endMs = await renewLease(this.#connection, lease.id);
@@ -120,7 +131,7 @@ export class TtlLeases {
     return (await this.#connection.call('leaseTimeToLive', { id }, backgroundCall)).ttl;
   }
 
-  /** Sets the keys again with another lease, if they are still on this one. */
+  /** Attaches the keys to another lease, if they are still attached to `from`. */
   async #move(keys: readonly Uint8Array[], from: TtlLease, ttlMs: number): Promise<void> {
     const to = await this.take(ttlMs, keys, () => backgroundCall);
     const moves = keys.map((key) => {
@@ -134,7 +145,8 @@ export class TtlLeases {
       isMoved ||= responses.some(({ txn }) => txn?.succeeded);
     }
     to.isWritten = true;
-    // Its end is not counted: a repeat of these requests may still be under way.
+    // `to.ended` is deliberately not incremented: a duplicate of these requests may still be in
+    // flight.
     if (isMoved && this.isShort(to, ttlMs)) await this.prolong(to, ttlMs, keys);
   }
 }

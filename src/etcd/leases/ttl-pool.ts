@@ -1,10 +1,12 @@
 /**
- * The leases that a store has opened for keys with `ttlMs`: which one a key can share, and which
- * ones are of no use any more.
+ * Tracks the etcd leases that a store has granted for keys with `ttlMs`. Keys that expire at about
+ * the same time share a lease. The pool finds a lease for a new key to join, and detects leases
+ * that are no longer needed.
  *
- * etcd keeps a lease until its time is over, even if its keys were replaced long before. So the pool
- * checks each lease, ever more rarely, and hands it to `empty-leases.ts` if it seems to have no key.
- * The checks go on until the lease is revoked, so they also repeat an attempt that has failed.
+ * etcd keeps a lease until it expires, even if all its keys were replaced long before. The pool
+ * therefore checks each lease at growing intervals, and hands it to `empty-leases.ts` to be revoked
+ * if it appears to have no keys. The checks continue until the lease is revoked, so they also retry
+ * a failed revoke.
  */
 
 import type { LeaseId } from '../../api/store.js';
@@ -16,31 +18,40 @@ import type { EtcdLimits } from '../limits.js';
 import { EmptyLeases, listsNoKey } from './empty-leases.js';
 import { revokeLease } from './lease.js';
 
-/** A shared lease has this much more time than a key needs, for the way of its write. */
+/**
+ * The extra time that a shared lease must have beyond a key's TTL, to cover the write's latency.
+ */
 export const marginMs = 200;
 
-/** A lease is shared for this part of its time. A renewal or a new leader adds its age to it. */
+/**
+ * The fraction of its TTL during which a lease accepts new keys. It is small because a renewal or a
+ * new leader resets the TTL, which delays expiry by the lease's age.
+ */
 const sharedPart = 1 / 20;
 const sharedMs = { min: 1_000, max: 600_000 } as const;
-/** From the age of a lease at one check to that at the next. */
+/** The factor by which a lease's age grows from one check to the next. */
 const checkFactor = 8;
 
+/** The client-side state of one lease that keys with a TTL share. */
 export class TtlLease {
-  /** Empty until etcd has answered. */
+  /** The lease id. Empty until etcd has granted the lease. */
   id: LeaseId = '';
-  /** Resolves when etcd has answered, or nobody waits for that any more. */
+  /** Resolves when the grant has succeeded, failed or been abandoned. */
   granting: Promise<unknown> | undefined;
   renewing: Promise<boolean> | undefined;
-  /** It does not end before. */
+  /** The earliest time at which the lease can expire, on the local clock. */
   endMs: number;
-  /** The writes that have taken it, and those of them that can no longer reach etcd. */
+  /**
+   * `taken` counts the writes that were given this lease. `ended` counts those of them that can no
+   * longer reach etcd.
+   */
   taken = 0;
   ended = 0;
-  /** The keys of those writes. One that is written twice counts twice. */
+  /** The number of keys in those writes. A key that is written twice counts twice. */
   keys = 0;
-  /** Whether it may ever have had a key. */
+  /** Whether a key may ever have been attached to the lease. */
   isWritten = false;
-  /** Whether etcd has answered a check. */
+  /** Whether etcd has responded to a check of this lease. */
   isChecked = false;
   timer: Timer | undefined;
   readonly beganMs: number;
@@ -60,9 +71,9 @@ export class TtlPool {
   readonly #connection: Connection;
   readonly #limits: EtcdLimits;
   readonly #empty: EmptyLeases;
-  /** The oldest first. */
+  /** All tracked leases, oldest first. */
   readonly #all = new Set<TtlLease>();
-  /** For each stretch of time, the newest lease that ends in it. */
+  /** For each time slot (`marginMs` long), the newest lease that expires in it. */
   readonly #slots = new Map<number, TtlLease>();
   #wallOffsetMs = wallOffsetMs();
 
@@ -72,15 +83,19 @@ export class TtlPool {
     this.#empty = new EmptyLeases(connection, space);
   }
 
-  /** A lease that ends within these times, and is neither old nor full. */
+  /**
+   * Finds a lease that expires between `fromMs` and `toMs`, and is neither too old nor too full to
+   * share.
+   */
   find(fromMs: number, toMs: number): TtlLease | undefined {
-    // Our clock stands still while the machine sleeps, and the leases do not.
+    // The monotonic clock stops while the machine is suspended, but leases keep running. Stop
+    // sharing the existing leases if the wall clock has jumped ahead.
     const offsetMs = wallOffsetMs();
     if (offsetMs > this.#wallOffsetMs + marginMs / 2) this.#slots.clear();
     this.#wallOffsetMs = offsetMs;
     const nowMs = this.#connection.clock.nowMs();
     const { leaseKeysMax } = this.#limits;
-    // An absurd time has slots that are no exact integers.
+    // Count from 0, because the slot numbers of an absurdly long TTL are not exact integers.
     for (let back = 0; back <= slotOf(toMs) - slotOf(fromMs); back += 1) {
       const lease = this.#slots.get(slotOf(toMs) - back);
       if (lease === undefined || nowMs > lease.sharedUntilMs || lease.keys >= leaseKeysMax)
@@ -106,8 +121,9 @@ export class TtlPool {
   }
 
   /**
-   * Gives the youngest leases their first check. One whose writes were all refused is revoked: no
-   * key has ever shown its id, so no other client can use it. Never rejects.
+   * Cleans up when the store closes. Leases that were never checked get their first check. A lease
+   * whose writes were all rejected is revoked directly: no key has ever exposed its id, so no other
+   * client can use it. Never rejects.
    */
   async close(): Promise<void> {
     const steps: Promise<void>[] = [];
@@ -125,6 +141,7 @@ export class TtlPool {
     if (this.#slots.get(lease.slot) === lease) this.#slots.delete(lease.slot);
   }
 
+  /** Schedules the check of a lease for when it is `ageMs` old. */
   #plan(lease: TtlLease, ageMs: number): void {
     const { clock } = this.#connection;
     const atAge = (): void => {
@@ -132,16 +149,17 @@ export class TtlPool {
       this.#plan(lease, checkFactor * Math.max(ageMs, nowMs - lease.beganMs));
       if (nowMs > lease.sharedUntilMs && lease.endMs < nowMs + this.#limits.shortLeaseMs)
         this.forget(lease);
-      // If it fails, there is another check, or the lease ends by itself.
+      // If the check fails, a later one follows or the lease expires.
       else if (this.#isIdle(lease)) this.#check(lease).catch(() => undefined);
     };
-    // A lease that has ended early is not forgotten before `sharedUntilMs`.
+    // A lease that expires early is not forgotten before `sharedUntilMs`, so don't fire before
+    // then.
     const lastMs = Math.max(lease.endMs, lease.sharedUntilMs + 1);
     const delayMs = Math.max(0, Math.min(lease.beganMs + ageMs, lastMs) - clock.nowMs());
     lease.timer = clock.setTimer(delayMs, atAge, { keepsAlive: false });
   }
 
-  /** Whether no write with it is under way, and it is worth a request. */
+  /** Whether the lease has no write in flight, and enough time left to be worth a request. */
   #isIdle(lease: TtlLease): boolean {
     const isShort = lease.endMs < this.#connection.clock.nowMs() + this.#limits.shortLeaseMs;
     return !isShort && lease.id !== '' && lease.ended === lease.taken;

@@ -1,4 +1,10 @@
-/** A lock in etcd, as its holder sees it. */
+/**
+ * The `Lock` handle that the etcd-backed store returns from `lock()`.
+ *
+ * The lock is a key in etcd that is attached to the holder's lease. Its fencing token is the key's
+ * create revision, and releasing the lock revokes the lease. The key is kept out of the public
+ * object; writes that are guarded by the lock look it up with `keyOfLock`.
+ */
 import type { Lease, Lock } from '../../api/store.js';
 import { invalidOption } from '../../base/options/options.js';
 import type { LockKey } from './line.js';
@@ -30,7 +36,10 @@ export class HeldLock implements Lock {
   }
 }
 
-/** The lock is held as long as this key exists. Throws `RAFT_INVALID_OPTION`. */
+/**
+ * Returns the etcd key whose existence means that the lock is held. Throws `RAFT_INVALID_OPTION` if
+ * `lock` is not a `HeldLock`.
+ */
 export function keyOfLock(lock: Lock): LockKey {
   const key = keys.get(lock);
   if (key) return key;

@@ -1,12 +1,14 @@
 /**
- * Those who hold or want one lock, as one store sees them.
+ * The wait queue of one lock in etcd, as seen by one store. Each holder or waiter has a key
+ * `NAME/LEASE_ID`. Keys are ordered by their create revision, which is also the fencing token:
  *
- *     report/694d5a1f3c8e0a07   the oldest key has the lock; its creation is the token
- *     report/694d5a1f3c8e0a12   waits until the key before it is deleted
- *     report/694d5a1f3c8e0a2b   waits for the second one
+ *     report/694d5a1f3c8e0a07   the oldest key holds the lock
+ *     report/694d5a1f3c8e0a12   waits until the first key is deleted
+ *     report/694d5a1f3c8e0a2b   waits until the second key is deleted
  *
- * Only the first waiter of this store asks etcd. The others wait until it has left. They share what
- * it has read, because no key can join the line before one that is there.
+ * Only this store's first waiter reads and watches etcd. Its other waiters sleep until that one has
+ * left. They reuse what it has read, which remains valid because a new key can never join the queue
+ * ahead of an existing one.
  */
 
 import type { CheckedCall } from '../../api/call-options.js';
@@ -29,32 +31,35 @@ import {
   type RangeReader,
 } from './lock-keys.js';
 
-/** The key of a holder, or of somebody who waits. */
+/** The key of a lock's holder or of a waiter. */
 export type LockKey = Pick<KeyValue, 'key' | 'createRevision'>;
 export type WaitingCall = CheckedCall & { readonly signal: AbortSignal };
 
 const newestFirst = { sortOrder: 2, sortTarget: 2 } as const;
 
 export class LockLine {
-  /** What it knows is void in another history of etcd. */
+  /** The etcd history that this queue belongs to. Its cached keys are invalid after a restore. */
   readonly timeline: EtcdTimeline;
   readonly #connection: Connection;
   readonly #stem: Uint8Array;
   readonly #span: EtcdSpan;
-  /** The tokens of this store, the oldest first. */
+  /** The tokens of this store's holder and waiters, oldest first. */
   readonly #tokens: number[] = [];
-  /** By token: what tells a waiter that it is the first one of this store. */
+  /** By token, the callback that wakes a waiter when it becomes this store's first. */
   readonly #wakers = new Map<number, () => void>();
-  /** Invariant: it has all keys of the line that were created up to `#knownTo`, oldest first. */
+  /**
+   * The cached queue, oldest first. Invariant: it includes every existing key that was created up
+   * to revision `#knownTo`.
+   */
   #known: LockKey[] = [];
   #knownTo = 0;
 
-  /** `stem`: the keys of the line before their last slash. */
+  /** `stem` is the part of the queue's keys before the last slash. */
   constructor(connection: Connection, stem: Uint8Array) {
     this.#connection = connection;
     this.timeline = connection.restores.timeline;
     this.#stem = stem;
-    // The id of a lease begins with a digit from 1 to f.
+    // A hexadecimal lease id begins with a digit from 1 to f.
     const [key, rangeEnd] = ['/1', '/g'].map((end) => Buffer.concat([stem, Buffer.from(end)]));
     this.#span = { key: key as Buffer, rangeEnd: rangeEnd as Buffer };
   }
@@ -64,10 +69,11 @@ export class LockLine {
   }
 
   /**
-   * Resolves to true if `mine` has the lock, and to false if it is gone. Call `leave` later.
+   * Waits for the lock. Resolves to true once `mine` holds it, or to false if that key was deleted.
+   * The caller must call `leave` afterwards.
    *
-   * The own key has to pass the same test as those of others. A test that no key passes would
-   * otherwise give the lock to everybody.
+   * The caller's own key must pass the same test for lock keys as everyone else's. Otherwise a test
+   * that no key passes would grant the lock to every caller.
    */
   async wait(mine: LockKey, call: WaitingCall): Promise<boolean> {
     const token = mine.createRevision;
@@ -80,7 +86,7 @@ export class LockLine {
         const isInLine = this.#known[0]?.createRevision === token;
         if (isInLine && this.#knownTo > knownTo) return true;
         const isMissing = !isInLine && token <= this.#knownTo;
-        // If our key is gone, the next waiter takes the lock. We must not take it, too.
+        // If our key is gone, the next waiter takes the lock, so we must not take it as well.
         if ((await seenAt(read, mine)) === undefined) return false;
         if (isMissing) throw notInLine();
         return true;
@@ -90,20 +96,23 @@ export class LockLine {
     }
   }
 
-  /** The next waiter of this store goes on. */
+  /** Removes a token of this store from the queue, and wakes the store's first remaining waiter. */
   leave(token: number): void {
     if (!this.#wakers.delete(token)) return;
     this.#tokens.splice(this.#tokens.indexOf(token), 1);
     this.#wakers.get(this.#tokens[0] ?? 0)?.();
   }
 
-  /** The key of this token is gone. */
+  /** Removes the key with this token from the cache, because it was deleted. */
   forget(token: number): void {
     const at = this.#known.findIndex(({ createRevision }) => createRevision >= token);
     if (this.#known[at]?.createRevision === token) this.#known.splice(at, 1);
   }
 
-  /** Reads who has the lock. Resolves to `undefined` for a holder with another token. */
+  /**
+   * Reads the current holder. Resolves to `undefined` if there is none, or if `token` is given and
+   * the holder has a different one.
+   */
   async holder(read: RangeReader, token: number | undefined): Promise<LockKey | undefined> {
     await despiteCompaction(() => this.#readAll(read));
     const [first] = this.#known;
@@ -111,7 +120,7 @@ export class LockLine {
   }
 
   async #beFirst(token: number, signal: AbortSignal): Promise<void> {
-    // The answers of etcd may come in another order than that of the keys.
+    // Insert in token order, because etcd's responses may arrive in a different order.
     const at = this.#tokens.findLastIndex((other) => other < token) + 1;
     this.#tokens.splice(at, 0, token);
     let wake = (): void => {};
@@ -124,7 +133,10 @@ export class LockLine {
     signal.throwIfAborted();
   }
 
-  /** The newest key that is older than the token, and may still be there. */
+  /**
+   * Finds the predecessor to wait for: the newest key that is older than `token` and may still
+   * exist.
+   */
   async #before(token: number, read: RangeReader): Promise<LockKey | undefined> {
     const { keysForWaiter, lineChecksMax } = this.#connection.limits;
     if (token > this.#knownTo) await this.#readIfShort(read);
@@ -136,7 +148,8 @@ export class LockLine {
     for (const kv of kvs.filter((one) => this.#belongs(one) && mayBeLockKey(one))) {
       if ((await seenAt(read, kv)) !== undefined) return kv;
     }
-    // Data is in the way. etcd would load all of it for each further page in this order.
+    // Ordinary keys in the span may hide older lock keys. Read the span in key order, because etcd
+    // would load all of it for every further page sorted by revision.
     if (more) await this.#readAll(read);
     else this.#known.splice(0, this.#countBefore(token));
     return this.#known[this.#countBefore(token) - 1];
@@ -147,6 +160,10 @@ export class LockLine {
     return at < 0 ? this.#known.length : at;
   }
 
+  /**
+   * Reads the whole queue into the cache, unless it is long compared with the number of local
+   * waiters.
+   */
   async #readIfShort(read: RangeReader): Promise<void> {
     const { keysForWaiter } = this.#connection.limits;
     const first = { ...this.#span, limit: keysForWaiter, keysOnly: true };
@@ -156,7 +173,8 @@ export class LockLine {
       return;
     }
     const revision = header?.revision ?? 0;
-    // Where all keys are of this store, there is nobody to overlook.
+    // If all keys belong to this store, no other client can be overlooked, so skip the check for
+    // lock keys.
     const areOwn = kvs.every(({ modRevision }) => this.#wakers.has(modRevision));
     const locks = [...(areOwn ? kvs : await locksAmong(read, kvs, revision))];
     locks.sort((a, b) => a.createRevision - b.createRevision);
@@ -171,13 +189,15 @@ export class LockLine {
   #learn(locks: readonly KeyValue[], revision: number): void {
     if (revision < this.#knownTo) return;
     this.#knownTo = revision;
-    // A key that is no copy would keep the whole answer in memory.
+    // Copy each key, because a view would keep the whole response in memory.
     this.#known = locks
       .filter((kv) => this.#belongs(kv))
       .map(({ key, createRevision }) => ({ key: Uint8Array.from(key), createRevision }));
   }
 
-  /** The span also has the keys of locks with longer names. */
+  /**
+   * Whether a key belongs to this lock. The span also contains the keys of locks with longer names.
+   */
   #belongs({ key }: KeyValue): boolean {
     return partsOf(key).stem.equals(this.#stem);
   }
@@ -190,7 +210,7 @@ function notInLine(): RaftError {
   return new RaftError('RAFT_WRONG_SERVER', message, { details: { outcome: 'rejected' } });
 }
 
-/** Waits until the key is deleted, or is no lock key any more. */
+/** Waits until the key is deleted or is no longer a lock key. */
 export async function untilGone(
   connection: Connection,
   lockKey: LockKey,
@@ -207,7 +227,7 @@ export async function untilGone(
       if (value?.changes.length > 0) return;
     } catch (error) {
       call.signal.throwIfAborted();
-      // The history was shortened before the watch has seen it.
+      // A compaction overtook the watch. Read the key again and start a new watch.
       if (!isRaftError(error, 'RAFT_COMPACTED')) throw error;
     }
   }
@@ -218,7 +238,7 @@ function deletionOf({ type, kv }: Received<'Event'>): Change | undefined {
   return { type: 'delete', key: '', value: undefined, revision: kv?.modRevision ?? 0 };
 }
 
-/** The revision of etcd, or `undefined` if the lock key is not there. */
+/** Returns etcd's current revision if the lock key still exists, and `undefined` otherwise. */
 async function seenAt(
   read: RangeReader,
   { key, createRevision }: LockKey,

@@ -1,12 +1,14 @@
 /**
- * Tells the keys of locks from data. A lock key is what `etcdctl lock` writes:
+ * Scans ranges in etcd and distinguishes lock keys from application data. The two share a key space
+ * by default, and the etcd-backed store must hide lock keys from range operations. A lock key has
+ * the form that `etcdctl lock` writes:
  *
- *     report/694d5a1f3c8e0a07   it ends with a slash and the id of the lease that it hangs on,
- *                               and its value is empty
+ *     report/694d5a1f3c8e0a07   ends with a slash and the id of the lease it is attached to,
+ *                               and has an empty value
  *
- * etcd cannot select such keys. So ranges are read without values. From version 3.7 on such a read
- * has no leases either, so it only gives suspects. Their range is read again, sorted by value, up to
- * the first value that is not empty.
+ * etcd cannot filter for such keys, so ranges are first read keys-only. That yields only
+ * candidates, since it omits the values and, from etcd 3.7 on, the leases too. The candidates'
+ * range is then read again, sorted by value, up to the first non-empty value.
  */
 
 import { bufferOf } from '../../protocol/bytes.js';
@@ -21,15 +23,15 @@ export type RangeReader = (request: Given<'RangeRequest'>) => Promise<Received<'
 
 const anyLeaseId = /^[1-9a-f][\da-f]{0,15}$/;
 const emptyFirst = { sortOrder: 1, sortTarget: 4 } as const;
-/** How often a scan begins again because a compaction has overtaken it. */
+/** How many times a scan restarts after a compaction has removed its revision. */
 const restartsMax = 8;
 
-/** `kv` was read with its value. */
+/** Whether `kv` is a lock key. It must have been read with its value. */
 export function isLockKey(kv: KeyValue): boolean {
   return kv.value.length === 0 && hasNameOfLease(kv);
 }
 
-/** The key before its last slash, and the text after it. */
+/** Splits a key at its last slash. */
 export function partsOf(key: Uint8Array): { readonly stem: Buffer; readonly last: string } {
   const bytes = bufferOf(key);
   const at = bytes.lastIndexOf('/');
@@ -37,7 +39,9 @@ export function partsOf(key: Uint8Array): { readonly stem: Buffer; readonly last
   return { stem: bytes.subarray(0, Math.max(0, at)), last };
 }
 
-/** `kv` was read without its value, and perhaps without its lease. */
+/**
+ * Whether `kv` could be a lock key, given that it was read without its value and perhaps its lease.
+ */
 export function mayBeLockKey(kv: KeyValue): boolean {
   return kv.lease === '0' ? anyLeaseId.test(partsOf(kv.key).last) : hasNameOfLease(kv);
 }
@@ -46,7 +50,10 @@ function hasNameOfLease({ key, lease }: KeyValue): boolean {
   return lease !== '0' && partsOf(key).last === lease;
 }
 
-/** The lock keys among `kvs`, which are neighbours at `revision`, and were read without values. */
+/**
+ * Returns the lock keys among `kvs`, which must be consecutive keys from a keys-only read at
+ * `revision`.
+ */
 export async function locksAmong(
   read: RangeReader,
   kvs: readonly KeyValue[],
@@ -55,7 +62,7 @@ export async function locksAmong(
   const hasLeases = kvs.some(({ lease }) => lease !== '0');
   const suspects = kvs.filter(hasLeases ? hasNameOfLease : mayBeLockKey);
   if (suspects.length === 0) return new Set();
-  // A page may be in reverse order.
+  // Sort the two ends, because the page may be in descending order.
   const ends = [suspects[0], suspects.at(-1)].map((kv) => (kv as KeyValue).key);
   const span = spanFrom(...(ends.sort(Buffer.compare) as [Uint8Array, Uint8Array]));
   for (let limit = hasLeases ? suspects.length + 1 : 1; ; limit *= 2) {
@@ -66,7 +73,8 @@ export async function locksAmong(
     const { kvs: found, more } = page;
     if (more && found.at(-1)?.value.length === 0) {
       if (page.limit === limit) continue;
-      // A longer page does not fit, and this order has no next page.
+      // A larger page would be too big, and a read sorted by value cannot be continued. Split the
+      // candidates in half instead.
       const halves = [suspects.splice(suspects.length >> 1), suspects];
       const locks = await Promise.all(halves.map((half) => locksAmong(read, half, revision)));
       return new Set(locks.flatMap((some) => [...some]));
@@ -83,7 +91,7 @@ export interface KeyPage {
   readonly locks: ReadonlySet<KeyValue>;
 }
 
-/** `barePages`, and which of their keys are lock keys. */
+/** Like `barePages`, but also identifies the lock keys in each page. */
 export async function* keyPages(
   read: RangeReader,
   span: EtcdSpan,
@@ -95,7 +103,10 @@ export async function* keyPages(
   }
 }
 
-/** All keys of a span at one revision; 0 stands for the present. There is at least one page. */
+/**
+ * Yields all keys of a span in keys-only pages, at a single revision (0 for the current one).
+ * Always yields at least one page.
+ */
 export async function* barePages(
   read: RangeReader,
   span: EtcdSpan,
@@ -121,7 +132,7 @@ export async function* barePages(
   }
 }
 
-/** The lock keys of a span, the oldest first. */
+/** Returns the lock keys in a span, oldest first, and the revision that was read. */
 export async function lockKeysIn(
   read: RangeReader,
   span: EtcdSpan,
@@ -137,7 +148,10 @@ export async function lockKeysIn(
   return { revision, locks: locks.sort((a, b) => a.createRevision - b.createRevision) };
 }
 
-/** Repeats a scan of the present if its revision is compacted before it has ended. */
+/**
+ * Runs a scan of the current revision, and restarts it if that revision is compacted before it
+ * finishes.
+ */
 export async function despiteCompaction<T>(scan: () => Promise<T>): Promise<T> {
   for (let restarts = 0; ; restarts += 1) {
     try {

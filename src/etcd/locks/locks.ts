@@ -1,8 +1,10 @@
 /**
- * The fair locks of a store. They follow etcd's recipe, so they exclude `etcdctl lock`, too.
+ * Implements `lock()`, `locks()` and `breakLock()` for the etcd-backed store. The locks are fair
+ * and follow etcd's own recipe, so they and `etcdctl lock` exclude each other.
  *
- * Each caller has a lease, and a key that hangs on it. So a lock that nobody releases ends with
- * that lease. `line.ts` has the waiting.
+ * Each caller gets a lease and creates the key `NAME/LEASE_ID` attached to it. The oldest such key
+ * holds the lock, and its create revision is the fencing token. A lock that is never released is
+ * freed when its lease expires. `line.ts` implements the wait queue.
  */
 
 import type { CheckedBreak, CheckedCall, CheckedLease } from '../../api/call-options.js';
@@ -25,7 +27,7 @@ import { HeldLock } from './held-lock.js';
 import { type LockKey, LockLine, untilGone, type WaitingCall } from './line.js';
 import { despiteCompaction, lockKeysIn, partsOf, type RangeReader } from './lock-keys.js';
 
-/** What the locks need of their store. */
+/** The parts of the store that the locks use. */
 export interface LockParts {
   readonly connection: Connection;
   readonly space: KeySpace;
@@ -38,15 +40,18 @@ export interface LockParts {
 
 const lockName = text('the name of a lock');
 const longestEnd = `/${'f'.repeat(16)}`;
-/** Most locks are released before this time, and need no watch of their own key. */
+/**
+ * A holder starts watching its own key only after this delay. Most locks are released sooner and
+ * need no watch.
+ */
 const unwatchedMs = 50;
 
 export class EtcdLocks {
   readonly #parts: LockParts;
   readonly #entering: Semaphore;
-  /** By name, while somebody of this store is in them. */
+  /** The wait queues by lock name, kept while this store has a holder or waiter in them. */
   readonly #lines = new Map<string, LockLine>();
-  /** The leases of the holders in this store, by token. */
+  /** The leases of this store's lock holders, by token. */
   readonly #held = new Map<number, Lease>();
 
   constructor(parts: LockParts) {
@@ -54,7 +59,7 @@ export class EtcdLocks {
     this.#entering = new Semaphore(parts.connection.limits.enteringMax);
   }
 
-  /** `limitMs`: how long to wait; `undefined` for no limit. */
+  /** Acquires a lock, waiting for at most `limitMs`, or indefinitely if that is `undefined`. */
   async take(name: string, call: CheckedLease, limitMs: number | undefined): Promise<Lock> {
     const { connection, closing } = this.#parts;
     const stem = this.#stemOf(name);
@@ -79,16 +84,20 @@ export class EtcdLocks {
       }, deadline.signal);
       return await this.#wait(entry);
     } catch (error) {
-      // The key goes with its lease. If nobody can be asked now, both end by themselves.
+      // Revoking the lease deletes the key. If etcd is unreachable, both expire later.
       lease?.close().catch(() => undefined);
-      // One of its writes may have been done. But the caller has no lock, and never gets this one.
+      // One of the writes may have been applied, but the outcome is still `rejected`: the caller
+      // does not hold the lock and never will through this call.
       throw failureOf(error, 'rejected');
     } finally {
       waiting?.[Symbol.dispose]();
     }
   }
 
-  /** Reads all keys among which lock keys may be. Each page has the time limit of the call. */
+  /**
+   * Lists all locks by scanning every key that could be a lock key. The call's timeout applies to
+   * each page.
+   */
   async list(call: CheckedCall): Promise<LockInfo[]> {
     const { connection, space } = this.#parts;
     const read: RangeReader = (request) => connection.call('range', request, call);
@@ -98,7 +107,7 @@ export class EtcdLocks {
     const start = space.lockStem(new Uint8Array(0)).length;
     const lines = new Map<string, { token: number; waiters: number }>();
     for (const { key, createRevision: token } of locks) {
-      // In this encoding, texts have the order of their bytes.
+      // Latin-1 strings sort in byte order.
       const name = partsOf(key).stem.toString('latin1', start);
       const line = lines.get(name);
       if (line) line.waiters += 1;
@@ -109,7 +118,10 @@ export class EtcdLocks {
       .map(([name, line]) => ({ name: keyText(Buffer.from(name, 'latin1')), ...line }));
   }
 
-  /** Deletes the key of the holder. Its lease may have other keys, if another program owns it. */
+  /**
+   * Breaks a lock by deleting the holder's key. Another client's lease is not revoked, because it
+   * may have other keys.
+   */
   async break(name: string, { token, ...call }: CheckedBreak): Promise<boolean> {
     const { connection } = this.#parts;
     const line = new LockLine(connection, this.#stemOf(name));
@@ -132,7 +144,9 @@ export class EtcdLocks {
     return this.#parts.space.lockStem(key.subarray(0, -longestEnd.length));
   }
 
-  /** A repeat finds the key of the first attempt. */
+  /**
+   * Creates the caller's lock key. This is idempotent: a retry finds the key of the first attempt.
+   */
   async #putKey(stem: Uint8Array, { id }: Lease, call: WaitingCall): Promise<LockKey> {
     const key = Buffer.concat([stem, Buffer.from(`/${id}`)]);
     const request = {
@@ -170,7 +184,7 @@ export class EtcdLocks {
     return new HeldLock(name, mine, lease);
   }
 
-  /** Somebody may break the lock. Then its lease ends, too. */
+  /** Watches the holder's key, and closes its lease if someone breaks the lock. */
   async #guard(mine: LockKey, lease: Lease, call: WaitingCall): Promise<void> {
     const { connection } = this.#parts;
     await sleep(connection.clock, unwatchedMs, { signal: call.signal });
@@ -178,20 +192,22 @@ export class EtcdLocks {
     await lease.close();
   }
 
-  /** Resolves to false if it is gone already. */
+  /** Deletes a lock key. Resolves to false if it is already gone. */
   async #deleteKey(
     { key, createRevision }: LockKey,
     remaining: () => CheckedCall,
   ): Promise<boolean> {
     const { writer } = this.#parts;
     const deletion = { compare: [], success: [{ deleteRange: { key } }], failure: [] };
-    // Another program may take the lock again with the same lease, and so with the same key.
+    // Compare the create revision, because another client may reacquire the lock with the same
+    // lease, and therefore the same key.
     const guarded = { ...deletion, compare: [createdAt(key, createRevision)] };
     return await withAttempts(async (attempts) => {
       try {
         return (await writer.send(guarded, remaining, attempts)).succeeded;
       } catch (error) {
-        // An etcd that is full may refuse each transaction. But then it gets no new key either.
+        // A full etcd may reject every transaction. It accepts no new keys either, so an
+        // unconditional delete is safe.
         if (answerIn(error) !== 'full') throw error;
         return (await writer.send(deletion, remaining, attempts)).succeeded;
       }
@@ -199,7 +215,7 @@ export class EtcdLocks {
   }
 }
 
-/** A caller that has its key. */
+/** A caller that has created its lock key and is ready to wait. */
 interface Entry {
   readonly name: string;
   readonly stem: Uint8Array;

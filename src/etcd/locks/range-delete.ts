@@ -1,15 +1,17 @@
 /**
- * Deletes a range, and spares its lock keys.
+ * Deletes a range of keys in etcd without deleting the lock keys in it. Lock keys (`NAME/LEASE_ID`,
+ * with an empty value) share the key space with application data, and deleting one would break its
+ * lock.
  *
- * If no value in the range is empty, it has no lock key, and one transaction is enough. Otherwise
- * the keys are read, and the pieces between the lock keys are deleted:
+ * If no value in the range is empty, the range has no lock keys and one transaction is enough.
+ * Otherwise the keys are read, and the pieces between the lock keys are deleted:
  *
  *     job/1  job/2   job/694d5a1f3c8e0a07   job/7  job/8
  *     |-- piece --|                         |-- piece --|
  *
- * A lock may be taken between the read and the delete. So the first attempts require that the range
- * has no new key at all. If they fail, each piece goes unless it may have a new lock key, and what
- * stays is read again.
+ * A lock may be taken between the read and the delete, so the first attempts require that the range
+ * has no new keys at all. If those fail, the delete gives up atomicity: each piece is deleted
+ * unless it may contain a new lock key, and the remainder is read again.
  */
 
 import type { CheckedCall } from '../../api/call-options.js';
@@ -53,6 +55,10 @@ export class RangeDelete {
     this.#read = (request) => this.#connection.call('range', request, this.#remaining());
   }
 
+  /**
+   * Deletes the span, possibly in several revisions. An error after a partial delete has an unknown
+   * outcome.
+   */
   async run(span: EtcdSpan): Promise<Deleted> {
     try {
       await this.#inTransactions(span).catch((error) => {
@@ -70,7 +76,10 @@ export class RangeDelete {
     }
   }
 
-  /** Deletes in one transaction with what guards the write, however long that takes. */
+  /**
+   * Deletes the span in a single transaction with the write's other operations (`guards`), however
+   * many attempts that takes.
+   */
   async beside(guards: readonly StoreOperation[], span: EtcdSpan): Promise<Written> {
     let pieces = {
       kind: 'pieces',
@@ -89,7 +98,7 @@ export class RangeDelete {
     const { succeeded, responses } = await this.#send(span, {
       compare: [noValueIsEmpty(span)],
       success: [{ deleteRange: span }],
-      // The comparison also fails for a range without keys.
+      // The comparison also fails for an empty range, so count the keys to detect that case.
       failure: [{ range: { ...span, countOnly: true } }],
     });
     if (succeeded || responses?.[0]?.range?.count === 0) return;
@@ -97,7 +106,7 @@ export class RangeDelete {
     for (let attempts = 0; attempts < limits.strictAttemptsMax; attempts += 1) {
       const { revision, pieces } = await this.#piecesOf(span);
       if (pieces.length === 0) return;
-      // These attempts get only a quarter of the time.
+      // The atomic attempts may use only a quarter of the call's timeout.
       const hasTime = this.#remaining().timeoutMs >= 0.75 * this.#call.timeoutMs;
       if (!hasTime || fittingOf(pieces, limits) < pieces.length) break;
       const success = grouped(
@@ -110,7 +119,10 @@ export class RangeDelete {
     for (let left: EtcdSpan | undefined = span; left; ) left = await this.#piecewise(left);
   }
 
-  /** Resolves to what has to be read again, if anything. */
+  /**
+   * Deletes each piece that has no new lock key. Resolves to the span that must be read again, if
+   * any.
+   */
   async #piecewise(span: EtcdSpan): Promise<EtcdSpan | undefined> {
     const { revision, pieces } = await this.#piecesOf(span);
     const { limits } = this.#connection;
@@ -128,7 +140,10 @@ export class RangeDelete {
     return left[0] && { key: left[0].key, rangeEnd: (left.at(-1) as EtcdSpan).rangeEnd };
   }
 
-  /** An etcd that is full may refuse each transaction. But then it gets no new lock key either. */
+  /**
+   * Deletes the pieces unconditionally, for a full etcd, which may reject every transaction. This
+   * is safe because it accepts no new lock keys either.
+   */
   async #oneByOne(span: EtcdSpan): Promise<void> {
     for (const piece of (await this.#piecesOf(span)).pieces) {
       await this.#send(piece, { compare: [], success: [{ deleteRange: piece }], failure: [] });
@@ -153,7 +168,10 @@ export class RangeDelete {
     return (await this.#read({ ...span, revision, countOnly: true })).count;
   }
 
-  /** Pieces keep away from the lock keys, because new waiters come beside those. */
+  /**
+   * Reads the span and splits it into pieces without lock keys. A piece stops at the data key
+   * nearest to a lock key, because new waiters add their keys next to the existing ones.
+   */
   #piecesOf(span: EtcdSpan): Promise<{ readonly revision: number; readonly pieces: EtcdSpan[] }> {
     return despiteCompaction(async () => {
       const pieces: EtcdSpan[] = [];
@@ -178,13 +196,19 @@ export class RangeDelete {
 
 type Operation = Given<'RequestOp'>;
 
-/** `revision`: one at which the piece had no lock key. */
+/**
+ * Builds a nested transaction that deletes a piece unless it may contain a lock key. The piece had
+ * none at `revision`.
+ */
 function unlessLocked(piece: EtcdSpan, revision: number): Operation {
   const success = [{ deleteRange: piece }];
   const otherwise = { txn: { compare: [noValueIsEmpty(piece)], success } };
   return { txn: { compare: [createdUpTo(piece, revision)], success, failure: [otherwise] } };
 }
 
+/**
+ * Packs operations into nested transactions, to stay within etcd's limit on operations per list.
+ */
 function grouped(
   operations: readonly Operation[],
   { groupPiecesMax: groupMax }: EtcdLimits,
@@ -194,7 +218,7 @@ function grouped(
   });
 }
 
-/** How many of the first pieces fit in one request; at least one. */
+/** Returns how many of the leading pieces fit in one request, which is at least one. */
 function fittingOf(
   pieces: readonly EtcdSpan[],
   { groupPiecesMax, pieceBytesMax }: EtcdLimits,

@@ -1,4 +1,8 @@
-/** Reads and counts the keys of a range that are no lock keys. */
+/**
+ * Reads and counts the keys of a range in etcd, skipping lock keys. Locks are stored as keys among
+ * the application's data (see `lock-keys.ts`), and `PageReader` uses these functions to hide them
+ * from `entries`, `keys` and `count`.
+ */
 
 import { type EtcdSpan, spanFrom } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';
@@ -16,16 +20,19 @@ export type PageRequest = Given<'RangeRequest'> &
 type Response = Received<'RangeResponse'>;
 
 export interface PageSource {
-  /** Reads a page in the order that the caller wants. */
+  /** Reads a page in the caller's order. */
   readonly page: (request: PageRequest) => Promise<Response>;
-  /** Reads anything else. */
+  /** Makes the additional reads that identify lock keys. */
   readonly read: RangeReader;
   readonly isReverse: boolean;
-  /** The most keys of a page. */
+  /** The maximum number of keys in a page. */
   readonly limitMax: number;
 }
 
-/** The page is empty only at the end of the range. Its header has the revision that was read. */
+/**
+ * Reads a page without lock keys, continuing past pages that contain nothing else. The result is
+ * empty only at the end of the range. Its header has the revision that was read.
+ */
 export async function pageWithoutLocks(source: PageSource, first: PageRequest): Promise<Response> {
   for (let request = first; ; ) {
     const page = await source.page(request);
@@ -50,7 +57,10 @@ export async function pageWithoutLocks(source: PageSource, first: PageRequest): 
   }
 }
 
-/** Stops when it has counted `limit` keys. Revision 0 stands for the present. */
+/**
+ * Counts the keys other than lock keys, and stops after the page that reaches `limit`. Revision 0
+ * means the current revision.
+ */
 export function countWithoutLocks(
   read: RangeReader,
   { key, rangeEnd, revision, limit }: PageRequest,

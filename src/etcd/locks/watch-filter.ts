@@ -1,9 +1,12 @@
 /**
- * Finds the changes of lock keys in what a watch gets.
+ * Identifies the events of an etcd watch that concern lock keys, so that a range watch can hide
+ * them from the application. A lock key is named `NAME/LEASE_ID`, is attached to that lease, and
+ * has an empty value.
  *
- * A put shows whether its key is a lock key. A delete has only the name. So the filter remembers
- * the lock keys that it has seen, and reads what other keys with such a name were before their
- * delete. etcd could send the old value with each event, but that would double the traffic.
+ * A put event shows whether its key is a lock key, but a delete event has only the name. The filter
+ * therefore remembers the lock keys whose puts it has seen. For any other deleted key with such a
+ * name, it reads the key at the revision before the delete. etcd could send the previous value with
+ * every event, but that would double the traffic.
  */
 
 import { Semaphore } from '../../base/time/semaphore.js';
@@ -15,11 +18,14 @@ import { isLockKey, lockKeysIn, partsOf, type RangeReader } from './lock-keys.js
 
 type Event = Received<'Event'>;
 
-/** The ids that etcd gives to leases have a time in ms, and 8 bits after it. */
+/**
+ * The lease ids that etcd generates contain a millisecond timestamp followed by 8 bits, so they
+ * have at least 11 hexadecimal digits.
+ */
 const likeLeaseId = /^[1-9a-f][\da-f]{10,15}$/;
 
 export class WatchFilter {
-  /** The lock keys whose put has come, and whose delete has not. */
+  /** The lock keys whose put has been seen, but not yet their delete. */
   readonly #live = new Set<string>();
   readonly #limits: EtcdLimits;
 
@@ -27,7 +33,10 @@ export class WatchFilter {
     this.#limits = limits;
   }
 
-  /** Takes the events of a watch, in order and once. Resolves to those of lock keys. */
+  /**
+   * Resolves to the events that concern lock keys. Pass every event of the watch exactly once, in
+   * order.
+   */
   async locksIn(events: readonly Event[], read: RangeReader): Promise<ReadonlySet<Event>> {
     const locks = new Set<Event>();
     const doubtful = new Map<number, Map<string, Event>>();
@@ -59,6 +68,7 @@ export class WatchFilter {
   }
 }
 
+/** Returns the lock keys that existed just before `revision`, including all those among `names`. */
 async function locksBefore(
   read: RangeReader,
   revision: number,
@@ -76,7 +86,8 @@ async function locksBefore(
     );
     return found.flatMap(({ locks }) => locks.map(({ key }) => nameOf(key)));
   } catch (error) {
-    // Nobody can tell any more. A delete too many does less harm than one that is missing.
+    // After a compaction there is no way to tell. Reporting an extra delete does less harm than
+    // missing one.
     if (answerIn(error) === 'compacted') return [];
     throw error;
   }
