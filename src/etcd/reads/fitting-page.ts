@@ -1,25 +1,31 @@
 /**
- * Bounds the bytes of a page. etcd limits a page only by its keys, and tells no size in advance. But
- * an answer begins with its length, and gRPC can refuse it there. The page is then asked for again,
- * with fewer keys.
+ * Limits the size in bytes of a page that the etcd-backed store reads from a range. etcd limits a
+ * page only by its number of keys, and does not reveal its size in advance. However, a response
+ * begins with its length, so gRPC can reject an oversized one at that point. `fittingPage` then
+ * requests the page again with fewer keys.
  *
- * grpc-js has that bound only for a whole connection, and other answers cannot be divided. So long
- * pages have a connection of their own (`connection/member.ts`).
+ * grpc-js supports that size limit only for a whole connection, and other responses cannot be
+ * split. Large pages therefore use a separate connection (`connection/member.ts`).
  */
 import { isRaftError } from '../../base/errors.js';
 import type { Given, Received } from '../protobuf/messages.js';
 
-/** With etcd's default limit of a write, a page of so many has at most 6 MiB. */
+/**
+ * The largest pages that need no size limit. With etcd's default write limit, such a page is at
+ * most 6 MiB.
+ */
 const shortPage = { entries: 4, bareKeys: 1_000 } as const;
-/** etcd has built each answer that is refused, so there should be few of them. */
+/** Shrink quickly, because etcd has already done the work of building each rejected response. */
 const shrinkFactor = 8;
 
-/** Whether the answer has a bound in bytes. Such a request needs `fittingPage`. */
+/** Whether a request is subject to the size limit, and must therefore go through `fittingPage`. */
 export function isLongPage({ limit = 0, keysOnly }: Given<'RangeRequest'>): boolean {
   return limit > (keysOnly ? shortPage.bareKeys : shortPage.entries);
 }
 
-/** Resolves to the page, with the limit at which it has fitted. */
+/**
+ * Reads a page, lowering `limit` until the response fits. Resolves to the page and the limit used.
+ */
 export async function fittingPage(
   { limit, keysOnly }: { readonly limit: number; readonly keysOnly?: boolean | undefined },
   read: (limit: number) => Promise<Received<'RangeResponse'>>,

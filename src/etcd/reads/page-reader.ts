@@ -1,4 +1,10 @@
-/** Reads a page of a range, in either order, or counts its keys. Lock keys are left out. */
+/**
+ * The read path of the etcd-backed store: reads one page of a range in either order, or counts the
+ * range's keys. The keys that implement locks are filtered out.
+ *
+ * The number of entries per page adapts to the average entry size of the previous page, aiming at
+ * `pageBytesMax` bytes. A page that still turns out too large is requested again with fewer keys.
+ */
 
 import type { CheckedRange, ReadCall } from '../../api/call-options.js';
 import { codecs } from '../../api/codec.js';
@@ -15,10 +21,17 @@ import { ReverseReader } from './reverse-reader.js';
 export class PageReader {
   readonly #connection: Connection;
   readonly #reading: Reading;
-  /** All pages of one range are read with the same call. */
+  /**
+   * The state of descending reads. All pages of one range use the same call object, so it serves as
+   * the key.
+   */
   readonly #reverseReaders = new WeakMap<ReadCall, ReverseReader>();
-  /** After a page that was too long, large values lie ahead. So the next pages only double. */
+  /**
+   * The next page's limit for calls that hit an oversized page. Large values lie ahead, so the
+   * limit only doubles from page to page.
+   */
   readonly #nextLimits = new WeakMap<ReadCall, number>();
+  /** The average size of an entry in the last page that had several. */
   #entryBytes = 2 ** 16;
 
   constructor(connection: Connection, reading: Reading) {
@@ -29,7 +42,8 @@ export class PageReader {
   read(query: PageQuery, call: ReadCall & Partial<CheckedRange>): Promise<Page> {
     if (call.consistency !== 'stale') return this.#read(query, call);
     return this.#read(query, call).catch((error) => {
-      // Behind a load balancer, the revision may come from a member that is further ahead.
+      // Behind a load balancer, the revision may come from a member that is further ahead than this
+      // one. A linearizable read waits for it.
       if (answerIn(error) !== 'future') throw error;
       return this.#read(query, { ...call, consistency: 'linearizable' });
     });
@@ -39,7 +53,8 @@ export class PageReader {
     const { revision, what } = query;
     const { space } = this.#reading;
     const { limits } = this.#connection;
-    // Only a page of several entries tells their length, so a page of one would last for ever.
+    // Request at least two entries. Only a page with several updates the size estimate, so a limit
+    // of one would never grow again.
     const fittingEntries = Math.max(2, Math.ceil(limits.pageBytesMax / this.#entryBytes));
     const fitting = what === 'entries' ? fittingEntries : limits.pageKeys;
     const request = {
@@ -108,7 +123,7 @@ export class PageReader {
     call: ReadCall,
     fitting: number,
   ): Promise<Received<'RangeResponse'>> {
-    // A count has no order, and must not stop at the last piece of the range.
+    // A count has no order, and `ReverseReader` would count only the last piece of the range.
     if (!isReverse || request.countOnly) return this.#connection.call('range', request, call);
     const reader = this.#reverseReaders.get(call) ?? new ReverseReader(this.#connection);
     this.#reverseReaders.set(call, reader);

@@ -1,9 +1,9 @@
 /**
- * Reads a range from its end, page by page.
+ * Reads a range from etcd in descending key order, one page at a time, for the etcd-backed store.
  *
- * For a page in descending order etcd loads and sorts all entries of the range that it is given.
- * But it counts keys in its index, without loading them. So the range is cut into pieces, the last
- * piece is cut again until it is small, and only that one is given to etcd:
+ * To serve a descending page, etcd loads and sorts every entry in the requested range. It can,
+ * however, count keys from its index without loading them. The reader therefore splits the range
+ * into pieces, splits the last piece again until it is small, and requests only that piece:
  *
  *     | 40,000           | 30,000       | 30,000                  |
  *                                       | 14,000 | 13,000 | 3,000 |   the next pages are here
@@ -19,18 +19,18 @@ type Request = Given<'RangeRequest'> & EtcdSpan;
 type Response = Received<'RangeResponse'>;
 
 interface Piece {
-  /** Its lowest key. */
+  /** The lowest key in the piece. */
   readonly first: Uint8Array;
   readonly end: Uint8Array;
-  /** It has at most so many keys. */
+  /** An upper bound on the number of keys in the piece. */
   readonly count: number;
 }
 
 export class ReverseReader {
   readonly #connection: Connection;
-  /** What is not read yet, in the order of the keys. */
+  /** The pieces that have not been read yet, in ascending key order. */
   #pieces: Piece[] = [];
-  /** The revision of the pieces; 0 before the first page. */
+  /** The revision at which the pieces were counted, or 0 before the first page. */
   #revision = 0;
 
   constructor(connection: Connection) {
@@ -38,8 +38,9 @@ export class ReverseReader {
   }
 
   /**
-   * The next page: `request` ends where the page before has stopped. `fitting` entries are as many
-   * bytes as a page should have. The header has the revision that was read.
+   * Reads the next page. The range of `request` must end where the previous page stopped. `fitting`
+   * is the number of entries that make up a page of the target size. The response header has the
+   * revision that was read.
    */
   async read(request: Request, call: CheckedCall, fitting: number): Promise<Response> {
     const remaining = this.#connection.remainderOf(call);
@@ -73,14 +74,16 @@ export class ReverseReader {
     return { ...page, header, more: page.more || this.#pieces.length > 1 };
   }
 
-  /** Forgets what has been read. */
+  /** Discards everything from `end` upwards, which has already been read. */
   #endAt(end: Uint8Array): void {
     const at = this.#pieces.findLastIndex(({ first }) => Buffer.compare(first, end) < 0);
     const [last] = this.#pieces.splice(Math.max(0, at));
     if (last && at >= 0) this.#pieces.push({ ...last, end });
   }
 
-  /** Makes one of the last pieces, as long as it stays small. */
+  /**
+   * Merges the last pieces for as long as the result has at most `countMax` keys, and returns it.
+   */
   #joinLast(countMax: number): Piece | undefined {
     for (;;) {
       const [lower, upper] = this.#pieces.slice(-2);
@@ -104,9 +107,10 @@ function spansOf(piece: Piece, cutsMax: number): EtcdSpan[] {
 }
 
 /**
- * Keys inside a piece, in order. Nobody knows where its keys are, except for the first one. So some
- * cuts are spread over the first byte in which keys can differ from it, and others are made after
- * each of its next bytes, in case that all keys have these in common.
+ * Returns sorted cut points inside a piece. Only the piece's first key is known, so there are two
+ * kinds of guesses. Some cuts are spread over the values of the first byte in which other keys can
+ * differ from that key. One more is made at each of the following bytes, in case all keys share a
+ * longer prefix.
  */
 function cutsOf({ first, end }: Piece, cutsMax: number): Uint8Array[] {
   const withByte = (at: number, byte: number): Buffer => {
@@ -116,7 +120,7 @@ function cutsOf({ first, end }: Piece, cutsMax: number): Uint8Array[] {
   const cuts: Uint8Array[] = [];
   let depths = 0;
   for (let at = 0; at <= first.length && depths < cutsMax; at += 1) {
-    // Behind the end of the key come those that begin with it.
+    // Past the end of the first key, start at byte 0 to cover the keys that extend it.
     const low = (first[at] ?? -1) + 1;
     if (low > 0xff || !isInside(withByte(at, low))) continue;
     let high = low;

@@ -1,22 +1,32 @@
-/** One stream of a watch, and what the next one has to know of it. */
+/**
+ * Runs one attempt of an etcd watch: a single gRPC stream to a single member. `Connection.watch`
+ * calls `responsesOf` again whenever a stream ends, and `WatchAttempts` carries what the next
+ * attempt needs to know about the previous ones.
+ */
 import { onAbort } from '../../base/time/on-abort.js';
 import type { EtcdMember } from '../connection/member.js';
 import { answerIn } from '../failure.js';
 import type { Given, Received } from '../protobuf/messages.js';
 
 export interface WatchAttempts {
-  /** Streams in a row that had no answer. */
+  /** The number of consecutive streams that stalled, that is, left a request without a response. */
   stalls: number;
-  /** Whether etcd has refused the user of the last stream. */
+  /** Whether etcd denied access on the last stream. */
   wasDenied: boolean;
-  /** Whether the last stream had no answer at all. */
+  /** Whether the last stream stalled before etcd had even confirmed the watch. */
   wasIgnored: boolean;
 }
 
-/** The status of gRPC for a watch that was cancelled for an unknown reason. It is final. */
+/**
+ * The gRPC status given to a watch that etcd cancelled. It makes an unrecognized reason a final
+ * failure.
+ */
 const failedPrecondition = 9;
 
-/** Ends if another stream shall follow. Throws what `EtcdMember.explain` understands. */
+/**
+ * Opens a stream and yields its responses. Returns normally if the caller should open another
+ * stream. Throws failures that `EtcdMember.explain` can classify.
+ */
 export async function* responsesOf(
   member: EtcdMember,
   create: Given<'WatchCreateRequest'>,
@@ -40,7 +50,7 @@ export async function* responsesOf(
     const answer = answerIn(failure);
     if (answer !== 'denied' && answer !== 'badToken' && answer !== 'noUser') throw failure;
     member.login.expire(metadata);
-    // etcd 3.4 reports an expired token as a missing permission. So log in again, once.
+    // etcd 3.4 reports an expired token as a missing permission, so log in again, but only once.
     if (attempts.wasDenied) throw failure;
     attempts.wasDenied = true;
   } finally {

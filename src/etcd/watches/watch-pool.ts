@@ -1,8 +1,11 @@
 /**
- * The connections for the watches at one address, and the timer that finds those that hang.
+ * Manages the gRPC connections for the watches at one etcd address, and detects connections that
+ * hang. On every tick of a timer, it pings the streams that have been silent longest, and drops any
+ * connection on which a request has gone without a response for too long.
  *
- * Watches do not share the connection of the calls: proxies allow about 100 streams on each, and
- * calls would wait behind them. Time is counted in ticks, so a busy event loop blames no member.
+ * Watches do not share the connection for ordinary calls, because proxies allow only about 100
+ * streams per connection and calls would queue behind the watches. Timeouts are counted in ticks
+ * rather than elapsed time, so that a blocked event loop is not mistaken for a hung member.
  */
 
 import type { Metadata } from '@grpc/grpc-js';
@@ -14,9 +17,9 @@ import type { ChannelSource, GrpcChannel } from '../transport/channel.js';
 import { WatchStream } from './watch-stream.js';
 
 const tickMs = 400;
-/** Ticks that a request may stay without an answer, unless the watch has stalled before. */
+/** How many ticks a request may go without a response, unless the watch has stalled before. */
 const patienceTicks = 3;
-/** Each stall in a row adds to that, up to this many. */
+/** Each consecutive stall extends that timeout, up to this many stalls. */
 const stallsMax = 8;
 
 export class WatchPool {
@@ -24,10 +27,10 @@ export class WatchPool {
   readonly #limits: EtcdLimits;
   readonly #dialer: ChannelSource;
   readonly #connections = new Map<GrpcChannel, Set<WatchStream>>();
-  /** They take no new stream. */
+  /** Connections that accept no new streams. */
   readonly #retired = new WeakSet<GrpcChannel>();
   #timer: Timer | undefined;
-  /** Ticks that the present burst of new watches has been given. */
+  /** How many ticks of extra time the current burst of new watches has received. */
   #burstTicks = 0;
 
   constructor({ clock, limits }: EtcdEnvironment, dialer: ChannelSource) {
@@ -36,7 +39,9 @@ export class WatchPool {
     this.#dialer = dialer;
   }
 
-  /** `stalls`: how many streams of this watch have stalled in a row. */
+  /**
+   * Opens a watch stream. `stalls` is the number of consecutive streams of this watch that stalled.
+   */
   open(create: Given<'WatchCreateRequest'>, metadata: Metadata, stalls: number): WatchStream {
     const [client, streams] = this.#withCapacity();
     const duplex = client.stream({ path: methods.watch[0], metadata });
@@ -47,7 +52,7 @@ export class WatchPool {
     return stream;
   }
 
-  /** The next watches get new connections, which a load balancer may lead to another member. */
+  /** Makes later watches use new connections, which a load balancer may route to another member. */
   redial(): void {
     for (const [client, streams] of this.#connections) {
       if ([...streams].every(({ isOver }) => isOver)) this.#drop(client);
@@ -55,7 +60,7 @@ export class WatchPool {
     }
   }
 
-  /** Ends all streams. */
+  /** Closes all streams and connections. */
   close(): void {
     for (const client of this.#connections.keys()) this.#drop(client);
     this.#timer?.[Symbol.dispose]();
@@ -84,7 +89,7 @@ export class WatchPool {
     const isBurst = owedTicks > 0 && this.#burstTicks <= owedTicks;
     for (const [client, streams] of this.#connections) {
       const open = [...streams].filter(({ isOver }) => !isOver);
-      // One connection stays for the next watch.
+      // Close idle connections, but keep the last one for the next watch.
       if (open.length === 0 && this.#connections.size > 1) this.#drop(client);
       else if (!isBurst) this.#check(client, open);
     }
@@ -95,7 +100,7 @@ export class WatchPool {
     for (const stream of streams) stream.tick();
     const asking = streams.filter(({ isAsking }) => isAsking);
     if (asking.some((stream) => stream.silentTicks >= patienceOf(stream))) {
-      // The others have no answer either, most likely. They need not find that out one by one.
+      // The other waiting streams are most likely stuck too, so they need not time out one by one.
       for (const stream of asking) stream.hasStalled = true;
       this.#drop(client);
       return;
@@ -113,7 +118,11 @@ export class WatchPool {
   }
 }
 
-/** The answer to a ping may wait behind a large response. Nothing comes before the first answer. */
+/**
+ * Returns a stream's timeout in ticks. For a ping it doubles with each stall, because the reply may
+ * be queued behind a large response. While the stream is opening it grows slowly, because nothing
+ * precedes the first response.
+ */
 function patienceOf({ stalls, isOpening }: WatchStream): number {
   const counted = Math.min(stalls, stallsMax);
   return isOpening ? patienceTicks + Math.floor(counted / 2) : patienceTicks * 2 ** counted;

@@ -1,11 +1,12 @@
 /**
- * The watches of this thread that are just beginning. A compaction waits for them. Otherwise it
- * could overtake a watch that the program has opened before, and end it.
+ * Tracks the etcd watches in this thread that are still starting, so that `compact()` can wait for
+ * them. Otherwise a compaction could overtake a watch that the application opened earlier, and make
+ * it fail.
  */
 import type { CheckedCall } from '../../api/call-options.js';
 import { type Clock, sleep } from '../../base/time/clock.js';
 
-/** etcd serves the watches that have to catch up every 100 ms. */
+/** The time allowed for a watch to catch up. etcd serves watches that are behind every 100 ms. */
 const catchUpMs = 250;
 const waitMsMax = 1_000;
 
@@ -13,7 +14,10 @@ export class WatchStarts {
   readonly #opening = new Set<Promise<void>>();
   #caughtUpAtMs = 0;
 
-  /** Dispose of the result when etcd has the watch, or when the watch has ended. */
+  /**
+   * Registers a starting watch. Dispose of the result when etcd confirms the watch, or when the
+   * watch is closed.
+   */
   begin(): Disposable {
     let opened = (): void => {};
     const opening = new Promise<void>((resolve) => {
@@ -28,12 +32,15 @@ export class WatchStarts {
     };
   }
 
-  /** etcd has accepted a watch that starts in the past. */
+  /** Records that etcd has accepted a watch that starts in the past and needs time to catch up. */
   catchesUp(clock: Clock): void {
     this.#caughtUpAtMs = clock.nowMs() + catchUpMs;
   }
 
-  /** Takes at most half of the time of the call. Never rejects. */
+  /**
+   * Waits until the starting watches are established and have had time to catch up. Takes at most
+   * `waitMsMax`, or half of the call's timeout if that is less. Never rejects.
+   */
   async over(clock: Clock, { timeoutMs, signal }: CheckedCall): Promise<void> {
     const limitMs = Math.min(waitMsMax, timeoutMs / 2);
     const endMs = clock.nowMs() + limitMs;

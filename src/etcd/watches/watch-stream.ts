@@ -1,25 +1,27 @@
 /**
- * The responses to one watch, read ahead up to a limit.
+ * One gRPC stream of an etcd watch. It decodes responses and buffers them for an async iterator.
+ * When the buffer exceeds its limit, the stream closes, and the watch later resumes on a new one.
  *
- * A stream that is silent may have no news, or lead to a member that hangs. A ping tells them
- * apart. It goes through the stream itself, because a proxy may send other requests elsewhere.
+ * A silent stream may simply have no events, or its member may be hung. `WatchPool` tells the two
+ * apart by calling `ping`. The ping goes through the stream itself, because a proxy may route other
+ * requests to a different member.
  */
 import type { EtcdLimits } from '../limits.js';
 import type { Given, Received } from '../protobuf/messages.js';
 import { decode, encode } from '../protobuf/wire.js';
 import type { GrpcStream } from '../transport/channel.js';
 
-/** About the memory that a response takes beside its bytes. */
+/** The approximate memory overhead of a buffered response, in addition to its encoded size. */
 const responseBytes = 512;
 
 type Response = Received<'WatchResponse'>;
 
 export class WatchStream implements Disposable {
-  /** How many streams of its watch have stalled in a row. */
+  /** The number of consecutive earlier streams of the same watch that stalled. */
   readonly stalls: number;
-  /** Whether it was ended because a request had no answer. */
+  /** Whether the stream was closed because a request got no response. */
   hasStalled = false;
-  /** Whether a ping was answered. */
+  /** Whether etcd has responded to a ping on this stream. */
   isProven = false;
   readonly #stream: GrpcStream;
   readonly #ping: Buffer;
@@ -56,12 +58,12 @@ export class WatchStream implements Disposable {
     return this.#isCreated;
   }
 
-  /** Whether etcd has not accepted it yet. */
+  /** Whether the stream is still waiting for etcd to confirm the watch. */
   get isOpening(): boolean {
     return !this.#isCreated && !this.isOver;
   }
 
-  /** Whether a request waits for its answer. */
+  /** Whether the create request or a ping is awaiting a response. */
   get isAsking(): boolean {
     return this.#isAsking;
   }
@@ -81,7 +83,10 @@ export class WatchStream implements Disposable {
     this.#stream.write(this.#ping);
   }
 
-  /** The reader gets what has come, and then the failure, if there is one. */
+  /**
+   * Closes the stream. The iterator yields the buffered responses, and then throws `failure`, if
+   * any.
+   */
   end(failure?: unknown): void {
     if (this.#end) return;
     this.#end = { failure };
@@ -132,12 +137,13 @@ export class WatchStream implements Disposable {
 }
 
 /**
- * A watch of an empty range, which etcd refuses at once. The request for progress would be simpler,
- * but `etcd grpc-proxy` does not know it.
+ * Encodes the ping: a request to watch an empty range, which etcd rejects immediately. A progress
+ * request would be simpler, but `etcd grpc-proxy` does not support it.
  */
 function pingBeside({ key: start = Buffer.of(0) }: Given<'WatchCreateRequest'>): Buffer {
-  // An end of one zero byte stands for all keys.
+  // A range end of a single zero byte would mean all keys.
   const key = start.length === 1 && start[0] === 0 ? Buffer.of(0, 0) : start;
-  // Old versions drop the watch whose id a refusal names, so the ping has another one.
+  // Old etcd versions drop the watch whose id appears in a rejection, so the ping uses a different
+  // id.
   return encode('WatchRequest', { create: { key, rangeEnd: key, watchId: 1 } });
 }

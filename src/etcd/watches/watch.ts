@@ -1,13 +1,14 @@
 /**
- * The changes of a range: each revision once, in order, whole, or else an error.
+ * Implements `store.watch()` on etcd: an async iterator over the changes in a range. It delivers
+ * each revision exactly once, in order and complete, or else it throws.
  *
- * etcd keeps what was not read yet. If a stream breaks, the next one goes on after the last
- * revision that has come. etcd also says from time to time how far an idle watch is, so that it
- * need not go on in a past that is forgotten.
+ * etcd's history holds whatever has not been read yet. If a stream breaks, the next one resumes
+ * after the last revision received. etcd also sends periodic progress notifications, so that an
+ * idle watch does not have to resume from a revision that has been compacted.
  *
- * Before 3.4.36 and 3.5.18, a stream that has to catch up from the very revision of a compaction
- * misses the deletes of that revision. So such a stream starts one revision earlier than it has to.
- * Then etcd refuses it.
+ * Before etcd 3.4.36 and 3.5.18, a stream that catches up from exactly the compaction revision
+ * silently misses that revision's deletes. A stream that has to catch up therefore starts one
+ * revision earlier than necessary, which makes etcd reject it as compacted in that case.
  */
 
 import type { CheckedCall, CheckedWatch } from '../../api/call-options.js';
@@ -27,20 +28,29 @@ import type { Given, Received } from '../protobuf/messages.js';
 type Response = Received<'WatchResponse'>;
 type Event = Received<'Event'>;
 
-/** What a watch makes of the events of etcd. */
+/** How a watch presents etcd's events, and its hooks into the store. */
 export interface WatchView {
   readonly changeOf: (event: Event) => Change | undefined;
-  /** Absent if the changes of lock keys stay in. */
+  /**
+   * Identifies the events of lock keys, which are then hidden. If undefined, they are delivered
+   * too.
+   */
   readonly filter?: WatchFilter | undefined;
   /** Aborted when the store is closed. */
   readonly closing?: AbortSignal;
-  /** The watch has begun, or ended. */
+  /** Called with 1 when the watch starts, and with -1 when it finishes. */
   readonly count?: (change: 1 | -1) => void;
 }
 
-/** A stream that catches up gets so many revisions at once. The rest is a new start for etcd. */
+/**
+ * etcd sends at most this many revisions per response to a stream that is catching up. It treats
+ * the remainder as a new start, so the watch opens a new stream after a full batch.
+ */
 const batchRevisions = 1_000;
-/** A read counts as made at the call if it leaves and is answered within these times. */
+/**
+ * A read is taken to show etcd's revision at the time of the `watch` call only if it is sent within
+ * `leavingMsMax` and its response arrives within `answerMsMax`.
+ */
 const leavingMsMax = 15;
 const answerMsMax = 100;
 
@@ -55,13 +65,16 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   readonly #starting: Disposable;
   readonly #incoming = this.#responses();
   #changes: AsyncGenerator<RevisionChanges>;
-  /** Calls of `next` that have not settled. */
+  /** The number of `next` calls that have not settled. */
   #reads = 0;
-  /** All changes before this revision have come. */
+  /** The next revision to deliver. All changes before it have been received. */
   #next: number;
-  /** Whether its streams start one revision early. */
+  /** Whether streams start one revision early, as described in the file header. */
   #overlaps = false;
-  /** The revision of etcd at the call, for a watch without `since` that has had no change yet. */
+  /**
+   * etcd's revision at the time of the `watch` call. Set only for a watch without `since` that has
+   * not received a change yet.
+   */
   #atCall: Promise<number> | undefined;
   #isReturned = false;
 
@@ -89,7 +102,8 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     for (const one of [signal, view.closing]) if (one) this.#held.push(endsWith(one));
     if (since === undefined) this.#atCall = revisionNow(connection);
     else if (since > timeline.revision) void this.#checkStart(since, span);
-    // The first read opens the watch. Nobody may be there yet to hear that it failed.
+    // The first read opens the stream. Catch its failure, because the application may not be
+    // reading yet.
     const first = this.#incoming.next();
     first.catch(() => this.#release());
     this.#changes = this.#read(first);
@@ -118,7 +132,10 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     await this.return();
   }
 
-  /** etcd would wait for a revision that it has not reached, and drop the changes until then. */
+  /**
+   * Fails the watch if `since` is in the future. etcd would wait for that revision and drop all
+   * changes until then.
+   */
   async #checkStart(since: number, { key }: EtcdSpan): Promise<void> {
     try {
       const { header } = await this.#readRange({ key, countOnly: true });
@@ -128,7 +145,10 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     }
   }
 
-  /** What was not read is dropped, because the program may keep the watch and never read again. */
+  /**
+   * Fails the watch and drops unread changes, because the application may keep the watch and never
+   * read from it again.
+   */
   #abort(reason: unknown): void {
     this.#end(reason);
     if (this.#reads === 0) this.#changes = failing(reason);
@@ -136,7 +156,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
 
   #end(reason: unknown): void {
     this.#controller.abort(reason);
-    // It holds the responses that were read ahead.
+    // Close the generator, which holds the buffered responses.
     this.#incoming.return(undefined as never).catch(() => undefined);
     this.#release();
   }
@@ -159,7 +179,10 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     }
   }
 
-  /** The responses that have changes. The next one is read when all of them were delivered. */
+  /**
+   * Yields the responses that contain events, across streams. The next response is read only after
+   * all events of the previous one have been delivered.
+   */
   async *#responses(): AsyncGenerator<Response, never> {
     const { signal } = this.#controller;
     for (;;) {
@@ -180,13 +203,14 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   }
 
   #create(): Given<'WatchCreateRequest'> {
-    // A stream that need not catch up gets its first change up to 100 ms sooner.
+    // Overlap only when necessary: a stream that need not catch up gets its first change up to 100
+    // ms sooner.
     this.#overlaps ||= this.#timeline.revision >= this.#next;
     const startRevision = this.#overlaps ? Math.max(1, this.#next - 1) : this.#next;
     return { ...this.#span, startRevision, progressNotify: true };
   }
 
-  /** Takes note of a response. Returns false if another stream has to follow. */
+  /** Updates the watch's position from a response. Returns false if a new stream must be opened. */
   #goesOn({ created, events, header }: Response): boolean {
     const revision = header?.revision ?? 0;
     if (created) {
@@ -199,15 +223,17 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
       return true;
     }
     this.#atCall = undefined;
-    // Without events it says that all changes up to its revision have come.
+    // A response without events is a progress notification: all changes up to its revision have
+    // been sent.
     if (events.length === 0) this.#next = Math.max(this.#next, revision + 1);
     if (events.length < batchRevisions) return true;
     return new Set(events.map(({ kv }) => kv?.modRevision)).size < batchRevisions;
   }
 
   /**
-   * The start of the stream is forgotten. That is no loss if it was so at the call already: this
-   * client has heard nothing for a while, and has started earlier than it had to.
+   * Handles a start revision that has been compacted. Nothing is lost if the compacted revisions
+   * precede the `watch` call: this client's last known revision was merely out of date, so the
+   * watch skips ahead. Otherwise this throws `RAFT_COMPACTED`.
    */
   async #skipTo(oldest: number): Promise<void> {
     if (oldest > ((await this.#atCall) ?? 0)) throw compacted(this.#next - 1, oldest);
@@ -240,23 +266,25 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   }
 }
 
-/** A watch whose first read throws the error. */
+/** Returns a watch whose first read throws `error`. */
 export async function* failing(error: unknown): AsyncGenerator<never> {
   yield await Promise.reject(error);
 }
 
-/** The revision of etcd at this moment, or 0 if the answer is too late to tell that. */
+/**
+ * Returns etcd's revision at this moment, or 0 if the response comes too late to establish that.
+ */
 async function revisionNow({ clock, restores }: Connection): Promise<number> {
   const startMs = clock.nowMs();
   const checking = restores.check();
-  // A request leaves when the thread returns to its event loop.
+  // The request is sent only when the thread returns to its event loop.
   await sleep(clock, 1);
   if (clock.nowMs() > startMs + leavingMsMax) return 0;
   const revision = (await checking) ?? 0;
   return clock.nowMs() > startMs + answerMsMax ? 0 : revision;
 }
 
-/** The oldest revision that can be read, if the history was ever shortened. */
+/** Returns the oldest revision that can still be read. Call it only if etcd has been compacted. */
 export async function oldestRevision(
   connection: Connection,
   space: KeySpace,
@@ -265,7 +293,7 @@ export async function oldestRevision(
   const { clock } = connection;
   const late = (): Error => timedOut('the oldest revision', timeoutMs);
   using deadline = new CallDeadline({ clock, signals: [signal], timeoutMs, late });
-  // Only the end of a watch that starts before it names it.
+  // etcd reveals that revision only when it cancels a watch that starts before it.
   const create = { ...space.nothing, startRevision: 1 };
   for await (const response of connection.watch(() => create, deadline.signal)) {
     if (response.compactRevision > 0) return response.compactRevision;

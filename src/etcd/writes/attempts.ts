@@ -1,24 +1,29 @@
 /**
- * Tracks the attempts of one write, from the call to its end.
+ * Tracks the attempts of one write to etcd, to determine the outcome that its error reports:
+ * `rejected` (certainly not applied) or `unknown` (possibly applied).
  *
- * A write may take many requests: it reads counters, opens leases, and asks what has happened.
- * Their errors say nothing about the write. Only its own attempts do, and they are counted here.
+ * A write may involve many requests: reading counters, granting leases, and checking what happened
+ * to an earlier attempt. Their errors say nothing about whether the write was applied. Only the
+ * attempts to send the write itself do, and `WriteAttempts` counts those.
  */
 import { Attempts, failureOf, type Settle } from '../../api/write-outcome.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
 import type { AttemptEffect } from '../failure.js';
 
 export class WriteAttempts {
-  /** Whether a second attempt does no harm while the first one is in doubt. */
+  /** Whether it is safe to retry while an earlier attempt is in doubt. */
   isRepeatable = false;
-  /** Whether it goes on after a lease of it has ended, and so has to know what was done before. */
+  /**
+   * Whether the write continues after one of its leases has expired, in which case it must first
+   * find out whether an earlier attempt was applied.
+   */
   outlastsLeases = false;
-  /** Absent if nobody can find out what has happened. */
+  /** Determines whether the write was applied. Undefined if there is no way to find out. */
   settle: Settle | undefined;
   #attempts = new Attempts();
   #open = 0;
 
-  /** Whether it may have been done, or may still be. */
+  /** Whether the write may have been applied, or may still be. */
   get isInDoubt(): boolean {
     return this.#attempts.outcome === 'unknown';
   }
@@ -33,32 +38,35 @@ export class WriteAttempts {
     this.#open += 1;
   }
 
-  /** An attempt has ended. */
+  /** Records that an attempt failed, with what is known about its effect. */
   ended(effect: AttemptEffect): void {
     if (effect === 'none') this.#attempts.refused();
     if (effect !== 'open') this.#open -= 1;
   }
 
-  /** No attempt was done, and none can be any more. */
+  /** Records that no attempt so far was applied, and that none of them can be any more. */
   notDone(): void {
     this.#attempts = new Attempts();
     this.#open = 0;
     this.settle = undefined;
   }
 
-  /** It was done. A failure from now on stays `unknown`, and `settle` tells the rest. */
+  /**
+   * Records that the write was applied. A later failure still has the outcome `unknown`, and
+   * `settle` then reports success.
+   */
   done(revision: number): void {
     this.settle = async () => ({ done: true, revision });
   }
 
-  /** What the caller gets if `reason` ends the write. */
+  /** Returns the error for the caller when the write fails with `reason`. */
   failure(reason: unknown): unknown {
     const { outcome } = this.#attempts;
     return failureOf(reason, outcome, this.settle ?? nobodyKnows(reason, this.isRepeatable));
   }
 }
 
-/** Runs a write, and gives each of its errors the outcome of its attempts. */
+/** Runs a write, and gives any error it throws the outcome that its attempts imply. */
 export async function withAttempts<T>(write: (attempts: WriteAttempts) => Promise<T>): Promise<T> {
   const attempts = new WriteAttempts();
   try {
@@ -68,7 +76,10 @@ export async function withAttempts<T>(write: (attempts: WriteAttempts) => Promis
   }
 }
 
-/** etcd does not remember who wrote what. */
+/**
+ * Returns a `settle` function that always rejects, because etcd does not record which client made a
+ * write.
+ */
 function nobodyKnows(reason: unknown, isRepeatable: boolean): Settle {
   const code = isRaftError(reason) ? reason.code : 'RAFT_STOPPED';
   const advice = isRepeatable

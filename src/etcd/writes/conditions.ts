@@ -1,9 +1,12 @@
 /**
- * The guards of a write as comparisons of etcd, and what a failed transaction says about them.
+ * Translates the guards (preconditions) of a write into the comparisons of an etcd transaction. It
+ * also builds the failure branch, which reads the compared keys so that `Writer` can tell why the
+ * transaction failed.
  *
- * Some comparisons only stand for an assumption: the revision of a counter, the encoding of an
- * expected value, that a key with `keepTtl` exists. If only such a one fails, the write is repeated
- * with what the answer has told.
+ * Some comparisons express only an assumption of the client: a counter's revision, the exact
+ * encoding of an expected value, or that a key set with `keepTtl` exists. If only an assumption
+ * fails, the write is retried with the state that the failure branch returned. `allows` tells
+ * whether a real guard holds.
  */
 import type { Codec } from '../../api/codec.js';
 import { areEqual } from '../../api/writes/plans.js';
@@ -24,23 +27,26 @@ import type { KeyValue } from '../locks/lock-keys.js';
 import type { Given } from '../protobuf/messages.js';
 import type { RangeState } from './range-guards.js';
 
-/** The keys that a failed attempt has found, by `nameOf`. */
+/** The keys that a failed attempt read, indexed by `nameOf`. */
 export type Found = ReadonlyMap<string, KeyValue>;
 
 export interface Assumptions {
   readonly sums: readonly Sum[];
   readonly ranges: readonly RangeState[];
-  /** `undefined` for the first attempt. */
+  /** What the previous attempt found, or `undefined` for the first attempt. */
   readonly found: Found | undefined;
 }
 
-/** Each key is compared by its revision once, and read once, since etcd limits both. */
+/**
+ * The comparisons and failure reads of one attempt. Each key gets at most one revision comparison
+ * and one read, because etcd limits the number of both.
+ */
 export class Conditions {
   readonly #space: KeySpace;
   readonly #revisions = new Map<string, Given<'Compare'>>();
   readonly #others: Given<'Compare'>[] = [];
   readonly #reads = new Map<string, Given<'RangeRequest'>>();
-  /** Whether a key exists if the comparisons hold. */
+  /** For each key, whether it exists if the comparisons hold. */
   readonly #exists = new Map<string, boolean>();
 
   constructor(
@@ -61,12 +67,15 @@ export class Conditions {
     return [...this.#revisions.values(), ...this.#others];
   }
 
-  /** What the transaction reads if a comparison fails. */
+  /** The failure branch: the reads that the transaction makes if a comparison fails. */
   get failure(): Given<'RequestOp'>[] {
     return Array.from(this.#reads.values(), (range) => ({ range }));
   }
 
-  /** etcd refuses `ignore_lease` for a key that does not exist. */
+  /**
+   * Whether the comparisons guarantee that a key exists. etcd rejects `ignore_lease` for a missing
+   * key.
+   */
   exists(key: Uint8Array): boolean {
     return this.#exists.get(nameOf(key)) === true;
   }
@@ -101,7 +110,10 @@ export class Conditions {
     this.#exists.set(name, revision > 0);
   }
 
-  /** From etcd 3.7 on, a `key` has no lease either. */
+  /**
+   * Adds a read to the failure branch. A `key` read omits the value and, from etcd 3.7 on, the
+   * lease.
+   */
   #read(key: Uint8Array, what: 'entry' | 'key'): void {
     const name = nameOf(key);
     if (what === 'entry') this.#reads.set(name, { key });
@@ -109,7 +121,7 @@ export class Conditions {
   }
 }
 
-/** Whether an operation lets the write happen if its key is `kv`. */
+/** Whether an operation's guard holds, given that its key is currently `kv`. */
 export function allows(one: EtcdOperation, kv: KeyValue | undefined, codec: Codec): boolean {
   if (one.kind === 'check') return one.revision === (kv?.modRevision ?? 0);
   if (one.kind === 'present') return kv !== undefined;

@@ -1,6 +1,10 @@
 /**
- * The keys that one write increments. etcd cannot add, so the write needs their numbers, and fails
- * if another client is faster. Then the clients take turns (`api/contention.ts`).
+ * Tracks the current values of the keys that one write to etcd increments.
+ *
+ * etcd has no increment operation, so the write reads each counter and stores the sum on the
+ * condition that the key is unchanged. It loses if another client writes first, and `Writer` then
+ * retries with the new values. Under contention, clients back off and take turns so that none
+ * starves (`api/contention.ts`).
  */
 import type { CheckedCall } from '../../api/call-options.js';
 import { Contender, type Contention } from '../../api/contention.js';
@@ -19,9 +23,12 @@ export interface CounterParts {
 
 export class Counters {
   readonly increments: readonly OperationOf<'increment'>[];
-  /** By increment. */
+  /** The last known state of each increment's key. */
   #known: Counter[] = [];
-  /** By increment. Absent if a guard has the key, because then its caller takes the turns. */
+  /**
+   * The name of each increment's key, for contention control. Undefined if a `check` guard covers
+   * the key, because the caller then handles contention.
+   */
   readonly #names: readonly (string | undefined)[];
   readonly #parts: CounterParts;
   readonly #remaining: () => CheckedCall;
@@ -48,7 +55,9 @@ export class Counters {
     return this.#known;
   }
 
-  /** Reads the numbers, unless the caller has a guess. */
+  /**
+   * Reads the counters, unless the caller supplies a guess, and waits if one of them is contended.
+   */
   async begin(guessed: readonly Counter[] | undefined): Promise<void> {
     this.#known = [
       ...(guessed ?? (await Promise.all(this.increments.map((_, at) => this.#read(at))))),
@@ -67,7 +76,10 @@ export class Counters {
     this.#contender.won(this.#names.filter((name) => name !== undefined));
   }
 
-  /** Takes the numbers from the answer to a write that has failed. */
+  /**
+   * Updates the counters from the response to a failed attempt, and backs off if this client keeps
+   * losing.
+   */
   async lost(found: Found): Promise<void> {
     const { space } = this.#parts;
     const before = this.#known;

@@ -1,9 +1,14 @@
 /**
- * One use of an idempotency key by one write: finds out what has happened, and then frees the key.
+ * One write's use of an idempotency key in etcd. It determines whether a write with an unknown
+ * outcome was applied (`settle`), and then frees the key for the next write.
  *
- * A key is free only when no attempt with it can land any more. That is so if etcd has answered
- * them all, or if the key has changed. Otherwise the key is claimed: it gets a value, unless it
- * has changed. Then the write can never happen.
+ * Each write requires its idempotency key to be at a known revision, and also modifies that key
+ * (`idempotency-keys.ts`). The key's state therefore shows whether the write was applied.
+ *
+ * A key may be reused only when no attempt that uses it can be applied any more. That is the case
+ * if etcd has responded to all attempts, or if the key has changed. Otherwise `settle` fences off
+ * the write by storing the value "claimed" in the key, provided it is still unchanged. After that,
+ * the write can never be applied.
  */
 import type { CheckedCall } from '../../api/call-options.js';
 import { failureOf } from '../../api/write-outcome.js';
@@ -18,19 +23,22 @@ import type { WriteAttempts } from './attempts.js';
 export interface IdempotencyKey {
   readonly key: Uint8Array;
   readonly session: IdempotencySession;
-  /** Of its last use; 0 before the first one. */
+  /** The revision of the key's last use, or 0 before its first use. */
   readonly revision: number;
 }
 
+/** A set of idempotency keys, and the lease that they are all attached to. */
 export interface IdempotencySession {
   readonly lease: EtcdLease;
-  /** No attempt that has one of them can land. */
+  /**
+   * The keys available for reuse. No earlier attempt that used one of them can still be applied.
+   */
   readonly free: IdempotencyKey[];
   count: number;
 }
 
 const settleCall = { timeoutMs: 5_000, signal: undefined, node: undefined };
-/** The value of a key whose write was not done and never will be. */
+/** The value that marks a key whose write was not applied and never will be. */
 const claim = Buffer.from('claimed');
 const notDone: Settled = { done: false, revision: undefined };
 
@@ -38,7 +46,7 @@ export class IdempotencyKeyUse {
   readonly #connection: Connection;
   readonly #idempotencyKey: IdempotencyKey;
   readonly #attempts: WriteAttempts;
-  /** It stays once it has resolved, because the key then speaks of other writes. */
+  /** Kept once it has resolved, because the key is then reused and reflects other writes. */
   #settling: Promise<Settled> | undefined;
 
   constructor(connection: Connection, idempotencyKey: IdempotencyKey, attempts: WriteAttempts) {
@@ -47,13 +55,16 @@ export class IdempotencyKeyUse {
     this.#attempts = attempts;
   }
 
-  /** Gives the key to the next write. `revision`: the one that it has in etcd. */
+  /** Makes the key available to the next write. `revision` is its current revision in etcd. */
   free(revision: number): void {
     const { key, session } = this.#idempotencyKey;
     session.free.push({ key, session, revision });
   }
 
-  /** Rejects with an unknown outcome, and may then be called again. */
+  /**
+   * Determines whether the write was applied. If that fails, it rejects with an unknown outcome and
+   * may be called again.
+   */
   settle(call: CheckedCall = settleCall): Promise<Settled> {
     this.#settling ??= this.#findOut(this.#connection.remainderOf(call)).catch((error) => {
       this.#settling = undefined;
@@ -63,7 +74,7 @@ export class IdempotencyKeyUse {
     return this.#settling;
   }
 
-  /** Whether etcd still has the lease of the key. */
+  /** Whether the key's lease still exists in etcd. */
   async isAlive(call: CheckedCall): Promise<boolean> {
     const { id } = this.#idempotencyKey.session.lease;
     return (await this.#connection.call('leaseTimeToLive', { id }, call)).ttl > 0;
@@ -71,11 +82,11 @@ export class IdempotencyKeyUse {
 
   async #findOut(remaining: () => CheckedCall): Promise<Settled> {
     const { key, session, revision } = this.#idempotencyKey;
-    // A read comes first, because an etcd that is full refuses the claim.
+    // Read first, because a full etcd would reject the fencing write.
     const [found] = (await this.#connection.call('range', { key }, remaining())).kvs;
     if ((found?.modRevision ?? 0) !== revision) return this.#toldBy(found);
     if (!this.#attempts.mayLand) {
-      // A key that has ended with its lease looks like one that was never set.
+      // A key that expired with its lease looks the same as one that was never set.
       if (found === undefined && !(await this.isAlive(remaining()))) throw forgotten();
       this.free(revision);
       return notDone;
@@ -95,7 +106,7 @@ export class IdempotencyKeyUse {
     return notDone;
   }
 
-  /** What the key says, once it has changed. */
+  /** Derives the outcome from a key that has changed since its last use. */
   #toldBy(found: Received<'KeyValue'> | undefined): Settled {
     if (found === undefined || found.modRevision <= this.#idempotencyKey.revision)
       throw forgotten();

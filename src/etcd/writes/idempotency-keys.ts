@@ -1,15 +1,17 @@
 /**
- * Writes that etcd does once, however often they are sent.
+ * Implements the `exactlyOnce` option of the etcd-backed store: etcd applies a write at most once,
+ * no matter how often it is sent.
  *
- * Each write also sets an idempotency key, which no other write under way uses. The write requires
- * that this key has not changed since its last use.
+ * Each write also sets a hidden idempotency key, which no other write in flight uses. The
+ * transaction requires this key to be unchanged since its last use:
  *
- *     if   the key is at revision 7, and the conditions of the write hold
- *     then write, and set the key        now it is at revision 9: a repeat finds that, and stops
+ *     if   the key is at revision 7, and the write's own conditions hold
+ *     then write, and set the key        now it is at revision 9, so a duplicate fails the check
  *     else read the key
  *
- * All these keys share one lease. When it ends, so do they, and writes that are still under way
- * fail because the lease is gone. `idempotency-key-use.ts` settles a write, and frees its key.
+ * The keys are pooled and reused, and all of them are attached to one lease. When the lease expires
+ * they are deleted, and writes still in flight fail because the lease is gone.
+ * `idempotency-key-use.ts` determines the outcome of a write in doubt, and frees its key.
  */
 import type { CheckedCall } from '../../api/call-options.js';
 import { sleep } from '../../base/time/clock.js';
@@ -26,12 +28,18 @@ import {
   type IdempotencySession,
 } from './idempotency-key-use.js';
 
-/** How long the keys outlive a program that ends without closing its store. */
+/** How long the keys outlive an application that exits without closing its store. */
 const sessionTtlMs = 60_000;
-/** With `retry`. A write cannot be repeated after its client was cut off for so long. */
+/**
+ * The TTL with the `retry` option. A write can no longer be retried once its client has been
+ * disconnected for this long.
+ */
 const patientTtlMs = 86_400_000;
 
-/** The answer to a write. If it was lost, only the revision of the write is known. */
+/**
+ * The response to a write. If the original response was lost, `responses` is undefined and only the
+ * revision is known.
+ */
 export interface WriteAnswer {
   readonly succeeded: boolean;
   readonly revision: number;
@@ -42,7 +50,7 @@ export class IdempotencyKeys {
   readonly #connection: Connection;
   readonly #space: KeySpace;
   #session: IdempotencySession | undefined;
-  /** Resolves when the first request for a lease has ended, even if it failed. */
+  /** Resolves when the first lease request has finished, even if it failed. */
   #opening: Promise<void> | undefined;
 
   constructor(connection: Connection, space: KeySpace) {
@@ -50,7 +58,10 @@ export class IdempotencyKeys {
     this.#space = space;
   }
 
-  /** Does a transaction once. `remaining` gives the call with the time that is left for it. */
+  /**
+   * Executes a transaction exactly once. `remaining` returns the call's options with its remaining
+   * timeout.
+   */
   async write(
     transaction: EtcdTransaction,
     remaining: () => CheckedCall,
@@ -78,9 +89,9 @@ export class IdempotencyKeys {
   }
 
   /**
-   * The first write requests the lease. That request may fail or hang, because it has the signal
-   * and time limit of that write. So each other write waits for at most half of its own time limit.
-   * If there is still no lease, it requests one. Unused leases expire.
+   * Obtains the session's lease. The first write requests it, with its own signal and timeout, so
+   * that request may fail or hang. Every other write therefore waits for at most half of its own
+   * timeout, and then requests a lease itself if there still is none. Unused leases expire.
    */
   async #open(call: CheckedCall): Promise<IdempotencySession> {
     const until = this.#opening;
@@ -102,7 +113,8 @@ export class IdempotencyKeys {
     const grant = await grantLease(this.#connection, { ...call, ttlMs });
     if (this.#session) return this.#session;
     const lease = new EtcdLease(this.#connection, grant);
-    // Writes that are under way may still use the lease. It may even live on.
+    // Drop a lost session without revoking its lease. The lease may still exist, and writes in
+    // flight may still use it.
     lease.signal.addEventListener('abort', () => {
       this.#session = undefined;
     });
@@ -110,7 +122,10 @@ export class IdempotencyKeys {
     return this.#session;
   }
 
-  /** Resolves to `undefined` if nothing was done, and the key is of no use any more. */
+  /**
+   * Sends the transaction with one idempotency key. Resolves to `undefined` if nothing was applied
+   * and the key has become unusable, so that the caller tries another.
+   */
   async #writeWith(
     idempotencyKey: IdempotencyKey,
     { compare, success, failure }: EtcdTransaction,
@@ -132,7 +147,7 @@ export class IdempotencyKeys {
       if (attempts.isInDoubt) {
         const goesOn = this.#connection.retry || attempts.outlastsLeases;
         if (!goesOn || answerIn(error) !== 'leaseNotFound') throw error;
-        // The lease of one of its keys has ended while the write was repeated.
+        // The lease of one of the written keys expired while the write was being retried.
         const { revision } = await use.settle(remaining());
         if (revision) return { succeeded: true, revision, responses: undefined };
         attempts.notDone();
@@ -140,7 +155,7 @@ export class IdempotencyKeys {
       }
       use.free(idempotencyKey.revision);
       if (answerIn(error) !== 'leaseNotFound' || (await use.isAlive(remaining()))) throw error;
-      // It has ended in etcd already.
+      // The session's lease is already gone in etcd.
       session.lease.close().catch(() => undefined);
       return undefined;
     }
@@ -153,18 +168,18 @@ export class IdempotencyKeys {
     const found = responses[0]?.range?.kvs[0];
     const foundRevision = found?.modRevision ?? 0;
     if (foundRevision > idempotencyKey.revision) {
-      // An earlier attempt was done, or a proxy has sent this one twice.
+      // An earlier attempt was applied, or a proxy sent this one twice.
       use.free(foundRevision);
       return { succeeded: true, revision: foundRevision, responses: undefined };
     }
     attempts.ended('none');
     if (attempts.isInDoubt) {
-      // An earlier attempt may still come, and find that the conditions hold.
+      // An earlier attempt may still arrive and find that the conditions hold.
       const settled = await use.settle(remaining());
       if (settled.revision)
         return { succeeded: true, revision: settled.revision, responses: undefined };
     } else if (foundRevision < idempotencyKey.revision) {
-      // The lease has ended, or etcd was restored. The other keys are no better.
+      // The lease has expired or etcd was restored, so the other free keys are stale too.
       session.free.length = 0;
       return undefined;
     } else {

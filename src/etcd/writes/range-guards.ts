@@ -1,9 +1,13 @@
 /**
- * The guard of a range on etcd. One comparison over the span finds new and changed keys. But etcd
- * cannot compare a count, so each key needs a comparison of its own, or its deletion goes unnoticed.
+ * Implements range guards on etcd. A range guard lets a transaction commit only if a range that it
+ * read is unchanged.
  *
- * The keys are read just before the commit, and the comparisons require that this reading still
- * holds. So lock keys that have come since the run do no harm, and no history is needed.
+ * One comparison over the span detects new and modified keys. etcd cannot compare a key count,
+ * however, so each key also needs its own comparison, or its deletion would go unnoticed.
+ *
+ * `stateOf` reads the range again just before the commit, and the comparisons require that this
+ * fresh state still holds. As a result, lock keys created since the transaction's own read cause no
+ * conflict, and no history is needed.
  */
 
 import { invalidOption } from '../../base/options/options.js';
@@ -17,14 +21,16 @@ import {
   type RangeReader,
 } from '../locks/lock-keys.js';
 
-/** The keys that a span has at a revision, without those of locks. */
+/** The keys in a span at one revision, excluding lock keys. */
 export interface RangeState {
   readonly span: EtcdSpan;
   readonly revision: number;
   readonly keys: readonly KeyValue[];
 }
 
-/** `undefined` if the guard does not hold. */
+/**
+ * Reads the current state of a guarded range. Resolves to `undefined` if the guard no longer holds.
+ */
 export function stateOf(
   guard: OperationOf<'range'>,
   space: KeySpace,
@@ -48,7 +54,7 @@ export function stateOf(
   });
 }
 
-/** `count`: the comparisons of a write with ranges. */
+/** Throws `RAFT_INVALID_OPTION` if a write with range guards needs more than `most` comparisons. */
 export function checkComparisons(count: number, most: number): void {
   if (count <= most) return;
   const found = `need at least ${count} checks on etcd, one for each range and each key in it`;

@@ -1,4 +1,11 @@
-/** The leases of one write: those that the caller has named, and those for its `ttlMs`. */
+/**
+ * Manages the leases of one write to etcd: those that the caller specified with `leaseId`, and the
+ * shared leases that implement `ttlMs`.
+ *
+ * `Writer` calls `take` before each attempt, `done` if the write was or may have been applied, and
+ * `giveBack` once no attempt can reach etcd any more. If etcd reports a missing lease,
+ * `replaceEnded` finds out which one it is.
+ */
 import type { CheckedCall } from '../../api/call-options.js';
 import { leaseEnded } from '../../api/refusal.js';
 import type { LeaseId } from '../../api/store.js';
@@ -19,12 +26,12 @@ export class WriteLeases {
   readonly #parts: LeaseParts;
   readonly #operations: readonly EtcdOperation[];
   readonly #remaining: () => CheckedCall;
-  /** By the time in ms after which their keys end. */
+  /** The shared leases that this write has taken, by TTL in milliseconds. */
   readonly #taken = new Map<number, TtlLease>();
-  /** The keys of the last attempt, by that time. */
+  /** The keys of the last attempt, by TTL in milliseconds. */
   #keys = new Map<number, Uint8Array[]>();
 
-  /** `remaining` gives the call with the time that is left for it. */
+  /** `remaining` returns the call's options with its remaining timeout. */
   constructor(
     parts: LeaseParts,
     operations: readonly EtcdOperation[],
@@ -35,7 +42,10 @@ export class WriteLeases {
     this.#remaining = remaining;
   }
 
-  /** The leases of an attempt, by `ttlMs`. An increment needs one only for a new key. */
+  /**
+   * Obtains the leases for an attempt, by `ttlMs`. An increment needs one only if it creates its
+   * key.
+   */
   async take(sums: readonly Sum[]): Promise<ReadonlyMap<number, { readonly id: LeaseId }>> {
     const { space, ttlLeases } = this.#parts;
     const sets = this.#operations.filter((one) => one.kind === 'set' || one.kind === 'expire');
@@ -49,13 +59,16 @@ export class WriteLeases {
       if (this.#taken.has(ttlMs)) return;
       this.#taken.set(ttlMs, await ttlLeases.take(ttlMs, keys, this.#remaining));
     });
-    // If one fails, the others have to be known, so that they can be given back.
+    // Even if one request fails, wait for the others so that their leases can be returned.
     await Promise.allSettled(takes);
     await Promise.all(takes);
     return this.#taken;
   }
 
-  /** The write was done, or may be. Never rejects. */
+  /**
+   * Records that the write was or may have been applied, and extends any lease that would now
+   * expire too early. Never rejects.
+   */
   async done(): Promise<void> {
     const { connection, ttlLeases } = this.#parts;
     const steps: Promise<void>[] = [];
@@ -69,15 +82,16 @@ export class WriteLeases {
     await cleanUp(Promise.all(steps), { ...this.#remaining(), clock: connection.clock });
   }
 
-  /** No attempt can reach etcd any more. */
+  /** Returns the leases to the pool. Call it only when no attempt can reach etcd any more. */
   giveBack(): void {
     for (const lease of this.#taken.values()) lease.ended += 1;
     this.#taken.clear();
   }
 
   /**
-   * etcd has not found a lease. Throws `RAFT_LEASE_ENDED` for one of the caller. Resolves to true
-   * if the next attempt gets other leases.
+   * Handles etcd's "lease not found" error. Throws `RAFT_LEASE_ENDED` if the missing lease is one
+   * that the caller specified. Resolves to true if a shared lease was missing, in which case the
+   * next attempt gets a new one.
    */
   async replaceEnded(): Promise<boolean> {
     const { connection, ttlLeases } = this.#parts;

@@ -1,4 +1,12 @@
-/** Commits operations: all of them in one transaction of etcd, or none. */
+/**
+ * The write path of the etcd-backed store. `Writer.commit` applies a list of store operations
+ * atomically, as one etcd transaction. The list consists of guards (preconditions) and writes.
+ *
+ * A commit reads the counters that it increments and the ranges that it guards, obtains leases for
+ * keys with a TTL, and sends the transaction, with an idempotency key if `exactlyOnce` is on. If a
+ * guard fails, the commit resolves with `succeeded: false`. If only an assumption of the client was
+ * wrong, such as a counter's value, the transaction is rebuilt and sent again.
+ */
 
 import type { CheckedCall } from '../../api/call-options.js';
 import { type Codec, codecs } from '../../api/codec.js';
@@ -27,23 +35,23 @@ import type { IdempotencyKeys, WriteAnswer } from './idempotency-keys.js';
 import { checkComparisons, type RangeState, stateOf } from './range-guards.js';
 import { type LeaseParts, WriteLeases } from './write-leases.js';
 
-/** What the writer needs of its store. */
+/** The parts of the store that the writer uses. */
 export interface WriterParts extends LeaseParts, CounterParts {
   readonly codec: Codec;
-  /** The most comparisons of one write. */
+  /** The maximum number of comparisons in one write. */
   readonly operationsMax: number;
-  /** Only for a store that does every write exactly once. */
+  /** Defined only if the store has the `exactlyOnce` option. */
   readonly idempotencyKeys: IdempotencyKeys | undefined;
 }
 
 export interface Written {
   readonly succeeded: boolean;
   readonly revision: number;
-  /** The keys of the guards `check` and `value` as they are, if a guard failed. */
+  /** If a guard failed, the current entries of the keys of the `check` and `value` guards. */
   readonly entries: readonly (StoreEntry | undefined)[];
   /** How many keys were deleted. */
   readonly deleted: number;
-  /** What the increments came to. */
+  /** The results of the increments. */
   readonly sums: readonly Sum[];
 }
 
@@ -54,7 +62,10 @@ export class Writer {
     this.#parts = parts;
   }
 
-  /** `known`: what the keys of the increments may be. They are read if it is not given. */
+  /**
+   * Commits the operations atomically. `known` is a guess at the current state of the incremented
+   * keys, which are read if it is omitted.
+   */
   commit(
     operations: readonly EtcdOperation[],
     call: CheckedCall,
@@ -70,7 +81,8 @@ export class Writer {
         !only.leaseId &&
         !only.keepTtl
       ) {
-        // Most writes are like this. The way below costs the client a third more.
+        // Fast path for a plain put, the most common write. The general path costs the client a
+        // third more.
         const put = { key: space.inside(only.key), value: only.value };
         const { header } = await connection.call('put', put, call, attempts);
         const revision = header?.revision ?? 0;
@@ -92,7 +104,7 @@ export class Writer {
         leases.giveBack();
         return written;
       } catch (error) {
-        // If the write may have happened, or still may, its keys need the leases.
+        // If the write may have been applied, or may still be, its keys need the leases.
         if (attempts.isInDoubt) void leases.done();
         else leases.giveBack();
         throw error;
@@ -100,7 +112,10 @@ export class Writer {
     });
   }
 
-  /** Sends a transaction. The responses are those of the branch that was taken. */
+  /**
+   * Sends a transaction and records the result in `attempts`. The responses are those of the branch
+   * that etcd took.
+   */
   async send(
     transaction: EtcdTransaction,
     remaining: () => CheckedCall,
@@ -114,7 +129,10 @@ export class Writer {
     return answer;
   }
 
-  /** Resolves to `undefined` if the transaction has to go without an idempotency key. */
+  /**
+   * Sends a transaction with an idempotency key. Resolves to `undefined` if it has to be sent
+   * without one.
+   */
   async #sendOnce(
     transaction: EtcdTransaction,
     remaining: () => CheckedCall,
@@ -126,7 +144,8 @@ export class Writer {
     try {
       return await idempotencyKeys.write(transaction, remaining, attempts);
     } catch (error) {
-      // An etcd that is full accepts no idempotency key, but it must be possible to empty it.
+      // A full etcd accepts no idempotency key, but deletes must still work so that space can be
+      // freed.
       if (answerIn(error) !== 'full' || success.some(({ put }) => put)) throw error;
       const revision = attempts.isInDoubt ? (await attempts.settle?.())?.revision : undefined;
       if (revision) return { succeeded: true, revision, responses: undefined };
@@ -136,6 +155,7 @@ export class Writer {
     }
   }
 
+  /** Sends a transaction without an idempotency key. */
   async #sendUnmarked(
     transaction: EtcdTransaction,
     call: CheckedCall,
@@ -143,7 +163,7 @@ export class Writer {
   ): Promise<WriteAnswer> {
     const { connection } = this.#parts;
     const { compare, success } = transaction;
-    // A write without conditions costs etcd half as much as a transaction.
+    // Send a single unconditional write directly, which costs etcd half as much as a transaction.
     const [only] = compare.length === 0 && success.length === 1 ? success : [];
     if (only?.put) {
       const put = await connection.call('put', only.put, call, attempts);
@@ -154,13 +174,16 @@ export class Writer {
       const revision = deleteRange.header?.revision ?? 0;
       return { succeeded: true, revision, responses: [{ deleteRange }] };
     }
-    // Checks alone are a read.
+    // A transaction without writes is a read, so it does not count as an attempt.
     const write = success.length === 0 ? undefined : attempts;
     const { header, ...answer } = await connection.call('txn', transaction, call, write);
     return { ...answer, revision: header?.revision ?? 0 };
   }
 
-  /** Repeats the write as long as its guards hold, and only an assumption was wrong. */
+  /**
+   * Builds and sends the transaction, and retries as long as the guards hold and only an assumption
+   * was wrong.
+   */
   async #write(
     operations: readonly EtcdOperation[],
     { leases, remaining, known, attempts }: WriteContext,
@@ -182,7 +205,8 @@ export class Writer {
       if (guards.length > 0) checkComparisons(compare.length, operationsMax);
       const isStale = ranges.length < guards.length;
       const refused = increments[totals.indexOf(undefined)];
-      // A write that cannot happen still has to say how its guards stand.
+      // A write that cannot succeed must still report the state of its guards, so it sends a
+      // transaction that always takes the failure branch.
       let transaction: EtcdTransaction = {
         compare: [never(space.nothing.key)],
         success: [],
@@ -212,7 +236,10 @@ export class Writer {
     }
   }
 
-  /** The `entries` of a write that has failed for good. `undefined` if its guards hold. */
+  /**
+   * Evaluates a failed transaction. Returns the `entries` to report if the failure is final, or
+   * `undefined` if the guards hold and the write should be retried.
+   */
   #verdictOn(
     operations: readonly EtcdOperation[],
     found: Found,
@@ -233,7 +260,7 @@ export class Writer {
       .map((kv) => kv && foundEntryOf(kv, this.#parts));
   }
 
-  /** Of those guards that hold. */
+  /** Reads the guarded ranges, and returns the states of those whose guards still hold. */
   async #statesOf(
     guards: readonly OperationOf<'range'>[],
     remaining: () => CheckedCall,
@@ -246,7 +273,7 @@ export class Writer {
     return states.filter((state) => state !== undefined);
   }
 
-  /** The holder of a lost lock hears of it by its signal, too. */
+  /** Throws if a lock has been lost. Also aborts the lock's signal, to notify its holder. */
   #checkHeld(lock: Lock, found: Found): void {
     const { key } = keyOfLock(lock);
     if (found.get(nameOf(key))?.createRevision === lock.token) return;
@@ -254,7 +281,10 @@ export class Writer {
     throw lockNotHeld(lock.name);
   }
 
-  /** How many keys a write has deleted whose answer was lost. */
+  /**
+   * Returns how many keys a write deleted when its response was lost, by counting them at the
+   * revision before the write.
+   */
   async #countBefore(
     after: number,
     { success }: EtcdTransaction,
@@ -278,7 +308,7 @@ export class Writer {
 
 interface WriteContext {
   readonly leases: WriteLeases;
-  /** The call with the time that is left for it. */
+  /** Returns the call's options with its remaining timeout. */
   readonly remaining: () => CheckedCall;
   readonly known: readonly Counter[] | undefined;
   readonly attempts: WriteAttempts;
