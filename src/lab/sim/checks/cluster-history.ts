@@ -1,11 +1,16 @@
 /**
- * Everything that the whole cluster has ever written, committed and elected. It knows more than any
- * node, so it can tell when two of them disagree.
+ * The simulator's global record of every log entry, commit, vote and leader in a cluster, used to
+ * check Raft's safety properties (Figure 3 of the paper).
+ *
+ * `Invariants` and the playback of input logs report what each node does. Because the record spans
+ * all nodes and survives their crashes, it can detect contradictions that no single node can see:
+ * two leaders in one term, two votes in one term, mismatched logs, a leader that lacks a committed
+ * entry, a committed entry that changes, and different states after the same entry.
  */
 import type { Entry } from '../../../raft/index.js';
 import type { StoredLog } from '../../../storage/storage.js';
 
-/** Tells that an invariant is broken. */
+/** Reports a violation: the name of the invariant, and a description of what happened. */
 export type Report = (invariant: string, text: string) => void;
 
 interface Written {
@@ -18,17 +23,22 @@ interface Committed {
   readonly digest: number;
 }
 
-/** Terms of a run stay far below this. */
+/**
+ * The multiplier that packs an index and a term into one map key. A run's terms stay far below it.
+ */
 const termsMax = 2 ** 20;
 
 export class ClusterHistory {
-  /** Whether the state at an index is compared: a digest costs more than most turns. */
+  /**
+   * Whether to compare a node's state at this index. States are only sampled, because a digest
+   * costs more than most loop iterations.
+   */
   isCompared: (index: number, nodeId: string) => boolean = (index) => index % 4 === 0;
   readonly #report: Report;
   readonly #written = new Map<number, Written>();
-  /** By index. */
+  /** The committed entries, by log index. */
   readonly #committed: (Committed | undefined)[] = [];
-  /** The last index that was committed in each term, in the order of the terms. */
+  /** The highest index that was committed during each term, in term order. */
   readonly #committedThrough = new Map<number, number>();
   readonly #leaders = new Map<number, string>();
   readonly #votes = new Map<string, string>();
@@ -44,22 +54,25 @@ export class ClusterHistory {
     return this.#commitIndex;
   }
 
-  /** The term of the entry that was committed at an index. */
+  /** Returns the term of the entry that was committed at `index`, if any. */
   committedTerm(index: number): number | undefined {
     return this.#committed[index]?.term;
   }
 
-  /** The term of the entry before this one, in every log that has it. */
+  /**
+   * Returns the term of the entry that precedes (index, term). By Log Matching, it is the same in
+   * every log that contains the entry.
+   */
   termBefore(index: number, term: number): number | undefined {
     return this.#written.get(keyOf(index, term))?.prevTerm;
   }
 
-  /** Terms in which somebody led. */
+  /** The number of terms that had a leader. */
   get elections(): number {
     return this.#leaders.size;
   }
 
-  /** A node is about to append; `log` still holds what was there before. */
+  /** Checks and records entries that a node is about to append. `log` does not contain them yet. */
   append(nodeId: string, entries: readonly Entry[], log: StoredLog): void {
     const first = entries[0];
     if (first === undefined) return;
@@ -71,7 +84,9 @@ export class ClusterHistory {
     }
   }
 
-  /** A new incarnation of a node has found this log. */
+  /**
+   * Checks that the log which a restarted node recovered contains only entries that were written.
+   */
   recovered(nodeId: string, log: StoredLog): void {
     for (const { index, term } of log.headers()) {
       const known = this.#written.get(keyOf(index, term));
@@ -82,7 +97,10 @@ export class ClusterHistory {
     }
   }
 
-  /** A node leads, with this log. */
+  /**
+   * Records that a node is the leader of `term`, and checks Election Safety and Leader
+   * Completeness.
+   */
   lead(nodeId: string, term: number, log: Pick<StoredLog, 'firstIndex' | 'termAt'>): void {
     const known = this.#leaders.get(term);
     if (known === nodeId) return;
@@ -92,7 +110,7 @@ export class ClusterHistory {
     }
     this.#leaders.set(term, nodeId);
     for (const [earlier, index] of this.#committedThrough) {
-      // What lies before its log has been committed and applied there.
+      // Entries before the start of the node's log were committed and applied there.
       if (earlier >= term || index < log.firstIndex - 1) continue;
       if (log.termAt(index) !== this.committedTerm(index)) {
         const text = `${nodeId} leads term ${term} without entry ${index}, committed in ${earlier}`;
@@ -101,7 +119,9 @@ export class ClusterHistory {
     }
   }
 
-  /** A node knows entry (index, term) to be committed, in its term `currentTerm`. */
+  /**
+   * Records that a node, whose current term is `inTerm`, considers entry (index, term) committed.
+   */
   commit(nodeId: string, { index, term }: { index: number; term: number }, inTerm: number): void {
     const digest = this.#written.get(keyOf(index, term))?.digest ?? 0;
     const known = this.#committed[index];
@@ -116,7 +136,7 @@ export class ClusterHistory {
     }
   }
 
-  /** A node has granted its vote. */
+  /** Records a vote, and checks that the node has not voted for another candidate in that term. */
   vote(nodeId: string, candidate: string, term: number): void {
     const key = `${term} ${nodeId}`;
     const known = this.#votes.get(key) ?? candidate;
@@ -126,12 +146,15 @@ export class ClusterHistory {
     }
   }
 
-  /** Whom a node has voted for in a term. */
+  /** Returns the candidate that a node voted for in `term`, if any. */
   voteOf(nodeId: string, term: number): string | undefined {
     return this.#votes.get(`${term} ${nodeId}`);
   }
 
-  /** The state of a node after it has applied so far. */
+  /**
+   * Records the digest of a node's state after applying `index`, and checks that other nodes had
+   * the same one (State Machine Safety).
+   */
   apply(nodeId: string, index: number, digest: string): void {
     const known = this.#states.get(index) ?? digest;
     this.#states.set(index, known);
@@ -142,9 +165,11 @@ export class ClusterHistory {
   }
 
   /**
-   * A follower may forget a committed entry only for a leader of a term before that of the commit:
-   * such a leader may lack the entry, and its messages may arrive late. Later leaders must have the
-   * entry, which `lead` checks.
+   * Checks that an append does not wrongly truncate a committed entry.
+   *
+   * A follower may lose a committed entry only to a leader whose term precedes the term of the
+   * commit, because such a leader may lack the entry and its messages may arrive late. Later
+   * leaders must have the entry, which `lead` checks.
    */
   #truncate(nodeId: string, { index: from, term }: Entry, log: StoredLog): void {
     const isConflict = log.termAt(from) !== term;
@@ -159,7 +184,7 @@ export class ClusterHistory {
     }
   }
 
-  /** The term whose leader committed an entry. */
+  /** Returns the term whose leader committed the entry at `index`. */
   #committedIn(index: number): number {
     let first = Number.POSITIVE_INFINITY;
     for (const [term, through] of this.#committedThrough) {

@@ -1,22 +1,27 @@
 /**
- * Every configuration that a leader has appended, what became of it, and the rules of a change
- * (dissertation, chapter 4). It counts for itself, so it also finds a bug in `raft/quorum.ts`.
+ * The simulator's checks on Raft membership changes (dissertation, chapter 4). `Configurations`
+ * tracks every configuration entry that any leader has appended, and whether it was committed or
+ * discarded. `Invariants` feeds it the appends, commits and elections of all nodes.
+ *
+ * It checks that changes happen one at a time and through joint consensus, that each node uses the
+ * newest configuration in its log, and that every commit and election had a quorum. It computes
+ * quorums with its own code, so it can also find a bug in `raft/quorum.ts`.
  */
 import type { Configuration, Entry, RaftMembership } from '../../../raft/index.js';
 import type { SimNode } from '../node.js';
 import type { ClusterHistory, Report } from './cluster-history.js';
 
-/** A configuration entry. The founders have index 0. */
+/** A tracked configuration entry. The initial configuration has index 0. */
 interface Known extends RaftMembership {
   readonly term: number;
   fate: 'pending' | 'committed' | 'taken back';
-  /** An operator has proposed it. The other entries end a joint phase. */
+  /** Whether an operator proposed this entry. All other entries leave a joint configuration. */
   readonly isProposed: boolean;
 }
 
 export interface ConfigurationsOptions {
   readonly initialMembers: readonly string[];
-  /** The nodes that exist. The list may change. */
+  /** The nodes that currently exist. The array is updated in place. */
   readonly nodes: readonly SimNode[];
   readonly clusterHistory: ClusterHistory;
   readonly report: Report;
@@ -24,13 +29,13 @@ export interface ConfigurationsOptions {
 }
 
 export class Configurations {
-  /** All nodes that a committed configuration has had. */
+  /** The ids of all nodes that have ever been in a committed configuration. */
   readonly everMembers: Set<string>;
-  /** How many entries were committed or taken back. */
+  /** The number of configuration entries that have been committed or discarded so far. */
   decided = 0;
   readonly #options: ConfigurationsOptions;
   readonly #bootstrapping: Known;
-  /** The highest index first. */
+  /** All configuration entries, highest index first. */
   readonly #entries: Known[] = [];
   #pending: Known[] = [];
   #committed: Known;
@@ -49,12 +54,14 @@ export class Configurations {
     this.everMembers = new Set(options.initialMembers);
   }
 
-  /** The newest one that is committed. */
+  /** The newest committed configuration. */
   get committed(): RaftMembership {
     return this.#committed;
   }
 
-  /** That one, and those that may still be committed. */
+  /**
+   * The configurations that can still take effect: the newest committed one, and all pending ones.
+   */
   get possible(): Configuration[] {
     return [this.#committed, ...this.#pending].map(({ configuration }) => configuration);
   }
@@ -63,7 +70,10 @@ export class Configurations {
     return this.possible.some((configuration) => idsOf(configuration).includes(id));
   }
 
-  /** A leader has just accepted a change that is to end with these voters. */
+  /**
+   * Records that a leader has just accepted a change, and checks that its entry has the requested
+   * `voters`.
+   */
   proposed(node: SimNode, voters: readonly string[]): void {
     const raft = node.booted?.raft;
     if (raft === undefined) return;
@@ -74,7 +84,7 @@ export class Configurations {
     this.#options.report('a change does what was asked', text);
   }
 
-  /** A node is about to store these entries. */
+  /** Records the configuration entries among those that a node is about to store. */
   append(node: SimNode, entries: readonly Entry[]): void {
     for (const { index, term, configuration } of entries) {
       if (configuration === undefined) continue;
@@ -83,10 +93,14 @@ export class Configurations {
     }
   }
 
-  /** The node is the first to know of this commit. Log Matching vouches for the entries before. */
+  /**
+   * Checks that a quorum has stored the entry at `index`, when `node` is the first to know that it
+   * is committed. By Log Matching, the earlier entries are then stored too.
+   */
   commit(node: SimNode, index: number): void {
     const newest = this.#newestAt(node);
-    // A leader may have left the joint phase in the same turn. Others do not know what it counted.
+    // A leader may have left the joint configuration in the same loop iteration as the commit. Any
+    // other node does not know which configuration the leader used.
     const counted =
       node.booted?.raft.role === 'leader'
         ? [
@@ -100,7 +114,10 @@ export class Configurations {
     }
   }
 
-  /** A node has done a turn: its core follows its log, and its state what it has applied. */
+  /**
+   * Checks a node after a loop iteration. Its Raft core must use the newest configuration in its
+   * log, and its state machine must hold the newest one that it has applied.
+   */
   turned(node: SimNode): void {
     const { booted, id } = node;
     if (this.#entries.length === 0 || booted === undefined) return;
@@ -118,12 +135,13 @@ export class Configurations {
       report('a state has the members of its index', `${where}, not ${textOf(applied)}`);
     }
     if (raft.role === 'follower' || votes(newest, id)) return;
-    // It may be the only node that has the entry which took its vote (dissertation 4.2.2).
+    // A node that has just lost its vote may still campaign, because it may be the only one that
+    // has the entry which removed it (dissertation 4.2.2).
     if (votes(this.#newestAt(node, newest.index - 1), id)) return;
     report('only a voter campaigns', `${id} is ${raft.role} with ${textOf(newest)}`);
   }
 
-  /** A node has won an election. */
+  /** Checks that a newly elected leader received the votes of a quorum of its configuration. */
   elected(node: SimNode, term: number): void {
     const { clusterHistory, report } = this.#options;
     const entry = this.#entries.find((one) => one.term < term && this.#has(node, one));
@@ -142,7 +160,7 @@ export class Configurations {
     this.#entries.push(entry);
     this.#entries.sort((one, other) => other.index - one.index);
     this.#pending = [...this.#pending, entry].sort((one, other) => one.index - other.index);
-    // A deposed leader appends in vain.
+    // If a deposed leader appended the entry, it is already certain that it will be discarded.
     this.#decide();
   }
 
@@ -163,7 +181,10 @@ export class Configurations {
     if (sorted(kept) !== sorted(voters)) report('voters change by joint consensus', text);
   }
 
-  /** Notes what has become of pending entries. Returns those that are committed now. */
+  /**
+   * Marks pending entries as committed or discarded where that is known. Returns the newly
+   * committed ones.
+   */
   #decide(): Known[] {
     if (this.#pending.length === 0) return [];
     const { clusterHistory, reach } = this.#options;
@@ -200,7 +221,7 @@ export class Configurations {
     report('committed is on a quorum', text);
   }
 
-  /** The newest configuration up to an index, in the log or the snapshot of a node. */
+  /** Returns the newest configuration at or below index `through` in a node's log or snapshot. */
   #newestAt(node: SimNode, through = Number.POSITIVE_INFINITY): Known {
     const found = this.#entries.find((entry) => entry.index <= through && this.#has(node, entry));
     return found ?? this.#bootstrapping;
@@ -237,10 +258,13 @@ function isSame(one: RaftMembership, other: RaftMembership): boolean {
   return one.index === other.index && textOf(one) === textOf(other);
 }
 
-/** Every turn compares two of them. */
+/**
+ * Caches the results of `textOf`, because every loop iteration compares configurations by their
+ * text.
+ */
 const texts = new WeakMap<RaftMembership, string>();
 
-/** `configuration 7 (voters n1 n2; outgoing n1; learners n3)`. */
+/** Formats a configuration, as in `configuration 7 (voters n1 n2; outgoing n1; learners n3)`. */
 function textOf(membership: RaftMembership): string {
   const known = texts.get(membership);
   if (known !== undefined) return known;

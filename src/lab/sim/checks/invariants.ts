@@ -1,8 +1,12 @@
 /**
- * What must hold after every turn of a node, whatever the faults: the safety properties of Figure 3
- * and what follows from them for durability and for numbers that never go back.
+ * The invariants that the simulator checks after every loop iteration (_turn_) of every node,
+ * regardless of faults. They are the safety properties in Figure 3 of the Raft paper and their
+ * consequences: votes and acknowledged entries are durable, and terms and indexes never decrease.
  *
- * Each check looks at what the turn has changed, so it costs little and runs always.
+ * This file checks each node against its own previous state and its disk. It delegates comparisons
+ * between nodes to `ClusterHistory`, and the rules of membership changes to `Configurations`. Each
+ * check inspects only what the iteration changed, so the checks are cheap enough to run all the
+ * time.
  */
 import { isMember } from '../../../raft/configuration.js';
 import type { Entry, Message } from '../../../raft/index.js';
@@ -14,35 +18,42 @@ import type { SimNode } from '../node.js';
 import { ClusterHistory, type Report } from './cluster-history.js';
 import { Configurations, type ConfigurationsOptions } from './configurations.js';
 
-/** What a node was seen to be at its last turn. */
+/** The state of a node at the end of its previous loop iteration. */
 interface LastTurn {
   incarnation: number;
   currentTerm: number;
   commitIndex: number;
   lastApplied: number;
   frames: number;
-  /** Its keys. A snapshot replaces them. */
+  /** The node's key-value records. Restoring a snapshot replaces this object. */
   records: Records | undefined;
-  /** How many changes these keys have had. */
+  /** The number of changes that have been made to `records`. */
   changes: number;
-  /** The oldest revision of these keys when they were first seen. */
+  /** The oldest revision that `records` contained when it was first seen. */
   restoredFrom: number;
-  /** The newest term that it was seen to lead. */
+  /** The highest term in which the node was seen to be the leader. */
   ledTerm: number;
-  /** Of a leader, in this term: what each peer has. */
+  /** For a leader: the match index of each peer in the current term. */
   matches: Map<string, number>;
 }
 
 interface InvariantsOptions extends Omit<ConfigurationsOptions, 'clusterHistory'> {
-  /** The keys that one turn may change. Default: any number. */
+  /** The maximum number of keys that one loop iteration may change. Default: unlimited. */
   readonly stepsMax?: number | undefined;
 }
 
-/** Has to be told of every turn of a node and of every frame that it sends. */
+/**
+ * Checks the invariants. The caller must report every append, loop iteration and sent frame of
+ * every node.
+ */
 export class Invariants {
   readonly clusterHistory: ClusterHistory;
   readonly configurations: Configurations;
-  /** The newest revision at which the history of a snapshot began. Any node may serve a read. */
+  /**
+   * The highest revision at which any node's change history starts after restoring a snapshot.
+   * Since any node may serve a read, a reader at an older revision may legitimately get
+   * `RAFT_COMPACTED`.
+   */
   restoredFrom = 0;
   readonly #nodes: readonly SimNode[];
   readonly #report: Report;
@@ -58,20 +69,23 @@ export class Invariants {
     this.configurations = new Configurations({ ...options, clusterHistory: this.clusterHistory });
   }
 
-  /** A node is about to append; `log` still holds what was there before. */
+  /** Checks entries that a node is about to append. `log` does not contain them yet. */
   append(nodeId: string, entries: readonly Entry[], log: StoredLog): void {
     this.clusterHistory.append(nodeId, entries, log);
     const node = this.#nodes.find(({ id }) => id === nodeId);
     if (node !== undefined) this.configurations.append(node, entries);
   }
 
-  /** A leader has accepted a change. What it has committed since its turn had the old voters. */
+  /**
+   * Records that a leader has accepted a membership change. Entries that it committed since its
+   * last loop iteration are checked first, because the old voters committed them.
+   */
   proposed(node: SimNode, voters: readonly string[]): void {
     this.#committed(node, this.#lastTurnOf(node).commitIndex);
     this.configurations.proposed(node, voters);
   }
 
-  /** A node has done a turn. */
+  /** Checks a node that has just completed a loop iteration. */
   turned(node: SimNode): void {
     const { booted, storage } = node;
     if (booted === undefined || storage === undefined) return;
@@ -90,7 +104,7 @@ export class Invariants {
       this.clusterHistory.lead(node.id, currentTerm, storage.log);
       this.#ownVoteIsStored(node, currentTerm);
       if (last.ledTerm < currentTerm) this.configurations.elected(node, currentTerm);
-      // The name of a learner whose change has failed may come back, for a new node.
+      // The id of a learner whose addition failed may be reused for a new node.
       for (const id of last.matches.keys())
         if (!isMember(raft.configuration, id)) last.matches.delete(id);
       if (node.frames > last.frames) this.#matchesRise(node, last);
@@ -106,7 +120,8 @@ export class Invariants {
     last.commitIndex = commitIndex;
     if (lastApplied > last.lastApplied) {
       last.lastApplied = lastApplied;
-      // A node that has paused within the next entry has a part of it.
+      // Skip a node that has paused partway through the next entry, since its state includes part
+      // of it.
       if (this.clusterHistory.isCompared(lastApplied, node.id) && !machine.isBusy) {
         this.clusterHistory.apply(node.id, lastApplied, machine.digest());
       }
@@ -119,7 +134,10 @@ export class Invariants {
     this.#report('purged <= snapshot <= applied <= commit <= last', text);
   }
 
-  /** A node has sent a frame: what it promises must be on its disk. */
+  /**
+   * Checks a frame that a node has sent. A vote or an acknowledgement in it must already be on
+   * disk.
+   */
   sent(node: SimNode, frame: SimFrame, nameOf: (actor: number) => string): void {
     const { kind } = frame;
     const isPromise =
@@ -142,7 +160,9 @@ export class Invariants {
     last.changes = end;
   }
 
-  /** A leader has voted for itself, and must not vote for another after a crash. */
+  /**
+   * Checks that a leader's vote for itself is durable, so that it cannot vote again after a crash.
+   */
   #ownVoteIsStored(node: SimNode, term: number): void {
     const { currentTerm, votedFor } = node.disk.durable.hardState;
     if (currentTerm > term || (currentTerm === term && votedFor === node.id)) return;
@@ -153,7 +173,7 @@ export class Invariants {
   #promised(node: SimNode, message: Message): void {
     const { durable } = node.disk;
     if (message.kind === 'append-entries-response') {
-      // A promise to an older leader may be about entries that were replaced since.
+      // An acknowledgement to an older leader may refer to entries that have since been replaced.
       const isCurrent = message.term >= durable.hardState.currentTerm;
       if (message.success && isCurrent && message.matchIndex > durable.lastIndex) {
         const found = `its disk has ${durable.lastIndex}`;
@@ -182,7 +202,8 @@ export class Invariants {
     const known = this.clusterHistory.commitIndex;
     let term: number | undefined;
     for (let index = raft.commitIndex; index > before; index -= 1) {
-      // One turn may commit an entry, save the state, and trim the entry.
+      // A single loop iteration may commit an entry, take a snapshot and trim the entry from the
+      // log.
       const trimmed: number | undefined =
         term && index > known ? this.clusterHistory.termBefore(index + 1, term) : undefined;
       term = raft.termAt(index) ?? trimmed;

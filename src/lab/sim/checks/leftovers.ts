@@ -1,8 +1,11 @@
-/** What clients and nodes still remember when every call has ended. It has to be nothing. */
+/**
+ * The simulator's leak check. After every call of a run has completed, clients and nodes must not
+ * retain any state for those calls: no pending requests, readers, watches, leases or locks.
+ */
 import type { SimClient } from '../client.js';
 import type { SimNode } from '../node.js';
 
-/** The first table that has rows; `undefined` if all are empty. */
+/** Describes the first internal table that is not empty, or returns `undefined` if all are. */
 export function leftovers(
   nodes: readonly SimNode[],
   clients: readonly SimClient[],

@@ -1,18 +1,32 @@
-/** A bound may slow calls down. It must not lose their outcomes. */
+/**
+ * A check for simulator runs in which the database's internal limits are made tiny. A tiny limit
+ * may slow calls down, but it must not make the store lose their outcomes. Specifically, a client
+ * that is still waiting must not get `RAFT_SESSION_EXPIRED`, and without faults no call may end
+ * with an unknown outcome.
+ *
+ * The check is skipped where the scenario itself explains such errors, for example with a small
+ * session table or a short request timeout.
+ */
 
 import type { PlannedFault } from '../../faults/fault.js';
 import { boundsOf, simBounds } from '../bounds.js';
 import type { Scenario } from '../scenario.js';
 
-/** How the calls of a run have ended. */
+/** Statistics on how the calls of a run completed. */
 export interface EndedCalls {
-  /** With an unknown outcome. */
+  /** The number of calls whose outcome is unknown. */
   readonly unknown: number;
-  /** How long the shortest one with `RAFT_SESSION_EXPIRED` has taken. Infinity if there is none. */
+  /**
+   * The duration of the shortest call that failed with `RAFT_SESSION_EXPIRED`, or Infinity if none
+   * did.
+   */
   readonly forgottenAfterMs: number;
 }
 
-/** The invariant that is broken, and how. It judges only the runs with tiny bounds. */
+/**
+ * Returns the violated invariant and a description, or `undefined`. Only runs with overridden
+ * limits are checked.
+ */
 export function lostCalls(
   scenario: Scenario,
   { unknown, forgottenAfterMs }: EndedCalls,
@@ -28,13 +42,16 @@ export function lostCalls(
   return undefined;
 }
 
-/** Whether the options keep every session, and give each call the time for an election. */
+/**
+ * Whether the options ensure that no session is evicted, and give each call enough time to outlast
+ * an election.
+ */
 function hasCapacity({ options, operations, programs = [] }: Scenario): boolean {
   const { restarts = [], requestTimeoutMs } = options;
   const isKept = [options, ...restarts].every(({ sessionsMax = Infinity, store }) => {
     return sessionsMax >= 1_000 && store?.sessionTtlMs === undefined;
   });
-  // Sessions with a name confirm nothing, so they lose their oldest answers.
+  // Named sessions never acknowledge their cached responses, so they lose the oldest ones.
   const hasNames =
     operations.some(({ writeName }) => writeName) ||
     programs.some(({ kind, hasKeys }) => kind === 'payments' && !hasKeys);
@@ -42,7 +59,10 @@ function hasCapacity({ options, operations, programs = [] }: Scenario): boolean 
   return isKept && !losesNames && requestTimeoutMs >= 3_000;
 }
 
-/** A call that has waited so long may find its answer dropped. A leader's clock may be fast. */
+/**
+ * Returns how long a call must have waited before the nodes may drop its cached response, allowing
+ * for a leader whose clock runs fast. Infinity means that they may never drop it.
+ */
 function silenceMsOf({ options, faults, clockRates }: Scenario): number {
   if (faults.some(isJump)) return 0;
   const { allBytes, silenceMs } = boundsOf(options);
@@ -50,12 +70,15 @@ function silenceMsOf({ options, faults, clockRates }: Scenario): number {
   return isCrowded ? silenceMs / Math.max(1, ...clockRates) : Number.POSITIVE_INFINITY;
 }
 
-/** After a jump of a clock, any client may seem to have been silent for long. */
+/**
+ * Whether a fault is a clock jump. After one, any client may appear to have been silent for a long
+ * time.
+ */
 export function isJump({ fault }: PlannedFault): boolean {
   return fault.kind === 'clock-jump' || fault.kind === 'calendar-jump';
 }
 
-/** Whether nothing hurts the cluster, and nobody ends a call early. */
+/** Whether the scenario has no faults, no absent nodes and no interrupted calls. */
 function isCalm({ faults, absent, operations, programs = [] }: Scenario): boolean {
   const endsEarly =
     operations.some(({ earlyEnd }) => earlyEnd) || programs.some(({ kind }) => kind === 'polls');

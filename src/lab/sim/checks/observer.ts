@@ -1,4 +1,8 @@
-/** Watches all keys during a whole run. So the history tells in which order everything happened. */
+/**
+ * An extra logical client that watches all keys for a whole simulator run, and writes every change
+ * that it receives to the run's history. This tells the linearizability checker the order in which
+ * writes took effect, so that it can check the store as a whole instead of key by key.
+ */
 import { Caller } from '../../faults/call.js';
 import type { Answer } from '../../faults/request.js';
 import { keysEnd } from '../../faults/workload.js';
@@ -8,13 +12,13 @@ import type { HistoryWriter } from '../process.js';
 const patienceMs = 1_000;
 
 export class KeyObserver {
-  /** The keys of which it was told a change. */
+  /** The keys for which a change has been received. */
   readonly keys: Set<string> = new Set();
   readonly #writer: HistoryWriter;
   readonly #client: SimClient;
   readonly #caller: Caller;
   readonly #process: number;
-  /** An empty store has revision 1. */
+  /** The revision after which the next watch starts. An empty store has revision 1. */
   #since: number | undefined = 1;
 
   constructor(writer: HistoryWriter, client: SimClient) {
@@ -24,14 +28,15 @@ export class KeyObserver {
     this.#process = writer.nextProcess();
   }
 
-  /** Waits for the next change, and for all that follow. */
+  /** Waits for the next change, and then keeps watching in the same way. */
   goOn(): void {
     this.#client.do(() => {
       const since = this.#since === undefined ? {} : { since: this.#since };
       const base = { process: this.#process, op: 'watch', key: '' } as const;
       const request = { op: 'watch', key: '', range: { lt: keysEnd }, ...since } as const;
       this.#writer.add({ ...base, client: 'observer', type: 'invoke', ...request });
-      // A fault of the network may swallow the answer. Then the watch begins again where it was.
+      // A network fault may drop the response. The watch then times out and restarts at the same
+      // revision.
       this.#caller.ask(request, { timeoutMs: patienceMs }).then(
         ({ answer }) => this.#end({ ...base, ...answer }),
         (error: unknown) => this.#end({ ...base, type: 'info', error: String(error) }),
@@ -42,7 +47,8 @@ export class KeyObserver {
   #end(event: Answer & Parameters<HistoryWriter['add']>[0]): void {
     this.#writer.add(event);
     if (event.type === 'info' || event.error === 'RAFT_STOPPED') return;
-    // If it was too slow for the history of the store, it goes on from now.
+    // If the observer fell behind the store's retained history, it continues from the current
+    // revision.
     if (event.error !== 'RAFT_TIMEOUT') this.#since = event.revision;
     for (const { key } of event.entries ?? []) this.keys.add(key);
     this.goOn();

@@ -1,6 +1,11 @@
 /**
- * What must hold while the coordinator changes the members. It compares the roster and the outcome
- * of each call with the configurations in the logs.
+ * The invariants for simulator runs that exercise the membership coordinator, the component behind
+ * `addNode`, `removeNode` and the like. An _order_ is one such call.
+ *
+ * The checks compare the coordinator's member list, in memory and on disk, with the configurations
+ * in the Raft logs. Every possible voter must be listed, a change must be applied completely or not
+ * at all, and the outcome reported to the caller must be true. The list is _settled_ when no change
+ * is in progress or waiting for cleanup.
  */
 import type { MemberList } from '../../../cluster/membership/member-list.js';
 import type { MembershipRecord } from '../../../cluster/membership/membership-record.js';
@@ -9,21 +14,21 @@ import type { Configuration } from '../../../raft/index.js';
 import { leadsTo, type Order } from '../coordinator/order.js';
 import type { World } from '../world.js';
 
-/** One call, and what is known of it. */
+/** One membership call, with its actual and its reported outcome. */
 export interface OrderRecord {
   readonly order: Order;
-  /** Whether the members have changed by it. Undefined while it is not settled. */
+  /** Whether the call actually changed the membership. Undefined until the change is settled. */
   hasHappened: boolean | undefined;
-  /** What the caller was told, and by whom. */
+  /** The outcome that was reported to the caller, and whether the call or `settle` reported it. */
   claim?: { readonly isDone: boolean; readonly by: string };
 }
 
 export class OrderChecks {
   readonly #world: World;
   readonly #records: OrderRecord[] = [];
-  /** The committed configuration when the roster was last settled. */
+  /** The committed configuration at the time when the member list was last settled. */
   #settled: Configuration;
-  /** The call that has unsettled the roster. */
+  /** The call whose change is not settled yet. */
   #open: OrderRecord | undefined;
 
   constructor(world: World) {
@@ -45,7 +50,10 @@ export class OrderChecks {
     return record;
   }
 
-  /** Call it at each step of the coordinator, and when a run begins. */
+  /**
+   * Checks the member list and the `stored` membership record against the logs. Call this at each
+   * step of the coordinator, and whenever the simulated process starts.
+   */
   look(list: MemberList, stored: Pick<MembershipRecord, 'nodes'> | undefined): void {
     const world = this.#world;
     const membershipRecords = { memory: list.ids, disk: stored?.nodes ?? world.setup.nodes };
@@ -63,7 +71,10 @@ export class OrderChecks {
     }
   }
 
-  /** Call it when everything is settled. */
+  /**
+   * Checks that every reported outcome matches what happened. Call this once all changes are
+   * settled.
+   */
   checkClaims(): void {
     for (const { order, claim, hasHappened } of this.#records) {
       if (claim === undefined || claim.isDone === hasHappened) continue;

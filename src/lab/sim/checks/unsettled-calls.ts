@@ -1,21 +1,31 @@
-/** The calls of a run whose outcome is unknown. `settle()` is asked about each of them. */
+/**
+ * Tracks the calls of a simulator run that failed with an unknown outcome, such as a write that
+ * timed out. The error of such a call has a `settle()` method, which finds out whether the write
+ * was applied.
+ *
+ * The call stays open in the history until `settle()` gives a result, which is then recorded as its
+ * response. The linearizability checker thereby verifies `settle()` too.
+ */
 import type { Answer } from '../../faults/request.js';
 import type { UnknownOutcome } from '../../faults/unknown-outcome.js';
 import type { SimClient } from '../client.js';
 import type { World } from '../world.js';
 
-/** A call that waits for `settle()`. */
+/** A call whose outcome is not known yet. */
 export interface OpenCall {
   readonly outcome: UnknownOutcome;
   readonly client: SimClient;
-  /** Ends its operation in the history. */
+  /** Records the completion of the call in the history. */
   readonly end: (answer: Answer) => void;
 }
 
 export interface SettleTimes {
-  /** `settle()` is asked so long after a call has failed. `undefined`: never. */
+  /** How long after a call fails its `settle()` is called. `undefined` means never. */
   readonly afterMs: number | undefined;
-  /** It is a write, and the cluster has to come to rest without one. So it waits from here on. */
+  /**
+   * From this time on, `settle()` is no longer called automatically. It makes a write, and the
+   * cluster must be able to converge without one.
+   */
   readonly untilMs: number;
 }
 
@@ -30,7 +40,7 @@ export class UnsettledCalls {
     this.#times = times;
   }
 
-  /** Whether a `settle()` is under way. */
+  /** Whether any `settle()` is in progress. */
   get isAsking(): boolean {
     return this.#asking > 0;
   }
@@ -52,7 +62,7 @@ export class UnsettledCalls {
     });
   }
 
-  /** One try. The call stays open if a later one may find out more. */
+  /** Calls `settle()` once. The call stays open if a later attempt could find out more. */
   ask(call: OpenCall): void {
     const ended = (answer: Answer | undefined): void => {
       this.#asking -= 1;
@@ -62,7 +72,7 @@ export class UnsettledCalls {
     call.outcome.settle().then(ended, (error) => ended({ type: 'info', error: String(error) }));
   }
 
-  /** Ends the operations that are still open with what is known of them. */
+  /** Completes all calls that are still open, with their outcome recorded as unknown. */
   giveUp(): void {
     for (const call of this.#open) this.#end(call, call.outcome.unsettled);
   }

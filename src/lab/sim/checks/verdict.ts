@@ -1,4 +1,8 @@
-/** Whether what the clients of a run saw is linearizable, decided within a number of steps. */
+/**
+ * Runs the linearizability checker on the history of client calls at the end of a simulator run.
+ * The history is split into independent parts, and the search in each has a fixed budget of steps.
+ * If a search exhausts its budget, the verdict is `unknown`.
+ */
 import type { HistoryEvent } from '../../check/event.js';
 import { fullLabelOf } from '../../check/label.js';
 import { type Operation, operationsOf } from '../../check/operation.js';
@@ -8,15 +12,17 @@ import { VirtualTime } from '../virtual-time.js';
 
 export interface HistoryVerdict {
   readonly verdict: Verdict;
-  /** Of an illegal history: which operation has no place. */
+  /** For an illegal history: which operation cannot be placed in any valid order. */
   readonly text?: string;
 }
 
-/** Steps limit the search, not time, so every machine reaches the same verdict. */
+/**
+ * The search is limited by steps and not by time, so that every computer reaches the same verdict.
+ */
 const stepsMax = 500_000;
 const cacheMax = 500_000;
 
-/** Checks the history of a store that is empty at the beginning. */
+/** Checks whether a history is linearizable, assuming that the store was initially empty. */
 export function verdictOf(history: readonly HistoryEvent[]): HistoryVerdict {
   const limits = {
     clock: new VirtualTime(),
@@ -28,7 +34,7 @@ export function verdictOf(history: readonly HistoryEvent[]): HistoryVerdict {
   for (const part of partsOf(operationsOf(history))) {
     const { verdict, stuck, reason } = checkPart(problemOf(part), limits);
     if (verdict === 'illegal') {
-      // An illegal history has an operation without a place.
+      // An illegal history always has an operation that cannot be placed.
       const first = part.operations[stuck[0] ?? 0] as Operation;
       const atMs = (Number(first.invokedAt) / 1e6).toFixed(3);
       const where = `of process ${first.process} at ${atMs} ms`;
