@@ -1,6 +1,11 @@
 /**
- * The process of a simulated cluster with a `dataDir`. Each of its runs opens the stored roster,
- * and has a coordinator of its own.
+ * Simulates the process of a cluster with a `dataDir`, for testing the real membership coordinator
+ * (the component behind `addNode`, `removeNode` and the like) across process restarts.
+ *
+ * Each _run_ of the process, from its start to its exit, reads the stored membership record,
+ * recreates the nodes that it lists, and gets a new coordinator that resumes any unfinished change.
+ * This class also injects disk damage and loss, but only while enough intact nodes remain for a
+ * quorum.
  */
 
 import type { Prng } from '../../../base/prng.js';
@@ -16,25 +21,28 @@ import { MembershipDisk } from './membership-disk.js';
 import { ProgramThread } from './program-thread.js';
 import { SimulatedHost } from './simulated-host.js';
 
-/** One run of the process. */
+/** The objects that exist for one run of the process. */
 export interface Run {
   readonly thread: ProgramThread;
   readonly list: MemberList;
   readonly changes: MemberChanges;
 }
 
-/** How long a start may take after other processes can reach it: the nodes replay their logs. */
+/**
+ * Possible durations, in ms, of the log replay at startup. Other processes can already reach the
+ * cluster during this time.
+ */
 const replayMs = [0, 2, 20, 100, 400];
 
 export class CoordinatedProcess {
   readonly membershipRecords: MembershipDisk;
   readonly checks: OrderChecks;
-  /** The nodes whose files were damaged before a call. */
+  /** The nodes whose files were deliberately damaged before a membership call. */
   readonly damaged: Set<string> = new Set();
   onStep: () => void = () => {};
-  /** Hears that a run has begun or ended. */
+  /** Called when the process has started or exited. */
   onRun: () => void = () => {};
-  /** Undefined between two runs. */
+  /** The current run, or undefined while the process is down. */
   run: Run | undefined;
   readonly #world: SimulatedCluster;
   readonly #prng: Prng;
@@ -52,7 +60,7 @@ export class CoordinatedProcess {
     this.run = this.#open();
   }
 
-  /** The nodes that a selector means now. */
+  /** Returns the ids of the nodes that a selector, such as `leader`, currently refers to. */
   resolve(who: Selector, leaderId?: string): string[] {
     const nodes = this.run?.list.ids ?? [];
     const learners = this.run?.list.configuration.learners ?? [];
@@ -60,13 +68,14 @@ export class CoordinatedProcess {
     return resolve(who, { nodes, learners, leaderId: leader, prng: this.#prng });
   }
 
-  /** Flips a bit in the files of a node, which does not notice. */
+  /** Flips a bit in a node's files. The node keeps running without noticing. */
   damage(id: string): void {
     const disk = this.#world.slots.withId(id)?.disk;
     if (disk instanceof FileDisk && this.#canSpare(id) && disk.rot(this.#prng))
       this.damaged.add(id);
   }
 
+  /** Destroys a node's directory, unless a quorum depends on the node. */
   lose(id: string): void {
     if (!this.#canSpare(id)) return;
     this.#world.reach('directory lost');
@@ -74,11 +83,12 @@ export class CoordinatedProcess {
     this.membershipRecords.lose(id);
   }
 
+  /** Checks the membership invariants, if the process is running. */
   look(): void {
     if (this.run !== undefined) this.checks.look(this.run.list, this.membershipRecords.stored);
   }
 
-  /** Whether every majority that a start may need is left without this node. */
+  /** Whether every quorum that a restart may need still exists without this node. */
   #canSpare(id: string): boolean {
     const { operators, slots } = this.#world;
     const without = [id, ...this.damaged];
@@ -88,6 +98,7 @@ export class CoordinatedProcess {
     return operators.hasDisks(without) && (stored === undefined || hasQuorum(stored, stays));
   }
 
+  /** Starts a run of the process from the stored membership record. */
   #open(): Run {
     const world = this.#world;
     const membershipRecord = this.membershipRecords.stored;
@@ -116,7 +127,9 @@ export class CoordinatedProcess {
     return { thread, list, changes };
   }
 
-  /** The nodes of a start elect a leader before they replay. */
+  /**
+   * The time that starting nodes need to elect a leader, which they do before replaying their logs.
+   */
   get #electionMs(): number {
     const { electionTicksMin, tickMs } = this.#world.setup.options;
     return electionTicksMin * tickMs;
@@ -130,10 +143,14 @@ export class CoordinatedProcess {
     }
   }
 
+  /**
+   * Checks that a node is removed only if a majority of the remaining voters has readable files.
+   */
   #checkCopies(steps: readonly MemberChange[], voters: readonly string[]): void {
     const world = this.#world;
     const { configuration } = world.invariants.configurations.committed;
-    // A learner that a failed change has left is no copy: its node has ended.
+    // A learner left over from a failed change does not count as a copy, because its node has
+    // stopped.
     const isRemoval = steps.some(({ kind, id }) => kind === 'remove' && this.run?.list.has(id));
     const isReadable = (id: string): boolean => {
       const disk = this.damaged.has(id) ? world.slots.withId(id)?.disk : undefined;

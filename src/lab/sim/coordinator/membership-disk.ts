@@ -1,6 +1,10 @@
 /**
- * The `dataDir` of a simulated cluster: identities and rosters, which the real `MembershipRecorder`
- * writes. The logs are on the disks of the nodes.
+ * The membership files in the `dataDir` of a simulated cluster, for runs that test the membership
+ * coordinator. Each node's directory holds its identity and a copy of the membership record. The
+ * Raft logs are kept separately, on the nodes' own simulated disks.
+ *
+ * The real `MembershipRecorder` writes the files, one step at a time, so that the simulator can
+ * inject I/O errors or kill the process between any two steps.
  */
 import { join, resolve } from 'node:path';
 import { invalidOption } from '../../../base/options/options.js';
@@ -18,15 +22,15 @@ import type { ProgramThread } from './program-thread.js';
 
 const home = resolve('/simulated');
 const clusterId = 'simulated';
-/** The log that a new directory gets is never used. */
+/** Minimal sizes for the log that is created in a new directory, since that log is never used. */
 const storage = { segmentBytes: 1_024, entryBytesMax: 256 };
 
 export class MembershipDisk {
-  /** The keeper writes through this one. */
+  /** The file system through which the `MembershipRecorder` writes. Faults are injected here. */
   readonly fileSystem: FaultyFileSystem;
   readonly #disk = new SimulatedDisk();
   readonly #initialMembers: readonly string[];
-  /** Undefined after a change of the disk. */
+  /** Caches the result of `stored`. Cleared whenever the disk changes. */
   #newest: { readonly record: StoredMembership | undefined } | undefined;
 
   constructor(initialMembers: readonly string[]) {
@@ -42,24 +46,30 @@ export class MembershipDisk {
     }
   }
 
-  /** The roster that a start would find. Undefined if the members have never changed. */
+  /**
+   * The membership record that a starting process would find, or undefined if the membership has
+   * never changed.
+   */
   get stored(): StoredMembership | undefined {
     this.#newest ??= { record: clustersIn(surveyOf(this.#disk, home))[0]?.stored };
     return this.#newest.record;
   }
 
-  /** Whether a node can start from its directory. */
+  /** Whether the node's directory is fully initialized, so that the node can start from it. */
   isBootstrapped(id: string): boolean {
     return readIdentity(this.#disk, join(home, id))?.state === 'founded';
   }
 
-  /** All files of this node are gone. */
+  /** Deletes all files in a node's directory. */
   lose(id: string): void {
     const directory = join(home, id);
     for (const name of this.#disk.list(directory)) this.#disk.remove(join(directory, name));
   }
 
-  /** Opens the directories for a run. `onRecorded` hears that a majority has a new roster. */
+  /**
+   * Opens the directories for one run of the process. `onRecorded` is called when a majority of
+   * them has stored a new membership record.
+   */
   open(thread: ProgramThread, onRecorded: () => void): MemberDirectories {
     const { stored, fileSystem: fs } = this;
     const [initialMembers, leaving] = [

@@ -1,6 +1,10 @@
 /**
- * Calls from the coordinator to simulated nodes. As on threads, calls to one node keep their order,
- * wait while it stands still, and are carried out even if the caller has given up.
+ * Carries calls from the membership coordinator to simulated nodes, in place of the calls between
+ * threads that a real cluster uses. A call reads the leader's view of the membership, proposes a
+ * change, or verifies a node's files.
+ *
+ * As between real threads, the calls to one node stay in order, wait while the node is paused or
+ * blocked on its disk, and are executed even if the caller has given up.
  */
 import { nodeDown } from '../../../actor/failure.js';
 import { CallDeadline } from '../../../base/time/call-deadline.js';
@@ -17,11 +21,11 @@ import type { ProgramThread } from './program-thread.js';
 
 export type Call = { [Name in ChangeCallName]: NodeCall<Name> }[ChangeCallName];
 
-/** How often a call looks whether its node runs again. */
+/** The interval at which a waiting call checks whether its node is running again. */
 const lookMs = 10;
 
 export class NodeLine {
-  /** Hears of each change that a leader has accepted. */
+  /** Called with each membership change that a leader has accepted. */
   onProposal: (steps: readonly MemberChange[], voters: readonly string[]) => void = () => {};
   readonly #world: World;
   readonly #thread: ProgramThread;
@@ -67,7 +71,10 @@ export class NodeLine {
     return answer;
   }
 
-  /** Runs `act` between two turns of the node. Its result takes a while to come back. */
+  /**
+   * Runs `act` on the node between two of its loop iterations. The request and the result each take
+   * a random time to travel.
+   */
   #at<T>(
     node: SimNode,
     act: (booted: BootedReplica) => T,

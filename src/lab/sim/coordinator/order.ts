@@ -1,4 +1,11 @@
-/** The changes of members that a scenario orders from the coordinator, as plain data. */
+/**
+ * Describes, as plain data, the membership changes that a simulator scenario requests from the
+ * cluster's real coordinator (`balsa sim --coordinator`).
+ *
+ * An _order_ is one call such as `addNode` or `resize`. It can come with faults that start at a
+ * given _step_ of the coordinator, which is a point where the coordinator waits for a node or a
+ * disk.
+ */
 
 import { assertNever } from '../../../base/errors.js';
 import type { MemberChanges } from '../../../cluster/membership/member-changes.js';
@@ -8,40 +15,49 @@ import { membersOf } from '../../../raft/configuration.js';
 import type { Configuration } from '../../../raft/index.js';
 import type { FaultSpec } from '../../faults/fault.js';
 
-/** One call of a method of `Cluster`. `promote` means the oldest learner. */
+/** One call to a membership method of `Cluster`. `promote` applies to the oldest learner. */
 export type Order =
   | { readonly kind: 'add'; readonly learner: boolean }
   | { readonly kind: 'promote' }
   | { readonly kind: 'remove' | 'replace'; readonly who: Selector }
   | { readonly kind: 'resize'; readonly size: number };
 
-/** Orders follow each other. While no process runs, the next one waits for it. */
+/**
+ * An order with its timing and faults. Orders are issued one at a time, and the next one waits
+ * while the simulated process is down.
+ */
 export interface PlannedOrder {
   readonly order: Order;
-  /** The time after the end of the last order. */
+  /** The delay after the previous order has completed. */
   readonly pauseMs: number;
   readonly timeoutMs: number;
-  /** The files of these nodes lose a bit before the call, and the nodes run on. Default: none. */
+  /**
+   * The nodes that get a bit flipped in their files before the call. They keep running. Default:
+   * none.
+   */
   readonly damages?: Selector;
   readonly faults: readonly StepFault[];
 }
 
-/** A fault that begins at a step of the coordinator, counted from the call. */
+/**
+ * A fault that starts at the coordinator's step number `step`, counted from the start of the call.
+ */
 export interface StepFault {
   readonly step: number;
   readonly forMs: number;
   readonly fault:
     | FaultSpec
-    /** The coordinator stands still, and with `isProcess` all nodes do, too. */
+    /** The coordinator's thread is suspended. With `isProcess`, all nodes are suspended too. */
     | { readonly kind: 'freeze'; readonly isProcess: boolean }
     /** The caller aborts its signal. */
     | { readonly kind: 'abort' }
-    /** Reads and writes of rosters and identities fail with this chance. */
+    /** Reads and writes of membership records and identity files fail with this probability. */
     | { readonly kind: 'roster-errors'; readonly errorChance: number }
     /** These nodes lose their directories, unless a majority needs them. */
     | { readonly kind: 'lose'; readonly nodes: Selector };
 }
 
+/** Calls the membership method that corresponds to an order. */
 export function carryOut(
   changes: MemberChanges,
   order: Order,
@@ -64,7 +80,7 @@ export function carryOut(
   }
 }
 
-/** Whether the whole of an order leads from one configuration to the other. */
+/** Whether applying `order` completely explains the change from `before` to `after`. */
 export function leadsTo(order: Order, before: Configuration, after: Configuration): boolean {
   const [old, now] = [membersOf(before), membersOf(after)];
   const added = now.filter((id) => !old.includes(id)).length;

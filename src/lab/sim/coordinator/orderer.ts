@@ -1,4 +1,12 @@
-/** Gives the orders of a scenario to the coordinator, and aims faults at its steps. */
+/**
+ * Drives the simulator runs that test the real membership coordinator (`balsa sim --coordinator`).
+ *
+ * `Orderer` issues the scenario's _orders_ (calls such as `addNode` or `resize`) one after the
+ * other. It counts the coordinator's _steps_, the points where it waits for a node or a disk, and
+ * injects each planned fault at its step. It also records the outcome that each call reports. After
+ * the faults have ended, `finish` checks that those outcomes were true and that the membership can
+ * still be changed.
+ */
 import { isRaftError, RaftError } from '../../../base/errors.js';
 import type { Selector } from '../../../network/selector.js';
 import type { FaultSpec } from '../../faults/fault.js';
@@ -8,10 +16,15 @@ import type { SimulatedCluster } from '../cluster.js';
 import { CoordinatedProcess, type Run } from './coordinated-process.js';
 import { carryOut, type Order, type PlannedOrder, type StepFault } from './order.js';
 
-/** Lets time pass while the condition holds, but no more than the cluster may need to recover. */
+/**
+ * Advances the simulation while `isWaiting` returns true, for at most the cluster's recovery time
+ * limit.
+ */
 type Wait = (isWaiting: () => boolean) => Promise<void>;
 
-/** A call of a cluster without faults can still meet an election. */
+/**
+ * The number of attempts for a call after the faults have ended. It can still run into an election.
+ */
 const triesMax = 3;
 
 export class Orderer {
@@ -19,9 +32,9 @@ export class Orderer {
   readonly #process: CoordinatedProcess;
   readonly #plan: PlannedOrder[];
   readonly #nemeses: Nemesis[] = [];
-  /** Calls of this run whose outcome is unknown. */
+  /** The calls with an unknown outcome that were made since the process last started. */
   #unknown: { readonly record: OrderRecord; readonly error: RaftError }[] = [];
-  /** The faults that wait for their step. */
+  /** The faults of the current order, each waiting for its step. */
   #aimed: readonly StepFault[] = [];
   #steps = 0;
   #abort = new AbortController();
@@ -44,13 +57,13 @@ export class Orderer {
       if (this.#isCalling) world.reach('change killed');
       this.#isCalling = false;
       this.#unknown = [];
-      // Nobody can abort the call of a process that is gone.
+      // A call made by a process that has exited can no longer be aborted.
       this.#abort = new AbortController();
       this.goOn();
     };
   }
 
-  /** Sets the timer for the next order. */
+  /** Schedules the next order. */
   goOn(): void {
     const [planned] = this.#plan;
     if (planned === undefined || this.#isWaiting || this.#process.run === undefined) return;
@@ -60,7 +73,7 @@ export class Orderer {
       this.#isWaiting = false;
       if (run === undefined || this.#isHealed) return;
       this.#plan.shift();
-      // An open change has checked the files already, and cannot know of later damage.
+      // A change in progress has already verified the files, so it could not detect later damage.
       const damaged = run.list.isSettled ? this.#nodesOf(planned.damages ?? []) : [];
       for (const id of damaged) this.#process.damage(id);
       this.#aimed = planned.faults;
@@ -69,14 +82,17 @@ export class Orderer {
     });
   }
 
-  /** Ends all faults and orders. */
+  /** Ends all faults, and stops issuing orders. */
   heal(): void {
     this.#isHealed = true;
     this.#process.membershipRecords.fileSystem.faults = {};
     for (const nemesis of this.#nemeses) nemesis.stop();
   }
 
-  /** A healed cluster settles its last change, tells every outcome, and can change again. */
+  /**
+   * Checks the cluster after the faults have ended: it must settle its last change, report every
+   * outcome truthfully, and accept further changes.
+   */
   async finish(wait: Wait): Promise<void> {
     const world = this.#world;
     const { run, checks } = this.#process;
@@ -97,7 +113,7 @@ export class Orderer {
         }
         this.#call(run, { order, timeoutMs: 10_000 });
         await wait(isOpen);
-        // An unknown outcome counts if the change was made.
+        // A call with an unknown outcome counts as a success if the change was in fact made.
         if (checks.hasLastHappened) break;
       }
     }
@@ -106,7 +122,10 @@ export class Orderer {
     world.reach('changed after healing');
   }
 
-  /** Follows the advice of a refusal: adds a voter, and removes all unsound nodes in one call. */
+  /**
+   * Yields the orders that repair the cluster, as the coordinator's error message advises: add a
+   * voter, and then remove all damaged or failed nodes in one call.
+   */
   *#repairs({ list }: Run): Generator<Order> {
     const { damaged } = this.#process;
     const isUnsound = (id: string): boolean =>
@@ -137,7 +156,7 @@ export class Orderer {
     const limit = { timeoutMs, signal: this.#abort.signal };
     carryOut(run.changes, order, configuration, limit).then(
       () => {
-        // A resize to the present size is done, and changes nothing.
+        // Some calls succeed without changing anything, such as a resize to the current size.
         if (order.kind !== 'resize' && !isNobody(order))
           record.claim = { isDone: true, by: 'the call' };
         end('done');
@@ -146,7 +165,7 @@ export class Orderer {
     );
   }
 
-  /** Returns the outcome. */
+  /** Records a failed call, and returns the outcome that its error reports. */
   #failed(record: OrderRecord, error: unknown): string {
     this.#lastError = error;
     const outcome = isRaftError(error) ? error.details?.['outcome'] : undefined;
@@ -162,7 +181,10 @@ export class Orderer {
     return String(outcome);
   }
 
-  /** `settle` may time out while faults last. */
+  /**
+   * Calls `settle` for every unknown outcome. Failures are ignored, as it may time out during
+   * faults.
+   */
   #askOutcomes(): void {
     this.#world.stir();
     for (const open of this.#unknown) {
@@ -210,7 +232,9 @@ export class Orderer {
     nemesis.schedule();
   }
 
-  /** None, if the selector needs a leader and there is none. */
+  /**
+   * Resolves a selector to node ids. Returns none if the selector needs a leader and there is none.
+   */
   #nodesOf(who: Selector): string[] {
     try {
       return this.#process.resolve(who);
@@ -221,7 +245,7 @@ export class Orderer {
   }
 }
 
-/** A role such as `minority` can mean no node. */
+/** Whether the order removes nodes by a selector, such as `minority`, that may match no node. */
 function isNobody(order: Order): boolean {
   return order.kind === 'remove' && (order.who === 'minority' || order.who === 'random follower');
 }

@@ -1,13 +1,16 @@
 /**
- * The thread on which a simulated coordinator runs. It can be frozen, and it can be killed. Then
- * none of its timers fires any more, so nothing that waits is ever cleaned up.
+ * The simulated application thread on which the membership coordinator runs. To the coordinator it
+ * is a `Clock`, so controlling its timers controls all of the coordinator's progress.
+ *
+ * Freezing the thread postpones its timers. Killing it stops them for good, so pending operations
+ * never resume and no cleanup code runs, just as when a real process is killed.
  */
 import type { Prng } from '../../../base/prng.js';
 import { type Clock, sleep, type Timer } from '../../../base/time/clock.js';
 import type { World } from '../world.js';
 
 export class ProgramThread implements Clock {
-  /** Hears of each step. A step is a moment at which the coordinator waits for a node or a disk. */
+  /** Called at each _step_: a point at which the coordinator waits for a node or a disk. */
   onStep: () => void = () => {};
   readonly #world: World;
   readonly #prng: Prng;
@@ -39,7 +42,7 @@ export class ProgramThread implements Clock {
     return { [Symbol.dispose]: () => timer[Symbol.dispose]() };
   }
 
-  /** How long a message or a write takes. Most are quick. */
+  /** Generates the duration, in ms, of a message or a disk write. Most are short. */
   drawMs(): number {
     return 0.02 + 3 * this.#prng.next() ** 4;
   }

@@ -1,4 +1,10 @@
-/** A simulated cluster, as the coordinator of a live cluster sees it. One run of a process has one. */
+/**
+ * Lets the real membership coordinator run against a simulated cluster. The coordinator accesses
+ * its cluster only through the `ChangeHost` interface: to read the status, to create, start and
+ * stop nodes, and to call the leader. `SimulatedHost` implements that interface on a `World`.
+ *
+ * Each start of the simulated process gets a new instance.
+ */
 import { nodeDown } from '../../../actor/failure.js';
 import type {
   ChangeHost,
@@ -19,12 +25,13 @@ export interface SimulatedHostOptions {
   readonly world: World;
   readonly thread: ProgramThread;
   readonly list: MemberList;
-  /** Default: the cluster is in memory. */
+  /** The nodes' data directories. Absent for an in-memory cluster. */
   readonly directories?: MemberDirectories;
   readonly resolve: (who: Selector, leaderId: string | undefined) => string[];
   /**
-   * The nodes whose faults do not heal by themselves. The coordinator waits for all other faults,
-   * and sees no partition. Default: it sees every fault.
+   * The nodes whose faults do not end automatically. If this is set, the coordinator sees any other
+   * stopped node as still starting, and so waits for it, and it sees no partitions. By default it
+   * sees every fault.
    */
   readonly held?: ReadonlySet<string>;
 }
@@ -95,7 +102,7 @@ export class SimulatedHost implements ChangeHost {
 
   async end(id: string, options: { readonly mayHaveVoted: boolean }): Promise<void> {
     const node = this.#world.slots.withId(id);
-    // The next run starts it again, if the roster on disk still has it.
+    // The next process starts the node again if the membership record on disk still lists it.
     if (this.directories !== undefined) node?.shelve();
     else if (node !== undefined) this.#world.retireNode(node);
     this.list.remove(id, options);

@@ -1,17 +1,26 @@
-/** What an operator of the simulator wants, and the steps that lead there. */
+/**
+ * The target membership of a simulated operator (an agent that changes the cluster's members during
+ * a simulator run), and the Raft membership changes that are still needed to reach it.
+ */
 import { isMember } from '../../../raft/configuration.js';
 import type { Configuration, MemberChange } from '../../../raft/index.js';
 
-/** Other nodes stay what they are. No node is in two lists. */
+/**
+ * The desired roles of some nodes; `gone` lists those to remove. Nodes that are not listed keep
+ * their role, and no node appears in two lists.
+ */
 export interface Goal {
   readonly voters: readonly string[];
   readonly learners: readonly string[];
   readonly gone: readonly string[];
-  /** All steps are one change, and nobody waits until a learner has caught up. */
+  /** Whether to propose all steps as one change, without waiting for new learners to catch up. */
   readonly isHasty: boolean;
 }
 
-/** A node among `everMembers` that somebody else has removed does not come back. */
+/**
+ * Returns the steps that lead from `configuration` to `goal`, or none if the goal is reached. A
+ * former member (one in `everMembers`) that another operator has removed is not added again.
+ */
 export function stepsTo(
   goal: Goal,
   configuration: Configuration,

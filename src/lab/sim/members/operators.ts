@@ -1,9 +1,11 @@
 /**
- * The operators of a simulated cluster. They make new nodes, propose changes, and stop the nodes
- * that no configuration needs any longer.
+ * Simulated operators, which change the cluster's membership during a simulator run to test Raft's
+ * reconfiguration. They create nodes, propose changes directly to a leader, and stop the nodes that
+ * no configuration needs any more.
  *
- * They are ruder than the coordinator of a live cluster. Several work at once, and none waits for a
- * leader to be ready: each asks after every turn of its leader, and stays with a deposed one.
+ * They are deliberately less careful than the coordinator of a real cluster. Several work
+ * concurrently, and none waits for a leader to be ready: each retries after every loop iteration of
+ * its leader, and keeps using that leader even after it has been deposed.
  */
 
 import { RaftError } from '../../../base/errors.js';
@@ -20,12 +22,15 @@ import type { SimNode } from '../node.js';
 import { type Goal, stepsTo } from './goal.js';
 import type { NodeSlots } from './slots.js';
 
-/** Nodes send heartbeats while this actor waits. No node and no client has it. */
+/**
+ * An actor id that no node or client uses. Marking it as waiting keeps the nodes sending heartbeats
+ * instead of going quiescent.
+ */
 const operatorActor = slotsMax + 1;
-/** How long a node runs on that is no member any more. */
+/** Possible times, in ms, for which a node keeps running after it has ceased to be a member. */
 const lingerMs = [0, 0, 5, 50, 400];
 
-/** What operators need of the world in which they work. */
+/** The parts of the simulated `World` that operators depend on. */
 export interface OperatorWorld extends SimEnvironment {
   readonly nodes: readonly SimNode[];
   readonly slots: NodeSlots;
@@ -35,12 +40,15 @@ export interface OperatorWorld extends SimEnvironment {
   proposed(node: SimNode, steps: readonly MemberChange[], voters: readonly string[]): void;
 }
 
-/** One operator at work. */
+/** One operator's ongoing attempt to reach a goal. */
 export interface Attempt {
   readonly goal: Goal;
-  /** Whether a committed configuration has reached the goal. */
+  /** Whether a committed configuration satisfies the goal. */
   isDone: boolean;
-  /** The node that it asks, for as long as that one believes that it leads. */
+  /**
+   * The node that the operator proposes to, for as long as that node believes that it is the
+   * leader.
+   */
   leader?: SimNode | undefined;
 }
 
@@ -49,9 +57,12 @@ export class Operators {
   readonly #prng: Prng;
   readonly #attempts = new Set<Attempt>();
   readonly #leaving = new Set<SimNode>();
-  /** How many configurations were decided at the last look. */
+  /** The number of configuration entries that had been committed or discarded at the last check. */
   #decided = 0;
-  /** Until then the nodes may be those of a coordinator, which ends them itself. */
+  /**
+   * Whether any operator has started. Until then, the nodes may be managed by a coordinator, which
+   * stops them itself.
+   */
   #hasBegun = false;
 
   constructor(world: OperatorWorld) {
@@ -59,14 +70,20 @@ export class Operators {
     this.#prng = world.prng.fork('operators');
   }
 
-  /** Whether a majority has its disks in every configuration that counts or may come to count. */
+  /**
+   * Whether a majority has usable storage in the committed configuration and in every pending one,
+   * not counting the nodes in `without`.
+   */
   hasDisks(without: readonly string[] = []): boolean {
     return this.#world.invariants.configurations.possible.every((configuration) => {
       return hasQuorum(configuration, (id) => this.#hasDisk(id) && !without.includes(id));
     });
   }
 
-  /** `ids` are the nodes of the fault. Throws `RAFT_INVALID_OPTION` if there is no room. */
+  /**
+   * Starts an operator for a `change` fault. `ids` are the nodes that the fault removes or demotes.
+   * Throws `RAFT_INVALID_OPTION` if there are not enough free slots for the new nodes.
+   */
   beginFault(fault: ChangeFault, ids: readonly string[]): Attempt {
     if (fault.size !== undefined) return this.resize(fault.size, []);
     const { add = 0, addLearners = 0, promotes, demotes, isLost, isHasty = false } = fault;
@@ -82,7 +99,10 @@ export class Operators {
     });
   }
 
-  /** Removes `gone`, and adds or removes as many other voters as it takes. */
+  /**
+   * Starts an operator that removes `gone`, and adds or removes other voters until there are
+   * `size`.
+   */
   resize(size: number, gone: readonly string[]): Attempt {
     const { voters } = this.#world.invariants.configurations.committed.configuration;
     const staying = this.#prng.shuffle(voters.filter((id) => !gone.includes(id)));
@@ -94,7 +114,7 @@ export class Operators {
     });
   }
 
-  /** The nodes of the goal must exist. */
+  /** Starts an operator with the given goal. All nodes that the goal names must already exist. */
   begin(goal: Goal): Attempt {
     const attempt = { goal, isDone: false, leader: leaderOf(this.#world.nodes) };
     this.#attempts.add(attempt);
@@ -104,14 +124,14 @@ export class Operators {
     return attempt;
   }
 
-  /** The operator gives up. What it has proposed may still be committed. */
+  /** Stops an operator. A change that it has already proposed may still be committed. */
   end(attempt: Attempt): void {
     if (!this.#attempts.delete(attempt)) return;
     if (this.#attempts.size === 0) this.#world.wiring.space.setWaiting(operatorActor, false);
     this.#retireUnneeded();
   }
 
-  /** A node has done a turn, and the invariants have seen it. */
+  /** Advances the operators after a node's loop iteration. Call this after the invariant checks. */
   turned(node: SimNode): void {
     const { decided } = this.#world.invariants.configurations;
     if (this.#hasBegun && decided > this.#decided) this.#retireUnneeded();

@@ -1,6 +1,9 @@
 /**
- * The nodes that exist in a simulated cluster. As on threads, a new node gets the lowest free slot,
- * and with it an actor that an earlier node may have had.
+ * The registry of the nodes in a simulated cluster. It also maintains the shared memory through
+ * which clients find them: the member table, and the list of the nodes' store memories.
+ *
+ * Each node occupies a numbered _slot_, which determines its actor id. As in a real cluster, a new
+ * node gets the lowest free slot, so it may reuse the actor id of a removed node.
  */
 import {
   createMemberTable,
@@ -20,14 +23,19 @@ import type { SimNode } from '../node.js';
 
 export class NodeSlots {
   readonly table: MemberTable;
-  /** Here each node tells the others which space it lacks. */
+  /**
+   * Shared memory in which each node reports to the others which kind of space it has run out of.
+   */
   readonly shortages: SharedArrayBuffer;
-  /** The nodes that exist, the oldest first. The list changes in place. */
+  /** The nodes that currently exist, oldest first. The array is updated in place. */
   readonly nodes: SimNode[] = [];
-  /** Also those that are gone. */
+  /** All nodes that have ever existed, including removed ones. */
   readonly ever: SimNode[] = [];
   readonly #bySlot: (SimNode | undefined)[] = [];
-  /** A free slot keeps a small one (`cluster/store-memories.ts`). */
+  /**
+   * The store memory of each slot. A free slot keeps a small placeholder
+   * (`cluster/store-memories.ts`).
+   */
   readonly #memories: SharedArrayBuffer[] = [];
   #version = 0;
   #reported: RaftMembership;
@@ -38,7 +46,7 @@ export class NodeSlots {
     this.#reported = { index: 0, configuration: this.table.configuration };
   }
 
-  /** How many more nodes may exist. */
+  /** The number of free slots. */
   get free(): number {
     return slotsMax - this.nodes.length;
   }
@@ -51,7 +59,7 @@ export class NodeSlots {
     return this.nodes.find((node) => node.id === id);
   }
 
-  /** The row for the next node. No name is used twice. */
+  /** Returns the member table row for the next new node. Node names are never reused. */
   nextRow(id = `n${this.ever.length + 1}`): MemberRow {
     let slot = 0;
     while (this.#bySlot[slot] !== undefined) slot += 1;
@@ -59,7 +67,7 @@ export class NodeSlots {
     return { id, actor: slot + 1, slot, incarnationsBefore: before?.incarnation ?? 0 };
   }
 
-  /** Call it before the node starts. */
+  /** Registers a node in its slot. Call this before the node starts. */
   occupy(node: SimNode): void {
     const { row } = node;
     this.#bySlot[row.slot] = node;
@@ -69,7 +77,7 @@ export class NodeSlots {
     if (this.table.withId(row.id) === undefined) this.#publish([...this.table.all, row]);
   }
 
-  /** Call it after the node has ended. */
+  /** Frees a node's slot. Call this after the node has stopped. */
   vacate(node: SimNode): void {
     const { slot } = node.row;
     this.#bySlot[slot] = undefined;
@@ -78,14 +86,14 @@ export class NodeSlots {
     this.#publish(this.table.all.filter(({ id }) => id !== node.id));
   }
 
-  /** A leader counts with this configuration. */
+  /** Publishes the configuration that a leader has started to use. */
   report(membership: RaftMembership): void {
     if (membership === this.#reported) return;
     this.#reported = membership;
     this.#publish(this.table.all);
   }
 
-  /** The memories of the stores, for one reader. */
+  /** Creates the view through which one client finds the nodes' store memories. */
   createSource(): MemorySource {
     const slots = this;
     return {
