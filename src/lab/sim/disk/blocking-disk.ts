@@ -1,12 +1,13 @@
 /**
- * A disk whose sync blocks its node for `slowMs`, as fsync blocks the thread of a real node.
- * Messages that arrive in the meantime are handled together and share the next sync.
+ * A simulated disk whose sync blocks its node for `slowMs`, as fsync blocks the thread of a real
+ * node. Messages that arrive in the meantime are handled together and share the next sync.
+ * Benchmarks that run in virtual time use it to model the cost of durability.
  */
 import type { Storage } from '../../../storage/index.js';
 import { MemoryDisk } from './disk.js';
 
 export class BlockingDisk extends MemoryDisk {
-  /** How long the node has been blocked so far in its current turn. */
+  /** How long the node has been blocked so far in its current loop iteration. */
   blockedMs = 0;
 
   override open(): Storage {

@@ -1,10 +1,14 @@
 /**
- * What survives a crash in the simulator: the disk of a node, which outlives the node.
+ * The `Disk` interface of the simulator, and its in-memory implementation. A disk outlives its
+ * node, and determines what the node finds when it restarts after a crash.
  *
- * `MemoryDisk` has a storage in memory. What a node writes reaches its disk in the same order, but
- * only when a `sync` is done. A crash loses what was not synced. The scenario may let the disk keep
- * the first part of it. Without delays the storage of the node is the disk itself, as in memory
- * mode on threads. `file-disk.ts` has the other kind of disk: a directory.
+ * `MemoryDisk` keeps two in-memory storages: the one that the node uses, and a durable one. Writes
+ * reach the durable storage in order, but only when a `sync` completes. A crash loses the unsynced
+ * writes, except for a random prefix of them. If the scenario has no sync delays, the node uses the
+ * durable storage directly, like a real in-memory cluster.
+ *
+ * The other implementation, in `file-disk.ts`, runs the real write-ahead log on a simulated file
+ * system.
  */
 
 import { growMemory } from '../../../base/memory/lazy-memory.js';
@@ -27,21 +31,21 @@ export interface DiskSizes {
   readonly snapshotBytesMax: number;
 }
 
-/** The disk of one node. */
+/** The disk of one simulated node. */
 export interface Disk {
-  /** What would be found after a crash now. */
+  /** The durable state: what the node would recover if it crashed now. */
   readonly durable: Pick<StoredLog, 'hardState' | 'snapshotIndex' | 'lastIndex' | 'termAt'>;
-  /** Opens the storage for a new incarnation of the node. Throws what a storage throws. */
+  /** Opens the storage for a starting node. Throws the same errors as a real storage. */
   open(): Storage;
-  /** Whether the power has failed, so that the node is as good as dead. */
+  /** Whether the power has failed, in which case the node is effectively dead. */
   readonly isPowerless: boolean;
-  /** The node dies. */
+  /** Called when the node dies. Writes that were not synced may be lost. */
   crash(): void;
-  /** Whether a storage may throw this, given what was done to the disk. */
+  /** Whether the faults injected into this disk justify the storage throwing `error`. */
   mayRefuse(error: unknown): boolean;
-  /** How long the disk has kept its node waiting since it was asked last, in ms. */
+  /** Returns how long the disk has blocked its node since the previous call, in ms. */
   takeStalledMs(): number;
-  /** Gives the memory back; the disk is gone. */
+  /** Releases the disk's memory. The disk cannot be used afterwards. */
   discard(): void;
 }
 
@@ -49,17 +53,19 @@ export interface MemoryDiskOptions {
   readonly sizes: DiskSizes;
   readonly time: VirtualTime;
   readonly watch: StorageWatch;
-  /** False for a disk that is done when it returns. */
+  /**
+   * Whether writes become durable only with a later sync. If false, they are durable immediately.
+   */
   readonly isDelayed: boolean;
-  /** How long the next sync takes, in ms; 0: it is done when it returns. */
+  /** Generates the duration of the next sync, in ms. With 0, the sync completes synchronously. */
   readonly drawSyncMs: () => number;
-  /** How many of the writes that were not synced survive a crash. */
+  /** Picks how many of the unsynced writes survive a crash. */
   readonly drawKept: (writes: number) => number;
 }
 
 export class MemoryDisk implements Disk {
   readonly isPowerless = false;
-  /** How much longer each sync takes now, in ms. */
+  /** The extra time, in ms, that each sync currently takes because of a fault. */
   slowMs = 0;
   readonly #options: MemoryDiskOptions;
   #buffers: MemoryStorageBuffers;
@@ -115,7 +121,7 @@ export class MemoryDisk implements Disk {
       persist: (write) => write(mirror),
       watch,
       isDelayed,
-      // The caller's payloads are valid until it returns, so the disk needs copies.
+      // The caller's payloads are valid only during the call, so the disk needs copies.
       pieces: (entries) => [
         entries.map((entry) => ({ ...entry, payload: new Uint8Array(entry.payload) })),
       ],
@@ -138,8 +144,9 @@ export class MemoryDisk implements Disk {
 }
 
 /**
- * The runs of a thread use the same memory again: mapping fresh pages can cost more than a run. The
- * control block is cleared, and a storage reads nothing that its control block does not point to.
+ * A pool of storage buffers, by size, that the runs on one thread reuse. Mapping fresh pages can
+ * cost more than a whole run. Clearing the control block is enough, because a storage reads nothing
+ * that its control block does not point to.
  */
 const spare = new Map<string, MemoryStorageBuffers[]>();
 

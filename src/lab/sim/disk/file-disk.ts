@@ -1,11 +1,14 @@
 /**
- * A node's directory on a disk that can lose its power, fail, and lie. The write-ahead log and the
- * snapshot files are those of `createCluster({ dataDir })`. Only the file system is simulated.
+ * A simulated node's data directory, on a disk that can lose power, return I/O errors and silently
+ * corrupt data. The write-ahead log and the snapshot files use the same code as
+ * `createCluster({ dataDir })`; only the file system is simulated.
  *
  *     StorageIncarnation ── write-ahead log ── FaultyFileSystem ── SimulatedDisk
- *          └── summary: what is durable, which each new incarnation has to find again
+ *          └── summary: what is durable, which every restart must recover
  *
- * A node must refuse a directory that has lost something durable, and accept a sound one.
+ * Alongside the files, `FileDisk` keeps a summary of what the node has made durable, and compares
+ * it with what each restart recovers. A node must reject a directory that has lost durable data,
+ * and must accept an intact one.
  */
 import { isRaftError, RaftError } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
@@ -24,16 +27,16 @@ export interface FileDiskOptions {
   readonly sizes: DiskSizes;
   /** Default: `storageBounds`. */
   readonly bounds?: StorageBounds | undefined;
-  /** Bytes of a segment's file. */
+  /** The size of a log segment file, in bytes. */
   readonly segmentBytes: number;
-  /** The size of the disk. Default: it has no end. */
+  /** The capacity of the disk. Default: unlimited. */
   readonly freeBytes?: number;
   readonly watch: StorageWatch;
   readonly prng: Prng;
   readonly report: Report;
 }
 
-/** Thrown out of the middle of whatever the node is doing. */
+/** Thrown from a file operation to interrupt the node when the power fails. */
 class PowerLost extends Error {}
 
 const directory = '/node';
@@ -44,18 +47,18 @@ export class FileDisk implements Disk {
   #disk = new SimulatedDisk();
   #fileSystem: FaultyFileSystem;
   readonly #history = new SummaryHistory();
-  /** Whether the disk was ever made to report errors. */
+  /** Whether a fault has ever made the disk return errors. */
   #isLoud = false;
-  /** Whether a fault has ever taken its free space. */
+  /** Whether a fault has ever reduced the disk's free space. */
   #wasFilled = false;
-  /** How often data was damaged without an error. */
+  /** How many times data was damaged or lost without an error being returned. */
   #spoiled = 0;
-  /** What the last incarnation had not synced. */
+  /** The writes that the node had not synced when it last crashed. */
   #unsynced: readonly Write[] = [];
   #incarnation: StorageIncarnation | undefined;
   #isBootstrapped = false;
   #isPowerless = false;
-  /** Changes of the disk until the power fails. */
+  /** The number of disk modifications that remain until the power fails. */
   #changesLeft = Number.POSITIVE_INFINITY;
   #stalledMs = 0;
 
@@ -92,33 +95,33 @@ export class FileDisk implements Disk {
     if (this.#isPowerless) this.#restorePower();
   }
 
-  /** The power fails after this many changes of the disk. */
+  /** Schedules the power to fail after this many further modifications of the disk. */
   armPowerLoss(changes: number): void {
     this.#changesLeft = changes;
   }
 
-  /** Whether the power has failed, so that the node is as good as dead. */
+  /** Whether the power has failed, in which case the node is effectively dead. */
   get isPowerless(): boolean {
     return this.#isPowerless;
   }
 
-  /** Whether the power is about to fail. */
+  /** Whether a power failure is scheduled. */
   get isArmed(): boolean {
     return this.#changesLeft !== Number.POSITIVE_INFINITY;
   }
 
-  /** Ends all faults. What is lost stays lost. */
+  /** Ends all faults. Data that was already lost is not restored. */
   mend(): void {
     this.fail({});
     this.#changesLeft = Number.POSITIVE_INFINITY;
   }
 
-  /** The power fails now. */
+  /** Cuts the power immediately. */
   cutPower(): void {
     this.#isPowerless = true;
   }
 
-  /** From now on the disk fails like this; `{}` makes it sound again. */
+  /** Injects these faults into all further file operations. `{}` ends them. */
   fail(faults: DiskFaults): void {
     const { errorChance = 0, fullChance = 0 } = faults;
     if (errorChance > 0 || fullChance > 0) this.#isLoud = true;
@@ -126,7 +129,7 @@ export class FileDisk implements Disk {
     this.#fileSystem.faults = faults;
   }
 
-  /** Flips a bit that was durable. False if there is none yet. */
+  /** Flips a random bit of durable data (bit rot). Returns false if there is no data yet. */
   rot(prng: Prng): boolean {
     const [path, length] = this.#pickFile(prng) ?? [];
     if (path === undefined || length === undefined) return false;
@@ -135,7 +138,7 @@ export class FileDisk implements Disk {
     return true;
   }
 
-  /** Whether a start would find a log and a snapshot that it can read. */
+  /** Whether a starting node would find a readable log and snapshot. */
   get isReadable(): boolean {
     try {
       return recoverState(this.#disk, directory) !== undefined;
@@ -145,7 +148,7 @@ export class FileDisk implements Disk {
     }
   }
 
-  /** All files are gone. */
+  /** Replaces the disk with an empty one, so that all files are lost. */
   lose(): void {
     this.#disk = new SimulatedDisk();
     this.#fileSystem = this.#mount();
@@ -156,7 +159,8 @@ export class FileDisk implements Disk {
     const isSpoiled = this.#isSpoiled;
     if (this.#isPowerless) return true;
     this.#options.watch.reached(`refused: ${isRaftError(error) ? error.code : 'another error'}`);
-    // A new node has no ballast yet, and cannot write its first segment to a full disk.
+    // A new node has no ballast file yet that it could delete to free space, so it cannot write its
+    // first segment to a full disk.
     const isTooFull = !this.#isBootstrapped && this.#wasFilled;
     return isSpoiled || ((this.#isLoud || isTooFull) && isRaftError(error, 'RAFT_STORAGE_FAILED'));
   }
@@ -175,7 +179,8 @@ export class FileDisk implements Disk {
   #mount(): FaultyFileSystem {
     this.#disk.onChange = () => this.#changed();
     const { freeBytes } = this.#options;
-    // The faults of the outer one come and go.
+    // The capacity is enforced by a separate inner layer, because the outer layer's faults get
+    // replaced.
     const sized = new FaultyFileSystem(this.#disk, () => {});
     if (freeBytes !== undefined) sized.faults = { freeBytes };
     return new FaultyFileSystem(freeBytes === undefined ? this.#disk : sized, (ms) => {
@@ -204,7 +209,7 @@ export class FileDisk implements Disk {
       persist: (write) => this.#history.write(write),
       watch: this.#options.watch,
       isDelayed: true,
-      // A torn tail may end between two entries.
+      // Each entry is a separate write, because a torn tail may end between any two entries.
       pieces: (entries) => entries.map((entry) => [{ ...entry, payload: nothing }]),
       sync: (_isClean, done) => {
         sync(() => {
@@ -222,19 +227,19 @@ export class FileDisk implements Disk {
   }
 
   /**
-   * Checks that a new incarnation finds everything that was durable, and no more than the first
-   * part of what was not synced.
+   * Checks that a restarted node recovered everything that was durable, plus at most a prefix of
+   * the unsynced writes.
    *
-   * A log notices damage by what a later sync has written behind it. If that is damaged as well, or
-   * there was no later sync, the damage looks like a torn tail. So a disk that has lied this often
-   * may lose the end of a log without a trace. That is no violation, but the node has to stay away,
-   * so this throws.
+   * A log detects damage by finding the records that a later sync wrote after it. If those are
+   * damaged too, or there was no later sync, the damage looks like a torn tail. A disk that has
+   * silently corrupted data n times may therefore lose the last n syncs undetectably. That is not a
+   * violation, but the node must not rejoin the cluster, so this method throws in that case too.
    */
   #compare(found: StorageSummary): void {
     const { nodeId, report, watch } = this.#options;
     const unsynced = this.#unsynced;
     this.#unsynced = [];
-    // A snapshot that cannot be read counts as damaged. The one before it is good enough.
+    // An unreadable snapshot counts as damaged, and falling back to the previous one is acceptable.
     const mayFallBack = this.#isSpoiled || this.#isLoud;
     const state = StorageSummary.of(this.#history.now);
     const first = state.departureOf(found, mayFallBack);
@@ -255,9 +260,9 @@ export class FileDisk implements Disk {
     throw new RaftError('RAFT_STORAGE_CORRUPT', `${nodeId} has ${first}`);
   }
 
-  /** A file with data, and how far the data goes. */
+  /** Picks a random file that contains data, and returns its path and the length of that data. */
   #pickFile(prng: Prng): [string, number] | undefined {
-    // A disk that lost everything has not even the directory.
+    // After `lose`, even the directory is missing.
     if (!this.#disk.exists(directory)) return undefined;
     const names = this.#disk.list(directory).filter((name) => !/next|unfinished/.test(name));
     const paths = names.sort().map((name) => `${directory}/${name}`);

@@ -1,18 +1,20 @@
 /**
- * A disk in memory that can lose its power: it keeps apart what was written and what is durable.
+ * An in-memory file system for testing crash recovery. It tracks separately what has been written
+ * and what is durable, so that it can simulate a power failure.
  *
- *     write ──> cache of the operating system ──sync──> stable storage
- *     names ──> cache                  ──syncDirectory──> stable storage
+ *     file data       ──> operating system's cache ──sync──────────> stable storage
+ *     directory entry ──> operating system's cache ──syncDirectory─> stable storage
  *
- * On a loss of power, of what was not synced any sector may be there or not, in any order; names
- * are journaled, so some first part of their changes is there.
+ * When the power fails, each unsynced sector may or may not survive, regardless of the order in
+ * which they were written. Directory changes (create, rename, remove) are journaled, so a prefix of
+ * the unsynced ones survives.
  */
 
 import { basename, dirname } from 'node:path';
 import type { Prng } from '../../../base/prng.js';
 import type { FileSystem, OpenFile } from '../../../storage/file-system/file-system.js';
 
-/** The unit that a disk writes whole or not at all, in bytes. */
+/** The unit that a disk writes atomically, in bytes. */
 export const sectorBytes = 512;
 
 interface Write {
@@ -23,17 +25,20 @@ interface Write {
 interface Content {
   cached: Uint8Array;
   durable: Uint8Array;
-  /** Not durable yet, oldest first. */
+  /** The writes that are not durable yet, oldest first. */
   pending: Write[];
 }
 
-/** Which of the writes that were not synced survive a loss of power. */
+/** Which of the unsynced writes survive a power failure. */
 export type Survival = 'none' | 'all' | 'some';
 
 type NameChange = readonly (readonly [path: string, content: Content | undefined])[];
 
 export class SimulatedDisk implements FileSystem {
-  /** Called after each change of what a loss of power would leave. */
+  /**
+   * Called after every write, sync or directory change, each of which affects what a power failure
+   * could leave behind.
+   */
   onChange: () => void = () => {};
   #state = {
     cached: new Map<string, Content>(),
@@ -77,7 +82,7 @@ export class SimulatedDisk implements FileSystem {
     return all.filter((path) => dirname(path) === directory).map((path) => basename(path));
   }
 
-  /** Of all files. */
+  /** The paths of all files. */
   get paths(): string[] {
     return [...this.#state.cached.keys()];
   }
@@ -96,7 +101,10 @@ export class SimulatedDisk implements FileSystem {
     this.onChange();
   }
 
-  /** Cuts the power and switches it on again; handles that are open are worthless from now on. */
+  /**
+   * Simulates a power failure and a reboot. File handles that were open must not be used
+   * afterwards.
+   */
   losePower(survival: Survival, prng: Prng): void {
     const survives = (): boolean =>
       survival === 'all' || (survival === 'some' && prng.int(0, 1) === 1);
@@ -115,14 +123,16 @@ export class SimulatedDisk implements FileSystem {
     this.#state.cached = new Map(this.#state.durable);
   }
 
-  /** Another disk with the same state, of which nothing is shared. */
+  /** Returns a deep copy of this disk. */
   clone(): SimulatedDisk {
     const copy = new SimulatedDisk();
     copy.#state = structuredClone(this.#state);
     return copy;
   }
 
-  /** Changes bits that are on stable storage, as a disk does that rots. */
+  /**
+   * Flips the bits in `mask` in one byte of a file, in the cache and on stable storage (bit rot).
+   */
   damage(path: string, at: number, mask: number): void {
     const content = this.#state.cached.get(path);
     if (content === undefined) throw failure('ENOENT', `no such file '${path}'`);
@@ -131,7 +141,7 @@ export class SimulatedDisk implements FileSystem {
     }
   }
 
-  /** Loses the end of a file, on stable storage too. */
+  /** Cuts a file off at `size`, in the cache and on stable storage. */
   truncate(path: string, size: number): void {
     const content = this.#state.cached.get(path);
     if (content === undefined) throw failure('ENOENT', `no such file '${path}'`);

@@ -1,9 +1,13 @@
 /**
- * What one incarnation of a node has written and not synced: what the node believes is kept apart
- * from what a crash would leave.
+ * Tracks the unsynced writes of one _incarnation_ of a simulated node (from a start until the next
+ * crash), so that the simulator can tell what the node has written from what would survive a crash.
  *
- *     replica ──change──> the storage of this incarnation          (what the node believes)
- *                  └────> writes not synced ──sync──> mirror (what is durable)
+ * `StorageIncarnation` patches the write methods of the node's storage. Each write takes effect
+ * there immediately, and is also queued. When a sync completes, the queued writes are applied to a
+ * _mirror_, which represents the durable state.
+ *
+ *     replica ──write──> this incarnation's storage           (what the node sees)
+ *                  └───> unsynced writes ──sync──> mirror     (what is durable)
  */
 import { isRaftError } from '../../../base/errors.js';
 import type { Entry } from '../../../raft/index.js';
@@ -15,42 +19,48 @@ import type {
   StoredLog,
 } from '../../../storage/index.js';
 
-/** Sees what a node does with its storage. */
+/** Callbacks through which the invariant checks observe a node's storage. */
 export interface StorageWatch {
-  /** Entries are about to be written. */
+  /** Called before entries are appended to `log`. */
   append(entries: readonly Entry[], log: StoredLog): void;
-  /** A new incarnation has opened what an earlier one left. */
+  /** Called when a starting node has opened the log that its previous incarnation left. */
   recovered(log: StoredLog): void;
-  /** A rare event happened that some runs should have. */
+  /** Counts a rare event, so that tests can verify that some runs cover it. */
   reached(what: string): void;
 }
 
-/** What changes when something becomes durable. */
+/** A model of the durable state. Writes are applied to it when they become durable. */
 export interface Mirror extends Pick<Storage, 'saveHardState' | 'append' | 'trim'> {
   saveSnapshot(snapshot: Snapshot): unknown;
 }
 
-/** A change that is durable once it was done to the mirror. */
+/** A queued write. Applying it to the mirror makes it durable. */
 export type Write = (mirror: Mirror) => unknown;
 
 export interface IncarnationOptions {
-  /** The storage that the node uses. Its changes are noted from now on. */
+  /** The storage that the node uses. Its write methods are patched to track all further writes. */
   readonly live: Storage;
-  /** Does a change to what is durable. */
+  /** Applies a write to the durable state. */
   readonly persist: (write: Write) => void;
   readonly watch: StorageWatch;
-  /** False if what is written is durable at once; `persist` is not called then. */
+  /** False if writes are durable immediately, in which case `persist` is never called. */
   readonly isDelayed: boolean;
-  /** Splits an append into parts that become durable whole. They are copies. */
+  /** Splits an append into parts that each become durable atomically. The parts must be copies. */
   readonly pieces: (entries: readonly Entry[]) => readonly (readonly Entry[])[];
-  /** Calls `done` once everything is durable; `isClean`: nothing was written since. */
+  /**
+   * Performs a sync, and calls `done` once everything is durable. `isClean` is true if there are no
+   * unsynced writes.
+   */
   readonly sync: (isClean: boolean, done: () => void) => void;
+  /** Called when the incarnation has ended. */
   readonly ended: () => void;
 }
 
 export class StorageIncarnation {
   readonly #options: IncarnationOptions;
-  /** Oldest first; the first one is number `#synced` of this incarnation. */
+  /**
+   * The unsynced writes, oldest first. They follow the first `#synced` writes of this incarnation.
+   */
   #writes: Write[] = [];
   #synced = 0;
   #isEnded = false;
@@ -81,12 +91,15 @@ export class StorageIncarnation {
     live.sync = (done) => this.#sync(done);
   }
 
-  /** Writes that are not durable. */
+  /** The number of writes that are not durable yet. */
   get pending(): number {
     return this.#writes.length;
   }
 
-  /** Notes a snapshot that comes piece by piece as one write, once it is whole. */
+  /**
+   * Wraps a snapshot sink so that a snapshot written in pieces is queued as one write when
+   * complete.
+   */
   #gather({ index, term }: SnapshotName, sink: SnapshotSink): SnapshotSink {
     const { live, watch, isDelayed } = this.#options;
     const isCompleting = live.snapshots.partial !== undefined && live.log.snapshotIndex === index;
@@ -122,7 +135,9 @@ export class StorageIncarnation {
     });
   }
 
-  /** Ends the incarnation. The first `kept` of the writes that were not synced survive. */
+  /**
+   * Ends the incarnation. The first `kept` unsynced writes become durable, and the rest are lost.
+   */
   end(kept: number): void {
     if (this.#isEnded) return;
     this.#write(this.#synced + kept);
@@ -131,7 +146,7 @@ export class StorageIncarnation {
     this.#options.ended();
   }
 
-  /** Ends the incarnation, and returns what was not synced. */
+  /** Ends the incarnation without persisting anything, and returns the unsynced writes. */
   abort(): readonly Write[] {
     const writes = this.#writes;
     this.end(0);
@@ -139,8 +154,9 @@ export class StorageIncarnation {
   }
 
   /**
-   * Makes a change that will be durable later. If it fails half way, it may have been stored. If it
-   * is refused, it was not.
+   * Performs a write on the node's storage, and queues it to become durable later. A write that
+   * fails with an I/O error stays queued, because it may have been stored. A rejected write was not
+   * stored and is removed from the queue.
    */
   #change<T>(writes: readonly Write[], act: () => T): T {
     if (!this.#options.isDelayed) return act();
@@ -158,7 +174,7 @@ export class StorageIncarnation {
 
   #write(through: number): void {
     const count = through - this.#synced;
-    // A later sync may have been quicker.
+    // A later sync may have completed first.
     if (count <= 0) return;
     for (const write of this.#writes.splice(0, count)) this.#options.persist(write);
     this.#synced = through;

@@ -1,6 +1,10 @@
 /**
- * A summary of what a storage must find again: term, vote, the bounds of the log and the terms of
- * its entries. It follows the rules of `Storage`, and holds no payloads.
+ * A model of the durable contents of a node's storage, with which the simulator checks crash
+ * recovery. `FileDisk` applies every synced write to the model, and compares it with what the real
+ * storage recovers after a restart.
+ *
+ * A `StorageSummary` holds the current term, the vote, the snapshot's position, and the index and
+ * term of each log entry. It follows the rules of `Storage`, but keeps no payloads.
  */
 import type { Entry, HardState } from '../../../raft/index.js';
 import type { SnapshotName, StorageResult, StoredLog } from '../../../storage/index.js';
@@ -11,10 +15,10 @@ export class StorageSummary implements Mirror {
   snapshotIndex = 0;
   snapshotTerm = 0;
   #firstIndex = 1;
-  /** Of entries `firstIndex - 1` and on. */
+  /** The terms of the entries from index `firstIndex - 1` onwards. */
   #terms: number[] = [0];
 
-  /** What a storage or another summary holds. */
+  /** Creates a summary of a stored log, or a copy of another summary. */
   static of(log: Omit<StoredLog, 'headers' | 'payload'>): StorageSummary {
     const summary = new StorageSummary();
     summary.hardState = log.hardState;
@@ -71,8 +75,9 @@ export class StorageSummary implements Mirror {
   }
 
   /**
-   * How another summary differs from this one; `undefined` if it does not. `mayFallBack`: its
-   * snapshot may be older, because the newest one may be damaged.
+   * Describes the first difference between `other` and this summary, or returns `undefined` if
+   * there is none. With `mayFallBack`, `other` may have an older snapshot, since the newest may be
+   * damaged.
    */
   departureOf(other: StorageSummary, mayFallBack: boolean): string | undefined {
     const { currentTerm, votedFor } = this.hardState;
@@ -100,21 +105,24 @@ export class StorageSummary implements Mirror {
 /** How many syncs are remembered. */
 const lookBackMax = 4;
 
-/** What is durable now, and what the last few syncs have changed. */
+/**
+ * The current durable state, together with the writes of the last few syncs. The latter make it
+ * possible to recognize a recovered state as a recent one that has lost its last syncs.
+ */
 export class SummaryHistory {
   readonly now: StorageSummary = new StorageSummary();
-  /** As it was before all of `#syncs`. */
+  /** The durable state before all the writes in `#syncs`. */
   readonly #past = new StorageSummary();
-  /** What each sync made durable, oldest first. The last one is under way. */
+  /** The writes that each sync made durable, oldest first. The last sync is still in progress. */
   readonly #syncs: Write[][] = [[]];
 
-  /** Something has become durable. */
+  /** Records a write that has become durable. */
   write(write: Write): void {
     write(this.now);
     this.#syncs.at(-1)?.push(write);
   }
 
-  /** A sync is done. What comes now belongs to the next one. */
+  /** Marks the end of a sync. Further writes belong to the next one. */
   endSync(): void {
     if (this.#syncs.at(-1)?.length === 0) return;
     this.#syncs.push([]);
@@ -122,7 +130,10 @@ export class SummaryHistory {
     for (const write of this.#syncs.shift() ?? []) write(this.#past);
   }
 
-  /** Whether this is what was durable at some time before the end of the last `count` syncs. */
+  /**
+   * Whether `found` matches the durable state just before the last `count` syncs, or at any point
+   * since.
+   */
   wasLately(found: StorageSummary, count: number): boolean {
     const kept = Math.max(0, this.#syncs.length - 1 - count);
     const state = StorageSummary.of(this.#past);

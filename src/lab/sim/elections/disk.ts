@@ -1,4 +1,8 @@
-/** The simulated disk of one node in an election trial. */
+/**
+ * Models the latency of one node's disk in the simulated leader election experiment (`trial.ts`).
+ * Nothing is actually stored. The disk only computes when each batch of the Raft core's output
+ * becomes durable, and holds back the messages that must not be sent before then.
+ */
 import type { OutboundMessage, Ready } from '../../../raft/index.js';
 
 /** A batch of the core's output that is waiting to become durable. */

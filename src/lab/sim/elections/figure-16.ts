@@ -1,12 +1,19 @@
-/** The series of trials of Figure 16 in the Raft paper, and some with one assumption changed. */
+/**
+ * Plans the simulated reproduction of Figure 16 in the Raft paper, which shows how long it takes to
+ * replace a crashed leader for various election timeouts.
+ *
+ * A _series_ is a set of trials (`trial.ts`) with one timeout range and one _variant_ of the model.
+ * The main variants run without and with PreVote. The others each change one assumption, to show
+ * how much the results depend on it.
+ */
 import { Prng } from '../../../base/prng.js';
 import { type ElectionSetup, type ElectionTrial, electionTrials } from './trial.js';
 
-/** An election timeout in ms. */
+/** A range of election timeouts in ms, such as `150–300`. */
 export type Range = `${number}–${number}`;
 type Assumptions = Omit<ElectionSetup, 'minMs' | 'maxMs'>;
 
-/** The ranges of the figure's two graphs. */
+/** The timeout ranges in the figure's two graphs. */
 export const graphs: Readonly<Record<'randomness' | 'scale', readonly Range[]>> = {
   randomness: ['150–150', '150–151', '150–155', '150–175', '150–200', '150–300'],
   scale: ['12–24', '25–50', '50–100', '100–200', '150–300'],
@@ -18,7 +25,7 @@ export interface PaperFigure {
   readonly ms: number;
 }
 
-/** From the text of §9.3. */
+/** The downtimes quoted in the text of §9.3. */
 export const paperFigures: Readonly<Record<PaperFigure['statistic'], PaperFigure>> = {
   median: { range: '150–155', statistic: 'median', ms: 287 },
   worst: { range: '150–200', statistic: 'worst', ms: 513 },
@@ -26,14 +33,17 @@ export const paperFigures: Readonly<Record<PaperFigure['statistic'], PaperFigure
 };
 
 /**
- * A LAN on which disk writes dominate the broadcast time (dissertation, chapter 9).
+ * The default assumptions: a LAN on which disk writes dominate the broadcast time (dissertation,
+ * chapter 9).
  *
- * `writeMs` is fitted: of 3, 4 and 5 ms, it is close to Ongaro's measurements in the most ranges.
- * The network delay is an assumption.
+ * `writeMs` is fitted: of 3, 4 and 5 ms, 4 ms is close to Ongaro's measurements for the most
+ * ranges. The network delay is an assumption.
  */
 export const model: Assumptions = { preVote: false, delayMs: 0.2, writeMs: 4, hasEqualLogs: false };
 
-/** Without and with PreVote. These run with all ranges. */
+/**
+ * The variants that run with all timeout ranges. The others run only with those in `paperFigures`.
+ */
 export const mainVariants = ['without PreVote', 'with PreVote'] as const;
 
 export type Variant =
@@ -58,7 +68,10 @@ export interface PlannedSeries {
   readonly trials: Iterator<ElectionTrial, never>;
 }
 
-/** Each series has its own random numbers, so it does not depend on the others. */
+/**
+ * Returns all series, with `count` trials each. Every series has its own random stream, so its
+ * results do not depend on the others.
+ */
 export function planSeries({
   seed,
   count,
@@ -73,7 +86,7 @@ export function planSeries({
       const [minMs = 0, maxMs = 0] = range.split('–').map(Number);
       const prng = new Prng(seed).fork(`${variant} ${range}`);
       const trials = electionTrials({ ...model, ...changes, minMs, maxMs }, prng);
-      // The paper, too, has a tenth of the trials for a timeout without randomness.
+      // As in the paper, a timeout without randomness gets a tenth of the trials.
       return { variant, range, trials, count: minMs === maxMs ? Math.ceil(count / 10) : count };
     }),
   );

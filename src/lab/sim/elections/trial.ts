@@ -1,10 +1,12 @@
 /**
- * One trial of the Raft paper's experiment on elections (§9.3), on bare cores in virtual time.
+ * Simulates the Raft paper's leader election experiment (§9.3). In each trial, the leader of a
+ * five-node cluster crashes, and the time until it is replaced is measured. The nodes are bare Raft
+ * cores, without storage or a state machine, running in virtual time.
  *
  *     last heartbeat ── crash ── timeout ── votes ── the new leader's first message arrives
  *                       └────────────────── downtime ─────────────────────────────────────┘
  *
- * The paper does not say where the downtime ends. Chapter 9 of the dissertation does.
+ * The paper does not say where the downtime ends, so this follows chapter 9 of the dissertation.
  *
  * A round of votes includes two disk writes in sequence. The candidate persists its term and vote
  * before it sends RequestVote, and each voter persists its own before it responds (Figure 2).
@@ -29,31 +31,36 @@ export interface ElectionSetup {
 }
 
 export interface ElectionTrial {
-  /** Infinity if it is more than `downtimeMsMax`. */
+  /** The time without a leader, or Infinity if it exceeds `downtimeMsMax`. */
   readonly downtimeMs: number;
   readonly leaderId: NodeId | undefined;
-  /** Terms with several candidates and no winner. */
+  /** The number of terms with several candidates and no winner. */
   readonly splitVotes: number;
   /** Whether a node was already in a later term when the new leader's first message arrived. */
   readonly isOutdated: boolean;
 }
 
-/** Without random timeouts, a trial would never end. */
+/** The downtime at which a trial is abandoned. Without random timeouts, it might never finish. */
 export const downtimeMsMax = 10_000;
 
-/** A cluster's ticks of 10 ms could not tell 150 from 155 ms. */
+/**
+ * Ticks are very short here, because the usual 10 ms tick could not distinguish 150 from 155 ms.
+ */
 const ticksPerMs = 1_000;
 const oldLeader = 'n1';
 const oldTerm = 1;
-/** From the shortest log to the longest. Only the last two can get three votes (§5.4.1). */
+/**
+ * The followers, from the shortest log to the longest. Only the last two can get three votes
+ * (§5.4.1).
+ */
 const survivors = ['n2', 'n3', 'n4', 'n5'];
 const voters = [oldLeader, ...survivors];
 
-/** Yields one independent trial after the other, without an end. */
+/** Yields an endless sequence of independent trials. */
 export function* electionTrials(setup: ElectionSetup, prng: Prng): Generator<ElectionTrial, never> {
   const network = new Network<OutboundMessage>({ nodes: voters, seed: prng.uint32() });
   network.link({ delayMs: setup.delayMs });
-  // To set up a network is expensive, so the trials follow each other on one.
+  // Creating a network is expensive, so the trials run one after the other on the same one.
   for (let beganMs = 0; ; beganMs += 2 * downtimeMsMax) {
     yield new Election(setup, { network, prng, beganMs }).run();
     network.discard(() => true);
@@ -79,7 +86,7 @@ class Election {
   readonly #crashMs: number;
   /** The number of candidates, by term. */
   readonly #candidates: number[] = [];
-  /** The nodes that have heard a new leader. */
+  /** The new leader, and the nodes that have received a message from it. */
   readonly #informed = new Set<NodeId>();
   #nowMs: number;
 
@@ -161,7 +168,10 @@ class Election {
   }
 }
 
-/** All entries are empty, and no node has a snapshot. */
+/**
+ * Converts a sent message to its received form. All entries are empty, and no snapshot is ever
+ * sent.
+ */
 function received(message: OutboundMessage): Message {
   if (message.kind !== 'append-entries') return message as Message;
   const payload = new Uint8Array(0);
