@@ -1,10 +1,13 @@
 /**
- * Many keys with deadlines, judged by true time.
+ * A simulator workload that checks key expiry. It writes many keys with TTLs, observes them through
+ * reads and a watch, and compares what it sees with true (virtual) time. A key must never expire
+ * early, and must be gone soon after its expiry time:
  *
- *     call ── answer ─────────── call + ttlMs ── answer + ttlMs ── 1 ms ───>
- *             the key is there                                             it is gone
+ *     call ── response ───────── call + ttlMs ── response + ttlMs ── 1 ms ───>
+ *             the key must exist                                             it must be gone
  *
- * Only a change of the calendar between two runs may move a deadline, and only by its size.
+ * There is one exception. A jump of the wall clock around a restart of the process may shift an
+ * expiry time, but by no more than the size of the jump.
  */
 
 import type { RevisionChanges, StoreEntry } from '../../../api/store.js';
@@ -16,20 +19,23 @@ import { Watcher } from './watcher.js';
 
 interface Write {
   readonly calledMs: number;
-  /** Infinity for a key without a deadline. */
+  /** The key's TTL, or Infinity if it does not expire. */
   readonly ttlMs: number;
-  /** When it was first known to be done. */
+  /** When the write was first known to have been applied. */
   doneMs: number;
 }
 
 const never = Number.POSITIVE_INFINITY;
 const shortMsMax = 2_000;
 const hourMs = 3_600_000;
-/** A deadline is rounded up to whole ms. */
+/** The tolerance for expiry times, which are rounded up to integer ms. */
 const slackMs = 1.001;
-/** At rest nobody writes. The leader has to commit an entry of its own. */
+/**
+ * The tolerance on an idle cluster. With no other writes, the leader has to commit an entry of its
+ * own to delete a key.
+ */
 const restSlackMs = 300;
-/** The main thread looks at the calendar so often. */
+/** The interval at which the main thread checks the wall clock for jumps. */
 const wallClockCheckMs = 1_000;
 const prefix = 'token/';
 const notEarly = 'a key never ends early';
@@ -45,7 +51,7 @@ export async function deadlines(program: Program): Promise<void> {
       const length = program.prng.int(1, plan.count);
       return Promise.all(Array.from({ length }, () => checker.write(store)));
     }),
-    // A read waits for the delete of a key, even if nobody else writes.
+    // A read must wait for an expired key to be deleted, even if nobody else writes.
     program.repeat(plan.pauseMs / 4, (store, thread) => checker.read(store, thread)),
     program.repeat(plan.pauseMs, async (store) => {
       const calledMs = program.nowMs;
@@ -56,7 +62,8 @@ export async function deadlines(program: Program): Promise<void> {
       const entries = await program.attempt('entries', listOf(store.entries({ prefix })));
       if (!isRaftError(entries)) checker.found(entries, calledMs);
     }),
-    // What has ended while the store was closed is gone for the first read, without a write.
+    // Keys that expired while the store was closed must be gone for the first read, without any
+    // write.
     program.repeat(plan.pauseMs / 4, async (store) => {
       const { atMs = 0, untilMs = 0 } = program.world.host.downtimes.at(-1) ?? {};
       if (atMs === 0 || program.nowMs > untilMs + plan.pauseMs / 2) return;
@@ -76,19 +83,25 @@ export async function deadlines(program: Program): Promise<void> {
 }
 
 class DeadlineChecker {
-  /** Acknowledged writes of the main thread. It could have told the nodes of a jump as well. */
+  /**
+   * The acknowledged writes of the main thread. Each shows that the thread could reach the nodes,
+   * and so could also have reported a wall-clock jump to them.
+   */
   readonly probes: { readonly calledMs: number; readonly doneMs: number }[] = [];
   readonly #program: Program;
-  /** By the mark of their value. 0 is a counter that was created again after its end. */
+  /**
+   * All writes, by the unique number in their value. Number 0 stands for a counter that was
+   * recreated after it expired.
+   */
   readonly #writes = new Map<number, Write>([[0, { calledMs: 0, ttlMs: hourMs, doneMs: never }]]);
-  /** The write that each key has, as the watch tells it. */
+  /** The latest write to each key, according to the watch. */
   readonly #watched = new Map<string, Write | undefined>();
 
   constructor(program: Program) {
     this.#program = program;
   }
 
-  /** Keys are used again. So deadlines are replaced by earlier ones, later ones and none. */
+  /** Writes a random key. Keys are reused, so expiry times get shortened, extended and removed. */
   async write(store: Client): Promise<void> {
     const program = this.#program;
     const { prng, plan } = program;
@@ -103,7 +116,7 @@ class DeadlineChecker {
     if (!isRaftError(await program.attempt(`set ${key} for ${ttlMs} ms`, call))) this.#done(value);
   }
 
-  /** Only the increment that creates a key gives it a deadline. */
+  /** Increments a new counter twice. Only the increment that creates the key may set its TTL. */
   async #count(store: Client, mark: number, expiry: { readonly ttlMs?: number }): Promise<void> {
     const program = this.#program;
     const key = `${prefix}sum ${mark}`;
@@ -113,13 +126,13 @@ class DeadlineChecker {
     await program.attempt(what, store.increment(key, 0, { ttlMs: hourMs }));
   }
 
-  /** Reads the key that is due next, just when its time is over. */
+  /** Reads the key that expires next, just after its expiry time. */
   async read(store: Client, thread: SimClient): Promise<void> {
     const program = this.#program;
     const endOf = (write?: Write): number => (write ? write.doneMs + write.ttlMs : never);
     const [next] = [...this.#watched].sort(([, one], [, other]) => endOf(one) - endOf(other));
     if (next === undefined) return;
-    // A leader whose disk stays full cannot delete the key, and shows it.
+    // A leader whose disk stays full cannot delete the key, and still returns it.
     if (program.world.setup.options.disk !== undefined) return;
     const [key, write] = next;
     const waitMs = endOf(write) + 2 * slackMs - program.nowMs;
@@ -133,6 +146,7 @@ class DeadlineChecker {
     if (!isRaftError(entries)) this.found(entries, calledMs);
   }
 
+  /** Handles changes from the watch, and checks that no key expired early. */
   changed({ changes }: RevisionChanges): void {
     const { nowMs } = this.#program;
     for (const { type, key, value } of changes) {
@@ -147,7 +161,7 @@ class DeadlineChecker {
     }
   }
 
-  /** These entries were there at `atMs` or later. */
+  /** Checks that none of these entries, which were read at `atMs` or later, should have expired. */
   found(entries: readonly StoreEntry[], atMs: number): void {
     for (const { key, value } of entries) {
       const write = this.#done(value);
@@ -165,7 +179,11 @@ class DeadlineChecker {
     return write;
   }
 
-  /** The sum of the jumps that a later run cannot tell from time in which the store was closed. */
+  /**
+   * Returns how far a write's expiry time may have shifted in one direction: the sum of the
+   * wall-clock jumps that a restarted process cannot distinguish from time during which the store
+   * was closed.
+   */
   #movedMs({ calledMs }: Write, way: 'ahead' | 'back'): number {
     const { jumps, downtimes } = this.#program.world.host;
     const sign = way === 'ahead' ? 1 : -1;

@@ -1,4 +1,9 @@
-/** Bursts of writes with large values, and watches that must be told of every one. */
+/**
+ * A simulator workload that checks that watches miss no changes. It makes bursts of writes,
+ * possibly with large values, while four watches read them: a fast one, a slow one, one on a single
+ * key, and one that stays idle until the end. After the faults have ended, each watch must have
+ * delivered every acknowledged write in its range.
+ */
 
 import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
@@ -14,7 +19,7 @@ export async function feed(program: Program): Promise<void> {
     new Watcher(program, { prefix: 'feed/' }),
     new Watcher(program, { prefix: 'feed/', pauseMs: prng.pick([1, 20]) }),
     new Watcher(program, { prefix: 'feed/1' }),
-    // Nothing changes here before the end.
+    // This prefix gets its only write at the very end.
     new Watcher(program, { prefix: 'feed/quiet' }),
   ];
   const write = async (store: Client): Promise<void> => {

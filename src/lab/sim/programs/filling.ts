@@ -1,6 +1,9 @@
 /**
- * A program that fills its store or its disk, goes on with small writes as a server does before
- * anybody notices, and then deletes. The limit must be the stated one, and deletes must work.
+ * A simulator workload that checks the behavior of a full store. It fills the store or its disk,
+ * keeps making small writes as a server would before anybody notices, and then deletes the data.
+ *
+ * The store must fill up at its configured limit, a rejected write must not be applied, deletes
+ * must work while it is full, and writes must succeed again afterwards.
  */
 
 import { isRaftError } from '../../../base/errors.js';
@@ -8,9 +11,9 @@ import type { Client } from '../../../client/client.js';
 import { isRejected, listOf, type Program, patient } from './program.js';
 
 const range = { prefix: 'file/' } as const;
-/** What a key counts beside its value, at most. */
+/** An upper estimate of the bytes that a key uses in addition to its value. */
 const keyBytes = 64;
-/** Small writes at rest, after the store is full. */
+/** The number of small writes made to the full store after the faults have ended. */
 const hitsCount = 40;
 const refuses = 'a full store refuses additions';
 const empties = 'a full store can be emptied';
@@ -40,7 +43,7 @@ export async function filling(program: Program): Promise<void> {
   }
   const { revision } = await program.demand(empties, 'delete', () => store.delete(range, patient));
   await program.demand(empties, 'compact', () => store.compact(revision, patient));
-  // A disk has room again when the next snapshot is done.
+  // Disk space is freed only once the next snapshot is complete.
   const isOpen = async (): Promise<boolean> => !isRaftError(await files.add(store, patient));
   if (!(await program.until(isOpen))) program.report(empties, 'it is empty, and refuses a set');
 }
@@ -54,13 +57,13 @@ class Files {
     this.#program = program;
   }
 
-  /** Resolves to the result of the write, or to its error. */
+  /** Writes one new key. Resolves to the result of the write, or to its error. */
   async add(store: Client, options = {}): Promise<unknown> {
     const program = this.#program;
     this.#count += 1;
     const key = `file/${this.#count}`;
     const value = program.value();
-    // An atomic write has its own way to know that there is room.
+    // Atomic writes check for free space in a different way, so exercise them too.
     const isAtomic = this.#count % 4 === 0;
     const write = isAtomic
       ? store.setMany([[key, value]], options)
@@ -70,7 +73,10 @@ class Files {
     return result;
   }
 
-  /** Adds files until the store refuses one, and judges how many it has then. */
+  /**
+   * Adds keys until the store rejects one as full, and checks that the amount stored matches the
+   * limit.
+   */
   async fill(store: Client): Promise<void> {
     const program = this.#program;
     const { valueBytes, count } = program.plan;

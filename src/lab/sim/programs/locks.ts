@@ -1,6 +1,10 @@
 /**
- * Workers that compete for locks, while others write, list and delete data of the same names. The
- * simulator knows who holds a lock at each moment.
+ * A simulator workload that checks the store's locks. Workers compete for two locks, while other
+ * calls write, list and delete keys with the same names, and sometimes break the locks.
+ *
+ * All threads are simulated, so the workload knows who holds each lock at every moment. It checks
+ * that a lock has one holder at a time, that fencing tokens increase, that a wait respects its
+ * timeout, and that locks never appear as keys.
  */
 
 import type { Lock } from '../../../api/store.js';
@@ -12,7 +16,7 @@ import { Watcher } from './watcher.js';
 
 interface Holder {
   readonly lock: Lock;
-  /** If it is closed, the thread of the holder has ended. */
+  /** The holder's store client. If it is closed, the holder's thread has exited. */
   readonly store: Client;
 }
 
@@ -20,7 +24,7 @@ const names = ['user', 'user/ann'];
 const keys = ['user', 'user/ann', 'user/ann/mail', 'user/bob'];
 /** How long a lock may outlive its process. */
 const ttlMs = 500;
-/** How long a call may outlive its time limit. */
+/** How long a call may run beyond its timeout. */
 const lateMs = 50;
 const apart = 'locks never meet data';
 
@@ -69,16 +73,19 @@ export async function locks(program: Program): Promise<void> {
 class LockChecker {
   readonly #program: Program;
   readonly #holders = new Map<string, Holder>();
-  /** The last token of each name. */
+  /** The last fencing token of each lock. */
   readonly #tokens = new Map<string, number>();
-  /** Somebody has tried to break these. Their holders may hear of it late, or of their lock. */
+  /**
+   * The tokens of locks that somebody has tried to break. The holder of such a lock may learn late
+   * that it was broken, or even that it was granted.
+   */
   readonly #broken = new Set<number>();
 
   constructor(program: Program) {
     this.#program = program;
   }
 
-  /** Takes a lock, holds it for a moment, and releases it. */
+  /** Acquires a lock, holds it briefly, and releases it. */
   async work(thread: SimClient): Promise<void> {
     const program = this.#program;
     const { prng } = program;
@@ -110,7 +117,10 @@ class LockChecker {
     }
   }
 
-  /** Reports a wait beyond its limit. The second timer begins only when a stalled thread runs. */
+  /**
+   * Reports a violation if a wait outlasts its timeout. The grace period is a second timer, so that
+   * it does not start until a stalled thread has resumed.
+   */
   #alarm({ clock }: SimClient, timeoutMs: number): Disposable {
     let timer = clock.setTimer(timeoutMs, () => {
       timer = clock.setTimer(lateMs, () => {

@@ -1,4 +1,8 @@
-/** Workers that take keys from the head of one range, while another thread adds them. */
+/**
+ * A simulator workload that checks the store's atomic `move` operation, used as a work queue. One
+ * loop adds keys under `todo/`, while two workers repeatedly move the first few to their own
+ * prefixes under `doing/`. No key may be moved twice, duplicated or lost.
+ */
 import type { BalsaAtomic } from '../../../api/balsa-store.js';
 import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
@@ -9,11 +13,11 @@ const once = 'a key is moved once';
 export async function moves(program: Program): Promise<void> {
   const { prng, plan } = program;
   const acknowledged = new Set<unknown>();
-  /** By value: the key that a move has answered with. */
+  /** For each moved value, the key that the move reported. */
   const taken = new Map<unknown, string>();
   let added = 0;
   const add = async (store: Client): Promise<void> => {
-    // Some come before keys that have been moved already.
+    // The random digit makes some new keys sort before keys that have already been moved.
     const entries = [1, 2, 3].map(() => [`todo/${prng.int(0, 9)}/${++added}`, added] as const);
     const result = await program.attempt(`add up to ${added}`, store.setMany(entries));
     if (!isRaftError(result)) for (const [, value] of entries) acknowledged.add(value);

@@ -1,4 +1,9 @@
-/** Idempotent writes that are repeated much later: by other threads, in other runs, after jumps. */
+/**
+ * A simulator workload that checks that idempotent writes (the `once` option) are applied exactly
+ * once. Each "payment" increments its own counter, and is retried much later: from other threads,
+ * after process restarts, and after wall-clock jumps. No counter may ever exceed 1, and an
+ * acknowledged payment must not be lost.
+ */
 
 import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
@@ -6,7 +11,7 @@ import { listOf, type Program, patient } from './program.js';
 
 const once = 'a named write happens once';
 
-/** Longer than all jumps of the calendar together. */
+/** The lifetime of an idempotency key, which is longer than all wall-clock jumps together. */
 const ttlMs = 100 * 365 * 86_400_000;
 
 export async function payments(program: Program): Promise<void> {

@@ -1,6 +1,8 @@
 /**
- * Calls that end before anything has happened, as in a server whose clients hang up: watches,
- * scans, waits for a lock, and leases. `leftovers.ts` judges what they leave behind.
+ * A simulator workload that starts watches, scans, lock waits and lease requests, and aborts them
+ * after a short random time, like a server whose clients hang up. Its purpose is to provoke leaks:
+ * afterwards, `leftovers.ts` checks that neither clients nor nodes retain any state for these
+ * calls.
  */
 
 import { isRaftError } from '../../../base/errors.js';

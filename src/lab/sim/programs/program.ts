@@ -1,11 +1,13 @@
 /**
- * What a program of the simulator works with.
+ * The shared context and methods for the simulator's _programs_: self-checking workloads such as
+ * `feed.ts` and `locks.ts`. Each is an async function that receives a `Program`.
  *
- * A program uses the store as an application does, and judges what it is told at once. So it can
- * make thousands of calls with large values, which no search for a linearization could check.
+ * A program uses the store as an application does, and checks each response itself instead of
+ * recording it for the linearizability checker. It can therefore make thousands of calls with large
+ * values, far more than that checker could search. A program has two phases:
  *
- *     until `isOver`     it works, and any call may fail
- *     after `healed`     the cluster has healed, and every call has to succeed
+ * - Until `isOver`, it does its work while faults are injected, and any call may fail.
+ * - After `healed` resolves, the cluster has recovered, and every call must succeed.
  */
 
 import { isRaftError, type RaftError } from '../../../base/errors.js';
@@ -16,24 +18,32 @@ import type { SimClient } from '../client.js';
 import type { PlannedProgram } from '../scenario.js';
 import type { World } from '../world.js';
 
-/** What all programs of a run share. */
+/** The state that all programs of a run share. */
 export interface ProgramContext {
   readonly world: World;
-  /** No new work begins from here on. */
+  /** The virtual time from which no new work is started. */
   readonly untilMs: number;
-  /** Resolves when the cluster has come to rest after the last fault. */
+  /** Resolves when the cluster has converged after the last fault. */
   readonly healed: Promise<void>;
-  /** Calls by how they ended. */
+  /**
+   * The number of completed calls by outcome: succeeded (`ok`), rejected (`fail`) or unknown
+   * (`info`).
+   */
   readonly ended: Record<'ok' | 'fail' | 'info', number>;
 }
 
-/** A value that tells which write has stored it. */
+/**
+ * A value that starts with a unique number, its _mark_, which identifies the write that stored it.
+ */
 export type Marked = `${number} ${string}`;
 
-/** The time limit of a call at rest. */
+/** Call options with a generous timeout, for use after the faults have ended. */
 export const patient = { timeoutMs: 5_000 } as const;
 
-/** The nodes may have forgotten the session of a client. Its next call has a new one. */
+/**
+ * The number of attempts that `demand` makes. The nodes may have expired a client's session, in
+ * which case its next call uses a new one.
+ */
 const triesMax = 4;
 
 export class Program {
@@ -60,12 +70,12 @@ export class Program {
     return this.nowMs >= this.#context.untilMs;
   }
 
-  /** One of the threads of the process. Its `store` is a new one after the thread has ended. */
+  /** Picks a random client thread. Its `store` is replaced when the thread exits and restarts. */
   anyThread(): SimClient {
     return this.prng.pick(this.world.clients);
   }
 
-  /** A value of about `bytes` bytes that no other write of this program has. */
+  /** Returns a value of about `bytes` bytes that is unique within this program. */
   value(bytes: number = this.plan.valueBytes): Marked {
     this.#marks += 1;
     return `${this.#marks} ${'x'.repeat(bytes)}`;
@@ -75,7 +85,9 @@ export class Program {
     await sleep(thread.clock, ms);
   }
 
-  /** Does `round` again and again, with pauses of up to `pauseMs`, until the time is over. */
+  /**
+   * Calls `round` repeatedly on one random thread, with pauses of up to `pauseMs`, until `isOver`.
+   */
   async repeat(
     pauseMs: number,
     round: (store: Client, thread: SimClient) => Promise<unknown>,
@@ -88,7 +100,10 @@ export class Program {
     }
   }
 
-  /** Resolves to the result of a call, or to its error. `what` is for the trace. */
+  /**
+   * Awaits a call that is allowed to fail, and resolves to its result or its `RaftError`. Errors
+   * that indicate a bug are rethrown. `what` describes the call in the trace.
+   */
   async attempt<T>(what: string, call: Promise<T>): Promise<T | RaftError> {
     const { ended } = this.#context;
     const begunMs = this.nowMs;
@@ -106,7 +121,10 @@ export class Program {
     }
   }
 
-  /** Makes a call at rest. If it fails, `invariant` is broken and the program ends. */
+  /**
+   * Makes a call that must succeed, because the faults have ended. If it fails, reports `invariant`
+   * as violated and throws, which ends the program.
+   */
   async demand<T>(invariant: string, what: string, call: () => Promise<T>): Promise<T> {
     for (let tries = 1; ; tries += 1) {
       const result = await this.attempt(what, call());
@@ -117,7 +135,7 @@ export class Program {
     }
   }
 
-  /** Waits until something is true, for at most `patient.timeoutMs`. Resolves to whether it is. */
+  /** Polls `isDone` for at most `patient.timeoutMs`, and resolves to whether it became true. */
   async until(isDone: () => boolean | Promise<boolean>): Promise<boolean> {
     const thread = this.anyThread();
     const endMs = this.nowMs + patient.timeoutMs;
@@ -133,6 +151,7 @@ export class Program {
   }
 }
 
+/** Returns the unique number at the start of a `Marked` value. */
 export function markOf(value: unknown): number {
   return Number.parseInt(String(value), 10);
 }

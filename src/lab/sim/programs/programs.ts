@@ -1,4 +1,8 @@
-/** Runs the programs of a scenario. */
+/**
+ * Starts and tracks the _programs_ of a simulator scenario: self-checking workloads that use the
+ * store like an application and report any wrong response as an invariant violation. An unexpected
+ * error thrown by a program counts as a violation too.
+ */
 import type { PlannedProgram } from '../scenario.js';
 import type { World } from '../world.js';
 import { deadlines } from './deadlines.js';
@@ -27,7 +31,7 @@ const byKind: Readonly<Record<PlannedProgram['kind'], (program: Program) => Prom
 };
 
 export class Programs {
-  /** The kinds of those that have not ended. */
+  /** The kinds of the programs that are still running. */
   readonly running: Set<string> = new Set();
   readonly #context: ProgramContext;
   #declareHealed: () => void = () => {};
@@ -48,7 +52,9 @@ export class Programs {
     );
   }
 
-  /** The cluster has come to rest. Each program does its last checks, and ends. */
+  /**
+   * Signals that the cluster has converged. Each program then makes its final checks and returns.
+   */
   finish(): void {
     this.#declareHealed();
   }

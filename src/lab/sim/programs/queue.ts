@@ -1,4 +1,11 @@
-/** Waiters that join the line of a lock one by one, and have to get it in that order. */
+/**
+ * A simulator workload that checks that locks are fair. It holds a lock, lets waiters join the
+ * lock's wait queue one at a time, and releases it. The waiters must then acquire the lock in the
+ * order in which they joined. After the faults have ended, it also checks that locks can be listed
+ * and broken.
+ *
+ * This workload is unrelated to the job queue.
+ */
 
 import type { Lock } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
@@ -6,9 +13,9 @@ import type { Client } from '../../../client/client.js';
 import type { SimClient } from '../client.js';
 import { type Program, patient } from './program.js';
 
-/** `ttlMs`: how long a lock may outlive its process. */
+/** `ttlMs` is how long a lock may outlive its process. */
 const lockOptions = { ...patient, ttlMs: 500 } as const;
-/** How often the list of locks is read for one new waiter. */
+/** How many times the list of locks is polled for a new waiter to appear. */
 const looksMax = 5;
 const listed = 'locks can be listed and broken';
 
@@ -24,6 +31,7 @@ export async function queue(program: Program): Promise<void> {
   await breakWhenHealed(program, program.anyThread().store);
 }
 
+/** Runs one round: builds up a wait queue for the lock `name`, and checks the order of service. */
 async function formLine(program: Program, thread: SimClient, name: string): Promise<void> {
   const first = await program.attempt(`lock ${name}`, thread.store.lock(name, lockOptions));
   if (isRaftError(first)) return;
@@ -39,7 +47,8 @@ async function formLine(program: Program, thread: SimClient, name: string): Prom
     served.push(position);
     await program.attempt(`release ${position} of ${name}`, lock.release());
   };
-  // Each waiter but the last one was seen in the line before the next one has asked.
+  // Start each waiter only after the previous one is visible in the wait queue, so their order is
+  // known.
   do waits.push(wait(waits.length));
   while (
     waits.length < program.plan.count &&

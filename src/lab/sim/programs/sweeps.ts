@@ -1,6 +1,10 @@
 /**
- * Groups of keys that come in one write and go together: by a range delete, with their lease, or
- * at their deadline. The nodes take several turns for that. No reader may see a part of a group.
+ * A simulator workload that checks that bulk deletions are atomic to readers. It creates a group of
+ * keys in one write, and then removes the whole group: with a range delete, by closing its lease,
+ * or by letting its TTL expire.
+ *
+ * The nodes need several loop iterations to delete a group. Meanwhile, no read, watch or direct
+ * read of shared memory (`peek`) may see only part of it.
  */
 
 import type { ReadOptions, RevisionChanges, SetOptions } from '../../../api/store.js';
@@ -14,14 +18,17 @@ interface Group {
   readonly prefix: string;
   readonly keys: readonly string[];
   readonly end: 'range' | 'lease' | 'deadline';
-  /** An atomic write that names each key stands for the range delete. */
+  /**
+   * Whether to delete the group with an atomic write that lists each key, instead of a range
+   * delete.
+   */
   readonly isListed: boolean;
 }
 
 const atomic = 'keys that end together are atomic to readers';
 const ttlMs = 30;
 const leaseMs = 500;
-/** Reads by message while one group goes. */
+/** The maximum number of read requests that one reader sends while a group is being deleted. */
 const readsMax = 12;
 
 export async function sweeps(program: Program): Promise<void> {
@@ -53,7 +60,8 @@ export async function sweeps(program: Program): Promise<void> {
         return store.delete({ prefix }, patient);
       });
     }
-    // The thread or the process of a lease may have ended without closing it.
+    // The thread or process that held a lease may have exited without closing it, so wait for it to
+    // expire.
     if (await program.until(async () => (await count()) === 0)) continue;
     program.report('keys go when their end has come', `${prefix} has outlived its ${end}`);
   }
@@ -80,7 +88,7 @@ async function comeAndGo(program: Program, thread: SimClient, group: Group): Pro
 }
 
 function setAll(store: Client, { keys, end }: Group, expiry: SetOptions): Promise<unknown> {
-  // A key that comes twice changes once.
+  // The last key is deliberately given twice, and must still change only once.
   if (end === 'range') return store.setMany([...keys, ...keys.slice(-1)].map((key) => [key, 0]));
   return keys.reduce((write, key) => write.set(key, 0, expiry), store.atomic()).commit();
 }
@@ -90,7 +98,10 @@ function deleteAll(store: Client, { prefix, keys, isListed }: Group): Promise<un
   return keys.reduce((write, key) => write.delete(key), store.atomic()).commit();
 }
 
-/** No time passes between these reads of shared memory. */
+/**
+ * Checks that the first and the last key of a group either both exist or are both gone. No time
+ * passes between the two reads of shared memory.
+ */
 function peek(program: Program, { prefix, keys }: Group): void {
   const store = program.world.clients[0]?.store;
   try {
@@ -124,7 +135,10 @@ async function countOf(
   return (await store.getMany(keys, options)).filter((value) => value !== undefined).length;
 }
 
-/** Each key that expires takes a revision of its own. All other changes of a group share one. */
+/**
+ * Checks that a watch reports all keys of a group in one revision. Expiry by TTL is exempt, because
+ * each expired key gets its own revision.
+ */
 function checkChanges(
   program: Program,
   groups: readonly Group[],

@@ -1,4 +1,8 @@
-/** A table of several pages that is rewritten in bursts, and slow scans that must see one state. */
+/**
+ * A simulator workload that checks that a range scan returns a consistent snapshot. One loop keeps
+ * rewriting a table of keys that spans several pages, while others scan it slowly. Every scan must
+ * show the table as it was at a single revision.
+ */
 
 import type { StoreEntry } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
@@ -7,10 +11,10 @@ import type { SimClient } from '../client.js';
 import { markOf, type Program, patient } from './program.js';
 import { type Acknowledged, checkCompaction } from './watcher.js';
 
-/** What a scan has returned, without the values. */
+/** The result of one scan, with each value reduced to its unique number. */
 interface Scan {
   readonly rows: readonly Acknowledged[];
-  /** The newest revision that was acknowledged when it began. */
+  /** The newest revision that had been acknowledged when the scan started. */
   readonly after: number;
 }
 
@@ -55,7 +59,7 @@ export async function table(program: Program): Promise<void> {
   for (const one of scans) checkScan(program, one, writes);
 }
 
-/** A scan takes about as long as the writer needs for three rounds. */
+/** Scans the table into `rows`, pausing so that the scan lasts about three rounds of the writer. */
 async function readSlowly(
   program: Program,
   thread: SimClient,
@@ -69,7 +73,10 @@ async function readSlowly(
   }
 }
 
-/** Up to the newest revision that the scan shows, it has to show every write. */
+/**
+ * Checks that a scan reflects every acknowledged write up to the newest revision that it shows, and
+ * every write that was acknowledged before it started.
+ */
 function checkScan(program: Program, { rows, after }: Scan, writes: readonly Acknowledged[]): void {
   const shown = new Map(rows.map((row) => [row.key, row]));
   if (shown.size < rows.length) program.report(oneState, 'it has returned a key twice');

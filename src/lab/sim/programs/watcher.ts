@@ -1,10 +1,16 @@
-/** A watch that keeps reading, and judges what it is told. */
+/**
+ * A self-checking watch for the simulator's workloads. A `Watcher` continuously reads the changes
+ * under a key prefix, and reopens its watch where it left off if its thread restarts.
+ *
+ * It reports a violation if revisions arrive out of order, if a key's version skips a number, or if
+ * an acknowledged write is never delivered.
+ */
 import type { Change, RevisionChanges } from '../../../api/store.js';
 import { isRaftError, type RaftError } from '../../../base/errors.js';
 import type { SimClient } from '../client.js';
 import { markOf, type Program } from './program.js';
 
-/** A write that was acknowledged. */
+/** An acknowledged write. `mark` is the unique number in its value. */
 export interface Acknowledged {
   readonly key: string;
   readonly mark: number;
@@ -13,7 +19,7 @@ export interface Acknowledged {
 
 export interface WatcherOptions {
   readonly prefix: string;
-  /** It takes up to so long for each revision. Default: no time. */
+  /** The longest pause after each revision, to simulate a slow consumer. Default: no pause. */
   readonly pauseMs?: number;
   readonly onChanges?: (changes: RevisionChanges) => void;
 }
@@ -26,12 +32,12 @@ export class Watcher {
   readonly #thread: SimClient;
   readonly #stopping = new AbortController();
   readonly #reading: Promise<void>;
-  /** `revision key mark` of each set that it was told. */
+  /** The `revision key mark` of every set that the watch has delivered. */
   readonly #told = new Set<string>();
   readonly #versions = new Map<string, number>();
-  /** An empty store has revision 1. */
+  /** The last revision delivered. An empty store has revision 1. */
   #position = 1;
-  /** It has lost its place, and that was no fault of the store. */
+  /** Whether the watch could not continue because its revision had been compacted. */
   #isLost = false;
 
   constructor(program: Program, options: WatcherOptions) {
@@ -43,7 +49,10 @@ export class Watcher {
     });
   }
 
-  /** Ends the watch, after it was told of those of these writes that are in its range. */
+  /**
+   * Waits for the watch to catch up, checks that it delivered all of `writes` that are in its
+   * range, and closes it.
+   */
   async finish(writes: readonly Acknowledged[] = []): Promise<void> {
     const { prefix } = this.#options;
     const own = writes.filter(({ key }) => key.startsWith(prefix));
@@ -82,7 +91,8 @@ export class Watcher {
         else if (!isRaftError(error, 'RAFT_COMPACTED')) throw error;
         else {
           this.#isLost = true;
-          // Nobody has held the history while its thread was gone.
+          // Only the first watch is checked. After a restart, compaction is legitimate, because
+          // nothing kept the history from being discarded while the thread was gone.
           if (isFirst) checkCompaction(program, `the watch of ${prefix}`, this.#position, error);
         }
       }
@@ -99,7 +109,10 @@ export class Watcher {
     this.#options.onChanges?.(told);
   }
 
-  /** Versions show a gap also where nobody knows that a write was done. */
+  /**
+   * Checks that a key's versions are consecutive. This also detects a missed write that was never
+   * acknowledged.
+   */
   #checkChange(change: Change): void {
     const { key, revision } = change;
     const before = this.#versions.get(key) ?? 0;
@@ -114,8 +127,11 @@ export class Watcher {
 }
 
 /**
- * A reader that keeps reading was told that its revision is gone. No run writes as much as the
- * nodes hold for a reader. But a snapshot has only the last changes.
+ * Checks whether a `RAFT_COMPACTED` error for an active reader at `revision` is legitimate.
+ *
+ * The nodes retain history for active readers, and no run writes enough to exceed that allowance.
+ * The only valid cause is a node that restored a snapshot, which contains just the most recent
+ * changes.
  */
 export function checkCompaction(
   program: Program,

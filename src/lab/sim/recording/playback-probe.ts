@@ -1,6 +1,10 @@
 /**
- * Records a playback. Input logs tell when a node received a message. When it was sent follows from
- * the turn in which the sender, played back, sends it again.
+ * Builds a dashboard recording from the playback of input logs (`balsa sim playback --html`). An
+ * input log contains everything that one node received during a run on real threads.
+ *
+ * The logs say when each message was received, but not when it was sent. The send time is taken
+ * from the loop iteration in which the replayed sender sends the message again, and the two are
+ * matched by the message's contents.
  */
 import type { Frame } from '../../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../../actor/space.js';
@@ -10,7 +14,7 @@ import type { StoredLog } from '../../../storage/storage.js';
 import type { RecordedEvent, Recording } from '../../recording/recording.js';
 import { Probe, wordsOf } from './probe.js';
 
-/** A turn of a node that was played back. */
+/** One replayed loop iteration of a node. */
 export interface PlayedTurn {
   readonly atMs: number;
   readonly id: string;
@@ -20,18 +24,24 @@ export interface PlayedTurn {
   readonly sent: readonly Frame[];
 }
 
-/** The line of a receiver may stand before that of the sender, but not by more than this. */
+/**
+ * A message's arrival may be logged before the iteration that sent it, by at most this many ms.
+ * Arrivals are held back for this long so that they can be matched.
+ */
 const slackMs = 50;
 
 export class PlaybackProbe {
   readonly #probe = new Probe();
   readonly #names = new Map<ActorId, string>();
   readonly #arrivals: { readonly at: number; readonly name: string }[] = [];
-  /** When each living node did its last turn. */
+  /** When each running node completed its last loop iteration. */
   readonly #turnedAt = new Map<string, number>();
   #zeroMs: number | undefined;
 
-  /** An incarnation begins. The one before has ended without a word, if its thread was killed. */
+  /**
+   * Records that a node has started. If its previous thread was killed, that thread's log has no
+   * end record, so the node is first marked as having gone down.
+   */
   begin({ atMs, record }: BeginRecord): void {
     this.#zeroMs ??= atMs;
     for (const { id, actor } of record.members) this.#names.set(actor, id);
@@ -53,12 +63,18 @@ export class PlaybackProbe {
     this.#deliver(at - slackMs);
   }
 
-  /** The node was closed, with the whole cluster: it is shown as it was. */
+  /**
+   * Records that a node was closed along with the whole cluster. It stays displayed in its last
+   * state.
+   */
   end(id: string): void {
     this.#turnedAt.delete(id);
   }
 
-  /** `seen`: what the input logs cannot know, such as faults and calls, in ms of the same clock. */
+  /**
+   * Returns the finished recording. `seen` adds events that are not in the input logs, such as
+   * faults and client calls, with times in ms on the same clock.
+   */
   finish(title: string, seen: readonly RecordedEvent[]): Recording {
     this.#deliver(Number.POSITIVE_INFINITY);
     for (const id of [...this.#turnedAt.keys()]) this.#bury(id);
@@ -78,6 +94,7 @@ export class PlaybackProbe {
     return atMs - (this.#zeroMs ?? 0);
   }
 
+  /** Marks a node as down from the time of its last loop iteration. */
   #bury(id: string): void {
     const at = this.#turnedAt.get(id);
     this.#turnedAt.delete(id);
@@ -91,14 +108,17 @@ export class PlaybackProbe {
     for (const { at, name } of due) this.#probe.arrived(at, name);
   }
 
-  /** `undefined` if one end is a client. */
+  /**
+   * Returns the ids of the sending and the receiving node, or `undefined` if either one is a
+   * client.
+   */
   #endsOf({ source, destination }: Frame): readonly [string, string] | undefined {
     const [from, to] = [this.#names.get(source), this.#names.get(destination)];
     return from === undefined || to === undefined ? undefined : [from, to];
   }
 }
 
-/** The same for a message when it is sent and when it arrives. */
+/** Returns a key for a message that is the same on the sender's and on the receiver's side. */
 function nameOf(frame: Frame, [from, to]: readonly [string, string]): string {
   const { type, text } = wordsOf(frame, from, to);
   return `${from} ${to} ${type} ${frame.correlationId} ${text}`;

@@ -1,6 +1,10 @@
 /**
- * Records nodes that run on this thread, under virtual time or from input logs. After each turn of
- * a node it tells what has changed.
+ * Builds a `Recording`, the list of events that the dashboard displays, from nodes that run on this
+ * thread: either in the simulator or in a playback of input logs.
+ *
+ * The caller passes in each node after every loop iteration (`look`). The probe compares it with
+ * what it saw before, and records changes of state, log, membership and leadership. The caller also
+ * reports when each message between nodes is sent and when it arrives.
  */
 import type { Frame } from '../../../actor/mailbox/mailbox.js';
 import type { BootedReplica } from '../../../replica/boot.js';
@@ -19,17 +23,17 @@ import type {
 import { refusalEvents } from '../../recording/refusals.js';
 import { describeMessage } from '../trace.js';
 
-/** What a node is now. `booted` is absent while it is down. */
+/** The current state of a node. `booted` is `undefined` while the node is down. */
 export interface SeenNode {
   readonly id: string;
   readonly state: NodeEvent['state'];
   readonly booted: BootedReplica | undefined;
   readonly log: StoredLog | undefined;
-  /** Why it cannot run. */
+  /** The reason why the node cannot run, if any. */
   readonly failure?: string | undefined;
 }
 
-/** So many last entries of a log are shown. */
+/** The number of entries at the end of a log that are recorded. */
 const entriesMax = 12;
 
 type Sent = MessageEvent & { readonly at: number };
@@ -37,19 +41,25 @@ type Sent = MessageEvent & { readonly at: number };
 export class Probe {
   readonly #buffer = new RecordingBuffer();
   readonly #seen = new Map<string, NodeEvent>();
-  /** How the log of each node ended when it was seen last. */
+  /** The extent and last term of each node's log when it was last inspected, to detect changes. */
   readonly #ends = new Map<string, string>();
-  /** The count of the last refusal that was told of each incarnation. */
+  /**
+   * For each incarnation of a node, the sequence number of the last vote rejection that was
+   * recorded.
+   */
   readonly #refusals = new WeakMap<BootedReplica['raft'], number>();
-  /** Messages on their way, by what names them. */
+  /** The messages in flight, by the key that identifies them. */
   readonly #underWay = new Map<unknown, Sent[]>();
   #endsAt = 0;
-  /** The configuration of the leader of the newest term. Before there is one, that of any node. */
+  /**
+   * The configuration of the leader with the highest term. Until there is a leader, that of any
+   * node.
+   */
   #newest: { readonly term: number; readonly configuration: MemberLists } | undefined;
   #members: MembersEvent | undefined;
   #firstNodes: readonly string[] | undefined;
 
-  /** When the last event was made. */
+  /** The time of the latest event. */
   get endsAt(): number {
     return this.#endsAt;
   }
@@ -59,7 +69,7 @@ export class Probe {
     this.#buffer.add(event);
   }
 
-  /** Tells what has changed since this node was seen last. */
+  /** Records everything that has changed since this node was last inspected. */
   look(at: number, node: SeenNode): void {
     const before = this.#seen.get(node.id);
     const event = nodeEvent(node, before);
@@ -79,7 +89,9 @@ export class Probe {
     this.add({ at, kind: 'log', id: node.id, ...tailOf(log, entriesMax) });
   }
 
-  /** A frame leaves a node for another one. `name` names it until it arrives. */
+  /**
+   * Records that a node has sent a frame to another node. Pass the same `name` to `arrived` later.
+   */
   sent(at: number, name: unknown, frame: Frame, [from, to]: readonly [string, string]): void {
     const event = {
       at,
@@ -101,14 +113,19 @@ export class Probe {
     if (event !== undefined) this.add({ ...event, until: Math.max(at, event.at) });
   }
 
-  /** Messages that are still on their way never arrive. */
+  /**
+   * Returns the finished recording. Messages that are still in flight are shown as never arriving.
+   */
   finish(title: string): Recording {
     for (const events of this.#underWay.values())
       for (const event of events) this.#buffer.add(event);
     return this.#buffer.finish(title, this.#firstNodes ?? [...this.#seen.keys()]);
   }
 
-  /** Whether the node knows a newer configuration. */
+  /**
+   * Adopts the node's configuration if it is the most authoritative one. Returns whether it
+   * changed.
+   */
   #adopt({ booted }: SeenNode): boolean {
     if (booted === undefined) return false;
     const { role, currentTerm, configuration } = booted.raft;
@@ -119,7 +136,10 @@ export class Probe {
     return configuration !== before?.configuration;
   }
 
-  /** A node that is no member is shown until it ends. `lookedAt` tells of itself afterwards. */
+  /**
+   * Records a change in the set of displayed nodes. A node that is not a member stays displayed
+   * until it stops. The caller records the state of the node `lookedAt` afterwards.
+   */
   #tellMembers(at: number, lookedAt: string): void {
     if (this.#newest === undefined) return;
     const { configuration } = this.#newest;
@@ -135,7 +155,7 @@ export class Probe {
     this.#firstNodes ??= nodes;
     this.add({ at, ...members });
     for (const id of nodes.filter((each) => !before.includes(each))) {
-      // A node that is down comes back if its removal is taken back.
+      // A node that is down reappears if its removal is rolled back.
       const event = this.#seen.get(id);
       if (event !== undefined && id !== lookedAt) this.add({ at, ...event });
       this.#ends.delete(id);
@@ -162,7 +182,10 @@ export class Probe {
   }
 }
 
-/** `AppendEntries`, and its fields. Frames of clients that nodes pass on have none. */
+/**
+ * Returns the display name of a frame, such as `AppendEntries`, and its fields as text. Client
+ * frames that nodes forward have no fields.
+ */
 export function wordsOf(
   frame: Frame,
   from: string,

@@ -1,4 +1,8 @@
-/** Records a run of the simulator, from the first start of a node to the verdict. */
+/**
+ * Runs a simulator scenario and records it for the dashboard (`balsa sim replay --html`). The
+ * recording contains every message, fault and client call, from the first start of a node to the
+ * final verdict on linearizability.
+ */
 import { operationsOf } from '../../check/operation.js';
 import { callEvents, loadEvents } from '../../recording/events.js';
 import type { Recording, VerdictEvent } from '../../recording/recording.js';
@@ -10,7 +14,11 @@ export interface RecordedRun extends RunResult {
   readonly recording: Recording;
 }
 
-/** `seed` is that of the swarm. */
+/**
+ * Runs a scenario and returns its result with the recording. `seed` is used only for the title: it
+ * is the seed from which the scenario was generated, which shrinking may have changed in
+ * `scenario`.
+ */
 export async function recordScenario(
   seed: number,
   scenario: Scenario,
