@@ -1,12 +1,17 @@
-/** The seeds in which internal bounds are tiny, so that a few calls reach them. */
+/**
+ * Generates the simulator scenarios in which a random subset of the database's internal limits is
+ * tiny, so that a few calls are enough to reach them. This file lists the tiny values of every
+ * limit, and keeps the chosen ones consistent with each other.
+ */
 import type { Prng } from '../../../base/prng.js';
 import { type SimBounds, simBounds } from '../bounds.js';
 import { isJump } from '../checks/lost-calls.js';
 import type { Scenario } from '../scenario.js';
 import { drawLimits, type SmallValues } from './draw-limits.js';
 
+/** The tiny values that a seed may choose for each limit. */
 export const smallBounds: SmallValues<SimBounds> = {
-  // The answers that sessions keep.
+  // The responses that client sessions cache.
   sessionBytes: [1, 100, 2_000],
   allBytes: [64, 200, 1_000],
   namedBytes: [64, 200, 1_000],
@@ -102,12 +107,17 @@ export const smallBounds: SmallValues<SimBounds> = {
   sharedRevisionsMax: [0, 1],
 };
 
-/** The bounds that a seed makes tiny. It forks `prng`, and draws nothing from it. */
+/**
+ * Returns the limits that this seed makes tiny. Only forks of `prng` are used, so its own sequence
+ * is not affected.
+ */
 export function drawBounds(prng: Prng): Partial<SimBounds> {
   return changedOf(drawLimits(prng, simBounds, smallBounds));
 }
 
-/** The same without one of them, unless the others need it to be tiny. */
+/**
+ * Returns `bounds` with one limit restored to its default, unless the others require it to be tiny.
+ */
 export function withoutBound(
   bounds: Partial<SimBounds>,
   name: keyof SimBounds,
@@ -122,16 +132,22 @@ function changedOf(wanted: SimBounds): Partial<SimBounds> {
   return Object.fromEntries(changed.map((name) => [name, bounds[name]]));
 }
 
-/** A tiny `allBytes` defers nothing, unless short answers count and fill a session's share. */
+/**
+ * Makes a tiny `allBytes` effective. On its own it never causes a batch to be deferred: short
+ * responses must also be counted, and must fill a session's share.
+ */
 function withCrowding(bounds: Partial<SimBounds>): Partial<SimBounds> {
   if (bounds.allBytes === undefined) return bounds;
   return changedOf({ ...simBounds, uncountedBytes: 0, sessionBytes: 100, ...bounds });
 }
 
-/** Keeps the relations between the defaults that the code relies on. */
+/**
+ * Adjusts the limits to preserve the relationships between their defaults that the code relies on.
+ */
 function fitted(bounds: SimBounds): SimBounds {
   const { allBytes, namedBytes, sessionBytes, leastBytes } = bounds;
-  // A failed condition does not fit then. It waits until other clients have confirmed or are silent.
+  // With these values, the response to a failed condition does not fit. The call then waits until
+  // other clients have acknowledged their responses or are considered silent.
   const waitsForCapacity =
     allBytes < simBounds.allBytes && Math.min(sessionBytes, leastBytes) < simBounds.leastBytes;
   return {
@@ -146,8 +162,11 @@ function fitted(bounds: SimBounds): SimBounds {
 }
 
 /**
- * Other seeds lose sessions because their tables are small, and calls because their time is short.
- * Most of these have room and time, so that `checks/lost-calls.ts` can blame the bounds.
+ * Adds tiny limits to a scenario.
+ *
+ * Ordinary scenarios may lose sessions because the session table is small, and calls because their
+ * timeouts are short. Most scenarios returned here get a large table and long timeouts instead, so
+ * that `checks/lost-calls.ts` can attribute any lost outcome to the limits.
  */
 export function withSmallBounds(prng: Prng, scenario: Scenario): Scenario {
   const { applyStepsMax, ...bounds } = withCrowding(drawBounds(prng));

@@ -1,4 +1,12 @@
-/** What a seed draws about changes of members, and the faults that it aims at them. */
+/**
+ * Generates the membership changes of a simulator scenario: adding, promoting, demoting, removing
+ * and replacing nodes.
+ *
+ * Changes come in _episodes_, each of which combines a change with faults that are timed to
+ * interfere with it, such as a leader crash while the configuration entry is being replicated.
+ * `drawChanges` adds episodes to an existing scenario, and `drawChangingScenario` builds one that
+ * focuses on them.
+ */
 import { Prng } from '../../../base/prng.js';
 import type { ChangeFault } from '../../faults/change.js';
 import type { FaultSpec, PlannedFault } from '../../faults/fault.js';
@@ -21,12 +29,12 @@ const changes: readonly ((prng: Prng) => Change)[] = [
   (prng) => ({ size: prng.pick([1, 1, 2, 3, 3, 5]) }),
 ];
 
-/** Where the faults of one episode lie. */
+/** The context for generating the faults of one episode, which starts at the time `at`. */
 interface Span {
   readonly at: number;
-  /** The longest election timeout. Everything else is measured in it. */
+  /** The maximum election timeout, which is the unit of all other times in an episode. */
   readonly electionMs: number;
-  /** Draws one of the changes of this seed. */
+  /** Generates a membership change of one of the kinds that this seed uses. */
   readonly change: () => ChangeFault;
 }
 
@@ -34,23 +42,23 @@ const isolate = { kind: 'partition', shape: { kind: 'isolate', nodes: 'leader' }
 
 const episodes: readonly ((prng: Prng, span: Span) => PlannedFault[])[] = [
   (prng, span) => [during(span, 0, prng.int(1, 5), span.change())],
-  // Something happens while the entries of a change are on their way.
+  // A fault occurs while the entries of a change are being replicated.
   (prng, span) => [
     during(span, 0, prng.int(2, 5), span.change()),
     during(span, prng.pick([0.002, 0.02, 0.2]) * prng.next(), 2 * prng.next(), drawBlow(prng)),
   ],
-  // Two operators at two leaders. The change of the first one is taken back.
+  // Two operators propose changes to two different leaders. The first change is rolled back.
   (prng, span) => [
     during(span, 0, prng.int(2, 4), { ...isolate, mode: prng.pick(['drop', 'hold']) }),
     during(span, 0.1 * prng.next(), 4, span.change()),
     during(span, 1 + prng.next(), 3, span.change()),
   ],
-  // An operator waits for the next leader, and asks it at once.
+  // An operator waits for the next leader, and proposes a change to it immediately.
   (prng, span) => [
     during(span, 0, 2 * prng.next(), { kind: 'crash', nodes: prng.pick(['leader', 'all']) }),
     during(span, 0.01, 5, span.change()),
   ],
-  // The cluster grows, and then its leader is cut off together with a follower.
+  // The cluster grows, and then its leader is partitioned off together with a follower.
   (prng, span) => [
     during(span, 0, 1, { kind: 'change', add: 2 }),
     during(span, 0.5 + prng.next(), 3, {
@@ -66,6 +74,7 @@ const episodes: readonly ((prng: Prng, span: Span) => PlannedFault[])[] = [
   ],
 ];
 
+/** Generates a fault that interrupts a change in progress. */
 function drawBlow(prng: Prng): FaultSpec {
   const nodes = prng.pick(['leader', 'leader', 'random', 'majority', 'all'] as const);
   return prng.pick<FaultSpec>([
@@ -79,13 +88,13 @@ function drawBlow(prng: Prng): FaultSpec {
   ]);
 }
 
-/** `after` and `length` count election timeouts. */
+/** Schedules a fault within an episode. `after` and `length` are in election timeouts. */
 function during(span: Span, after: number, length: number, fault: FaultSpec): PlannedFault {
   const at = Math.round(1_000 * (span.at + after * span.electionMs)) / 1_000;
   return { at, until: at + Math.ceil(length * span.electionMs), fault };
 }
 
-/** Adds episodes with changes to a scenario. */
+/** Adds three to six episodes of membership changes to a scenario. */
 export function drawChanges(prng: Prng, scenario: Scenario): Scenario {
   const { options, safetyMs } = scenario;
   const electionMs = electionMsOf(options);
@@ -102,11 +111,15 @@ export function drawChanges(prng: Prng, scenario: Scenario): Scenario {
     return stream.pick(episodes)(stream, { at, electionMs, change });
   });
   const faults = [...scenario.faults, ...drawn.flat()].sort((one, other) => one.at - other.at);
-  // Nobody knows beforehand which nodes are a minority at the end.
+  // No node may stay absent, because it is not known in advance which nodes form a minority at the
+  // end.
   return { ...scenario, faults, absent: [] };
 }
 
-/** The scenario of a seed of `balsa sim --changes`: short, with many changes and few calls. */
+/**
+ * Generates the scenario for a seed of `balsa sim --changes`: short, with many changes and few
+ * calls.
+ */
 export function drawChangingScenario(seed: number): Scenario {
   const prng = new Prng(seed).fork('changing');
   const shape = prng.fork('shape');
@@ -140,10 +153,13 @@ interface Load extends Pick<Scenario, 'options' | 'safetyMs'> {
   readonly readsByLease: boolean;
 }
 
-/** Few keys, so that a stale read shows. The processes with even numbers read shared memory. */
+/**
+ * Generates the client calls. They use few keys, so that a stale read is likely to be noticed.
+ * Processes with even numbers use the client that reads shared memory.
+ */
 function drawCalls(prng: Prng, { options, safetyMs, readsByLease }: Load): PlannedOperation[] {
   const keys = prng.pick([['k1'], ['k1'], ['k1', 'k2']]);
-  // Large values push the entries of changes out of a small log.
+  // Large values push the configuration entries out of a small log.
   const padding = hasSmallLog(options) ? 'x'.repeat(prng.pick([0, 1_500, 3_000])) : '';
   const calls = Array.from({ length: prng.int(24, 72) }, (_, position): PlannedOperation => {
     const op = prng.pick(['get', 'get', 'get', 'set', 'set', 'set', 'cas'] as const);

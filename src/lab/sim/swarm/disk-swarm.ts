@@ -1,4 +1,8 @@
-/** What a seed draws about storage: how small logs are, what they lie on, and how disks fail. */
+/**
+ * Generates the storage aspects of a simulator scenario: how large the logs are, whether they are
+ * in memory or on a simulated disk, and how the disks fail. Disk faults are power loss, I/O errors
+ * ("loud" faults), stalls, and silent corruption or loss of data.
+ */
 
 import type { Prng } from '../../../base/prng.js';
 import type { SelectorRole } from '../../../network/selector.js';
@@ -7,14 +11,17 @@ import type { DiskFaults } from '../../../storage/file-system/faulty.js';
 import type { PlannedFault } from '../../faults/fault.js';
 import type { ScenarioOptions } from '../scenario.js';
 
-/** The smallest log that still has its reserves. */
+/** The smallest log size that still leaves space for the log's reserved headroom. */
 const smallLogBytes = 2 ** 16;
 
 export function hasSmallLog({ logBytesMax }: ScenarioOptions): boolean {
   return logBytesMax < 2 * smallLogBytes;
 }
 
-/** Followers that are away for so long that the log they would need is gone. */
+/**
+ * Generates faults that crash or isolate followers for so long that the entries they need are
+ * trimmed from the log, which forces a snapshot transfer.
+ */
 export function drawAbsences(prng: Prng, safetyMs: number): PlannedFault[] {
   return Array.from({ length: prng.int(1, 4) }, (): PlannedFault => {
     const at = prng.int(0, safetyMs);
@@ -29,7 +36,10 @@ export function drawAbsences(prng: Prng, safetyMs: number): PlannedFault[] {
   });
 }
 
-/** With half of all logs, a node that lags needs a snapshot. Two of five logs are on disks. */
+/**
+ * Adds random storage settings to `options`. Half of all scenarios get a log so small that a
+ * lagging node needs a snapshot, and two in five keep their logs on a simulated disk.
+ */
 export function drawStorage(prng: Prng, options: ScenarioOptions): ScenarioOptions {
   const isSmall = prng.chance(0.5);
   const isOnDisk = prng.chance(0.4);
@@ -51,11 +61,16 @@ export interface DiskDraft {
 
 export interface DiskPlan {
   readonly faults: readonly PlannedFault[];
-  /** A minority whose disks lie or are lost: they may never come back. */
+  /**
+   * The minority of nodes whose disks are silently corrupted or lost. These nodes may never
+   * recover.
+   */
   readonly doomed: readonly string[];
 }
 
-/** How the disks of a run fail: by kinds, as all faults are. */
+/**
+ * Generates the disk faults of a run. As with other faults, the seed first picks which kinds occur.
+ */
 export function drawDiskFaults(prng: Prng, draft: DiskDraft): DiskPlan {
   const faults: PlannedFault[] = [];
   const doomed = drawDoomed(prng.fork('doomed'), draft.nodes);
@@ -106,7 +121,10 @@ function drawStall(prng: Prng): DiskFaults {
   return { seed: prng.int(0, 2 ** 31), stallChance: prng.pick([0.05, 0.5, 1]), stallMs };
 }
 
-/** A lie of a disk is found when its node starts again, so the node crashes soon after it. */
+/**
+ * Generates silent corruption or data loss. A node discovers it only when it restarts, so the node
+ * is crashed soon afterwards.
+ */
 function drawSilent(
   prng: Prng,
   { safetyMs }: DiskDraft,

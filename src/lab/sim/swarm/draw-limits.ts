@@ -1,15 +1,23 @@
-/** Makes internal bounds tiny, so that a short run meets them. FoundationDB does so with its knobs. */
+/**
+ * Randomly shrinks a set of internal limits to tiny values, so that a short simulator run reaches
+ * them and exercises the code that handles this. FoundationDB's simulator does the same with its
+ * knobs.
+ */
 import type { Prng } from '../../../base/prng.js';
 
-/** For each bound, the tiny values that a seed may give it. */
+/** For each limit, the tiny values that a seed may choose from. */
 export type SmallValues<Limits> = { readonly [Name in keyof Limits]: readonly number[] };
 
-/** A seed takes one of these as the chance of each bound. With all tiny, some hide the others. */
+/**
+ * Each seed picks one of these as the probability that any given limit is tiny. If all limits were
+ * tiny, some would mask the others.
+ */
 const chances = [0, 0.2, 0.5, 0.5, 0.9];
 
 /**
- * Returns the defaults with some bounds made tiny. Some seeds change none. Each bound has its own
- * fork of `prng`, so a new bound does not change the values of the others.
+ * Returns `defaults` with a random subset of the limits made tiny; some seeds change none. Each
+ * limit has its own fork of `prng`, so adding a limit does not change the values chosen for the
+ * others.
  */
 export function drawLimits<Limits extends { readonly [Name in keyof Limits]: number }>(
   prng: Prng,

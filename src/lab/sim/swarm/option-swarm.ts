@@ -1,4 +1,9 @@
-/** Nodes that restart with other options, and the corruption check that would notice the harm. */
+/**
+ * Extends a simulator scenario so that nodes restart or join with different options, such as
+ * session limits and checkpoint sizes. Differing options must not make the replicas diverge. To
+ * detect it if they do, the scenario also enables the corruption check, which compares the nodes'
+ * state digests.
+ */
 import type { Prng } from '../../../base/prng.js';
 import type { Scenario } from '../scenario.js';
 
@@ -7,11 +12,12 @@ const dayMs = 86_400_000;
 
 export function drawRestartOptions(prng: Prng, scenario: Scenario): Scenario {
   const { options, programs, operations } = scenario;
-  // A named write is done once only if it is repeated within `sessionTtlMs`.
+  // An idempotent write in a named session is deduplicated only if it is retried within
+  // `sessionTtlMs`.
   const hasNames = programs !== undefined || operations.some(({ writeName }) => writeName);
   const restarts = Array.from({ length: variants }, () => ({
     sessionsMax: prng.pick([2, 4, 1_000]),
-    // The clients live on, and rely on their window.
+    // The window never shrinks, because clients outlive the restart and rely on its original size.
     serialWindowMax: options.serialWindowMax * prng.pick([1, 2, 4]),
     checkpointBytes: options.checkpointBytes / prng.pick([1, 1, 2]),
     store: {

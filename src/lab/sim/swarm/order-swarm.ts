@@ -1,4 +1,11 @@
-/** What a seed of `balsa sim --coordinator` draws: calls of the coordinator, and faults at its steps. */
+/**
+ * Generates the scenarios for `balsa sim --coordinator`, which test the cluster's real membership
+ * coordinator.
+ *
+ * A scenario has a few _orders_ (calls such as `addNode` or `resize`) and a light client load. Each
+ * order can come with faults that start at a given _step_ of the coordinator, which is a point
+ * where it waits for a node or a disk.
+ */
 import { Prng } from '../../../base/prng.js';
 import type { Order, PlannedOrder, StepFault } from '../coordinator/order.js';
 import type { PlannedOperation, Scenario } from '../scenario.js';
@@ -29,7 +36,7 @@ const faults: readonly ((prng: Prng) => StepFault['fault'])[] = [
   }),
 ];
 
-/** Most changes have fewer steps. */
+/** The latest step at which an order's first fault starts. Most changes take fewer steps. */
 const stepsMax = 48;
 
 export function drawOrderedScenario(seed: number): Scenario {
@@ -58,13 +65,13 @@ export function drawOrderedScenario(seed: number): Scenario {
 
 function drawOrders(prng: Prng, electionMs: number): PlannedOrder[] {
   const chosen = prng.shuffle(faults).slice(0, prng.int(1, 4));
-  // Half of all seeds kill the process.
+  // In half of all seeds, make sure that killing the process is among the possible faults.
   if (prng.chance(0.5)) chosen.push(...faults.slice(0, 1));
   return Array.from({ length: prng.int(2, 4) }, (_, position): PlannedOrder => {
     const stream = prng.fork(position);
     const first = stream.int(0, stream.pick([stepsMax / 2, stepsMax]));
     const drawFault = (_: unknown, at: number): StepFault => ({
-      // Faults that meet each other are worse than each alone.
+      // Start the faults close together, because overlapping faults are worse than each one alone.
       step: first + at * stream.pick([0, 1, 2, 8]),
       forMs: stream.pick([1, 10, electionMs, 3 * electionMs, 600]),
       fault: stream.pick(chosen)(stream),
@@ -79,7 +86,10 @@ function drawOrders(prng: Prng, electionMs: number): PlannedOrder[] {
   });
 }
 
-/** Few calls. Each key is read at the end, so a lost write shows. */
+/**
+ * Generates a few client calls. Every key is read at the end of the run, which reveals a lost
+ * write.
+ */
 function drawCalls(prng: Prng, safetyMs: number): PlannedOperation[] {
   const calls = Array.from({ length: prng.int(6, 12) }, (_, position): PlannedOperation => {
     const call = { process: prng.int(0, 5), at: prng.int(0, safetyMs), key: `k${prng.int(1, 4)}` };

@@ -1,26 +1,35 @@
-/** What the clients of a swarm do to try the outcomes of calls. It is added to a scenario. */
+/**
+ * Extends a simulator scenario to test that the store reports the outcome of each call truthfully.
+ * It schedules `settle()`, which finds out whether a write with an unknown outcome was applied. It
+ * may also interrupt calls, and turn writes into idempotent writes that are retried under the same
+ * session name.
+ */
 import type { Prng } from '../../../base/prng.js';
 import { drawEarlyEnd } from '../../faults/early-end.js';
 import type { PlannedOperation, Scenario } from '../scenario.js';
 
-/** The writes that can have a name. */
+/** The operations that can be made idempotent with a session name. */
 const nameable: ReadonlySet<string> = new Set(['set', 'cas', 'delete', 'increment']);
 
-/** Every snapshot has room for this many bytes of answers. */
+/** Every snapshot has space for at least this many bytes of cached responses. */
 const keptBytesUsual = 2 ** 14;
 
-/** Every run settles its unknown outcomes. Some also interrupt calls, and repeat named writes. */
+/**
+ * Returns the extended scenario. Every run settles its unknown outcomes, and some also interrupt
+ * calls and retry idempotent writes.
+ */
 export function drawOutcomes(prng: Prng, scenario: Scenario): Scenario {
   const { isObserved, safetyMs } = scenario;
-  // An early `settle()` stops a write that is still on its way, so many runs wait for the end.
+  // An early `settle()` cancels a write that is still in flight, so many runs wait until the end.
   const settleAfterMs = prng.pick([0, 20, 500, safetyMs, safetyMs, safetyMs]);
   const interruptRate = prng.pick(isObserved ? [0, 0.2, 0.5, 0.5] : [0, 0, 0, 0.1]);
-  // Only a watch of all keys shows every second effect.
+  // A write that is applied twice is reliably detected only if an observer watches all keys.
   const nameRate = isObserved ? prng.pick([0, 0.3, 0.6]) : 0;
   const burstMs = isObserved ? prng.pick([1, 100, 400]) : 1;
   const operations = scenario.operations.flatMap((planned, position) => {
     const stream = prng.fork(position);
-    // Calls that begin together wait for each other: for the keys of a transaction, or for a lock.
+    // Align start times into bursts, so that calls contend for the keys of a transaction or for a
+    // lock.
     const operation = { ...planned, at: planned.at - (planned.at % burstMs) };
     const isNamed = nameable.has(operation.op) && !operation.request && stream.chance(nameRate);
     const calls = isNamed ? drawRepeats(stream, operation, position) : [operation];
@@ -36,17 +45,24 @@ export function drawOutcomes(prng: Prng, scenario: Scenario): Scenario {
 }
 
 /**
- * While a write is in doubt, its session keeps all later answers, and that of a failed `cas` has a
- * value. A state that outgrows its snapshot fills the log, and then nothing can be settled.
+ * Returns the extra snapshot space needed for cached responses.
+ *
+ * While a write's outcome is unknown, its session keeps all later responses, and the response to a
+ * failed `cas` contains a value. If the state outgrows its snapshot, the log fills up, and then no
+ * call can be settled.
  */
 function keptAnswerBytesOf(operations: readonly PlannedOperation[]): number {
   const longest = Math.max(0, ...operations.map(({ value }) => `${value}`.length));
   const byteLength = longest * operations.filter(({ op }) => op === 'cas').length;
-  // Few sizes, because disks of one size are used again.
+  // Round up to a power of two, because disk buffers are pooled by size and few sizes mean more
+  // reuse.
   return byteLength < keptBytesUsual ? 0 : 2 ** Math.ceil(Math.log2(byteLength));
 }
 
-/** A write with a session of its own, and its repeats. Some come from other processes. */
+/**
+ * Returns a write with its own named session, followed by one or two retries. Some of the retries
+ * come from other processes.
+ */
 function drawRepeats(prng: Prng, write: PlannedOperation, position: number): PlannedOperation[] {
   const first = { ...write, writeName: `write ${position + 1}` };
   const repeats = Array.from({ length: prng.int(1, 2) }, () => ({

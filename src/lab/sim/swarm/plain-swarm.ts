@@ -1,12 +1,19 @@
-/** What every kind of seed draws: the options of the cluster, and faults of these families. */
+/**
+ * The random generators that all kinds of simulator scenarios share: the cluster's options, and the
+ * basic faults.
+ *
+ * Faults are grouped into _families_, such as partitions, message loss, crashes and clock jumps.
+ * For swarm testing, a scenario can restrict itself to a few families.
+ */
 import type { Prng } from '../../../base/prng.js';
 import type { FaultSpec, PlannedFault } from '../../faults/fault.js';
 import { drawLink, drawPartition, faultKinds, oneWayShapes, shapes } from '../../faults/kinds.js';
 import type { ScenarioOptions } from '../scenario.js';
 
-/** What a family of faults may look like. */
+/** Generates a random fault of one family. */
 type Family = (prng: Prng, draft: Draft) => FaultSpec;
 
+/** The parts of a scenario that are already chosen when its faults and calls are generated. */
 export interface Draft {
   readonly nodes: number;
   readonly options: ScenarioOptions;
@@ -20,8 +27,8 @@ export function drawOptions(prng: Prng): ScenarioOptions {
   const entryBytesMax = 4096;
   const logBytesMax = prng.pick([2 ** 17, 2 ** 19]);
   const isDelayed = prng.chance(0.5);
-  // §5.6: broadcast time is far below the election timeout, or no leader lasts; faults may break
-  // that, a cluster at rest may not.
+  // §5.6: the broadcast time must be far below the election timeout, or no leader lasts. Faults may
+  // break this rule, but a cluster without faults must not.
   const electionMs = electionTicksMin * tickMs;
   const latencyMaxMs = Math.min(prng.pick([0.1, 1, 5]), electionMs / 20);
   const syncMaxMs = Math.min(prng.pick([1, 5, 30]), electionMs / 10);
@@ -73,7 +80,8 @@ const families: Readonly<Record<string, Family>> = {
   clock: (prng, { readsByLease }) => ({
     kind: 'clock-jump',
     nodes: prng.pick(['random', 'leader', 'all']),
-    // A clock that goes back would give a lease more time than there is: none does on threads.
+    // A clock that jumps back would extend a leader's read lease. A real monotonic clock never
+    // does.
     byMs: prng.pick(readsByLease ? [50, 500, 60_000] : [-200, 50, 500, 60_000]),
   }),
   disk: (prng) => ({
@@ -85,19 +93,20 @@ const families: Readonly<Record<string, Family>> = {
   campaign: (prng) => ({ kind: 'campaign', nodes: prng.pick(['random', 'followers']) }),
 };
 
-/** The families that a cluster can have. */
+/** Returns the names of the fault families that apply to this cluster. */
 export function familiesOf({ options }: Draft): string[] {
   return Object.keys(families).filter((name) => name !== 'disk' || options.syncMs);
 }
 
 interface FaultMix {
-  /** Names of families. Default: all. */
+  /** The names of the families to choose from. Default: all. */
   readonly chosen?: readonly string[];
   readonly count: number;
   readonly safetyMs: number;
   readonly longestMs: number;
 }
 
+/** Generates `count` faults that start by `safetyMs` and last for at most `longestMs` each. */
 export function drawFamilyFaults(prng: Prng, draft: Draft, mix: FaultMix): PlannedFault[] {
   const { chosen = familiesOf(draft), count, safetyMs, longestMs } = mix;
   return Array.from({ length: count }, (_, position): PlannedFault => {

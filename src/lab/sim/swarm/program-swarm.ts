@@ -1,8 +1,10 @@
 /**
- * The seeds in which programs use the store as applications do: in bursts, with large values, with
- * many deadlines, up to its limit, on a host whose calendar jumps and whose process restarts.
+ * Generates the simulator scenarios that run _programs_: self-checking workloads (`programs/`) that
+ * use the store as applications do. They write in bursts, use large values and many TTLs, and fill
+ * the store to its limit. Meanwhile the wall clock jumps, and threads and the whole process exit
+ * and restart.
  *
- * Most of them scale the limits of the store down, so that a few kilobytes reach them.
+ * Most of these scenarios scale the store's limits down, so that a few kilobytes reach them.
  */
 import type { Prng } from '../../../base/prng.js';
 import type { FaultSpec, PlannedFault } from '../../faults/fault.js';
@@ -27,7 +29,7 @@ const small: Readonly<Partial<Record<Kind, (prng: Prng) => Load>>> = {
   queue: (prng) => ({ count: prng.pick([3, 10]), valueBytes: 0, pauseMs: 400 }),
 };
 
-/** A page of a scan has 256 KiB, whatever the options are. */
+/** Programs with large values. A page of a scan holds 256 KiB, regardless of the options. */
 const large: readonly PlannedProgram[] = [
   { kind: 'feed', count: 10, valueBytes: 120 * kibibyte, pauseMs: 1_000 },
   { kind: 'table', count: 16, valueBytes: 48 * kibibyte, pauseMs: 1_000 },
@@ -41,26 +43,28 @@ const largeOptions = {
   requestTimeoutMs: 3_000,
 } as const satisfies Partial<ScenarioOptions>;
 
-/** What a node needs of its disk before it takes any data. */
+/** The disk space that a node needs before it can accept any data. */
 const diskBytesMin = 3.25 * mebibyte;
-/** These change the length of files in a way that a disk with a size does not count. */
+/**
+ * Faults that change file lengths in a way that a disk with limited capacity does not account for.
+ */
 const uncounted = ['power-loss', 'rot', 'disk'];
 
-/** Large values cost time, so their runs are short. */
+/** The longest fault phase of a run with large values, which are slow to simulate. */
 const largeMsMax = 2_500;
 
-/** Replaces the calls of a scenario by programs. */
+/** Replaces the planned calls of a scenario with programs, and adds faults of the host process. */
 export function drawPrograms(prng: Prng, plain: Scenario): Scenario {
   const { isObserved: _observed, ...scenario } = plain;
   const size = prng.pick(sizes);
   const isLarge = size === 'large';
   const safetyMs = isLarge ? Math.min(largeMsMax, plain.safetyMs) : plain.safetyMs;
   const options = drawLimits(prng.fork('limits'), plain.options, size);
-  // All threads of a process have one monotonic clock. Only the calendar can be wrong.
+  // All threads of a process share one monotonic clock, so only the wall clock may jump here.
   const unfit = ['clock-jump', ...(options.disk?.freeBytes ? uncounted : [])];
   const kept = plain.faults.filter(({ at, fault }) => at < safetyMs && !unfit.includes(fault.kind));
   const faults = [
-    // Ordinary use has to work without any fault of the network, too.
+    // Some runs omit the usual faults, because ordinary use must also work on a healthy network.
     ...(prng.chance(0.3) ? [] : kept),
     ...drawHostFaults(prng.fork('host'), safetyMs, options),
   ];
@@ -76,7 +80,10 @@ export function drawPrograms(prng: Prng, plain: Scenario): Scenario {
   };
 }
 
-/** Adds workers that move keys. Large values and a full store leave no room for them. */
+/**
+ * Adds the `moves` program, unless the scenario uses large values or fills the store, which leaves
+ * no space for it.
+ */
 export function withMoves(scenario: Scenario): Scenario {
   const { programs = [] } = scenario;
   if (programs.some(({ kind, valueBytes }) => kind === 'filling' || valueBytes > kibibyte)) {
@@ -119,7 +126,7 @@ const hostFamilies: readonly ((prng: Prng) => FaultSpec)[] = [
   () => ({ kind: 'transfer', to: 'random follower' }),
 ];
 
-/** Another program fills the disk for a while. */
+/** Generates a fault in which another application temporarily fills the disk. */
 function drawFullDisk(prng: Prng): FaultSpec {
   const faults = { freeBytes: prng.pick([0, 0, 100 * kibibyte]) };
   return { kind: 'disk', nodes: prng.pick(['all', 'all', 'leader', 'minority']), faults };

@@ -1,14 +1,23 @@
-/** The seeds in which clients make the safe calls, with `retry` or without, and break locks. */
+/**
+ * Generates the simulator scenarios that test the _safe calls_: the features with which an
+ * application stays correct under faults, such as idempotency keys, conditional writes and writes
+ * fenced by a lock. Half of the scenarios enable the client's `retry` option.
+ *
+ * To exercise fencing, a lock is repeatedly broken and handed to another client while its previous
+ * holder, who learns of this late, keeps writing.
+ */
 import type { Prng } from '../../../base/prng.js';
 import type { Request } from '../../faults/request.js';
 import { SafeCalls } from '../../faults/safe-calls.js';
 import type { PlannedOperation, PlannedProgram, Scenario } from '../scenario.js';
 import { drawOutcomes } from './outcome-swarm.js';
 
-/** Room in a snapshot for the records of all idempotency keys. */
+/** The snapshot space for the records of all idempotency keys. */
 const recordBytes = 2 ** 16;
 
-/** A lock is taken, broken and taken again within this time. A pause of the same length follows. */
+/**
+ * Within this time, a lock is acquired, broken and acquired again. An equally long pause follows.
+ */
 const roundMs = 300;
 
 const payments: PlannedProgram = {
@@ -19,7 +28,10 @@ const payments: PlannedProgram = {
   hasKeys: true,
 };
 
-/** Replaces the calls of a scenario. Keys have TTLs, so all clocks are right. */
+/**
+ * Replaces the calls of a scenario with safe calls. Keys have TTLs, so all clocks are made
+ * accurate.
+ */
 export function drawSafeCalls(prng: Prng, plain: Scenario): Scenario {
   const clients = Math.max(2, plain.clients);
   const processes = prng.pick([2, 4, 8]) * clients;
@@ -42,7 +54,7 @@ export function drawSafeCalls(prng: Prng, plain: Scenario): Scenario {
   });
   const operations = [...scenario.operations];
   const faults = plain.faults.filter(({ fault }) => fault.kind !== 'clock-jump');
-  // The holder is of the first client, which hears late that the second has taken its lock.
+  // The holder runs on the first client, which learns late that the second one has taken its lock.
   const [holder, next, breaker] = [processes, processes + 1, processes + 1 + clients];
   const late = { between: { to: 'client 1' }, delayMs: roundMs / 2 };
   for (let at = roundMs; at < plain.safetyMs; at += 2 * roundMs) {
@@ -75,7 +87,10 @@ function byTime(one: { readonly at: number }, other: { readonly at: number }): n
   return one.at - other.at;
 }
 
-/** Idempotency keys have to outlast restarts of the process, too. A full store has no room for them. */
+/**
+ * Adds the `payments` program with idempotency keys, which must also survive process restarts.
+ * Scenarios that fill the store are left unchanged, since they have no space for the keys.
+ */
 export function withPaymentKeys(scenario: Scenario): Scenario {
   const { programs = [] } = scenario;
   if (programs.some(({ kind }) => kind === 'filling')) return scenario;

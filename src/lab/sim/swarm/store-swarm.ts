@@ -1,4 +1,9 @@
-/** What the clients of a swarm do if they use all methods of the store. */
+/**
+ * Generates the client calls for simulator scenarios that use the store's full API: transactions,
+ * range reads, watches, locks, TTLs and direct reads of shared memory, in addition to plain reads
+ * and writes. Each seed picks one mix of operations, and spreads the calls randomly over logical
+ * clients, keys and time.
+ */
 import type { Prng } from '../../../base/prng.js';
 import type { PlannedOperation } from '../scenario.js';
 
@@ -6,7 +11,7 @@ export interface StoreLoad {
   readonly nodes: number;
   readonly clients: number;
   readonly safetyMs: number;
-  /** Whether keys may end after a time: only if no clock is wrong. */
+  /** Whether keys may have TTLs, which requires all clocks to be accurate. */
   readonly hasTime: boolean;
 }
 
@@ -29,7 +34,7 @@ export function drawStoreOperations(prng: Prng, load: StoreLoad): PlannedOperati
   const operations = Array.from({ length: prng.int(40, 600) }, (_, position): PlannedOperation => {
     const stream = prng.fork(position);
     const op = stream.pick(mix);
-    // A sum has a key of its own: other values are no numbers to add to.
+    // Increments use a separate key, because the values of the other keys are not counters.
     const key = op === 'increment' ? 'sum' : stream.pick(keys);
     const base = { process: stream.int(0, processes - 1), at: stream.int(0, safetyMs), op, key };
     const ttl = hasTime && stream.chance(0.5) ? { ttlMs: stream.int(1, 800) } : {};
@@ -43,7 +48,7 @@ export function drawStoreOperations(prng: Prng, load: StoreLoad): PlannedOperati
   return operations.sort((one, other) => one.at - other.at);
 }
 
-/** Some reads name a revision, and some gets become a `getMany` of two keys. */
+/** Varies a read: some read at a past revision, and some gets become a `getMany` of two keys. */
 function drawRead(prng: Prng, plain: PlannedOperation, keys: readonly string[]): PlannedOperation {
   const read = prng.chance(0.3) ? { ...plain, isPast: true } : plain;
   if (read.op !== 'get' || prng.chance(0.5)) return read;

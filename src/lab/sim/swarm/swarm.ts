@@ -1,9 +1,13 @@
 /**
- * The swarm: every seed draws a cluster, a load and a mix of faults of its own.
+ * Turns a seed into a `Scenario` for the deterministic simulator: a cluster with random options, a
+ * client load and a mix of faults. `drawScenario` is the entry point. It starts from a plain
+ * scenario, and then, depending on the seed, applies the other generators in this directory to add
+ * self-checking workloads, membership changes or tiny internal limits.
  *
- * Many runs with a few kinds of faults each find more than one run with all kinds (swarm testing).
- * So each seed first draws which kinds it has, and then how many faults. Each part of a scenario
- * has its own random stream, so a new part leaves all others as they are.
+ * The approach is swarm testing: many runs with a few kinds of faults each find more bugs than runs
+ * with all kinds. Each seed therefore first picks its kinds of faults, and then how many faults to
+ * inject. Every part of a scenario has its own random stream, so adding a new part does not change
+ * the others.
  */
 
 import { Prng } from '../../../base/prng.js';
@@ -21,32 +25,43 @@ import { drawPrograms, withMoves } from './program-swarm.js';
 import { drawSafeCalls, withPaymentKeys } from './safe-swarm.js';
 import { drawStoreOperations } from './store-swarm.js';
 
-/** Multiples of this seed run programs instead of planned calls. */
+/**
+ * Seeds that are multiples of this run self-checking workloads (`programs/`) instead of planned
+ * calls.
+ */
 const programsEvery = 5;
 
 const sizes = [1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5, 7];
 
-/** Seeds with this remainder also change the members. No seed that the mutation tests record has it. */
+/**
+ * Seeds with this remainder also change the membership. None of the seeds that the mutation tests
+ * rely on has it.
+ */
 const changing = { every: 12, remainder: 9 };
 
-/** Seeds with these remainders use `retry`, `once`, fences and the other safe calls. */
+/** Seeds with these remainders use `retry`, `once`, fenced writes and the other safe calls. */
 const safe = { every: 11, remainders: [0, 9] };
 
-/** Of the seeds with programs, those with this remainder also move keys. */
+/** Among the seeds with self-checking workloads, those with this remainder also move keys. */
 const moving = { every: 7, remainder: 6 };
 
-/** Seeds with these remainders have tiny bounds. No seed that had found a bug before has one. */
+/**
+ * Seeds with these remainders get tiny internal limits. The remainders avoid the seeds that are
+ * known to find a bug with the default limits.
+ */
 const small = { every: 37, remainders: [0, 20, 25, 28, 32, 34] };
 
-/** Which swarm a seed belongs to. */
+/** Selects the scenario generator for a seed. By default, the general-purpose one is used. */
 export interface SwarmKind {
-  /** That of `balsa sim --changes`. Default: the ordinary one. */
+  /** Use the generator of `balsa sim --changes`, which focuses on membership changes. */
   readonly changes?: boolean | undefined;
-  /** That of `balsa sim --coordinator`. */
+  /**
+   * Use the generator of `balsa sim --coordinator`, which tests the real membership coordinator.
+   */
   readonly coordinator?: boolean | undefined;
 }
 
-/** The scenario of a seed, a safe integer. */
+/** Generates the scenario for a seed, which must be a safe integer. */
 export function drawScenario(seed: number, kind: SwarmKind = {}): Scenario {
   const prng = new Prng(seed);
   const scenario = drawRestartOptions(prng.fork('restarts'), drawSteadyScenario(seed, kind));
@@ -54,7 +69,7 @@ export function drawScenario(seed: number, kind: SwarmKind = {}): Scenario {
   return isSmall ? withSmallBounds(prng.fork('bounds'), scenario) : scenario;
 }
 
-/** The same with options that never change. */
+/** Generates a scenario in which the nodes' options never change. */
 function drawSteadyScenario(seed: number, { changes, coordinator }: SwarmKind): Scenario {
   if (coordinator) return drawOrderedScenario(seed);
   if (changes) return drawChangingScenario(seed);
@@ -63,7 +78,7 @@ function drawSteadyScenario(seed: number, { changes, coordinator }: SwarmKind): 
   return drawChanges(new Prng(seed).fork('changes'), fixed);
 }
 
-/** The same with members that never change. */
+/** Generates a scenario in which neither the options nor the membership change. */
 function drawFixedScenario(seed: number): Scenario {
   const prng = new Prng(seed);
   const plain = drawPlainScenario(seed);
@@ -73,7 +88,7 @@ function drawFixedScenario(seed: number): Scenario {
     const scenario = seed % moving.every === moving.remainder ? withMoves(drawn) : drawn;
     return isSafe ? withPaymentKeys(scenario) : scenario;
   }
-  // In half of the other runs, too, the nodes pause within an entry.
+  // In half of the remaining runs, the nodes also pause partway through applying an entry.
   const applyStepsMax = prng.fork('steps').pick([1, 2, 4_096, 4_096]);
   const options = { ...plain.options, applyStepsMax };
   const paused = { ...plain, options };
@@ -81,7 +96,7 @@ function drawFixedScenario(seed: number): Scenario {
   return drawOutcomes(prng.fork('outcomes'), paused);
 }
 
-/** The same with plain calls: none is interrupted, repeated or settled. */
+/** Generates the base scenario, in which no call is interrupted, retried or settled. */
 export function drawPlainScenario(seed: number): Scenario {
   const prng = new Prng(seed).fork('scenario');
   const shape = prng.fork('shape');
@@ -89,7 +104,7 @@ export function drawPlainScenario(seed: number): Scenario {
   const clients = shape.int(1, 3);
   const safetyMs = shape.int(1_500, 8_000);
   const options = drawStorage(prng.fork('storage'), drawOptions(prng.fork('options')));
-  // Leases rely on clocks, so in runs with lease reads the clocks stay within the allowed drift.
+  // Lease reads rely on clocks, so runs with lease reads keep the clocks within the allowed drift.
   const readsByLease = options.checkQuorum && shape.chance(0.5);
   const draft: Draft = { nodes, options, readsByLease };
   const disks = options.disk
@@ -119,13 +134,16 @@ export function drawPlainScenario(seed: number): Scenario {
       : drawOperations(prng.fork('operations'), load),
     ...(isObserved ? { isObserved } : {}),
     safetyMs,
-    // If a minority may be lost for good, no other node may be absent.
+    // If a minority may be lost permanently, no other node may be absent.
     absent: disks.doomed.length > 0 ? [] : drawAbsent(prng.fork('absent'), nodes),
     livenessMs: 20_000 + 4 * options.requestTimeoutMs,
   };
 }
 
-/** In one run of four the cluster has to come to rest without a minority first. */
+/**
+ * Picks the nodes that stay down after the faults end. In one run out of four, the cluster must
+ * first converge without a minority.
+ */
 function drawAbsent(prng: Prng, nodes: number): string[] {
   if (!prng.chance(0.25)) return [];
   const all = Array.from({ length: nodes }, (_, position) => `n${position + 1}`);
@@ -134,7 +152,8 @@ function drawAbsent(prng: Prng, nodes: number): string[] {
 
 function drawClockRates(prng: Prng, { nodes, options, readsByLease }: Draft): number[] {
   const isSkewed = prng.chance(0.5);
-  // Two clocks may differ by so much that an election timeout differs by the drift allowed.
+  // Limit the skew so that two clocks disagree about an election timeout by at most the allowed
+  // drift.
   const driftMax = options.leaseDriftTicks / options.electionTicksMin / 2.5;
   const spread = readsByLease ? Math.min(driftMax, 0.2) : 0.3;
   return Array.from({ length: nodes }, () => {
@@ -145,7 +164,7 @@ function drawClockRates(prng: Prng, { nodes, options, readsByLease }: Draft): nu
 
 function drawFaults(prng: Prng, draft: Draft, safetyMs: number): PlannedFault[] {
   const names = familiesOf(draft);
-  // Most runs have faults that change the leader. Without them logs hardly ever differ.
+  // Most runs include faults that change the leader. Without them, logs hardly ever diverge.
   const usual = names.filter((name) => ['partition', 'crash', 'pause'].includes(name));
   // One run in sixteen has no fault at all.
   if (prng.chance(1 / 16)) return [];
@@ -159,8 +178,9 @@ function drawFaults(prng: Prng, draft: Draft, safetyMs: number): PlannedFault[] 
 }
 
 /**
- * A leader is cut off and still accepts writes. When it comes back, its successor dies. The next
- * leader decides between two histories.
+ * Generates fault sequences that make logs conflict. A leader is partitioned off but keeps
+ * accepting writes. Just as it reconnects, its successor fails, and the next leader has to decide
+ * between two histories.
  */
 function drawSuccessions(prng: Prng, safetyMs: number): PlannedFault[] {
   return Array.from({ length: prng.int(1, 6) }, (): PlannedFault[] => {
@@ -170,7 +190,8 @@ function drawSuccessions(prng: Prng, safetyMs: number): PlannedFault[] {
     const crashMs = Math.max(at, backMs - prng.int(0, 40));
     const kind = prng.pick(['crash', 'pause'] as const);
     if (prng.chance(0.3)) {
-      // A leader that is handing over is cut off before it can hear of its successor.
+      // A leader that is transferring leadership is partitioned off before it learns of its
+      // successor.
       const cutMs = at + prng.int(0, 6);
       return [
         { at, until: at + 1, fault: { kind: 'transfer', to: 'random follower' } },
@@ -190,7 +211,8 @@ interface LoadDraft extends Draft {
 }
 
 function drawOperations(prng: Prng, draft: LoadDraft): PlannedOperation[] {
-  // One key that all nodes read while it changes: a stale read shows within milliseconds.
+  // In a dense run, all nodes serve reads of one changing key, which exposes a stale read within
+  // milliseconds.
   const isDense = prng.chance(0.25);
   const processes = (isDense ? 8 : prng.pick([1, 2, 4, 16])) * draft.clients;
   const count = isDense ? prng.int(500, 1_200) : prng.int(40, 600);
@@ -204,7 +226,7 @@ function drawOperations(prng: Prng, draft: LoadDraft): PlannedOperation[] {
     const stream = prng.fork(position);
     const op = stream.pick(mixes[mix]);
     const written = padding === 0 ? position + 1 : `${position + 1} ${'x'.repeat(padding)}`;
-    // Some cas delete the key.
+    // Some compare-and-swaps delete the key.
     const value = op === 'cas' && position % 8 === 0 ? null : written;
     const wantsNode = stream.chance(isDense && op !== 'get' ? 0 : pinnedRate);
     const wantsLease = draft.readsByLease && stream.chance(isDense ? 0.8 : 0.5);
