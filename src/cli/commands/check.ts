@@ -1,4 +1,11 @@
-/** `balsa check FILE…`: whether histories are linearizable. */
+/**
+ * Implements `balsa check FILE…`, which checks whether recorded histories are linearizable.
+ *
+ * A history lists the calls that clients made to a store and the results they received, in balsa's
+ * or Jepsen's format. The command prints one verdict per file (linearizable, illegal or unknown)
+ * and exits with the code of the worst one. With `--html` it also writes a page that visualizes the
+ * histories. The checker itself is in `src/lab/check/`.
+ */
 
 import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
@@ -26,7 +33,7 @@ import {
   writePage,
 } from '../verdict.js';
 
-/** How long a history may be checked, in seconds. */
+/** The option that limits how long the checker may spend on one history, in seconds. */
 export const checkSeconds: Option<number> = decimal({ min: 0.001, max: 1_000_000, default: 60 });
 
 const jsonValue: Option<Json> = {
@@ -95,7 +102,10 @@ async function run(
   return worstOf(codes);
 }
 
-/** Checks one history; `file` is its name. */
+/**
+ * Runs the linearizability checker on one history and measures how long that takes. `file` only
+ * labels the result and is not read. `balsa chaos` uses this function too.
+ */
 export async function check(
   file: string,
   operations: readonly Operation[],

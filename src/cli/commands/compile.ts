@@ -1,4 +1,8 @@
-/** `balsa compile`: makes the bytecode of a node for this version of Node.js. */
+/**
+ * Implements `balsa compile`, which precompiles the script that each Raft node runs and saves the
+ * V8 bytecode in the package directory. Node threads then start faster, because they skip
+ * compilation. The bytecode is valid only for the current versions of balsa and Node.js.
+ */
 import { RaftError } from '../../base/errors.js';
 import { assertNodeJs } from '../../base/runtime/engine.js';
 import { writeBytecode } from '../../replica/node/node-script.js';

@@ -1,4 +1,12 @@
-/** `balsa dashboard`: a store and its cluster on a page in the browser. */
+/**
+ * Implements `balsa dashboard`, which serves a live web page that shows a store and its Raft
+ * cluster, and that can inject faults.
+ *
+ * Without `--data-dir`, the command creates an in-memory demo cluster, and the page has full
+ * control over it. With `--data-dir`, it shows the cluster in that directory, which another process
+ * may be running. While an application runs that cluster, the page is read-only unless `--write`
+ * (change data) or `--control` (also inject faults) is given.
+ */
 
 import { isRaftError } from '../../base/errors.js';
 import { flag, optional, text } from '../../base/options/options.js';
@@ -56,7 +64,7 @@ Examples:
   balsa dashboard --data-dir data --control`,
   run: async (flags, terminal) => {
     const { port, dataDir, open } = flags;
-    // A refused start must not found the directory.
+    // Check the port first, so that a failed start does not leave a new cluster in the directory.
     await checkPort(port);
     if (dataDir !== undefined && !isAmbiguous(dataDir)) {
       return await showDirectory(dataDir, flags, terminal);
@@ -90,7 +98,10 @@ function optionsOf({ nodes: size, seed, dataDir }: Flags): ClusterOptions {
   };
 }
 
-/** A directory may hold several clusters, or other files. Then `createCluster` chooses, or refuses. */
+/**
+ * Whether the directory cannot be identified as one cluster, because it holds several clusters or
+ * unrelated files. In that case it is left to `createCluster` to choose one or to throw.
+ */
 function isAmbiguous(dataDir: string): boolean {
   try {
     clusterIn(dataDir);
@@ -101,7 +112,14 @@ function isAmbiguous(dataDir: string): boolean {
   }
 }
 
-/** A directory may hold somebody's data. Nothing is written to it unless the person asks. */
+/**
+ * Shows the cluster in a data directory until the command is interrupted, and creates the cluster
+ * first if there is none. The directory may hold real data, so the page writes nothing unless the
+ * user requests it.
+ *
+ * The page shows the nodes of another process, nodes that this command runs, or a read-only copy of
+ * the directory. In the last two cases it switches over when an application starts the cluster.
+ */
 async function showDirectory(
   dataDir: string,
   flags: Flags,
@@ -132,7 +150,7 @@ async function showDirectory(
   await untilEnded(terminal);
 }
 
-/** Resolves to whether it was new. */
+/** Bootstraps a cluster if the directory has none yet, and resolves to whether it did. */
 async function foundIfNew(dataDir: string, flags: Flags): Promise<boolean> {
   refuseAddress(dataDir);
   if (clusterIn(dataDir) !== undefined) return false;

@@ -1,4 +1,11 @@
-/** `balsa explain`: steps through a transcript of the Raft core (`docs/transcripts/`). */
+/**
+ * Implements `balsa explain`, a teaching command that steps through a Raft scenario such as Figure
+ * 8 of the paper.
+ *
+ * Each scenario is a transcript in `docs/transcripts/`: a text file that shows, step by step, what
+ * balsa's Raft core does and which messages the nodes exchange. A step begins with a `#` comment
+ * line that explains it.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { flag, invalidValue } from '../../base/options/options.js';
@@ -52,6 +59,7 @@ Examples:
   },
 });
 
+/** Prints the steps. In an interactive terminal it waits for input after each one. */
 async function showSteps(steps: readonly string[], { stdout, signal }: Terminal): Promise<void> {
   const isPerson = stdout.isTerminal && process.stdin.isTTY;
   const input = isPerson ? createInterface({ input: process.stdin, signal }) : undefined;

@@ -1,4 +1,15 @@
-/** `balsa snapshot`: the state of a cluster on disk as a file, and back. */
+/**
+ * Implements `balsa snapshot export` and `balsa snapshot import`, which back up an on-disk cluster
+ * to a file and restore it.
+ *
+ * An export works on a running or a closed cluster, and must contain every acknowledged write. If
+ * that cannot be guaranteed, for example without a quorum, the reason is described by a
+ * `Shortfall`. The command then fails, unless `--allow-stale` accepts the newest state that is
+ * available.
+ *
+ * An import writes the data directories of a new cluster, or with `--replace` overwrites the state
+ * of a closed one. It starts no node.
+ */
 
 import { type ErrorCode, isRaftError, orNothing, RaftError } from '../../base/errors.js';
 import { flag, text, whole } from '../../base/options/options.js';
@@ -95,9 +106,17 @@ interface ExportPlan extends ValuesOf<typeof machineFlags> {
   readonly allowStale: boolean;
 }
 
-/** Without an `index`, no file is written yet. */
+/**
+ * Why a complete export was not possible. If a stale export was written anyway, `index` is its last
+ * log entry. If `index` is absent, no file has been written yet.
+ */
 type StaleExport = Shortfall & { readonly index?: number };
 
+/**
+ * Exports the cluster and resolves to the message to print. If a complete export is impossible and
+ * stale state is allowed, it falls back to the newest snapshot on disk. A stale export never
+ * replaces a backup of a later log entry.
+ */
 async function exportFrom(plan: ExportPlan, limit: Limit): Promise<string> {
   const { dataDir, file, allowStale } = plan;
   await refuseOther('the backup', file);
@@ -122,16 +141,24 @@ async function exportFrom(plan: ExportPlan, limit: Limit): Promise<string> {
   }
 }
 
-/** How often the process of the cluster may end, or begin, under an export. */
+/**
+ * The maximum number of export attempts. An attempt can fail because the cluster's process exits or
+ * starts in the middle of it.
+ */
 const triesMax = 3;
 
+/**
+ * Tries to export every acknowledged write. Resolves to `undefined` on success, and otherwise to
+ * the reason why that was not possible.
+ */
 async function exportWhole(plan: ExportPlan, limit: Limit): Promise<StaleExport | undefined> {
   for (let tries = 1; ; tries += 1) {
     let shortfalls = unreachable;
     try {
       const stored = storedClusterIn(plan.dataDir);
       const modules = orNothing(() => modulesFor(stored.options, plan));
-      // A wrong module must not save its state in the directory.
+      // Run custom state machines on a copy, so that a wrong module cannot save its state in the
+      // real directory.
       const opening = { ...limit, onCopy: stored.hasMachines ? modules : undefined };
       await using operator = await openDirectory(plan.dataDir, modules ? 'read' : 'ask', opening);
       if (operator === undefined) return withoutModules(stored, plan);
@@ -157,31 +184,40 @@ function usedBy(whom: string, advice = 'End that process'): Shortfall {
 
 const noMajority = { why: 'runs without a majority of its nodes', advice: 'Bring its nodes back' };
 
-/** After these errors, the newest snapshot that a node has saved is all that can be had. */
+/**
+ * Errors from opening the directory, with their explanations. After one of these, the best
+ * available state is the newest snapshot that a node has saved.
+ */
 const unreachable: Partial<Record<ErrorCode, Shortfall>> = {
   RAFT_STORAGE_LOCKED: usedBy('another process, which offers no socket'),
   RAFT_TIMEOUT: usedBy('another process, which does not answer', 'Resume or end that process'),
   RAFT_WRONG_SERVER: usedBy('another release of balsa', 'Export with that release'),
   RAFT_ACCESS_DENIED: usedBy('another user', 'Export as that user'),
 };
+/** Errors from an export after the directory was opened, with their explanations. */
 const unable: typeof unreachable = {
   RAFT_NO_QUORUM: noMajority,
   RAFT_WRONG_MACHINE: usedBy('a command that lacks its custom state machine', 'Start its program'),
 };
 const passing: readonly ErrorCode[] = ['RAFT_NODE_DOWN', 'RAFT_STOPPED', 'RAFT_STORAGE_LOCKED'];
 
-/** The log of a closed cluster is replayed, so it needs the code of the machines. */
+/**
+ * Explains why a closed cluster with custom state machines cannot be exported without their
+ * modules: the export replays the log, which requires their code.
+ */
 function withoutModules({ options }: StoredCluster, plan: ExportPlan): Shortfall {
-  // Throws if the flags name other machines.
+  // Throws if the flags name different state machines than the cluster has.
   modulesFor(options, plan);
   const advice = `Start its program, or give the code with ${flagsFor(options)}`;
   return { why: 'is closed and has a custom state machine', advice };
 }
 
+/** Replaces the state of a closed cluster with that of a backup. The cluster keeps its nodes. */
 async function replaceIn(dataDir: string, file: string, stored: StoredCluster): Promise<string> {
   using backup = await openBackup(file);
   const { machines = {}, codec } = stored.nodes[0]?.identity ?? {};
-  // The programs of this cluster must be able to open it afterwards.
+  // The backup must match the cluster's codec and state machines, so that its applications can
+  // still open it afterwards.
   checkCodec(backup.description.codec, codec, file);
   const own = Object.entries(machines).map(([place, name]) => {
     return [place, name || (backup.description.machines[place] ?? '')];
@@ -211,7 +247,10 @@ async function replaceIn(dataDir: string, file: string, stored: StoredCluster): 
   return `${dataDir} has the state of ${file}: ${backup.byteLength} bytes, ${length} nodes`;
 }
 
-/** Starts no node, so it needs no module for the state of a custom machine. */
+/**
+ * Creates the directories of a new cluster from a backup. No node is started, so the modules of
+ * custom state machines are not needed.
+ */
 async function importInto(dataDir: string, file: string, size: number): Promise<string> {
   using backup = await openBackup(file);
   const { dataDir: directories = {}, newClusterId } = resolveStored({

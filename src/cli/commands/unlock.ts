@@ -1,4 +1,13 @@
-/** `balsa unlock`: frees directories whose process has ended where nothing can prove that. */
+/**
+ * Implements `balsa unlock`, which removes stale ownership claims (lock files) from data
+ * directories.
+ *
+ * A process claims the directories of its nodes, and balsa normally detects by itself that the
+ * owner of a claim has exited. Sometimes that cannot be proven, for example after the crash of
+ * another machine that shares the disk, and an operator must revoke the claim. The command fails
+ * without changing anything if an owner is known to be running. It has nothing to do with the locks
+ * that applications take in the store.
+ */
 import { accessSync, constants, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { orNothing } from '../../base/errors.js';
@@ -46,6 +55,7 @@ Examples:
   },
 });
 
+/** Revokes the claims on one directory, and resolves to the processes that held them. */
 async function free(directory: string): Promise<ProcessMark[]> {
   const isNode = nodeFileSystem.exists(identityPath(directory));
   using _owner = isNode && !isOpenToUser(directory) ? actAsOwner(directory, []) : undefined;
@@ -56,7 +66,10 @@ async function free(directory: string): Promise<ProcessMark[]> {
   }
 }
 
-/** Another user of the group who may start the store must also be able to free it. */
+/**
+ * Whether the current user is not root and has write access to the node's files. Any member of the
+ * owner's group who may start the store must also be able to unlock it.
+ */
 function isOpenToUser(directory: string): boolean {
   const mayWrite = (): boolean => {
     accessSync(identityPath(directory), constants.W_OK);
@@ -65,7 +78,11 @@ function isOpenToUser(directory: string): boolean {
   return process.geteuid?.() !== 0 && orNothing(mayWrite) === true;
 }
 
-/** An error names one directory of a cluster, and one command must free them all. */
+/**
+ * Finds the directories to unlock for a path: the path itself, its claimed subdirectories, and its
+ * parent and siblings if the same process has claimed them. A lock error names only one directory
+ * of a cluster, yet a single command must unlock them all.
+ */
 function claimedAround(given: string): string[] {
   const path = resolve(given);
   if (orNothing(() => statSync(path).isDirectory()) !== true) {
@@ -80,12 +97,15 @@ function claimedAround(given: string): string[] {
   return [path, ...inside, ...beside];
 }
 
-/** A node's directory may be a link. */
+/**
+ * Lists all entries, not only real directories, because a node's directory may be a symbolic link.
+ */
 function foldersIn(directory: string): string[] {
   const entries = orNothing(() => system.files.list(directory)) ?? [];
   return entries.map(({ name }) => join(directory, name)).sort();
 }
 
+/** Returns a string for each claim on the directory, which identifies the owning process. */
 function marksIn(directory: string): string[] {
   const claims = orNothing(() => claimsIn({ system, directory })) ?? [];
   return claims.map(({ mark }) => [mark.pid, mark.started, mark.pidSpace, mark.boot].join());
