@@ -1,11 +1,17 @@
-/** Deprecated fields of `balsa bench --json`, which programs for earlier releases may read. */
+/**
+ * Adds deprecated fields to the output of `balsa bench --json`, so that scripts written for earlier
+ * releases keep working. Each one is derived from the current fields or is a constant.
+ */
 import type { Result } from '../../../../benchmarks/harness/benchmark.js';
 import { warmupOf } from '../../../../benchmarks/harness/settings.js';
 import { fixed, micros, ms } from '../../../base/format/figures.js';
 
 type Config = Readonly<Record<string, unknown>>;
 
-/** The report of the benchmark `name`, with the deprecated names beside their successors. */
+/**
+ * Builds the JSON report of the benchmark `name`: its options, its result, and the deprecated
+ * fields alongside their replacements.
+ */
 export function withAliases(name: string, config: Config, result: Result): Result {
   const { verified, disk } = result;
   const failover = verified && name === 'failover' && { ...verified, undead: verified.ghosts };
@@ -24,7 +30,7 @@ export function withAliases(name: string, config: Config, result: Result): Resul
   };
 }
 
-/** The fields of rows that aliases are made of. */
+/** The fields of a result row from which deprecated fields are derived. */
 interface Row {
   readonly what: string;
   readonly micros?: number;
@@ -34,14 +40,17 @@ interface Row {
   readonly p50Ratio?: number;
 }
 
-/** Adds to each row of a list what `aliasesOf` gives. */
+/** Returns a function that extends each row of `result[list]` with the fields from `aliasesOf`. */
 function inRows(list: string, aliasesOf: (row: Row, at: number) => object) {
   return (result: Result): object => ({
     [list]: (result[list] as readonly Row[]).map((row, at) => ({ ...row, ...aliasesOf(row, at) })),
   });
 }
 
-/** The constants in `target` and `targetMs`, by row. No table shows them. */
+/**
+ * The values of the deprecated fields `target` and `targetMs`, by benchmark and row index. They
+ * appear only in the JSON output, not in any table.
+ */
 const targets = {
   single: ['2.2 round trips', '1.5 round trips', '22 µs'],
   start: [50, 10, 40, undefined, 80, undefined, 600],
@@ -49,6 +58,7 @@ const targets = {
   outgrow: [undefined, 'at most 1.2', undefined, undefined, 'at least 0.9'],
 } as const;
 
+/** The deprecated per-row fields, by benchmark name. */
 const rowAliases: Readonly<Record<string, (result: Result) => object>> = {
   single: inRows('singles', (_, at) => ({ target: targets.single[at] })),
   start: inRows('starts', (_, at) => ({ targetMs: targets.start[at] })),

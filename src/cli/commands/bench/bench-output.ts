@@ -1,4 +1,8 @@
-/** The result of any benchmark, as JSON and as text. */
+/**
+ * Formats the result of any `balsa bench` benchmark, either as one line of JSON (`--json`) or as
+ * text for the terminal. Both forms include the options and a description of the machine, so that a
+ * measurement can be reproduced.
+ */
 import { Help } from 'commander';
 import type { Result } from '../../../../benchmarks/harness/benchmark.js';
 import type { DiskFigures } from '../../../../benchmarks/harness/disk.js';
@@ -11,13 +15,16 @@ import type { LoadVerdict } from '../../../lab/load/verdict.js';
 import { describeMachine } from '../../../lab/measure/machine.js';
 import type { Output } from '../../terminal/terminal.js';
 
-/** The policy in force, for a benchmark that has this option and runs on disk. */
+/**
+ * Returns the effective sync policy, to be reported with the options. Returns an empty object
+ * unless the benchmark has this option and runs on disk.
+ */
 export function syncPolicyOf(options: Partial<Durability>): Partial<Durability> {
   const isOnDisk = 'syncPolicy' in options && options.dataDir !== undefined;
   return isOnDisk ? { syncPolicy: options.syncPolicy ?? 'always' } : {};
 }
 
-/** The result, and where it comes from. */
+/** Adds the machine, the Git commit and the command line to a result, for the JSON output. */
 export function reportOf(result: Result, commit: string | undefined): object {
   const { skipped } = result;
   if (skipped !== undefined) return { skipped };
@@ -29,7 +36,10 @@ export function commandText(): string {
   return ['balsa', ...process.argv.slice(2)].join(' ');
 }
 
-/** One line. Figures are rounded, but options are not: a loss rate may be 0.0001. */
+/**
+ * Serializes a report as one line of JSON. Measurements are rounded, but the options in `config`
+ * are not, because a loss rate may be as small as 0.0001.
+ */
 export function jsonLine(report: object): string {
   const configs = new Set<unknown>();
   function replace(this: unknown, name: string, value: unknown): unknown {
@@ -44,12 +54,15 @@ const lineWidth = 90;
 interface Presentation {
   readonly question: string;
   readonly table: Table;
-  /** Lines below the table, and at the end. */
+  /** Extra lines: `remarks` follow the table, and `footer` comes at the very end. */
   readonly remarks?: readonly string[];
   readonly footer?: readonly string[];
 }
 
-/** For people: the question with all options, the figures, and what else the result has. */
+/**
+ * Formats a result as text: the question that the benchmark answers, its options, the table, and
+ * then the disk, the machine, the errors and the verification result, where present.
+ */
 export function textOf(
   { question, table, remarks = [], footer = [] }: Presentation,
   { config, ...result }: { readonly config: object } & Result,
@@ -57,7 +70,7 @@ export function textOf(
 ): string {
   const { disk, errors = {}, verified } = result;
   const { head, rows } = withoutEmpty(table);
-  // A single row is easier to read as a list.
+  // A table with a single row is easier to read when transposed into a list.
   const [first = [], ...list] = head.map((name, at) => [name, rows[0]?.[at] ?? '']);
   const failed = Object.entries(errors).map(
     ([code, times]) => `errors    ${printable(code)} ${count(times)}`,
@@ -83,7 +96,7 @@ export function wrapped(text: string): string[] {
   return new Help().boxWrap(printable(text), lineWidth).split('\n');
 }
 
-/** `nodes 3, keys 100`. */
+/** Lists the options that are set, as in `nodes 3, keys 100`. */
 export function configText(config: object): string {
   const given = Object.entries(config).filter(([, value]) => value !== undefined);
   return given.map(([name, value]) => `${name} ${value}`).join(', ');
@@ -101,11 +114,14 @@ function diskText({ fileSystem, syncMicros }: DiskFigures): string {
   return `${fileSystem}${warning}; by itself ${alone}`;
 }
 
+/**
+ * Summarizes the check after a run, which reads the writes back and compares the nodes' digests.
+ */
 export function verdictText(verdict: LoadVerdict, config: { readonly workload?: unknown }): string {
   const { acknowledged, lost, ghosts, digestsEqual } = verdict;
   const ghostly = ghosts > 0 ? `, ${count(ghosts)} REJECTED BUT DONE` : '';
   const digests = `${digestsEqual ? 'equal' : 'DIFFERENT'} digests on all nodes`;
   const writes = `${count(acknowledged)} acknowledged writes, ${count(lost)} lost${ghostly}`;
-  // Nobody knows what a custom workload has written.
+  // The writes of a custom workload are not tracked, so only the digests can be compared.
   return config.workload === undefined ? `${writes}; ${digests}` : digests;
 }

@@ -1,4 +1,11 @@
-/** `balsa bench report`: measures benchmarks, and renews their sections of docs/benchmarks.md. */
+/**
+ * Implements `balsa bench report`, which runs benchmarks and regenerates their sections of
+ * docs/benchmarks.md, along with the plots and the README's performance table.
+ *
+ * A full run takes about an hour, so each section is saved as soon as it is measured, and a section
+ * that fails does not stop the others. The code that measures and renders the sections is in
+ * `benchmarks/report/`.
+ */
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { against, findBuild } from '../../../../benchmarks/harness/other-build.js';
@@ -77,10 +84,10 @@ async function run(
   const wanted = names.length === 0 ? [...defaultSections.keys()] : names;
   const stranger = names.find((name) => !known.includes(name));
   if (stranger !== undefined) throw invalidValue('names', stranger, `some of ${known.join(', ')}`);
-  // Found out now: at the end it would cost the whole measurement.
+  // Validate the paths up front, because a failure at the end would waste the whole measurement.
   await tryFile('--out', out);
   if (options.against !== undefined) await findBuild(options.against);
-  // A pipe cannot be read back, and gets the page only once.
+  // If the output is a pipe, it has no existing page to read, and is written only once at the end.
   const found = statSync(out, { throwIfNoEntry: false });
   const isPipe = found !== undefined && !found.isFile();
   let page = found?.isFile() ? readFileSync(out, 'utf8') : '';

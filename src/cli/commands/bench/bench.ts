@@ -1,4 +1,15 @@
-/** `balsa bench`: a command for each benchmark, made of its record. */
+/**
+ * Defines `balsa bench` and its subcommands, and is the entry point of this directory.
+ *
+ * Each benchmark in `benchmarks/catalogue.ts` is a `Benchmark` object that holds its help text,
+ * options, `run` function and table layout. This file turns each of them into a subcommand that
+ * runs the benchmark, prints the result (`bench-output.ts`), and exits with 1 if verification
+ * failed.
+ *
+ * There are two special cases. Plain `balsa bench` is the throughput benchmark, whose flags accept
+ * lists of values to form a parameter sweep (`sweep/sweep-command.ts`). `balsa bench report`
+ * regenerates the benchmark documentation (`bench-report.ts`).
+ */
 
 import { benchmarks, commandOf } from '../../../../benchmarks/catalogue.js';
 import type { Benchmark, Result } from '../../../../benchmarks/harness/benchmark.js';
@@ -18,7 +29,7 @@ import { reportCommand } from './bench-report.js';
 import { sweepHelp, sweepSettings } from './sweep/flags.js';
 import { runSweep } from './sweep/sweep-command.js';
 
-/** What every benchmark has. */
+/** The flags that every benchmark accepts. */
 const common = {
   seed: setting(
     'makes the random choices repeatable',
@@ -31,14 +42,19 @@ const peers = setting('deprecated, use balsa bench etcd', optional(oneOf(['etcd'
 
 type Options = ValuesOf<typeof common>;
 
-/** What `balsa bench` alone says of the others, in its help and below its figures. */
+/**
+ * Hints about other benchmarks, which plain `balsa bench` shows in its help and below its results.
+ */
 const pointers = [
   'balsa bench ratios  # memory, each kind of call, the tail, and another build, as ratios',
   'balsa bench growth  # calls, memory and the time to open, from 10,000 to 4 million keys',
   'balsa bench --help  # all other benchmarks',
 ];
 
-/** `balsa bench` alone is the first benchmark. */
+/**
+ * The command definitions. The first benchmark is `balsa bench` itself, and the rest are its
+ * subcommands.
+ */
 const [bench, ...others] = benchmarks.map((benchmark) => ({
   name: benchmark.name,
   summary: benchmark.question,
@@ -51,7 +67,8 @@ const [bench, ...others] = benchmarks.map((benchmark) => ({
 export const benchCommand: CommandMaker = define({
   ...(bench as NonNullable<typeof bench>),
   name: 'bench',
-  // `withCommand` of command-line.ts replaces `--peers etcd`, so only other values arrive here.
+  // `withCommand` in `command-line.ts` rewrites `--peers etcd` to `balsa bench etcd`, so only
+  // invalid values of the deprecated flag arrive here.
   options: { ...sweepSettings, ...common, peers },
   description: `${bench?.description}\n\n${sweepHelp.description}`,
   run: ({ peers: _, seed, ...flags }, terminal) =>
@@ -73,6 +90,7 @@ function seedOf(seed: number | undefined): number {
   return resolveOptions(seed === undefined ? {} : { seed }).seed;
 }
 
+/** Runs one benchmark with a progress bar, prints its result, and resolves to the exit code. */
 async function run(benchmark: Benchmark, given: Options, terminal: Terminal): Promise<number> {
   const { stdout, stderr, signal } = terminal;
   const { json, seed: givenSeed, ...options } = given;

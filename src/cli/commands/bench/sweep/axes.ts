@@ -1,11 +1,14 @@
-/** Chooses the axes of the benchmark's plots: numbers are to scale, and categories evenly spaced. */
+/**
+ * Chooses the axes for the plots of `balsa bench --html`. Numeric values get a linear or
+ * logarithmic scale, depending on their range, and other values become evenly spaced categories.
+ */
 import type { Axis } from '../../../../base/format/plot/line-plot.js';
 
 export type Unit = Pick<Axis, 'label' | 'show'>;
 
 export interface FlagAxis {
   readonly axis: Axis;
-  /** The coordinate of each of the flag's values. */
+  /** The position on the axis of each of the flag's values, in the order given. */
   readonly places: readonly number[];
   readonly isNumeric: boolean;
 }
@@ -28,7 +31,9 @@ export function categoryAxis(label: string, names: readonly string[]): Axis {
   return { label, scale: 'linear', ticks: [...names.keys()], show: (at) => names[at] ?? '' };
 }
 
-/** Returns an axis with a tick for each distinct value of a flag. */
+/**
+ * Returns an axis with a tick for each distinct value of a command-line flag that a sweep varies.
+ */
 export function flagAxis(flag: string, values: readonly string[]): FlagAxis {
   // `n3=1,n2=5` and `n3=40,n2=5` are numeric too, because they differ in only one number.
   const parts = values.map((value) => value.split(/[,=]/));

@@ -1,4 +1,11 @@
-/** Plots the cumulative distribution of downtime over the runs, with a line for each point. */
+/**
+ * Builds the downtime charts of `balsa bench --html`, for runs with injected faults. The downtime
+ * of a run is the longest period in which no write succeeded.
+ *
+ * A chart shows the cumulative distribution of downtime over repeated runs, with one line for each
+ * point (combination of flag values) of the sweep. If a run never recovered, its downtime is only a
+ * lower bound, and the line is dashed.
+ */
 import { count } from '../../../../base/format/figures.js';
 import type { Axis, LinePoint, LineSeries } from '../../../../base/format/plot/line-plot.js';
 import { stylesCount } from '../../../../base/format/plot/plot-style.js';
@@ -8,7 +15,10 @@ import { labelOf, type Outcome } from './outcome.js';
 import { type Chart, evenChunks } from './plots.js';
 import { significant } from './tables.js';
 
-/** With more runs than this, several share a step. A plot is about this many pixels high. */
+/**
+ * The maximum number of steps in a line, which is about the height of a plot in pixels. With more
+ * runs than this, several share a step.
+ */
 const stepsMax = 200;
 
 const y: Axis = {
@@ -33,6 +43,7 @@ export function downtimeCharts({ measured, varied }: Outcome): Chart[] {
   });
 }
 
+/** Returns the corners of the samples' cumulative distribution, which is a step function. */
 function staircaseOf(samples: readonly Downtime[]): LinePoint[] {
   const sorted = samples.map(({ ms }) => ms).sort((a, b) => a - b);
   let runs = 0;

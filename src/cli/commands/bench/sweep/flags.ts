@@ -1,4 +1,10 @@
-/** The flags of `balsa bench`, of which most accept a list, and the points that they describe. */
+/**
+ * Defines the flags of `balsa bench` and expands them into a parameter sweep.
+ *
+ * Most flags accept a comma-separated list, as in `--nodes 3,5 --delay-ms 0,5`. Each combination of
+ * values is a "point": one complete benchmark configuration. `pointsOf` computes these
+ * combinations.
+ */
 import {
   type Point,
   type PointOptions,
@@ -28,7 +34,10 @@ export interface SweepFlags extends PointFlags {
 
 const pointsMax = 200;
 
-/** These have one value for all points. `pairDelayMs` has lists of its own kind. */
+/**
+ * The flags that do not accept a list, and so have the same value at all points. The exception is
+ * `pairDelayMs`, which has its own list syntax (see `pairLists`).
+ */
 const unlisted: readonly string[] = [
   ...['pairDelayMs', 'machine', 'workload', 'fault', 'announceCrashes', 'baseline', 'dataDir'],
   'virtualTime',
@@ -65,11 +74,13 @@ export const sweepHelp: Readonly<Record<'description' | 'examples', string>> = {
   balsa bench --machine ./order-book.ts --workload ./orders.ts`,
 };
 
+/** Extends a flag so that it also accepts a comma-separated list of distinct values. */
 function withLists(one: Setting<unknown>): Setting<unknown> {
   const accept = (given: unknown, name: string): unknown => {
     if (typeof given !== 'string' || !given.includes(',')) return one.accept(given, name);
     const words = given.split(',').map((word) => word.trim());
-    // `1,024` is not 1 and 24, and `0,05` is not 0 and 5.
+    // Reject a comma that looks like a thousands or decimal separator: `1,024` does not mean 1 and
+    // 24, nor does `0,05` mean 0 and 5.
     if (words.some((word) => /^(0\d|$)/.test(word))) {
       throw invalidValue(name, given, 'commas only between values, as in 1024 or 0.05,0.1');
     }
@@ -80,7 +91,10 @@ function withLists(one: Setting<unknown>): Setting<unknown> {
   return { ...one, accept };
 }
 
-/** Each combination of the lists, and the flags that have one. Throws `RAFT_INVALID_OPTION`. */
+/**
+ * Returns a point for each combination of the flags' values. `varied` names the flags that have
+ * more than one value. Throws `RAFT_INVALID_OPTION`.
+ */
 export function pointsOf(flags: PointFlags): { points: Point[]; varied: PointName[] } {
   const names = Object.keys(pointSettings) as PointName[];
   const lists = names.map((name) => {
@@ -97,7 +111,10 @@ export function pointsOf(flags: PointFlags): { points: Point[]; varied: PointNam
   return { points, varied };
 }
 
-/** `n3=5,40,n2=1` gives `n3=5,n2=1` and `n3=40,n2=1`. */
+/**
+ * Expands the lists in a `--pair-delay-ms` value. For example, `n3=5,40,n2=1` becomes `n3=5,n2=1`
+ * and `n3=40,n2=1`.
+ */
 function pairLists(given: string): string[] {
   const lists = given
     .replace(/, +/g, ',')

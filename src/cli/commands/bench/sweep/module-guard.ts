@@ -1,4 +1,10 @@
-/** A user's modules run in this process. Their mistakes must not cost the finished runs. */
+/**
+ * Protects `balsa bench` from bugs in the user's `--workload` and `--machine` modules.
+ *
+ * These modules run in the benchmark's own process. An unhandled rejection or a promise that never
+ * settles would normally terminate it and lose the results of the finished runs, and anything the
+ * modules print would be mixed into those results.
+ */
 
 import { invalidOption } from '../../../../base/options/options.js';
 import { nextTurn } from '../../../../base/time/clock.js';
@@ -6,8 +12,9 @@ import { thrownText } from '../../../../lab/load/thrown-text.js';
 import type { Terminal } from '../../../terminal/terminal.js';
 
 /**
- * Meanwhile, all that any thread prints goes to standard error. A promise that nobody handles or
- * that never settles aborts the work, and this rejects with `RAFT_INVALID_OPTION`.
+ * Runs `work` while redirecting the standard output of all threads to standard error. If a
+ * rejection goes unhandled, or the event loop runs empty because a promise never settles, the work
+ * is aborted and this function rejects with `RAFT_INVALID_OPTION`.
  */
 export async function guardModules(
   { signal, stderr }: Terminal,
@@ -34,7 +41,8 @@ export async function guardModules(
   try {
     await work(AbortSignal.any([signal, mistake.signal]));
   } finally {
-    // A cluster that closes rejects the calls that nobody has awaited.
+    // Closing a cluster rejects its pending calls. Wait one event-loop iteration, so that calls
+    // which nobody awaited are still reported to the listener above.
     await nextTurn();
     process.off('unhandledRejection', onRejection).off('beforeExit', onIdle);
     process.stdout.write = write;

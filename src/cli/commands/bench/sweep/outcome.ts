@@ -1,4 +1,11 @@
-/** What a sweep has found, and the words that all its outputs share. */
+/**
+ * Defines the result of a `balsa bench` parameter sweep, and derives the labels, totals and remarks
+ * that its text, JSON, CSV and HTML outputs share.
+ *
+ * A sweep measures several "points", each a combination of flag values, and repeats each point for
+ * a number of runs. A run with injected faults also has a timeline, which shows throughput and
+ * latency over time.
+ */
 import { joinRuns } from '../../../../../benchmarks/cluster/joined-runs.js';
 import type { Point } from '../../../../../benchmarks/cluster/point.js';
 import type { Throughput } from '../../../../../benchmarks/cluster/run.js';
@@ -9,15 +16,19 @@ import type { PointName } from './flags.js';
 
 export interface Outcome {
   readonly measured: readonly [MeasuredPoint, ...MeasuredPoint[]];
-  /** The options in which the points differ. None: it is a single run. */
+  /** The options whose values differ between points. Empty if there is only one point. */
   readonly varied: readonly PointName[];
   readonly seed: number;
-  /** The runs that each point was to have. */
+  /**
+   * The number of runs planned for each point. Fewer may have finished if `isComplete` is false.
+   */
   readonly runs: number;
   readonly isComplete: boolean;
 }
 
-/** `delay-ms`. */
+/**
+ * Returns an option's flag without the leading dashes, such as `delay-ms`, for use as a heading.
+ */
 export function headOf(name: PointName): string {
   return flagOf(name).slice(2);
 }
@@ -26,10 +37,13 @@ export function hasReadsAndWrites(figures: Throughput): boolean {
   return figures.readLatencyMicros !== undefined && figures.writeLatencyMicros !== undefined;
 }
 
-/** A larger sweep omits its timelines from the text, and collapses them on the page. */
+/**
+ * A sweep with more points than this omits its timelines from the text output, and collapses them
+ * in the HTML page.
+ */
 export const timelinesMax = 2;
 
-/** `nodes 3, delay-ms 5`. */
+/** Labels a point with its values for the given options, as in `nodes 3, delay-ms 5`. */
 export function labelOf(point: Point, names: readonly PointName[]): string {
   return names.map((name) => `${headOf(name)} ${point[name]}`).join(', ');
 }
@@ -73,7 +87,10 @@ export function problemsOf({ measured, varied }: Outcome): string[] {
   });
 }
 
-/** Each note once, with the points that it is about unless these are all. */
+/**
+ * Returns the explanatory remarks that follow the tables. Each distinct note appears once, prefixed
+ * with the points it applies to unless it applies to all.
+ */
 export function remarksOf({ measured, varied, runs, isComplete }: Outcome): string[] {
   const notes = [...new Set(measured.flatMap(({ figures }) => figures.notes))].map((note) => {
     const meant = measured.filter(({ figures }) => figures.notes.includes(note));

@@ -1,4 +1,10 @@
-/** The outcome of a sweep as one HTML file, without scripts and without links to other files. */
+/**
+ * Renders the results of `balsa bench --html` as one self-contained HTML page, with no scripts and
+ * no external files.
+ *
+ * The page shows the verification result, tables with a row for each point (combination of flag
+ * values) of the sweep, the plots, the timelines of runs with injected faults, and the setup.
+ */
 import { count } from '../../../../base/format/figures.js';
 import { Markup, markup } from '../../../../base/format/markup.js';
 import { drawLinePlot } from '../../../../base/format/plot/line-plot.js';
@@ -21,7 +27,10 @@ import {
 import { type Chart, sweepCharts, timelineCharts } from './plots.js';
 import { eventsTable, pointsTables } from './tables.js';
 
-/** On a phone the points stay rows, so that they can be compared, and the table scrolls. */
+/**
+ * The page's additions to the report stylesheet. On a phone, a table keeps one row per point and
+ * scrolls sideways, so that the points can still be compared.
+ */
 const style = `h1{margin-bottom:16px}h2{margin-top:36px}pre{margin-bottom:14px}
 p,li{overflow-wrap:anywhere}ul{padding-left:1.2em;font-size:14px}
 #summary dl{grid-template-columns:repeat(auto-fill,minmax(130px,1fr));gap:8px}.tile b{font-size:19px}
@@ -83,9 +92,10 @@ ${varied.length === 0 ? [timelines, plots] : [plots, timelines]}
 `);
 }
 
-/** These figures need the help of the command to be understood. */
+/** Columns that get no summary tile, because they make sense only with the command's help text. */
 const untiled = ['ratio', 'trips', 'elections'];
 
+/** Renders the only row of a single run's table as summary tiles, one per column. */
 function tilesOf({ head, rows }: Table): Markup {
   const tiles = head.map((name, at) => {
     if (untiled.includes(name)) return '';
@@ -95,7 +105,7 @@ function tilesOf({ head, rows }: Table): Markup {
 }
 
 function rowsOf({ head, rows }: Table): Markup {
-  // A zero-width space lets a long head wrap.
+  // A zero-width space before the slash lets a long column heading wrap.
   const table = tableMarkup({
     head: head.map((name) => name.replace(/\/(?=\w\w)/, '\u200b/')),
     rows,
@@ -103,7 +113,7 @@ function rowsOf({ head, rows }: Table): Markup {
   return markup`<div class="rows" tabindex="0">${table}</div>`;
 }
 
-/** Each for a wide page and for a narrow one. The style hides one of the two. */
+/** Draws each chart twice, for wide and for narrow screens. The stylesheet hides one of the two. */
 function figuresOf(charts: readonly Chart[], prefix: string): Markup[] {
   return charts.map((chart, at) => {
     const drawn = Object.entries(plotWidth).map(([kind, width]) => {

@@ -1,4 +1,16 @@
-/** Chooses the plots of a sweep, of a curve of rates, of a single run and of a timeline. */
+/**
+ * Builds the charts for `balsa bench --html`. This file only chooses axes and data series, and
+ * `page.ts` draws them. The charts depend on what was measured:
+ *
+ * - For a parameter sweep: latency, throughput and network cost against one of the varied flags.
+ * - For a sweep over `--rate`: the same, except that latency is plotted against achieved
+ *   throughput.
+ * - For a single configuration: the latency percentiles.
+ * - For a run with injected faults: throughput and latency over time.
+ *
+ * Latency charts also show the "bound", the theoretical minimum latency of the setup, as a dashed
+ * line.
+ */
 import type { Timeline } from '../../../../../benchmarks/cluster/fault-run.js';
 import type { Figures, MeasuredPoint } from '../../../../../benchmarks/cluster/sweep.js';
 import type {
@@ -12,9 +24,10 @@ import { categoryAxis, compact, flagAxis, numericAxis, type Unit } from './axes.
 import { hasReadsAndWrites, headOf, labelOf, type Outcome } from './outcome.js';
 import { significant } from './tables.js';
 
-/** The page gives each plot its name. */
+/** A line plot without its name, which the page assigns. */
 export type Chart = Omit<LinePlot, 'name'>;
 
+/** The sweep points that form one line of a chart, with the line's label. */
 type Group = readonly [name: string, points: readonly MeasuredPoint[]];
 
 const speed: Unit = { label: 'operations per second', show: compact };
@@ -29,6 +42,10 @@ const boundStyle = {
 const kinds = ['read', 'write'] as const;
 const percentiles = ['p50', 'p99'] as const;
 
+/**
+ * Returns the charts of a sweep. The x-axis is `--rate` if that was varied, and otherwise the flag
+ * with the most values. Each combination of the other varied flags gets its own line.
+ */
 export function sweepCharts({ measured, varied }: Outcome): Chart[] {
   const flags = varied.map((name) => {
     const values = [...new Set(measured.map(({ point }) => String(point[name])))];
@@ -66,6 +83,7 @@ export function evenChunks<T>(items: readonly T[], lengthMax: number): T[][] {
   return Array.from({ length: chunks }, (_, at) => items.slice(at * length, (at + 1) * length));
 }
 
+/** The x-axis of a chart. `isLinearTime` is set if it is a duration on a linear scale. */
 interface Across {
   readonly x: Axis;
   readonly xOf: (one: MeasuredPoint) => number;
@@ -85,7 +103,7 @@ function linesOf(groups: readonly Group[], { xOf }: Across, of: Reading): LineSe
 
 function latencyCharts(groups: readonly Group[], across: Across): Chart[] {
   const isCurve = across.x.label === speed.label;
-  // Lines that begin at the same place have their dashes at the same places.
+  // Start every bound at x = 0, so that the dashes of overlapping lines coincide.
   const whole = (points: readonly LinePoint[]): readonly LinePoint[] =>
     isCurve ? [{ x: 0, y: points[0]?.y }, ...points].sort((a, b) => a.x - b.x) : points;
   const chartOf = (what: string, kind: 'call' | 'read' | 'write', of: Reading): Chart => {
@@ -100,8 +118,8 @@ function latencyCharts(groups: readonly Group[], across: Across): Chart[] {
     const title = `${what} latency${isCurve ? ' against throughput' : ''}`;
     const plain = chart(title, across.x, latency, [...lines, ...bounds]);
     if (!across.isLinearTime) return plain;
-    // Latency grows linearly with a delay, and a log axis would bend that line. So only the span
-    // between the lines counts, not the span within one.
+    // Latency grows linearly with a delay, and a log axis would bend that line. The scale is
+    // therefore chosen from the range between the lines' peaks, not the range within one line.
     const peaks = lines.map(({ points }) => Math.max(...points.map(({ y = 0 }) => y)));
     return { ...plain, y: numericAxis(latency, peaks) };
   };

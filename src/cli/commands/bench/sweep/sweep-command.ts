@@ -1,4 +1,14 @@
-/** `balsa bench` itself: measures the points of its flags, and gives out what has finished. */
+/**
+ * Implements plain `balsa bench`, the throughput and latency benchmark, and is the entry point of
+ * this directory.
+ *
+ * Flags that are given a list of values form a parameter sweep, in which each combination of values
+ * is a "point". `flags.ts` expands the flags into points, and `Sweep`
+ * (`benchmarks/cluster/sweep.ts`) runs them. The results are collected in an `Outcome`, which is
+ * printed as text or JSON, and optionally written as CSV (`tables.ts`) and HTML (`page.ts`).
+ *
+ * If the sweep fails or is interrupted, the runs that finished are still reported.
+ */
 import { resolve } from 'node:path';
 import { Sweep, type SweepProgress } from '../../../../../benchmarks/cluster/sweep.js';
 import { throughput } from '../../../../../benchmarks/throughput.js';
@@ -35,7 +45,10 @@ interface Flags extends SweepFlags {
   readonly json: boolean;
 }
 
-/** `pointers` are the last lines of a plain single run. */
+/**
+ * Runs the sweep, writes its outputs and resolves to the exit code. `pointers` are hints about
+ * other benchmarks, which are printed last unless the flags vary an option or choose a leader.
+ */
 export async function runSweep(
   flags: Flags,
   terminal: Terminal,
@@ -74,7 +87,10 @@ export async function runSweep(
 
 const progressLinesMax = 20;
 
-/** Shows a progress bar on a terminal, and a limited number of progress lines elsewhere. */
+/**
+ * Runs the sweep and reports its progress: with a progress bar on a terminal, and otherwise with a
+ * limited number of lines.
+ */
 async function measure(
   sweep: Sweep,
   { points, varied, runs, seed }: ReturnType<typeof pointsOf> & Pick<Outcome, 'runs' | 'seed'>,
@@ -88,7 +104,8 @@ async function measure(
     const left =
       secondsLeft < 100 ? `${Math.ceil(secondsLeft)} s` : `${Math.round(secondsLeft / 60)} min`;
     if (total > 1 && run === 1) {
-      // This also shows that `0,25` was read as two values.
+      // Echo the parsed lists, so that a user who meant `0,25` as a decimal sees that it was read
+      // as two values.
       const lists = varied.map((name) => {
         return ` (${headOf(name)} ${[...new Set(points.map((one) => one[name]))].join(' | ')})`;
       });
@@ -130,7 +147,7 @@ function timelineBlocks({ measured, varied, runs }: Outcome): string[][] {
 function sweepText(outcome: Outcome, stdout: Output, pointers: readonly string[]): string {
   const { measured, varied } = outcome;
   const [table, ...tables] = pointsTables(outcome);
-  // A flag stays on one line with its value, so that both can be copied.
+  // Start a new line for the advice, so that its flag and value stay together and can be copied.
   const notes = remarksOf(outcome).flatMap((note) =>
     note.split(/ (?=To keep it)/).flatMap(wrapped),
   );

@@ -1,4 +1,11 @@
-/** The figures of a sweep as tables: for people, and as CSV. */
+/**
+ * Lays out the results of `balsa bench` as tables, which the terminal and the HTML page share, and
+ * as CSV.
+ *
+ * The main tables have a row for each point (combination of flag values) of the parameter sweep. A
+ * run with injected faults also has a timeline, which divides the run into equal time steps and
+ * lists events such as faults. A "bound" column holds the theoretical minimum latency of the setup.
+ */
 import type { Timeline } from '../../../../../benchmarks/cluster/fault-run.js';
 import type { Figures, MeasuredPoint } from '../../../../../benchmarks/cluster/sweep.js';
 import { throughput } from '../../../../../benchmarks/throughput.js';
@@ -10,7 +17,10 @@ import { configOf, hasReadsAndWrites, headOf, type Outcome } from './outcome.js'
 
 type Cell = readonly [head: string, text: string];
 
-/** A batch shares its messages, so a write may cost a small fraction of one. */
+/**
+ * Formats a number with three significant digits, which keeps small values readable. For example,
+ * the writes in a batch share its messages, so one write may cost a small fraction of a message.
+ */
 export function significant(value: number): string {
   return value.toLocaleString('en-US', { maximumSignificantDigits: 3 });
 }
@@ -61,6 +71,9 @@ function readWriteCells({ figures }: MeasuredPoint): Cell[] {
   });
 }
 
+/**
+ * Returns the cells for a point with repeated runs: medians, each with half its range in percent.
+ */
 function spreadCells(one: MeasuredPoint): Cell[] {
   const { figures } = one;
   const { opsPerSecond, latencyMicros } = figures.spread;
@@ -82,6 +95,7 @@ function spreadCells(one: MeasuredPoint): Cell[] {
   ];
 }
 
+/** The columns that are omitted for a run in virtual (simulated) time. */
 const realTimeHeads = ['ratio', 'trips', 'cores', 'memory'];
 
 function singleCells(one: MeasuredPoint): Cell[] {
@@ -128,7 +142,9 @@ export function eventsTable({ events }: Timeline): Table {
 
 const timelineRowsMax = 20;
 
-/** Several steps in each row, so that it fits on a screen. */
+/**
+ * Returns a timeline as a table, merging several steps into each row so that it fits on a screen.
+ */
 export function timelineTable(timeline: Timeline): Table {
   const { steps } = timeline;
   const length = Math.ceil(steps.length / timelineRowsMax);
@@ -154,12 +170,18 @@ function eventsIn({ events, stepMs, steps }: Timeline, step: number): string[] {
   return own.map(({ name }) => name);
 }
 
-/** These options come after the figures, so that the figures keep their columns. `verified` is last. */
+/**
+ * The options whose CSV columns follow the measurements instead of preceding them, so that the
+ * measurements keep their column positions. `verified` is always the last column.
+ */
 const trailingOptions = [
   ...['virtualTime', 'heartbeatMs', 'preVote', 'checkQuorum', 'entryBytesMax'],
   ...['inflightEntriesMax', 'inflightBytesMax', 'clientDelayMs', 'syncMs'],
 ];
 
+/**
+ * Returns the CSV output: a row for each point, or for each time step if the point has a timeline.
+ */
 export function csvText(outcome: Outcome): string {
   const records = outcome.measured.flatMap(({ point, figures }) => {
     const rows = figures.timeline
