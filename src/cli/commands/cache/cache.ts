@@ -1,4 +1,8 @@
-/** `balsa cache`: shows the caches of a store, and clears one. */
+/**
+ * Implements `balsa cache list` and `balsa cache clear`, which let an operator inspect and empty
+ * the caches that applications keep in a store through `balsa/cache`. The commands work directly on
+ * the caches' keys, so the application does not need to be running.
+ */
 
 import { count, percent } from '../../../base/format/figures.js';
 import { alignedLines } from '../../../base/format/table.js';

@@ -1,4 +1,10 @@
-/** The changes of members that a nemesis asks of a live cluster. */
+/**
+ * Performs the membership changes of `balsa chaos` on a live cluster.
+ *
+ * The nemesis (the fault injector) treats a membership change as a fault with a start and an end.
+ * It models an operator who adds, promotes, removes or replaces nodes while other faults occur, and
+ * who gives up when the fault's time is over.
+ */
 
 import { isRaftError, RaftError } from '../../../base/errors.js';
 import type { Cluster } from '../../../cluster/cluster.js';
@@ -6,7 +12,7 @@ import type { ChangeFault } from '../../../lab/faults/change.js';
 import type { Undo } from '../../../lab/faults/nemesis.js';
 
 export class LiveChanges {
-  /** Calls that have resolved. */
+  /** The number of membership calls that have succeeded. */
   done = 0;
   readonly #cluster: Cluster;
 
@@ -14,7 +20,12 @@ export class LiveChanges {
     this.#cluster = cluster;
   }
 
-  /** The change goes on beside other faults. They may well make it fail. */
+  /**
+   * Starts a change in the background. It runs concurrently with other faults, which may well make
+   * it fail. The returned function aborts the change and waits for it to settle. That function
+   * ignores expected failures, and rethrows only broken invariants and errors that are not a
+   * `RaftError`.
+   */
   begin(fault: ChangeFault, ids: readonly string[]): Undo {
     const ended = new AbortController();
     const failure = this.#carryOut(fault, ids, ended.signal).then(
@@ -29,6 +40,10 @@ export class LiveChanges {
     };
   }
 
+  /**
+   * Performs the steps of a change in order. `ids` are the nodes to remove. As many of them as
+   * possible are paired with a new voter and replaced.
+   */
   async #carryOut(fault: ChangeFault, ids: readonly string[], signal: AbortSignal): Promise<void> {
     const cluster = this.#cluster;
     const { add = 0, addLearners = 0, promotes, size } = fault;

@@ -1,4 +1,10 @@
-/** The history that a chaos run writes, event by event, and its faults beside it. */
+/**
+ * Writes the files of `balsa chaos --history`.
+ *
+ * The history, which lists each client call and its result, is appended event by event during the
+ * run. The injected faults and the leaders are written at the end to a companion file
+ * (`HISTORY.faults`), so that the history stays usable by other linearizability checkers.
+ */
 import { appendFileSync, closeSync, openSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { formatEvent, type HistoryEvent } from '../../../lab/check/event.js';
@@ -11,7 +17,10 @@ const option = '--history';
 export class HistoryFile implements Disposable {
   readonly #path: string;
   readonly #file: number;
-  /** Reported at the end, so that a run reaches its verdict even if the disk is full. */
+  /**
+   * The first write error. It is reported only by `finish`, so that the run still reaches its
+   * verdict if the disk is full.
+   */
   #failure: unknown;
 
   private constructor(path: string) {
@@ -19,14 +28,20 @@ export class HistoryFile implements Disposable {
     this.#file = openSync(path, 'w');
   }
 
-  /** Rejects with `RAFT_INVALID_OPTION` if the history or its faults cannot be written. */
+  /**
+   * Creates or truncates the history file. Rejects with `RAFT_INVALID_OPTION` if it or the
+   * companion file cannot be written.
+   */
   static async open(path: string): Promise<HistoryFile> {
     await tryFile(option, path);
     await tryFile(option, faultsFile(path));
     return new HistoryFile(path);
   }
 
-  /** Writes the whole line at once, so a run that is ended early leaves whole lines. */
+  /**
+   * Appends an event. Each line is a single synchronous write, so an interrupted run leaves only
+   * complete lines.
+   */
   write(event: HistoryEvent): void {
     if (this.#failure !== undefined) return;
     try {
@@ -36,7 +51,10 @@ export class HistoryFile implements Disposable {
     }
   }
 
-  /** Writes faults and leaders. Rejects with `RAFT_INVALID_OPTION` if anything was not written. */
+  /**
+   * Writes the faults and leaders to the companion file. Rejects with `RAFT_INVALID_OPTION` if this
+   * or any earlier write failed.
+   */
   async finish({ bands, leaders }: ClusterStory): Promise<number> {
     const lines = [...bands, ...leaders].map((line) => `${JSON.stringify(line)}\n`);
     await writeFor(option, async () => {

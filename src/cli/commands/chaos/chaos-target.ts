@@ -1,4 +1,12 @@
-/** What a nemesis does to a live cluster. */
+/**
+ * Adapts a live `Cluster` to `FaultTarget`, the interface through which the nemesis (fault
+ * injector) of `balsa chaos` injects faults.
+ *
+ * Most faults map directly to a cluster method. Disk faults need more care, in particular a "lying"
+ * disk, which silently corrupts writes. When such a fault is over, the node writes to a healthy
+ * disk for a moment and is then restarted, so that it reads its log again and can detect the
+ * damage.
+ */
 
 import { setTimeout as pass } from 'node:timers/promises';
 import { isRaftError, RaftError } from '../../../base/errors.js';
@@ -8,30 +16,32 @@ import { isStorageFailure } from '../../../replica/node/node-storage.js';
 import type { DiskFaults } from '../../../storage/file-system/faulty.js';
 import type { LiveChanges } from './chaos-changes.js';
 
-/** How long to wait for a node that may be paused. */
+/** How long to wait for a node to confirm that its disk is repaired. The node may be paused. */
 const patienceMs = 1_000;
 
-/** After its disk has lied, a node writes for this long to a sound disk before it is restarted. */
+/** How long a node writes to a healthy disk after silent corruption, before it is restarted. */
 const soundMs = 300;
 
-/** Starts the nodes that are down. One whose directory has lost something stays down. */
+/**
+ * Restarts those of the given nodes that are down. A node whose directory has lost data stays down.
+ */
 export async function restartStopped(cluster: Cluster, ids: readonly string[]): Promise<void> {
   const { nodes } = cluster.status();
   const stopped = nodes.filter(({ id, state }) => ids.includes(id) && state === 'down');
   const down = stopped.map(({ id }) => id);
-  // The status of the cluster tells which of its nodes stay down, and why.
+  // Storage failures are expected. The cluster's status reports which nodes stay down, and why.
   await cluster.restart(down).catch((error: unknown) => {
     if (!isStorageFailure(error)) throw error;
   });
 }
 
 export function faultTarget(cluster: Cluster, changes: LiveChanges): FaultTarget {
-  /** A node may be removed while a fault lasts. */
+  /** Filters out nodes that were removed from the cluster while a fault was active. */
   const existing = (ids: readonly string[]): string[] =>
     ids.filter((id) => cluster.nodes.includes(id));
   /**
-   * Nodes whose disks lie now. They are not killed meanwhile: what they wrote last could be gone
-   * without a trace, which no log can notice.
+   * The nodes whose disks are silently corrupting writes. They are exempt from crashes meanwhile,
+   * because their last writes could vanish without a trace, which no log can detect.
    */
   const lying = new Set<string>();
   const failDisk = (id: string, faults: DiskFaults): Promise<unknown> =>
@@ -45,7 +55,7 @@ export function faultTarget(cluster: Cluster, changes: LiveChanges): FaultTarget
       throw new RaftError('RAFT_NODE_DOWN', 'no running node has a disk that could fail');
     for (const [place, { id }] of running.entries()) {
       if (faults.silentMax !== undefined) lying.add(id);
-      // Not awaited: a node that stands still hears of it later, one that is about to stop never.
+      // Not awaited: a paused node receives the request only later, and a stopping node never does.
       void failDisk(id, { ...faults, seed: (faults.seed ?? 0) + place });
     }
   };

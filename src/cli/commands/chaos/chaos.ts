@@ -1,4 +1,14 @@
-/** `balsa chaos`: clients and faults at work on a live cluster, and what the clients saw. */
+/**
+ * Implements `balsa chaos`, a Jepsen-style test of a live cluster.
+ *
+ * The command starts a cluster and runs concurrent clients on it, while a nemesis injects faults
+ * such as partitions, crashes, disk errors and membership changes. Every call and its result is
+ * recorded in a history. Afterwards the command checks that the history is linearizable and that
+ * all nodes converge to the same state.
+ *
+ * `chaos-target.ts` applies the faults to the cluster, and `chaos-files.ts` writes the history to a
+ * file.
+ */
 
 import { basename } from 'node:path';
 import { counted } from '../../../base/format/figures.js';
@@ -103,17 +113,20 @@ Exit codes:
   run,
 });
 
-/** Long, because a busy machine is slow, and that is no fault of the cluster. */
+/**
+ * The timeout for startup, elections and convergence. It is generous so that a busy machine is not
+ * mistaken for a broken cluster.
+ */
 const patienceMs = 60_000;
 
 async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
   const flags = { ...given, nemesis: nemesisOf(given) };
   const { nodes: size, history, html, seed: givenSeed, record: recordTo } = flags;
-  // Before the history is opened, which empties it.
+  // Validate `--record` first, because opening the history file truncates it.
   if (recordTo !== undefined) await prepareInputLogs(recordTo, '--record');
   using output = history === undefined ? undefined : await HistoryFile.open(history);
   if (html !== undefined) await tryFile('--html', html);
-  // For the data of the nodes, if their disks are to fail.
+  // Disk faults require the nodes to keep their data on disk.
   using data = needsDisks(flags.nemesis) ? new ScratchDirectory() : undefined;
   await using cluster = await createCluster({
     size,
@@ -121,7 +134,7 @@ async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
     ...(data === undefined ? {} : { dataDir: data.path }),
     ...(givenSeed === undefined ? {} : { seed: givenSeed }),
     ...(recordTo === undefined ? {} : { recordTo }),
-    // The nemesis kills nodes often. That does not mean that they cannot run.
+    // The nemesis kills nodes often, and the supervisor must not take that for a crash loop.
     restart: { intensity: 1_000_000 },
     startTimeoutMs: patienceMs,
   });
@@ -152,12 +165,16 @@ async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
   }
   const pages = [{ name: basename(name), result, bands, leaders }];
   if (html !== undefined) codes.push(await attempt(terminal, '', () => writePage(html, pages)));
-  // Replicas that have applied the same log must be the same: this throws when they are not.
+  // Replicas that have applied the same log must have the same state. This throws if they don't.
   await cluster.waitForConverged({ timeoutMs: patienceMs, signal });
   return worstOf(codes);
 }
 
-/** Input logs are made of nodes in memory, and of members that never change. */
+/**
+ * Returns the kinds of fault to inject. The input logs of `--record` support only in-memory nodes
+ * and a fixed membership. With that flag, disk and membership faults are therefore dropped from the
+ * full list, and a custom list that includes them is rejected.
+ */
 function nemesisOf({ nemesis = nemesisNames, record }: ChaosOptions): readonly NemesisName[] {
   const recordable = nemesis.filter((name) => ![...diskNames, ...memberNames].includes(name));
   if (record === undefined || recordable.length === nemesis.length) return nemesis;
@@ -173,12 +190,16 @@ function needsDisks(nemesis: readonly NemesisName[]): boolean {
   return nemesis.some((name) => diskNames.includes(name));
 }
 
-/** Time without faults at the end, so that late errors are seen. */
+/** How long the clients keep running after the last fault, so that delayed errors are observed. */
 const calmMs = 500;
 
-/** Progress is shown again after so many events. */
+/** The number of history events between updates of the progress bar. */
 const eventsPerUpdate = 64;
 
+/**
+ * Runs the clients and the nemesis for the configured time, and then restarts any stopped nodes.
+ * Resolves to the history and to `bands`, the time span of each fault that was injected.
+ */
 async function record(
   cluster: Cluster,
   flags: Flags,
@@ -189,7 +210,7 @@ async function record(
   await cluster.waitForLeader({ signal, timeoutMs: patienceMs });
   const events: HistoryEvent[] = [];
   const faultEvents: RecordedEvent[] = [];
-  // A nemesis that fails ends the clients, too.
+  // If the nemesis fails, stop the clients too.
   const failed = new AbortController();
   const either = AbortSignal.any([signal, failed.signal]);
   const stores = await openClients(cluster, flags.clients);
@@ -243,12 +264,15 @@ async function record(
   return { events, bands, faultEvents, recorder, missed: nemesis.missed, changes: changes.done };
 }
 
-/** Each client is one of its own, with its own session, as if on a thread of its own. */
+/** Opens independent clients, each with its own session, as if they ran on separate threads. */
 function openClients(cluster: Cluster, count: number): Promise<Client[]> {
   return Promise.all(Array.from({ length: count }, async () => openClient(await cluster.port())));
 }
 
-/** `12,345 ok, 67 fail, 8 info; 9 faults, 1 more skipped (no node matched)`. */
+/**
+ * Summarizes a run, as in `12,345 ok, 67 fail, 8 info; 9 faults, 1 more skipped (no node
+ * matched)`. As in Jepsen, `info` counts the calls whose outcome is unknown.
+ */
 function summary(
   events: readonly HistoryEvent[],
   bands: readonly Band[],

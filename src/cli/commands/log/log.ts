@@ -1,4 +1,12 @@
-/** `balsa log`: looks into the directories of nodes, checks them, and rebuilds a lost one. */
+/**
+ * Implements `balsa log`, the tools for the Raft logs that nodes keep on disk.
+ *
+ * - `inspect` prints every record of a log.
+ * - `verify` checks a node's files, and for a cluster's directory also that no node is missing.
+ * - `rebuild` recreates the directory of a lost node from those of all other nodes.
+ *
+ * The first two only read files, so the nodes may be running. `rebuild` requires a closed cluster.
+ */
 
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -77,7 +85,10 @@ export const logCommand: CommandMaker = define({
   commands: [inspectCommand, verifyCommand, rebuildCommand],
 });
 
-/** The directory itself if it is a node's, or else those to which it leads. */
+/**
+ * Returns the nodes of the cluster in `directory`. If it is a single node's directory, or no
+ * cluster is found, returns the directory itself as one node with an empty `id`.
+ */
 function nodesIn(directory: string): StoredNodes {
   if (orNothing(() => statSync(directory).isDirectory()) === false) throw unusable(directory);
   const found = isNode(directory) ? undefined : storedNodesIn(directory);
@@ -90,6 +101,7 @@ function isNode(directory: string): boolean {
   return existsSync(join(directory, 'identity.json'));
 }
 
+/** Verifies every node, prints a summary or an error for each, and returns the exit code. */
 function verify(directory: string, { stdout, stderr }: Terminal): number {
   const found = nodesIn(directory);
   const problems: unknown[] = [];

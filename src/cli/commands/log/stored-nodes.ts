@@ -1,4 +1,11 @@
-/** The nodes that a start would find in a directory, for the commands that report on them. */
+/**
+ * Lists the nodes of the cluster in a data directory, along with any problem that would keep a node
+ * or the whole cluster from starting. `balsa log` and `balsa status` use this list.
+ *
+ * The code surveys the directories read-only and calls `decide`, just as a real start does, so that
+ * the commands report what a start would find. Conditions that a start repairs automatically are
+ * not reported as problems.
+ */
 import { basename, dirname, join, resolve } from 'node:path';
 import type { RaftError } from '../../../base/errors.js';
 import { decide, type NodeVerdict, type Verdicts } from '../../../cluster/directories/decision.js';
@@ -15,19 +22,26 @@ import { readOnlyFileSystem as fs } from '../../../storage/file-system/file-syst
 
 export interface StoredNode {
   readonly id: string;
-  /** It begins as the path was given, if it is in there. */
+  /**
+   * The node's directory. If it is directly inside the given path, it is spelled with that prefix.
+   */
   readonly directory: string;
-  /** Why the node may not use it. Damage in its log is left to `verifyLog`. */
+  /**
+   * Why the node cannot use its directory. Damage within the log is left for `verifyLog` to report.
+   */
   readonly problem: RaftError | undefined;
 }
 
 export interface StoredNodes {
   readonly nodes: readonly StoredNode[];
-  /** Why a whole cluster does not open. */
+  /** The errors that keep a whole cluster from opening. */
   readonly problems: readonly RaftError[];
 }
 
-/** Throws `RAFT_STORAGE_NEWER`. */
+/**
+ * Finds the nodes under `path`, sorted by id. Throws `RAFT_STORAGE_NEWER` if a newer release wrote
+ * their files.
+ */
 export function storedNodesIn(path: string): StoredNodes {
   const first = lookUpForCommand(path);
   const withLogs = first.clusters.some(({ stored }) => hasChanged(stored));
@@ -60,7 +74,8 @@ function reportOn(survey: Survey, places: Places): StoredNodes {
     });
     return { nodes, problems: nodes.length > 0 ? [] : [decision.error] };
   }
-  // A start removes the tentative ones.
+  // Skip tentative nodes, which were added by an incomplete membership change. A start removes
+  // them.
   const members = decision.nodes.filter(({ nodeId }) => !places.stored?.tentative.includes(nodeId));
   const nodes = members.map((node) => {
     const isLeft = node.refusal === undefined || node.logError || isMendedAtStart(node, decision);
@@ -75,7 +90,10 @@ function reportOn(survey: Survey, places: Places): StoredNodes {
   return { nodes, problems: isClosed ? [decision.error] : [] };
 }
 
-/** A start upgrades old nodes, and ends a replacement of files that was cut off. */
+/**
+ * Whether a start would repair this node automatically, by upgrading it from an old format or by
+ * finishing an interrupted replacement of its files.
+ */
 function isMendedAtStart(node: NodeVerdict, { nodes, leading, clusterId }: Verdicts): boolean {
   const { identity, nodeId } = node;
   if (isInterrupted(node, nodes)) return true;
@@ -84,7 +102,11 @@ function isMendedAtStart(node: NodeVerdict, { nodes, leading, clusterId }: Verdi
   return leading.some((other) => hasMissedUpgrade(identity, other.identity));
 }
 
-/** No node is under its name. Those under a broker have numbered directories (`node-directory.ts`). */
+/**
+ * Locates the nodes when the regular lookup finds no cluster, because no directory is named after
+ * its node. Nodes that run under a chistributed broker have directories named `NUMBER-NAME` (see
+ * `node-directory.ts`).
+ */
 function elsewhere(survey: Survey): Places[] {
   const folders = foldersOf(survey);
   const nodes = leadingNodes(folders.filter(isKnown));

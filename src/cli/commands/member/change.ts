@@ -1,4 +1,11 @@
-/** `balsa member add`, `promote`, `remove` and `replace`: each orders one change of members. */
+/**
+ * Implements `balsa member add`, `promote`, `remove` and `replace`, each of which requests one Raft
+ * membership change.
+ *
+ * The request goes to the process that runs the cluster. If there is none, the command runs the
+ * cluster itself. A failure is reported as either `rejected` (the change was certainly not made) or
+ * `unknown` (it may have been made, or may still be), with different exit codes.
+ */
 import { resolve } from 'node:path';
 import { isRaftError } from '../../../base/errors.js';
 import { flag, optional, text, whole } from '../../../base/options/options.js';
@@ -85,7 +92,7 @@ export const replaceCommand: CommandMaker = define({
   },
 });
 
-/** Resolves to the exit code. */
+/** Submits the change, prints its outcome and resolves to the exit code. */
 async function change(
   order: ChangeOrder,
   flags: ValuesOf<typeof changeFlags>,

@@ -1,4 +1,9 @@
-/** `balsa member list`: the nodes of a cluster, and which of them vote. */
+/**
+ * Implements `balsa member list`, which shows a cluster's nodes and which of them vote.
+ *
+ * For a running cluster, the command queries the process that hosts it. For a closed one, it reads
+ * the membership record (`members.json`) and starts no node.
+ */
 
 import { count } from '../../../base/format/figures.js';
 import { alignedLines, withoutEmpty } from '../../../base/format/table.js';
@@ -15,7 +20,7 @@ import { targetFlags } from '../store/target.js';
 import { directoryOf, memberFlags } from './member-target.js';
 import { type Standing, standingOf } from './standing.js';
 
-/** `null`: it is not known. */
+/** One row of the list. A field is `null` if its value is unknown. */
 interface ListedNode {
   readonly id: NodeId;
   readonly membership: Standing;
@@ -24,10 +29,13 @@ interface ListedNode {
   readonly lastApplied: number | null;
 }
 
-/** `--json` prints it as it is. */
+/** The command's result. `--json` prints this object unchanged. */
 export interface MemberList {
   readonly state: 'running' | 'closed';
-  /** Whether the program has ended during a change. Then the logs may know more. */
+  /**
+   * Whether the application exited during a membership change. If so, the Raft logs may contain a
+   * newer configuration than the one shown.
+   */
   readonly isCutOff: boolean;
   readonly configuration: Configuration;
   readonly nodes: readonly ListedNode[];
@@ -55,7 +63,7 @@ export const listCommand: CommandMaker = define({
 
 function runningList({ nodes, configuration }: MembersView): MemberList {
   const listed = nodes.map(({ id, state, role, lastApplied }) => {
-    // The gauges of a dead node still show its last moment.
+    // A dead node's gauges still hold their last values, so leave them out.
     const figures = state === 'down' ? { role: null, lastApplied: null } : { role, lastApplied };
     return { id, membership: standingOf(configuration, id), state, ...figures };
   });

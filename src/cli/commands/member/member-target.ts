@@ -1,4 +1,8 @@
-/** The flags that all commands of `balsa member` have, and the directory that they name. */
+/**
+ * Defines the flags that the `balsa member` subcommands share, and extracts the data directory from
+ * them. `--store` is declared only so that it can be rejected with a helpful message, because etcd
+ * manages its own members.
+ */
 import { flag, invalidOption } from '../../../base/options/options.js';
 import { type Setting, setting } from '../../../base/options/setting.js';
 import { targetFlags } from '../store/target.js';
@@ -11,7 +15,7 @@ export const memberFlags: Pick<typeof targetFlags, 'dataDir' | 'store'> & {
   json: setting('print one JSON object', flag(false)),
 };
 
-/** Throws `RAFT_INVALID_OPTION` unless the flags name a directory, and no etcd. */
+/** Returns `--data-dir`. Throws `RAFT_INVALID_OPTION` if it is missing or if `--store` is given. */
 export function directoryOf(flags: {
   readonly dataDir: string | undefined;
   readonly store: string | undefined;

@@ -1,4 +1,9 @@
-/** `balsa member`: lists and changes the nodes of a cluster. */
+/**
+ * Defines `balsa member`, the command group that manages the membership of a Raft cluster on disk.
+ *
+ * `list.ts` shows the members. `change.ts` adds, promotes, removes and replaces nodes through Raft.
+ * `recover.ts` forms a new cluster from the surviving nodes when a majority is permanently lost.
+ */
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
 import { addCommand, promoteCommand, removeCommand, replaceCommand } from './change.js';

@@ -1,4 +1,12 @@
-/** `balsa member recover`: a new cluster of the survivors, when the majority is lost for good. */
+/**
+ * Implements `balsa member recover`, the last resort when a majority of a cluster's nodes has
+ * permanently lost its data.
+ *
+ * The command works on the files of a closed cluster. It forms a new cluster from the surviving
+ * nodes, and gives each of them the most up-to-date surviving log. Acknowledged writes that only
+ * the lost nodes had are gone, so without `--accept-data-loss` it only prints the plan. It fails if
+ * the cluster still has a majority.
+ */
 
 import { flag, invalidOption, invalidValue } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
@@ -66,6 +74,9 @@ function directoriesOf(words: readonly string[], dataDir: string | undefined): D
 
 const unchanged = 'Nothing was changed. To do this, add --accept-data-loss.';
 
+/**
+ * Describes what a recovery would do, without changing anything. Resolves to the lines to print.
+ */
 async function explain(dataDir: string | Directories): Promise<string[]> {
   const remains = remainsIn(files, dataDir);
   await assertClosed(remains);
@@ -76,6 +87,10 @@ async function explain(dataDir: string | Directories): Promise<string[]> {
   return [...linesOf(plan, 'would have'), '', unchanged];
 }
 
+/**
+ * Locks the directories and performs the recovery, after finishing any interrupted recovery or
+ * import. Resolves to the lines to print.
+ */
 async function carryOut(dataDir: string | Directories): Promise<string[]> {
   const found = remainsIn(files, dataDir, { withLogs: false });
   await assertClosed(found);
@@ -83,7 +98,7 @@ async function carryOut(dataDir: string | Directories): Promise<string[]> {
   using _owner = first && actAsOwner(first.directory, []);
   using _locks = await lockRemains(found);
   if (found.isUnfinished) await inSteps((fs) => finishReplacement(fs, found.directories));
-  // A program may have run before the locks were taken.
+  // Read the directories again, because an application may have run before they were locked.
   const plan = planRecovery(remainsIn(files, dataDir));
   if (plan.hasMajority && found.isUnfinished) {
     return [

@@ -1,9 +1,13 @@
-/** What a configuration makes of a node, in one word. */
+/**
+ * Classifies a node's membership in a Raft configuration, for display by `balsa member list` and
+ * `balsa status`.
+ */
 import type { Configuration, NodeId } from '../../../raft/index.js';
 
 /**
- * `joining` and `leaving` are the voters that only one half of a joint configuration has. A node
- * is `outside` just before it becomes a learner, and just after its removal.
+ * A node's membership status. During joint consensus, a `joining` voter is only in the new
+ * configuration and a `leaving` voter only in the old one. A node is `outside` just before it
+ * becomes a learner, and just after its removal.
  */
 export type Standing = 'voter' | 'learner' | 'joining' | 'leaving' | 'outside';
 
