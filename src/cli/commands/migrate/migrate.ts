@@ -1,4 +1,12 @@
-/** `balsa migrate`: copies a store to another place, such as a real etcd, and verifies the copy. */
+/**
+ * Implements `balsa migrate`, which copies all keys from one store to another, typically between an
+ * embedded cluster and etcd.
+ *
+ * The source is a data directory, an exported snapshot or an etcd. The target is a data directory
+ * or an etcd, and must be empty unless `--replace` is given. This file opens both stores, and
+ * `store-copy.ts` copies the values as raw bytes. Afterwards the target is read back and its digest
+ * is compared with the source's. Revisions and custom state machines are not carried over.
+ */
 
 import { existsSync, statSync } from 'node:fs';
 import type { CodecName } from '../../../api/codec.js';
@@ -58,7 +66,7 @@ Examples:
   run,
 });
 
-/** Revisions of the source mean nothing in the target. */
+/** Printed after every copy, because the source's revisions have no meaning in the target. */
 const warning =
   'revisions begin anew in the target: old fencing tokens and values of since are void there';
 
@@ -70,7 +78,7 @@ async function run(flags: Flags, terminal: Terminal): Promise<number> {
   await using source = await openSource(flags, fromOptions, terminal.signal);
   if (source.hasMachines) stderr.write(`${from} has a custom state machine, which is not copied\n`);
   if (isAddress(to) && !isEtcd(from)) await checkKeysFitEtcd(source.store);
-  // The values keep their codec, so the target must have it.
+  // Values are not re-encoded, so the target must use the source's codec.
   const { codec } = source;
   await using opened = await openTarget(flags, { ...(codec && { codec }), ...toOptions });
   const target = opened?.store;
@@ -90,7 +98,10 @@ async function run(flags: Flags, terminal: Terminal): Promise<number> {
   return exitCode.failed;
 }
 
-/** Refuses before the first write, so that the target does not get half a copy. */
+/**
+ * Rejects a source with keys that balsa's etcd engine does not accept. The check runs before the
+ * first write, so that the target is not left with a partial copy.
+ */
 async function checkKeysFitEtcd(store: Store): Promise<void> {
   const foreign = [
     ['the empty key', { lte: '' }],
@@ -130,17 +141,20 @@ function summary({ from, to, dryRun }: Flags, copied: CopyResult): string {
   ].join('\n');
 }
 
-/** A source makes no directory, so an existing one may have any name, such as a time of day. */
+/**
+ * Whether `--from` names an etcd. A source is never created, so an existing path counts as a path
+ * even if its name looks like an address, as a time of day does.
+ */
 function isEtcd(from: string): boolean {
   return isAddress(from) && (from.startsWith('etcd:') || !existsSync(from));
 }
 
-/** Values are copied as they are, whatever codec programs use. */
+/** Opens a store without decoding its values, whichever codec the applications use. */
 const asTheyAre = { codec: 'bytes' } as const;
 
-/** Disposing it closes the store. */
+/** An open source store. Disposing of this object closes the store. */
 interface OpenedSource extends CopySource, AsyncDisposable {
-  /** Absent: it is not recorded. */
+  /** The codec of the values, or `undefined` if the source does not record it. */
   readonly codec?: CodecName | undefined;
   readonly hasMachines?: boolean;
 }
@@ -170,6 +184,7 @@ async function openSource(
   return { ...closing(store, operator), timeLeftOf, holdHistory, codec, hasMachines };
 }
 
+/** Opens an exported snapshot by restoring it into a temporary single-node cluster. */
 async function openExport(file: string, given: ClusterOptions): Promise<OpenedSource> {
   const cluster = await openRaw({ snapshotBytesMax, size: 1, ...given, restoreFrom: file });
   let leases: Promise<ReadonlyMap<LeaseId, number>> | undefined;
@@ -181,7 +196,7 @@ async function openExport(file: string, given: ClusterOptions): Promise<OpenedSo
   return { ...closing(cluster), timeLeftOf, codec, hasMachines: Object.keys(machines).length > 0 };
 }
 
-/** Disposing it closes the store. */
+/** An open store. Disposing of this object closes the store. */
 interface OpenedStore extends AsyncDisposable {
   readonly store: Store;
 }
@@ -190,24 +205,29 @@ function closing(store: Store, owner: AsyncDisposable = store): OpenedStore {
   return { store, [Symbol.asyncDispose]: async () => await owner[Symbol.asyncDispose]() };
 }
 
-/** A dry run makes no cluster, so it may have no target. */
+/**
+ * Opens the target, and creates its cluster if necessary. A dry run creates nothing, so it resolves
+ * to `undefined` if the target does not exist yet.
+ */
 async function openTarget(flags: Flags, given: object): Promise<OpenedStore | undefined> {
   const { to, dryRun, replace } = flags;
   if (isAddress(to)) {
-    // A lost member shall not end a long copy.
+    // Enable `exactlyOnce`, so that the loss of an etcd member does not abort a long copy.
     return closing(await openEtcdStore(to, { exactlyOnce: true, ...given, ...asTheyAre }));
   }
   const stored = clusterIn(to);
   const trial = { isRaw: true, onCopy: given };
   if (dryRun) return stored && (await openDirectory(to, 'try', trial));
   if (stored && !replace && stored.format < dataFormat) {
-    // A target that is refused must not be upgraded.
+    // Opening the target would upgrade its format, so first check on a copy that it is empty. A
+    // target that is rejected must stay unchanged.
     await using copy = await openDirectory(to, 'try', trial);
     await refuseKeys(copy.store);
   }
   return closing(await openAlone(to, given));
 }
 
+/** Rejects with `RAFT_INVALID_OPTION` unless the target is empty. */
 async function refuseKeys(target: Store | undefined): Promise<void> {
   const keys = (await target?.count()) ?? 0;
   if (keys === 0) return;

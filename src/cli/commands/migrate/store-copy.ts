@@ -1,11 +1,14 @@
 /**
- * Makes one store equal to another. Both are read once, in the order of their keys:
+ * The copy algorithm of `balsa migrate`, which makes a target store equal to one revision of a
+ * source store. Both are scanned once in key order and merged, and only the differences are
+ * written:
  *
  *     source   a   b       d    e
  *     target   a       c   d'
- *              =   +   -   +    +      stays, or is set or deleted
+ *              =   +   -   +    +      unchanged (=), set (+) or deleted (-)
  *
- * So a copy that was interrupted goes on where something is missing, whatever that is.
+ * Running an interrupted copy again therefore resumes it, whichever keys are still missing. A key
+ * with a lease is written with the lease's remaining time as its TTL.
  */
 import { anyKey, keyBytes } from '../../../api/key-range.js';
 import { onceRange } from '../../../api/once-records.js';
@@ -15,24 +18,32 @@ import { systemClock } from '../../../base/time/clock.js';
 import { isCommandKey, onceStart } from '../../../protocol/once-keys.js';
 import { Digest } from '../../../state-machine/digest/digest.js';
 
-/** A store whose codec is `bytes`, so that values are copied as they are. */
+/**
+ * The store to copy from. It must be opened with the codec `bytes`, so that values are unchanged.
+ */
 export interface CopySource {
   readonly store: Store;
-  /** The ms until a lease ends; 0 if it has ended. */
+  /** Resolves to the milliseconds until a lease expires, or to 0 if it has already expired. */
   readonly timeLeftOf: (leaseId: LeaseId) => Promise<number>;
-  /** Keeps the history from now on, if others write meanwhile. */
+  /**
+   * Keeps the store's history from now on until the result is disposed of, so that the copied
+   * revision stays readable while other clients write.
+   */
   readonly holdHistory?: () => Disposable;
 }
 
 export interface CopyOptions {
   readonly source: CopySource;
-  /** The same codec. Absent: it is new, and nothing is written. */
+  /**
+   * The store to copy to, also with the codec `bytes`. If `undefined`, the target is treated as
+   * empty and nothing is written.
+   */
   readonly target: Store | undefined;
   readonly isDryRun: boolean;
-  /** If not, the copy fails instead of replacing or deleting a key of the target. */
+  /** Whether keys of the target may be overwritten or deleted. If false, the copy fails instead. */
   readonly mayReplace: boolean;
   readonly signal: AbortSignal;
-  /** `done` is from 0 to 1. */
+  /** Reports progress. `done` is the completed fraction, from 0 to 1. */
   readonly tell: (done: number, what: string) => void;
 }
 
@@ -40,7 +51,9 @@ export interface CopyResult {
   /** The revision of the source that was copied. */
   readonly revision: number;
   readonly source: Totals;
-  /** Keys of the target that were set, deleted, and left alone, or would be. */
+  /**
+   * The numbers of target keys that were set, deleted and left unchanged (in a dry run: would be).
+   */
   readonly set: number;
   readonly deleted: number;
   readonly same: number;
@@ -48,21 +61,24 @@ export interface CopyResult {
 
 type RawEntry = StoreEntry<Uint8Array>;
 
-/** Time limit of a call: stores may be far away, and busy. */
+/** The options for each store call. The timeout is long because a store may be remote and busy. */
 export const copyCall: { readonly timeoutMs: number } = { timeoutMs: 60_000 };
 
-/** Writes go in batches, which etcd limits to 127 keys, and the embedded store to 1 MiB. */
+/**
+ * The limits for one batch of writes. They stay below etcd's limit of 127 keys and the embedded
+ * store's limit of 1 MiB. Up to `batchesMax` batches are in flight at a time.
+ */
 const batchKeysMax = 100;
 const batchBytesMax = 2 ** 18;
 const batchesMax = 8;
-/** How long the time that a lease has left is not asked for again. */
+/** How long a lease's remaining time is cached before the source is queried again. */
 const timeLeftMsMax = 1_000;
 
-/** What a store has, in numbers. */
+/** Accumulates the counts, sizes and digest of a store's entries, to report and verify a copy. */
 export class Totals {
   keys = 0;
   bytes = 0;
-  /** Keys that end by themselves. They are not in the digest. */
+  /** The number of keys with a lease. They can expire at any time, so the digest excludes them. */
   leased = 0;
   keyBytesMax = 0;
   valueBytesMax = 0;
@@ -85,19 +101,19 @@ export class Totals {
     this.#digest.add(this.#entry);
   }
 
-  /** Equal for equal keys and values. */
+  /** A fingerprint that is equal for stores with the same keys and values, ignoring leased keys. */
   get digest(): string {
     return `${this.keys - this.leased}-${this.#digest}`;
   }
 }
 
 /**
- * Rejects with what the stores reject with, and with the reason of the signal. Then no write is
- * under way any more.
+ * Makes the target equal to the source's current revision. Rejects with any error from the stores,
+ * or with the signal's reason. No write is in flight once the promise has settled.
  */
 export async function copyStore(options: CopyOptions): Promise<CopyResult> {
   const { source, target, isDryRun, mayReplace, signal, tell } = options;
-  // The scan keeps its revision itself, but only once it has begun.
+  // A scan pins its own revision, but only after it has started. The hold covers the time before.
   using _history = source.holdHistory?.();
   const { revision } = await source.store.atomic().commit(copyCall);
   const count = await source.store.count({}, { ...copyCall, revision });
@@ -116,13 +132,15 @@ export async function copyStore(options: CopyOptions): Promise<CopyResult> {
       if (change !== 'same') await writes?.add(pair);
       tell(totals.keys / count, `${totals.keys} of ${count} keys`);
     }
-    // No range has the records of `once`. Without them, a repeat would be done again.
+    // Copy the idempotency records of the `once` option, which ordinary range scans skip. Without
+    // them, the target would apply a retried write a second time.
     const records = (store?: Store, at = {}): AsyncIterator<RawEntry> | undefined =>
       store?.entries<Uint8Array>({ prefix: onceStart }, { ...copyCall, ...at });
     const kept = records(source.store, { revision }) as AsyncIterator<RawEntry>;
     for await (const pair of writes ? pairsOf(kept, records(target)) : []) {
       signal.throwIfAborted();
-      // Custom machines are not copied, so the target has not applied their commands.
+      // Skip the records of custom state machines. Those are not copied, so the target has not
+      // applied their commands.
       if (!isCommandKey((pair.wanted ?? pair.found)?.key ?? '')) await writes?.add(pair);
     }
     writes?.flush();
@@ -133,7 +151,7 @@ export async function copyStore(options: CopyOptions): Promise<CopyResult> {
   return { revision, source: totals, ...numbers };
 }
 
-/** Reads a whole store. */
+/** Scans a whole store and computes its totals, to verify a copy. */
 export async function totalsOf(
   store: Store,
   { signal, tell }: Pick<CopyOptions, 'signal' | 'tell'>,
@@ -148,12 +166,15 @@ export async function totalsOf(
   return totals;
 }
 
-/** A key of the source, of the target, or of both. */
+/**
+ * One key's entry in the source (`wanted`) and in the target (`found`). At least one is present.
+ */
 interface Pair {
   readonly wanted: RawEntry | undefined;
   readonly found: RawEntry | undefined;
 }
 
+/** Merges two sorted scans, and yields one pair for each key that occurs in either. */
 async function* pairsOf(
   source: AsyncIterator<RawEntry>,
   target: AsyncIterator<RawEntry> | undefined,
@@ -179,12 +200,13 @@ function compare(wanted: RawEntry | undefined, found: RawEntry | undefined): num
 function changeOf({ wanted, found }: Pair): 'set' | 'deleted' | 'same' {
   if (wanted === undefined) return 'deleted';
   if (found === undefined) return 'set';
-  // Two leases end at different times.
+  // A leased key is always rewritten, because the leases in the two stores expire at different
+  // times.
   const isLasting = wanted.leaseId === undefined && found.leaseId === undefined;
   return isLasting && Buffer.compare(wanted.value, found.value) === 0 ? 'same' : 'set';
 }
 
-/** The stores have accepted the key, so it has no limit here. */
+/** Encodes a key without a length limit, since a store has already accepted it. */
 function bytesOf(key: string): Uint8Array {
   return keyBytes(key, anyKey);
 }
@@ -195,7 +217,10 @@ function notEmpty(): Error {
   return invalidOption('--to', 'has got a key during the copy', expected);
 }
 
-/** Writes batches, several at a time. Their order does not matter. */
+/**
+ * Groups the writes to the target into atomic batches, and sends several batches concurrently.
+ * Their order does not matter.
+ */
 class Writes {
   readonly #target: Store;
   readonly #source: CopySource;
@@ -215,7 +240,7 @@ class Writes {
 
   async add(pair: Pair): Promise<void> {
     const bytes = pair.wanted?.value.length ?? 0;
-    // A value that is larger goes by itself.
+    // A value that exceeds the batch size is sent in a batch of its own.
     const isFull = this.#batchBytes + bytes > batchBytesMax || this.#batch.length === batchKeysMax;
     if (isFull) this.flush();
     this.#batch.push(pair);
@@ -229,7 +254,7 @@ class Writes {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Never rejects. */
+  /** Waits for all batches in flight. Never rejects: `check` reports a failure. */
   async settled(): Promise<void> {
     await Promise.all(this.#underWay);
   }
@@ -264,7 +289,10 @@ class Writes {
     if (!(await atomic.commit(copyCall)).succeeded) throw notEmpty();
   }
 
-  /** `undefined` without a lease. Many keys may share one, so an answer counts for a while. */
+  /**
+   * Resolves to a lease's remaining time, or to `undefined` if there is no lease. Many keys may
+   * share a lease, so the result is cached briefly.
+   */
   async #timeLeftOf(leaseId: LeaseId | undefined): Promise<number | undefined> {
     if (leaseId === undefined) return undefined;
     if (systemClock.nowMs() > this.#timesFromMs + timeLeftMsMax) {

@@ -1,4 +1,11 @@
-/** `balsa queue retry`, `remove` and `cancel`. */
+/**
+ * Implements `balsa queue retry`, `remove` and `cancel`, which let an operator change the jobs of a
+ * job queue.
+ *
+ * Jobs are selected by id, or in bulk with `--all-failed` or `--all-completed`. Each command prints
+ * how many jobs it changed. If a job named by id is missing or in the wrong state, the other jobs
+ * are still processed and the exit code is 4.
+ */
 import { counted } from '../../../base/format/figures.js';
 import { flag, invalidOption } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
@@ -81,6 +88,7 @@ interface Choice extends Work {
   readonly flags: NamingFlags & { readonly allFailed: boolean; readonly allCompleted?: boolean };
 }
 
+/** Retries or removes the jobs that are selected either by ids or by one `--all-…` flag. */
 async function changeChosen(work: Choice, idWords: string[], terminal: Terminal): Promise<number> {
   const { word, verb, flags } = work;
   const { allFailed, allCompleted = false } = flags;
@@ -89,7 +97,8 @@ async function changeChosen(work: Choice, idWords: string[], terminal: Terminal)
   if (allFailed && allCompleted) {
     throw invalidOption('--all-completed', 'is given beside --all-failed', expected);
   }
-  // A variable that is not set must not stand for all jobs.
+  // Require exactly one form of selection. An unset shell variable in place of the ids must not
+  // select all jobs.
   if ((allFailed || allCompleted) === ids.length > 0) {
     const beside = `are given beside --all-${allFailed ? 'failed' : 'completed'}`;
     throw invalidOption('the ids', ids.length > 0 ? beside : 'are missing', expected);
@@ -99,7 +108,7 @@ async function changeChosen(work: Choice, idWords: string[], terminal: Terminal)
     const result = await (allFailed
       ? changeFailedJobs({ store, name }, verb, terminal.signal)
       : removeCompletedJobs({ store, name }, terminal.signal));
-    // A job that somebody else has changed meanwhile is no failure.
+    // A job that was changed concurrently by someone else does not count as a failure.
     return tell(work, { ...result, refused: [] }, terminal);
   });
 }
@@ -108,6 +117,7 @@ function idsOf(words: readonly string[], flags: NamingFlags): string[] {
   return [...new Set(words.map((word) => idOfWord(word, flags)))];
 }
 
+/** An operation to perform. `word` is the command-line argument that names the queue. */
 interface Work {
   readonly word: string;
   readonly verb: Verb;
@@ -124,7 +134,10 @@ function changeNamed(work: Work, ids: readonly string[], terminal: Terminal): Pr
   });
 }
 
-/** Returns the exit code. If the work was cut short, it says how far that has come, and throws. */
+/**
+ * Prints the result of a bulk change and returns the exit code. If an error interrupted the change,
+ * prints how many jobs were changed so far and rethrows the error.
+ */
 export function tell(
   { verb, flags }: Omit<Work, 'word'>,
   { changed, refused: skipped, failure }: BulkResult<string>,

@@ -1,14 +1,18 @@
-/** Jobs as text. Programs have written their ids, data and errors, so all of it is escaped. */
+/**
+ * Formats the jobs of a job queue for `balsa queue jobs` and `balsa queue job`: as a table, as a
+ * detailed view or as JSON. Ids, data and errors come from applications, so all of them are escaped
+ * before they reach the terminal.
+ */
 import { alignedLines, withoutEmpty } from '../../../base/format/table.js';
 import { printable } from '../../../base/runtime/printable.js';
 import type { JobError, JobInfo, JobState } from '../../../features/queue/index.js';
 import { wordOfKey } from '../store/key-word.js';
 import { jsonOfValue } from '../store/value-json.js';
 
-/** In any state. */
+/** A job in any state, including completed. */
 type Job = Omit<JobInfo<unknown>, 'state'> & { readonly state: JobState | 'completed' };
 
-/** Of an error or of a value in a table. */
+/** The maximum width of a table cell that holds an error or a value. Longer text is truncated. */
 const cellCharsMax = 60;
 
 const units = [
@@ -18,18 +22,21 @@ const units = [
   ['s', 1_000],
 ] as const;
 
-/** In UTC, to the second. */
+/** Formats a timestamp as ISO 8601 in UTC, without milliseconds. */
 export function timeText(ms: number | undefined): string {
   return ms === undefined ? '' : (new Date(ms).toJSON()?.replace(/\.\d+Z$/, 'Z') ?? '');
 }
 
-/** In the largest unit of which it has two. */
+/** Formats a duration in the largest unit that gives a number of at least 2, such as `90 min`. */
 export function ageText(ms: number): string {
   const [unit, unitMs] = units.find(([, one]) => ms >= 2 * one) ?? ['ms', 1];
   return `${Math.floor(ms / unitMs)} ${unit}`;
 }
 
-/** One line. An absent field is `null`, and values are marked as `balsa get` does it. */
+/**
+ * Formats a job as one line of JSON. Absent fields are `null`, and values that JSON cannot
+ * represent are tagged as in `balsa get`.
+ */
 export function jsonOfJob({ data, progress = null, result = null, ...fields }: Job): string {
   const { group, completedAt } = fields;
   const others = JSON.stringify({ ...fields, group, completedAt }, (_, value) => value ?? null);
@@ -61,7 +68,7 @@ export function tableOfJobs(jobs: readonly Job[]): string[] {
   return jobs.length === 0 ? [] : alignedLines(withoutEmpty({ head, rows }));
 }
 
-/** A line for each field that the job has, and then the frames of its error. */
+/** Returns the detailed view of a job: a line for each field that is set, then the stack trace. */
 export function linesOfJob(job: Job): string[] {
   const fields = {
     id: wordOfKey(job.id),

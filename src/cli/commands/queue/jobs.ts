@@ -1,4 +1,8 @@
-/** `balsa queue jobs` and `job`. */
+/**
+ * Implements the read-only commands that show the jobs of a job queue. `balsa queue jobs` lists one
+ * page of the jobs in a given state, with a cursor for the next page. `balsa queue job` shows one
+ * job in full.
+ */
 import { flag, invalidValue, type Option, optional, text } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import { printable } from '../../../base/runtime/printable.js';
@@ -41,7 +45,8 @@ export const jobsCommand: CommandMaker = define({
       );
       if (flags.json) {
         const cursor = printable(JSON.stringify(next ?? null));
-        // One job at a time: small data with shared parts may have a long text.
+        // Write one job at a time, with backpressure. A small stored value can expand to a very
+        // long text if it references the same object many times.
         stdout.write('{"jobs":[');
         for (const [at, job] of jobs.entries()) {
           await stdout.writeInTurn(`${at === 0 ? '' : ','}${jsonOfJob(job)}`, signal);

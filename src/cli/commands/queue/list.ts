@@ -1,4 +1,11 @@
-/** `balsa queue list`, `metrics`, `workers` and `schedules`. */
+/**
+ * Implements the read-only overviews of a store's job queues:
+ *
+ * - `balsa queue list` shows each queue's job counts, workers and limits.
+ * - `balsa queue metrics` prints the counts in the Prometheus text format.
+ * - `balsa queue workers` lists the live workers of one queue.
+ * - `balsa queue schedules` lists the cron schedules of one queue.
+ */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { count } from '../../../base/format/figures.js';
 import { alignedLines } from '../../../base/format/table.js';
@@ -79,7 +86,10 @@ export async function listQueuesOf(
   stdout.write(`${lines.join('\n')}\n`);
 }
 
-/** The store keeps only the total of the completed jobs. So a rate needs two looks. */
+/**
+ * Reads an overview of every queue. With `measureMs`, it also computes the completion rate from two
+ * readings that far apart, because the store keeps only a running total of completed jobs.
+ */
 async function measure(
   store: BalsaStore,
   measureMs: number | undefined,
@@ -96,7 +106,7 @@ async function measure(
   const totals = new Map(before.map(({ name, completedTotal }) => [name, completedTotal]));
   return (await look()).map((queue) => {
     const grown = queue.completedTotal - (totals.get(queue.name) ?? 0);
-    // `clear` sets the total back to 0.
+    // The total can decrease, because `clear` resets it to 0.
     return { ...queue, completedPerMinute: (grown < 0 ? queue.completedTotal : grown) / minutes };
   });
 }
@@ -136,7 +146,8 @@ export const metricsCommand: CommandMaker = define({
   options: targetFlags,
   run: async (flags, { stdout, signal }) => {
     const text = await readQueues(flags, signal, queuePrometheus);
-    // Only a label can have such a character. Prometheus knows no \u, so the backslash is doubled.
+    // Escape unprintable characters, which can occur only in labels. Prometheus has no \u escape,
+    // so the backslash is doubled.
     const escaped = text.replace(/[^\n -~]/gu, (one) => printable(one).replace('\\', '\\\\'));
     return void stdout.write(escaped);
   },

@@ -1,4 +1,8 @@
-/** `balsa queue pause` and `resume`. */
+/**
+ * Implements `balsa queue pause` and `balsa queue resume`. While a job queue is paused, workers
+ * start no new jobs. The pause is saved in the store, so it applies to all processes and survives
+ * restarts.
+ */
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { targetFlags } from '../store/target.js';

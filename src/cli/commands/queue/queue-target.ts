@@ -1,4 +1,7 @@
-/** The flags and words that the commands of `balsa queue` share, and how they get at a queue. */
+/**
+ * Defines the flags and arguments that the `balsa queue` subcommands share, and opens the store and
+ * the job queue that they name. A "word" is a raw command-line argument.
+ */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { checkOption, flag } from '../../../base/options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../../base/options/setting.js';
@@ -17,7 +20,7 @@ export const queueFlags: typeof targetFlags & { readonly json: Setting<boolean> 
   json: setting('print one JSON object', flag(false)),
 };
 
-/** For a command whose words are names or ids. */
+/** The flags of a command whose arguments are queue names or job ids, which adds `--quoted`. */
 export const namingFlags: typeof queueFlags & { readonly quoted: Setting<boolean> } = {
   ...queueFlags,
   quoted: { ...quotedFlag, help: 'read a name or an id that begins with " as a JSON string' },
@@ -27,12 +30,12 @@ export type NamingFlags = ValuesOf<typeof namingFlags>;
 
 export const queueWord = { '<queue>': 'the name of the queue' } as const;
 
-/** Throws `RAFT_INVALID_OPTION`. */
+/** Parses a command-line argument as a job id. Throws `RAFT_INVALID_OPTION` if it is invalid. */
 export function idOfWord(word: string, flags: NamingFlags): string {
   return checkOption(idOption, 'the id', keyOfWord('the id', word, flags));
 }
 
-/** Reads something of all queues. */
+/** Opens the store for reading and calls `read` with it, for commands that cover all queues. */
 export async function readQueues<T>(
   flags: TargetFlags,
   signal: AbortSignal,
@@ -42,7 +45,11 @@ export async function readQueues<T>(
   return await untilAborted(read(target.store), signal);
 }
 
-/** Resolves to the exit code. A misspelt name must not look like an empty queue. */
+/**
+ * Opens the queue that `word` names, calls `code` with it, and resolves to the exit code. If the
+ * queue does not exist, it prints an error and resolves to 4, so that a misspelled name is not
+ * mistaken for an empty queue.
+ */
 export async function withQueue(
   { word, use, flags }: { word: string; use: 'read' | 'write'; flags: Omit<NamingFlags, 'json'> },
   { stderr, signal }: Terminal,
@@ -53,7 +60,8 @@ export async function withQueue(
   await using target = await openDecoded(flags, { use, prefix }, signal);
   const { store } = target;
   const { done } = await store.keys({ prefix }, { limit: 1, signal }).next();
-  // A pause outlasts a `clear`, which deletes all other keys.
+  // A paused queue exists even after `clear`, which deletes all of its keys except the pause
+  // setting.
   const exists = !done || (await store.has(rulesKeyOf(name), { signal }));
   if (exists) return await code(openQueue<unknown>(store, name), store);
   stderr.write(`balsa: there is no queue ${wordOfKey(name)}\n`);

@@ -1,4 +1,12 @@
-/** `balsa queue`: shows the job queues of a store, pauses them, and changes their jobs. */
+/**
+ * Defines `balsa queue`, the command group with which an operator inspects and manages the job
+ * queues of `balsa/queue`. The commands work directly on the store, so the application does not
+ * need to be running.
+ *
+ * `list.ts` has the overviews and `jobs.ts` shows jobs. `change.ts` retries, removes and cancels
+ * jobs, and `pause.ts` pauses and resumes a queue. All of them open the store through
+ * `queue-target.ts`.
+ */
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
 import { cancelCommand, removeCommand, retryCommand } from './change.js';

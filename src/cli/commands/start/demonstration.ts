@@ -1,6 +1,14 @@
 /**
- * The story that `balsa start` tells: a cluster elects, serves, loses its leader, is cut in two,
- * heals, and has lost nothing. Everything told was measured; nothing is played back.
+ * The demo that `balsa start` runs on a real in-memory cluster. Every number it prints is measured
+ * live.
+ *
+ * The demo is a "story" in numbered chapters. The cluster elects a leader and serves writes and
+ * reads. Under steady load its leader is killed, and then the current leader is partitioned from
+ * the other nodes. After the partition heals, the demo verifies the writes and runs a short
+ * benchmark.
+ *
+ * Verification looks for two kinds of violation. A "lost" write was acknowledged but is missing. An
+ * "undead" or "ghost" write was reported as rejected but took effect.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { type FailedOutcome, isRaftError, RaftError } from '../../../base/errors.js';
@@ -21,15 +29,15 @@ import type { Terminal } from '../../terminal/terminal.js';
 import { Narrator } from './narrator.js';
 
 export interface DemonstrationOptions {
-  /** Nodes, 3 to 9. */
+  /** The number of nodes, 3 to 9. */
   readonly size: number;
-  /** Default: a random one. */
+  /** The cluster's seed. Default: a random one. */
   readonly seed?: number | undefined;
-  /** Length of the benchmark at the end. */
+  /** The duration of the final benchmark. */
   readonly benchSeconds: number;
   /**
-   * Whether a browser shows the cluster, until the command is told to end. A cluster that is
-   * recorded is slower, so nothing is measured then.
+   * Whether to show the cluster in a browser until the command is interrupted. The page records the
+   * cluster's activity, which slows it down, so the benchmark is skipped.
    */
   readonly open: boolean;
   /** Whether to print JSON lines instead of text. */
@@ -37,25 +45,28 @@ export interface DemonstrationOptions {
   readonly terminal: Terminal;
 }
 
-/** Writes a second while the leader is lost: enough to catch whatever a fault could lose. */
+/** The rate of the background load during the faults, high enough to expose any loss of writes. */
 const writesPerSecond = 5_000;
 /** How long the load runs before and after a fault. */
 const loadMs = 500;
-/** Time limit of the write that cannot succeed. */
+/** The timeout of the write that is sent to the isolated leader and cannot succeed. */
 const isolatedTimeoutMs = 1_000;
-/** More than the story writes: each write has a key of its own, and none can hide another. */
+/**
+ * The size of the load's key space. It exceeds the number of writes in the demo, so each write has
+ * its own key and none can hide the loss of another.
+ */
 const storyKeys = 100_000;
 const ghostKey = 'ghost';
 
 /**
- * Plays the story once, and resolves to whether every write was kept and no rejected one was done.
- * Rejects with the signal's reason when aborted, its cluster closed.
+ * Runs the demo, and resolves to true if no acknowledged write was lost and no rejected write took
+ * effect. If the signal aborts, it closes the cluster and rejects with the signal's reason.
  */
 export async function demonstrate(options: DemonstrationOptions): Promise<boolean> {
   const { size, seed, open, json, terminal } = options;
   const { signal } = terminal;
   const say = new Narrator(terminal.stdout, { json });
-  // Programs find nothing but events on standard output.
+  // With `--json`, standard output must contain only events, so other text goes to standard error.
   const forPeople = json ? { ...terminal, stdout: terminal.stderr } : terminal;
   const { bold, dim, green, red } = say.colours;
   const elapsed = stopwatch();
@@ -95,13 +106,16 @@ export async function demonstrate(options: DemonstrationOptions): Promise<boolea
 
 const nothing = { acknowledged: 0, lost: 0 };
 
-/** The chapters. Each can be told once, in this order. */
+/**
+ * The chapters of the demo, one per public method. Call each at most once, in the order declared.
+ */
 class Story {
   readonly #cluster: Cluster;
   readonly #signal: AbortSignal;
   readonly #say: Narrator;
-  /** What the first readers of the story wrote by hand; it has to be there at the end. */
+  /** The example keys and values that `serve` wrote. `check` expects to find them at the end. */
   readonly #written: Map<string, string> = new Map();
+  /** The reported outcome of the write to the isolated leader. */
   #ghost: FailedOutcome | undefined;
   #chapter = 0;
 
@@ -177,11 +191,12 @@ class Story {
     const { lastApplied, digest } = await this.#cluster.waitForConverged({ signal: this.#signal });
     const { nodes } = this.#cluster;
     this.#say.event('converged', { nodes, lastApplied, digest, tookMs: elapsed().ms });
-    // People compare only the first digits.
+    // The first few digits are enough for a human reader.
     const same = `hold the same, digest ${digest.slice(0, 8)}`;
     this.#say.row('agreed', `${nodes.join(', ')} ${same}`, ms(elapsed().ms));
   }
 
+  /** Reads back every write, and counts the acknowledged, lost and undead ones. */
   async check(ledger: WriteRecord) {
     this.#open('Every acknowledged write is read back');
     const byHand = await this.#cluster.getMany(this.#written.keys());
@@ -263,7 +278,7 @@ class Story {
     this.#say.row('get', `at ${nodeId}  ${key} = ${found}`, ms(elapsed().ms));
   }
 
-  /** A write at a node that reaches no quorum: all that may come of it is an error. */
+  /** Writes to a node that cannot reach a quorum, and throws unless that write fails. */
   async #refusedSet(nodeId: NodeId): Promise<void> {
     const elapsed = stopwatch();
     const options = { node: nodeId, timeoutMs: isolatedTimeoutMs, signal: this.#signal };

@@ -1,12 +1,16 @@
-/** Prints the steps of the demonstration: as text for people, or as JSON lines for programs. */
+/**
+ * Prints the steps of the `balsa start` demo, either as text or, with `--json`, as one JSON event
+ * per line. The demo reports each step in both forms, and `Narrator` drops the one that was not
+ * requested.
+ */
 import { stripVTControlCharacters } from 'node:util';
 import { rounded } from '../../../base/format/figures.js';
 import { type Elapsed, stopwatch } from '../../../lab/measure/stopwatch.js';
 import type { Output } from '../../terminal/terminal.js';
 
-/** Verbs stand in a column of their own, so that times and names line up. */
+/** The width of a row's first column, which holds a verb, so that the other columns line up. */
 const verbWidth = 9;
-/** Times begin here, counted from the end of the verb. */
+/** The position of a row's timing column, counted from the end of the verb column. */
 const whenColumn = 51;
 
 export class Narrator {
@@ -21,21 +25,24 @@ export class Narrator {
     this.#json = json;
   }
 
-  /** For programs. The line also has `at`, the ms since the command began. */
+  /**
+   * Prints an event in JSON mode only. The line includes `at`, the milliseconds since the demo
+   * began.
+   */
   event(event: string, fields: object = {}): void {
     if (!this.#json) return;
     const line = JSON.stringify({ event, at: this.#elapsed().ms, ...fields }, rounded);
     this.#output.write(`${line}\n`);
   }
 
-  /** For people. */
+  /** Prints a line in text mode only. */
   line(text: string): void {
     if (!this.#json) this.#output.write(`${text}\n`);
   }
 
-  /** For people: a line in three columns. */
+  /** Prints a line with three aligned columns, in text mode only. */
   row(verb: string, what: string, when = ''): void {
-    // Bold text has characters that are not shown.
+    // Measure the visible width, without the escape sequences for bold text and colors.
     const looks = stripVTControlCharacters(what).length;
     const gap = ' '.repeat(Math.max(1, whenColumn - looks));
     const rest = when === '' ? '' : gap + this.colours.dim(when);

@@ -1,4 +1,8 @@
-/** `balsa start`: the demonstration. */
+/**
+ * Defines `balsa start`, the default command. It runs a short demo in which an in-memory cluster
+ * elects a leader, survives a crash and a partition, and is benchmarked. `demonstration.ts` has the
+ * demo itself, and `narrator.ts` prints it.
+ */
 
 import { decimal, flag, optional, whole } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
