@@ -1,4 +1,11 @@
-/** The health of the cluster in a directory, whether it runs or not. */
+/**
+ * The health check of `balsa status --data-dir`, for a running or a closed cluster.
+ *
+ * If a process runs the cluster, this file connects to it and checks that each node is up, still
+ * has its files, serves a linearizable read, has not diverged and is not full. If the cluster is
+ * closed, `stored-health.ts` checks its files instead. If the process does not respond, the cluster
+ * is reported as unreachable.
+ */
 
 import { isRaftError } from '../../../base/errors.js';
 import { count, percent } from '../../../base/format/figures.js';
@@ -20,7 +27,10 @@ import {
 import { closedHealth, lossesIn } from './stored-health.js';
 import { takeoverRowsOf } from './takeovers.js';
 
-/** A store that refuses writes is a little below 1, because the last one did not fit. */
+/**
+ * The fill ratio at which a node counts as full. A store that rejects writes stays slightly below
+ * 1, because the last write did not fit.
+ */
 const fullRatio = 0.98;
 
 export async function directoryHealth(dataDir: string, limit: Limit): Promise<Health> {
@@ -42,6 +52,9 @@ export async function directoryHealth(dataDir: string, limit: Limit): Promise<He
   }
 }
 
+/**
+ * Checks all members of a running cluster concurrently. Each gets the first problem that applies.
+ */
 async function runningNodes(
   operator: Operator,
   dataDir: string,
@@ -54,24 +67,29 @@ async function runningNodes(
       if (standingOf(before.configuration, node.id) === 'outside') return undefined;
       const problem = node.failure ?? lossOf(node.id) ?? absenceOf(node);
       if (problem !== undefined) return problem;
-      // Without a majority no read is served, and nobody needs to wait to learn that.
+      // Without a majority no read can succeed, so report that immediately instead of waiting for a
+      // timeout.
       if (hasMajority(before)) return await probe(operator, node.id, limit);
       return { code: 'RAFT_NO_QUORUM', message: `${node.id} runs, but most voters do not` };
     }),
   );
-  // The reads have waited for an election, if there was one.
+  // Fetch the status again, because the probes may have waited for an election.
   const { nodes, configuration } = await callGateway(operator, ['members'], limit);
   return nodes.flatMap((node) => {
     const standing = standingOf(configuration, node.id);
     const at = before.nodes.findIndex(({ id }) => id === node.id);
-    // A node that comes or goes at this moment says nothing of the health of the cluster.
+    // Skip a node that is being added or removed right now. It does not affect the cluster's
+    // health.
     if (standing === 'outside' || at === -1) return [];
     const row = rowOf(node, problems[at] ?? absenceOf(node) ?? disputeOf(node) ?? fullnessOf(node));
     return standing === 'learner' ? { ...row, role: 'learner' } : row;
   });
 }
 
-/** A node that serves a linearizable read reaches a majority, and has applied what is committed. */
+/**
+ * Probes a node with a linearizable read. Success shows that the node reaches a majority and has
+ * applied all committed entries.
+ */
 async function probe(operator: Operator, node: string, limit: Limit): Promise<Problem | undefined> {
   try {
     await callGateway(operator, ['ping', node, limit.timeoutMs], limit);
@@ -108,7 +126,7 @@ function fullnessOf(node: NodeStatus): Problem | undefined {
 
 function rowOf(node: NodeStatus, problem: Problem | undefined): NodeHealth {
   const { id, state, role, currentTerm: term, lastLogIndex, commitIndex, lastApplied } = node;
-  // The gauges of a dead node still show its last moment.
+  // A dead node's gauges still hold their last values, so leave them out.
   if (state === 'down' || state === 'starting') {
     return nodeHealth({ id, state: 'down' }, { problem: problem ?? null });
   }

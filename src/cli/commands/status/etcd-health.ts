@@ -1,4 +1,8 @@
-/** The health of an etcd, with a row for each member. */
+/**
+ * The health check of `balsa status --store etcd://…`. It queries each etcd member and converts the
+ * results to the `Health` report that is also used for an embedded cluster, with one row per
+ * member.
+ */
 import type { MemberCall } from '../../../etcd/connection/member.js';
 import { healthOfEtcd, type MemberHealth } from '../../../etcd/health.js';
 import { type Health, healthOf, type NodeHealth, nodeHealth, problemOf } from './health.js';

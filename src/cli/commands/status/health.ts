@@ -1,4 +1,8 @@
-/** What `balsa status` finds out, and its text. `--json` prints it as it is. */
+/**
+ * Defines the health report of `balsa status` and formats it as text. The report has the same shape
+ * for a running cluster, a closed cluster and an etcd. `--json` prints the `Health` object
+ * unchanged, so its field names are part of the command's interface.
+ */
 import { isRaftError } from '../../../base/errors.js';
 import { count, percent } from '../../../base/format/figures.js';
 import { alignedLines, withoutEmpty } from '../../../base/format/table.js';
@@ -9,7 +13,7 @@ export interface Problem {
   readonly message: string;
 }
 
-/** `null`: it is not known. */
+/** The state of one node. A field is `null` if its value is unknown. */
 export interface NodeHealth {
   readonly id: string;
   readonly state: 'running' | 'paused' | 'down' | 'closed';
@@ -19,23 +23,29 @@ export interface NodeHealth {
   readonly commitIndex: number | null;
   readonly lastApplied: number | null;
   readonly storeBytes: number | null;
-  /** The records of `once`, and their part of `storeBytes`. */
+  /**
+   * The number of idempotency records that writes with the `once` option have left, and how much of
+   * `storeBytes` they take.
+   */
   readonly onceRecords: number | null;
   readonly onceBytes: number | null;
-  /** At 1, new data is refused. */
+  /** How full the store is. At 1, writes of new data are rejected. */
   readonly usedRatio: number | null;
   readonly problem: Problem | null;
 }
 
 export interface Health {
   readonly state: 'running' | 'closed' | 'unreachable';
-  /** Whether there are no problems. */
+  /** True if `problems` is empty. */
   readonly isHealthy: boolean;
   readonly leaderId: string | null;
   readonly nodes: readonly NodeHealth[];
-  /** Those of the nodes, and those of the whole cluster. */
+  /** All problems: first those of the whole cluster, then those of individual nodes. */
   readonly problems: readonly Problem[];
-  /** The newest first. Absent if no running process knows of one. */
+  /**
+   * Recent host failovers, in which another process took over running the nodes, newest first.
+   * Absent if no running process knows of any.
+   */
   readonly takeovers?: readonly TakeoverRow[];
 }
 
@@ -48,6 +58,10 @@ export function nodeHealth(
   return { id, state, role: null, term: null, ...indexes, ...usage, problem: null, ...known };
 }
 
+/**
+ * Builds a report from the nodes and any cluster-wide problems. If several running nodes consider
+ * themselves the leader, the one with the highest term is reported.
+ */
 export function healthOf(
   state: Health['state'],
   nodes: readonly NodeHealth[],
@@ -60,13 +74,16 @@ export function healthOf(
   return { state, isHealthy: problems.length === 0, leaderId: leader?.id ?? null, nodes, problems };
 }
 
-/** Throws what is no error of balsa. */
+/** Converts a `RaftError` to a `Problem`, and rethrows any other error. */
 export function problemOf(error: unknown): Problem {
   if (!isRaftError(error)) throw error;
   return { code: error.code, message: error.message };
 }
 
-/** A sentence, a table of the nodes, and a line for each problem. */
+/**
+ * Formats a report as a summary sentence, a table of nodes, any host failovers, and a line for each
+ * problem. `place` is the data directory or the etcd URL.
+ */
 export function healthLines(place: string, health: Health): string[] {
   const { nodes, problems, takeovers } = health;
   const number = (value: number | null): string => (value === null ? '' : count(value));
@@ -79,7 +96,8 @@ export function healthLines(place: string, health: Health): string[] {
       ...[node.id, node.state, node.role ?? ''],
       ...[node.term, node.lastLogIndex, node.commitIndex, node.lastApplied].map(number),
       number(node.storeBytes),
-      // A store without records gets no columns for them.
+      // Treat 0 as empty, so that these columns are dropped for a store without idempotency
+      // records.
       ...[node.onceRecords || null, node.onceBytes || null].map(number),
       node.usedRatio === null ? '' : percent(node.usedRatio),
       node.problem?.code ?? '',

@@ -1,4 +1,11 @@
-/** `balsa status`: whether every node of a cluster is as it should be. */
+/**
+ * Implements `balsa status`, which reports the health of every node and exits with 1 if there is a
+ * problem. The command writes nothing and starts no node.
+ *
+ * `directory-health.ts` checks the cluster in a data directory, whether it is running or closed,
+ * and `etcd-health.ts` checks an etcd. Both return a `Health` report (`health.ts`), which is
+ * printed as text or JSON.
+ */
 import { flag } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import { printable } from '../../../base/runtime/printable.js';

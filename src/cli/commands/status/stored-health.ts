@@ -1,4 +1,8 @@
-/** The health of the directories of a cluster. It changes nothing, and starts no node. */
+/**
+ * The checks of `balsa status` that read a cluster's files on disk: a full verification for a
+ * closed cluster, and a quick test for missing files for a running one. They change nothing and
+ * start no node.
+ */
 import { pathIn } from '../../../cluster/directories/layout.js';
 import { lookUpForCommand } from '../../../cluster/directories/stored-cluster.js';
 import { findingIn } from '../../../cluster/directories/survey.js';
@@ -7,7 +11,7 @@ import { lost } from '../../../storage/storage-error.js';
 import { storedNodesIn } from '../log/stored-nodes.js';
 import { type Health, healthOf, nodeHealth, type Problem, problemOf } from './health.js';
 
-/** Reads all that the nodes have stored. */
+/** Checks a closed cluster by reading and verifying everything that its nodes have stored. */
 export function closedHealth(dataDir: string): Health {
   const { nodes, problems } = storedNodesIn(dataDir);
   const rows = nodes.map(({ id, directory, problem }) => {
@@ -25,12 +29,15 @@ export function closedHealth(dataDir: string): Health {
   return healthOf('closed', rows, problems.map(problemOf));
 }
 
-/** A node that runs notices only at its next write that its files are gone. */
+/**
+ * Returns a function that reports whether a node's identity file or log is missing from disk. A
+ * running node would not notice the loss until its next write.
+ */
 export function lossesIn(dataDir: string): (nodeId: string) => Problem | undefined {
   const { survey, clusters } = lookUpForCommand(dataDir);
   return (nodeId) => {
     const [directory] = clusters.flatMap(({ directories }) => pathIn(directories, nodeId) ?? []);
-    // Its program knows the path, and this directory does not.
+    // The node's path is known only to the application, so it cannot be checked from here.
     if (directory === undefined) return undefined;
     const { identity, error, names } = findingIn(survey, directory);
     const isThere = identity !== undefined && names.some((name) => /^\d+\.wal$/.test(name));

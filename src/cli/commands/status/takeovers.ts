@@ -1,12 +1,18 @@
-/** The takeovers of a running store, as `balsa status` shows them. */
+/**
+ * Formats the host failovers ("takeovers") of a running store for `balsa status`.
+ *
+ * When several processes share a store, one of them, the host, runs the Raft nodes. If the host
+ * goes away, another process takes over. Each row shows when that happened, why, and how long the
+ * store was unavailable.
+ */
 import { ms } from '../../../base/format/figures.js';
 import { alignedLines } from '../../../base/format/table.js';
 import { type HostRun, type Takeover, takeoversOf } from '../../../sharing/socket/presence.js';
 import { timeText } from '../queue/job-text.js';
 
-/** `null`: it is not known. */
+/** One host failover. A field is `null` if its value is unknown. */
 export interface TakeoverRow {
-  /** When the new host began, in ms since 1970. */
+  /** When the new host started, in milliseconds since the Unix epoch. */
   readonly at: number;
   readonly cause: NonNullable<Takeover['cause']> | null;
   readonly downtimeMs: number | null;
@@ -14,7 +20,7 @@ export interface TakeoverRow {
   readonly pidBefore: number | null;
 }
 
-/** The newest first. */
+/** Derives the failovers from the store's list of hosts, newest first. */
 export function takeoverRowsOf(hosts: readonly HostRun[]): TakeoverRow[] {
   return takeoversOf(hosts).map(({ host, before, cause = null, downtimeMs = null }) => {
     const pids = { pid: host.pid, pidBefore: before?.pid ?? null };

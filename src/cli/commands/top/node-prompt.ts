@@ -1,4 +1,8 @@
-/** Asks for the name of a node. A removal is for good, so one stray key must not cause it. */
+/**
+ * The prompt in which a user of `balsa top` types the name of the node to remove (`-`), replace
+ * (`r`) or promote (`v`). Removal is permanent, so a single stray key press must not be enough to
+ * cause it. The result is an `Order`, an action for `balsa top` to perform on the cluster.
+ */
 import type { Order } from '../../../lab/recording/live.js';
 
 const questions = {
@@ -16,17 +20,20 @@ export class NodePrompt {
   #question: (typeof questions)[keyof typeof questions] | undefined;
   #typed: string[] = [];
 
-  /** The question and what was typed so far. `undefined` while none is open. */
+  /** The question followed by the input so far, or `undefined` if no prompt is open. */
   get line(): string | undefined {
     return this.#question && `${this.#question.text} ${this.#typed.join('')}_`;
   }
 
-  /** Whether this key is for the question: it opens one, or one is open. */
+  /** Whether to pass this key to `press`: either the key opens a prompt, or one is already open. */
   takes(key: string): boolean {
     return this.#question !== undefined || Object.hasOwn(questions, key);
   }
 
-  /** Returns an order when Enter ends a name. Escape, or Enter without a name, cancels. */
+  /**
+   * Handles a key. Returns an order when Enter confirms a name. Escape, or Enter without a name,
+   * cancels the prompt.
+   */
   press(key: string): Order | undefined {
     const question = this.#question;
     if (question === undefined) {

@@ -1,4 +1,11 @@
-/** What `balsa top` shows, as lines of text. The events of a recording go in. */
+/**
+ * Renders the screen of `balsa top` as lines of text: a headline, a table of nodes and their
+ * message rates, the client load, and a list of recent events.
+ *
+ * `TopView` is fed the cluster's recorded events, such as elections, faults and load samples. A
+ * `Projector` folds them into a `Scene`, the state of the cluster at one moment, and the view
+ * renders the latest scene. This file does no terminal I/O.
+ */
 import { ms } from '../../../base/format/figures.js';
 import { printable } from '../../../base/runtime/printable.js';
 import {
@@ -27,15 +34,18 @@ export interface TopSize {
 
 type Colours = Output['colours'];
 
-/** A part of a line, and how it is painted. */
+/** A segment of a line, with an optional function that colors it. */
 type Part = readonly [text: string, paint?: ((text: string) => string) | undefined];
 
-/** Only the present is shown. So a long recording is cut to its end. */
+/**
+ * The number of events at which the recording is compacted to its latest state. The view shows only
+ * the present, so older events are not needed.
+ */
 const eventsMax = 5_000;
 const happeningsMax = 50;
 const loadsMax = 40;
 
-/** Marks for those who see no colours. */
+/** Symbols for a node's role or state, so that the table is readable without colors. */
 const marks: Readonly<Record<string, string>> = {
   leader: '*',
   candidate: '?',
@@ -45,7 +55,9 @@ const marks: Readonly<Record<string, string>> = {
   starting: '+',
 };
 
-/** Marks for the nodes that are on only one side of a joint phase. */
+/**
+ * Suffixes for the voters that are in only one of the two configurations during joint consensus.
+ */
 const sides: Readonly<Record<string, string>> = { 'old voter': ', old', 'new voter': ', new' };
 
 export class TopView {
@@ -53,14 +65,17 @@ export class TopView {
   #recording: Projector;
   readonly #happenings: { readonly at: number; readonly text: string }[] = [];
   readonly #loads: number[] = [];
-  /** The names of the faults in force. One is told again when nodes change its links. */
+  /**
+   * The names of the active faults, so that each is listed only once. A fault is reported again
+   * whenever a membership change alters the links it affects.
+   */
   readonly #faults = new Set<string>();
 
   constructor(nodes: readonly string[]) {
     this.#recording = new Projector([], nodes);
   }
 
-  /** The scene that is shown. */
+  /** The latest state of the cluster. */
   get scene(): Scene {
     return this.#recording.sceneAt(this.#recording.endsAt);
   }
@@ -83,7 +98,10 @@ export class TopView {
     this.#recording = new Projector(this.#recording.eventsFrom(this.#recording.endsAt));
   }
 
-  /** No line is longer than the terminal is wide, and all fit above `footer`. */
+  /**
+   * Renders the screen, ending with `footer`. The lines above it are truncated to the terminal's
+   * width and to the remaining height.
+   */
   lines({ columns, rows }: TopSize, colours: Colours, footer: readonly string[] = []): string[] {
     const { scene } = this;
     const space = Math.max(0, rows - footer.length);
@@ -108,7 +126,10 @@ export class TopView {
     return [...shown.map((line) => painted(line, columns)), ...footer];
   }
 
-  /** A row for each node. If there is room, it ends with the messages to each other node. */
+  /**
+   * Renders a row for each node. If the terminal is wide enough, the row ends with the messages per
+   * second that the node sends to each other node.
+   */
   #table({ nodes, members, traffic, faults }: Scene, columns: number, colours: Colours): Part[][] {
     const longest = Math.max(0, ...members.nodes.map((id) => printable(id).length));
     const nameWidth = Math.min(nameWidthMax, Math.max(nameWidthMin, longest + 1));
@@ -151,11 +172,11 @@ export class TopView {
 const linkWidth = 8;
 const nameWidthMin = 6;
 const nameWidthMax = 16;
-/** Of the role and the term together. */
+/** The combined width of the role and term columns. */
 const roleWidth = 22;
 const numberWidth = 9;
 
-/** Words stand to the left, and numbers to the right. */
+/** Lays out a table row, with text aligned left and numbers aligned right. */
 function rowOf(cells: readonly string[], nameWidth: number): string {
   const [name = '', role = '', term = '', ...indexes] = cells;
   return [
@@ -177,7 +198,10 @@ function paintOf({ role, state }: NodeEvent, colours: Colours): Part[1] {
   return role === 'follower' ? undefined : colours.yellow;
 }
 
-/** What a term or a joint phase is, and what the nodes do that have a rare role. */
+/**
+ * Returns short explanations for newcomers: what a term or joint consensus is, and what the less
+ * common roles that are currently on screen mean.
+ */
 function explanations({ nodes, members }: Scene): string[] {
   const conditions = [...nodes.values()].map((node) => conditionOf(node, members));
   const roles = (['pre-candidate', 'candidate'] as const).filter((one) => conditions.includes(one));
@@ -203,7 +227,7 @@ function loadLines({ load }: Scene, loads: readonly number[]): Part[][] {
 
 const bars = '▁▂▃▄▅▆▇█';
 
-/** Each number as a bar, the largest one at full height. */
+/** Draws each number as a bar, scaled so that the largest has full height. */
 function sparkline(numbers: readonly number[]): string {
   const most = Math.max(1, ...numbers);
   return numbers.map((one) => bars[Math.round((one / most) * (bars.length - 1))]).join('');
@@ -222,7 +246,7 @@ function eventText(event: RecordedEvent): string | undefined {
   }
 }
 
-/** Puts as many words on each line as there is room for. */
+/** Wraps words into lines of at most `columns` characters, without splitting a word. */
 export function wrapped(
   words: readonly string[],
   { columns, gap = ' ' }: { readonly columns: number; readonly gap?: string },
@@ -236,7 +260,10 @@ export function wrapped(
   return lines;
 }
 
-/** Cuts a line to the width before it is painted: colours have no width. */
+/**
+ * Truncates a line to the given width and then colors it. The order matters, because color codes
+ * add characters that take no space on screen.
+ */
 function painted(parts: readonly Part[], columns: number): string {
   let space = columns;
   const texts = parts.map(([raw, paint]) => {

@@ -1,4 +1,13 @@
-/** `balsa top`: a cluster at work in the terminal, with a key for each fault. */
+/**
+ * Implements `balsa top`, an interactive terminal view of a Raft cluster, with hotkeys that inject
+ * faults and change the membership.
+ *
+ * The command creates a demo cluster with some client load, or with `--data-dir` attaches to an
+ * existing one, read-only unless `--control` is given. A `Broadcaster` streams the cluster's events
+ * to `TopView`, which renders them. A key press becomes an `Order` (an action such as "crash n2"),
+ * which `Controls` performs. If the output is not a terminal, the command prints one frame and
+ * exits.
+ */
 
 import { optional, text } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
@@ -62,7 +71,8 @@ Examples:
     });
     const view = new TopView(cluster.nodes);
     using _viewing = broadcaster.show((events) => view.add(events));
-    // A directory may hold somebody's data. There the clients wait for their key.
+    // Start the load only on a demo cluster. A directory may hold real data, so there the clients
+    // start only when the user presses their hotkey.
     if (isOwn) await controls.carryOut({ order: 'load', isOn: true });
     const { stdout, signal } = terminal;
     if (stdout.isTerminal) {
@@ -80,11 +90,15 @@ Examples:
   },
 });
 
-/** After this time, the cluster is printed even if it does not work. */
+/**
+ * When the output is not a terminal: how long to wait for the cluster to become active before
+ * printing it anyway.
+ */
 const patienceMs = 60_000;
+/** The screen size that is used when the output is not a terminal. */
 const paper = { columns: 120, rows: 60 };
 const drawEveryMs = 200;
-/** A question or a refusal has so many lines. */
+/** The maximum number of lines for a prompt or an error message in the footer. */
 const saidLinesMax = 4;
 
 type Orders = (order: Order) => Promise<OrderResult>;
@@ -107,8 +121,9 @@ async function clusterOf(
 }
 
 /**
- * Resolves when somebody presses `q`, or when the command is told to end. Without `carryOut` it
- * only looks. Once it is `attached` to a program, it asks before a fault.
+ * Runs the interactive screen until the user presses `q` or the command is interrupted. Without
+ * `carryOut`, the screen is read-only. The `attached` signal aborts once an application runs the
+ * cluster, and from then on each fault requires confirmation.
  */
 async function show(
   view: TopView,
@@ -145,7 +160,7 @@ async function show(
     if (order === undefined || carryOut === undefined) return;
     refusal = '';
     const { isDone, text } = await carryOut(order);
-    // What was done shows in the table and among the events.
+    // Show only failures. A successful order is visible in the table and in the list of events.
     if (!isDone) refusal = text;
     if (!ending.aborted) draw();
   };
@@ -178,7 +193,10 @@ const confirmationHelp = ['y does it', 'any other key cancels'];
 
 const readOnlyHelp = ['only looking; --control allows faults', 'q quit'];
 
-/** What a key asks for now. `undefined`: nothing, as while nobody leads. */
+/**
+ * Maps a hotkey to an order, given the cluster's current state. Returns `undefined` if the key does
+ * nothing, as with a key that targets the leader while there is none.
+ */
 export function orderOf(key: string, { nodes, members, hasClients }: Scene): Order | undefined {
   const [leader] = leadersOf(nodes);
   const node = leader?.id;
