@@ -1,4 +1,8 @@
-/** `balsa delete`: deletes a key, or a range of keys. */
+/**
+ * Implements `balsa delete`, which deletes a key or a range of keys from a store and prints how
+ * many were deleted. With `--once-records` it instead deletes the idempotency records that writes
+ * with the `once` option have left.
+ */
 import { onceRange } from '../../../api/once-records.js';
 import { flag, invalidOption, optional, text, whole } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
@@ -37,7 +41,8 @@ Examples:
       throw invalidOption('--once-records', 'is given beside a key or a range', 'one of them');
     }
     const keys = flags.onceRecords ? onceRange : named;
-    // A variable that is not set must not delete the whole store.
+    // Reject an empty key, prefix or bound, so that an unset shell variable cannot delete the whole
+    // store.
     if (keys === undefined || (typeof keys === 'object' && Object.values(keys).includes(''))) {
       throw invalidOption(
         'the key',

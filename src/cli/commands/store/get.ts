@@ -1,4 +1,8 @@
-/** `balsa get`: prints the value of a key. */
+/**
+ * Implements `balsa get`, which reads one key from a store and prints its value as JSON, or with
+ * `--raw` as plain text or bytes. The value is fetched as bytes and decoded here. If the store's
+ * codec is neither recorded nor given, it is guessed from those bytes.
+ */
 import { codecs } from '../../../api/codec.js';
 import type { StoreEntry } from '../../../api/store.js';
 import { unreadableAt } from '../../../api/stored-value.js';
@@ -57,7 +61,7 @@ Examples:
   },
 });
 
-/** The entry, with this JSON as its value. */
+/** Serializes an entry's metadata, and inserts the already serialized `json` as its `value`. */
 export function jsonOfEntry(entry: Partial<StoreEntry<unknown>>, json: string): string {
   const others = printable(JSON.stringify({ ...entry, value: undefined }));
   return `${others.slice(0, -1)},"value":${json}}`;

@@ -1,18 +1,35 @@
-/** Measures the input of `balsa set` before it is parsed, which takes many times its size. */
+/**
+ * Computes a lower bound on the stored size of a `balsa set` value without parsing it. Parsing JSON
+ * takes many times the input's size in memory, so an input that cannot fit the value size limit is
+ * rejected first.
+ *
+ * The JSON may contain tagged objects such as `{"$balsa":"undefined","value":null}`
+ * (`value-json.ts`), which are much longer than their stored form. The constants below allow for
+ * the most compact case.
+ */
 
-/** A byte order mark and the end of a line may be dropped. */
+/** The most bytes that are stripped from piped text: a byte order mark and a final line break. */
 const droppedBytesMax = 5;
-/** A marked `undefined` has three of `[`, `{` and `,` and may be stored as one byte. */
+/**
+ * The most occurrences of `[`, `{` and `,` per stored byte. A tagged `undefined` accounts for three
+ * of them, and may be stored as one byte.
+ */
 const signsPerByteMax = 3;
-/** An escape such as `\u0041` is one byte. */
+/** The most string characters per stored byte. An escape such as `\u0041` is stored as one byte. */
 const charsPerByteMax = 6;
-/** A string as short as this may be a mark or a date, which is not stored as a string. */
+/**
+ * The number of characters of each string that are not counted. A string this short may be a type
+ * tag or a date, which is not stored as a string.
+ */
 const markCharsMax = 32;
 
 const [quote, backslash, comma, bracket, brace] = Buffer.from('"\\,[{');
 const blanks = Buffer.from('\ufeff \t\r\n');
 
-/** No codec stores the input in fewer bytes. `form` is that of a `ValueInput`. */
+/**
+ * Returns a size in bytes below which no codec can store the input. `form` is the input format, as
+ * in `ValueInput`.
+ */
 export function leastBytesOfInput(bytes: Buffer, form: string | undefined): number {
   if (form === 'text' || form === 'bytes') return bytes.length;
   const first = bytes.find((byte) => !blanks.includes(byte));

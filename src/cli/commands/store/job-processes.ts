@@ -1,9 +1,12 @@
 /**
- * Finds the processes that a program has started, directly or not, also after it has ended.
+ * Finds and signals the processes of the "job" that `balsa lock` runs: the user's command and all
+ * its descendants, even after the command itself has exited.
  *
- * Every POSIX system tells whether its process group exists. But `timeout`, `setsid` and shells
- * with job control make other groups. Linux shows those in `/proc`: they have the session of the
- * program, its mark in their environment, or a parent that belongs to the job.
+ * The command is started as the leader of a new session and process group, and every POSIX system
+ * can report whether that group still exists. However, `timeout`, `setsid` and shells with job
+ * control create other groups. On Linux these are found through `/proc`. A process belongs to the
+ * job if it is in the command's session, has the job's marker variable in its environment, or has a
+ * parent that belongs to the job.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { orNothing } from '../../../base/errors.js';
@@ -14,20 +17,35 @@ interface ProcessStatus {
   readonly group: number;
   readonly session: number;
   readonly startTicks: number;
-  /** It has ended. In a container without an init, it stays for ever. */
+  /**
+   * Whether the process has exited but was not reaped. In a container without an init process, a
+   * zombie stays forever.
+   */
   readonly isZombie: boolean;
 }
 
 export class JobProcesses {
   readonly #mark: string;
-  /** `undefined` without `/proc`. */
+  /**
+   * The start time of this process. No older process can be part of the job. `undefined` if there
+   * is no `/proc`.
+   */
   readonly #sinceTicks = statusOf(`${process.pid}`)?.startTicks;
-  /** Forgotten when the session is empty, because another process may then get the number. */
+  /**
+   * The command's pid, which is also its session and group id. Cleared once the session is empty,
+   * because the pid may then be reused.
+   */
   #leader: number | undefined;
-  /** The start of each process that was found. It stays a member when its parent ends. */
+  /**
+   * The start time of each process found so far, by pid. A known process remains part of the job
+   * after its parent exits.
+   */
   #known = new Map<number, number>();
 
-  /** `leader` began the session, and `mark` is the name of a variable that only the job has. */
+  /**
+   * `leader` is the pid of the command, which leads the session. `mark` is the name of an
+   * environment variable that only the job's processes have.
+   */
   constructor(leader: number, mark: string) {
     this.#leader = leader;
     this.#mark = mark;
@@ -37,14 +55,18 @@ export class JobProcesses {
     return this.#leader;
   }
 
-  /** It looks twice, because a process may start a child and end during one look. */
+  /**
+   * Whether any process of the job is alive. Scans twice, because a process may start a child and
+   * exit during one scan.
+   */
   isRunning(): boolean {
     return this.#groups('all').size > 0 || this.#groups('all').size > 0;
   }
 
   /**
-   * `outermost` leaves out a session that a living process of the job has made. That one passes
-   * signals on itself, as another `balsa lock` does, and a second Ctrl-C often means "do not wait".
+   * Sends a signal to the job's process groups. With `outermost`, it skips sessions that a live
+   * process of the job has created. Such a process forwards signals itself, as a nested
+   * `balsa lock` does, and receiving Ctrl-C twice often means "exit without waiting".
    */
   signal(name: NodeJS.Signals, reach: 'all' | 'outermost' = 'all'): void {
     for (const group of this.#groups(reach)) signalGroup(group, name);
@@ -74,7 +96,7 @@ export class JobProcesses {
       .flatMap((name) => statusOf(name) ?? [])
       .filter(({ startTicks }) => startTicks >= sinceTicks);
     const found = new Set(later.filter((status) => this.#isMember(status)));
-    // The loop also visits what it adds.
+    // Add all descendants. Iterating over a `Set` also visits the elements added during the loop.
     for (const { pid } of found) {
       for (const status of later) if (status.parent === pid) found.add(status);
     }
@@ -88,13 +110,16 @@ export class JobProcesses {
   }
 }
 
-/** proc_pid_stat(5) has the fields. The second one, in brackets, may contain anything. */
+/**
+ * Parses `/proc/PID/stat`, with fields numbered as in proc_pid_stat(5). The second field, the
+ * command name in parentheses, may contain any character.
+ */
 function statusOf(pid: string): ProcessStatus | undefined {
   const line = orNothing(() => readFileSync(`/proc/${pid}/stat`, 'latin1'));
   if (!line) return undefined;
   const fields = line.slice(line.lastIndexOf(')') + 2).split(' ');
   const field = (number: number): number => Number(fields[number - 3]);
-  // A process that is being removed has no group. A signal to "group 0" would go to our own.
+  // A process that is being torn down has no group. Signaling group 0 would hit our own group.
   if (!(field(5) > 1)) return undefined;
   return {
     pid: Number(pid),
@@ -102,12 +127,15 @@ function statusOf(pid: string): ProcessStatus | undefined {
     group: field(5),
     session: field(6),
     startTicks: field(22),
-    // The state is that of the first thread only.
+    // The state describes only the main thread, so also check that no other thread is left.
     isZombie: fields[0] === 'Z' && field(20) <= 1,
   };
 }
 
-/** Whether the group exists. It may belong to another user, as after `sudo`. */
+/**
+ * Signals a process group, and returns whether the group exists. `EPERM` means that it exists but
+ * belongs to another user, as after `sudo`.
+ */
 function signalGroup(group: number, signal: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(-group, signal);

@@ -1,4 +1,11 @@
-/** Keys and names as words of a command line, and as lines of its output. */
+/**
+ * Converts between store keys and their text form in the CLI, and defines the flags that select a
+ * key range. A "word" is a key as it appears in a command-line argument or a line of output.
+ *
+ * Keys may contain arbitrary bytes. A key that cannot be printed safely is written as a JSON
+ * string, and `--quoted` reads that form back. The names of queues, caches and locks, and job ids,
+ * follow the same rules.
+ */
 import type { KeyRange } from '../../../api/store.js';
 import {
   flag,
@@ -16,7 +23,7 @@ export const quotedFlag: Setting<boolean> = setting(
   flag(false),
 );
 
-/** The empty prefix stands for all keys. */
+/** The `--prefix` option. It accepts the empty string, which matches all keys. */
 export const anyPrefix: Option<string | undefined> = {
   expected: 'a string',
   default: undefined,
@@ -26,7 +33,7 @@ export const anyPrefix: Option<string | undefined> = {
 const bounds = ['gt', 'gte', 'lt', 'lte'] as const;
 const bound = optional(text('a key'));
 
-/** They narrow `--prefix`, or are a range by themselves. */
+/** The flags for the bounds of a key range. They can narrow `--prefix` or be used without it. */
 export const boundFlags: Record<(typeof bounds)[number], Setting<string | undefined>> = {
   gt: setting('only the keys after this one', bound),
   gte: setting('only the keys from this one on', bound),
@@ -38,13 +45,19 @@ type RangeFlags = { readonly quoted: boolean } & Readonly<
   Record<'prefix' | (typeof bounds)[number], string | undefined>
 >;
 
-/** The key itself, or a JSON string if it could not be told from one, or could not be printed. */
+/**
+ * Formats a key for output. Returns the key itself, or a JSON string if the key is empty, is
+ * unprintable or could be mistaken for a JSON string.
+ */
 export function wordOfKey(key: string): string {
   const isPlain = key !== '' && !/^"|\ufffd/.test(key) && printable(key) === key;
   return isPlain ? key : printable(JSON.stringify(key));
 }
 
-/** The key that a word means. `name` is for the error, `RAFT_INVALID_OPTION`. */
+/**
+ * Parses a command-line argument as a key. Throws `RAFT_INVALID_OPTION` if it is invalid, with
+ * `name` identifying the argument in the message.
+ */
 export function keyOfWord(name: string, word: string, flags: { readonly quoted: boolean }): string {
   if (flags.quoted && word.startsWith('"')) {
     try {
@@ -53,12 +66,12 @@ export function keyOfWord(name: string, word: string, flags: { readonly quoted: 
       throw invalidValue(name, word, 'a JSON string, because of --quoted');
     }
   }
-  // Node.js puts this character for the bytes of an argument that are not UTF-8.
+  // Node.js replaces invalid UTF-8 in an argument with U+FFFD, so the original bytes are lost.
   if (!word.includes('\ufffd')) return word;
   throw invalidValue(name, word, 'UTF-8, or --quoted and a JSON string as balsa keys prints it');
 }
 
-/** The range of `--prefix` and the bounds; `undefined` if none is given. */
+/** Returns the range given by `--prefix` and the bound flags, or `undefined` if none is set. */
 export function rangeOfFlags(flags: RangeFlags): KeyRange | undefined {
   const ends = (['prefix', ...bounds] as const).flatMap((name) => {
     const word = flags[name];
@@ -67,7 +80,10 @@ export function rangeOfFlags(flags: RangeFlags): KeyRange | undefined {
   return ends.length === 0 ? undefined : Object.fromEntries(ends);
 }
 
-/** The key of a word, or the range of the flags; `undefined` if neither is given. */
+/**
+ * Returns the key given as an argument or the range given by flags, or `undefined` if there is
+ * neither. Throws `RAFT_INVALID_OPTION` if both are given.
+ */
 export function keysOfWords(
   word: string | undefined,
   flags: RangeFlags,

@@ -1,4 +1,7 @@
-/** `balsa keys`: lists keys in their order. */
+/**
+ * Implements `balsa keys`, which prints the keys of a store in sorted order, one per line, or
+ * counts them. A prefix and bounds can restrict the range.
+ */
 import { flag, invalidOption, optional, whole } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import type { CommandMaker } from '../../command.js';
@@ -13,7 +16,10 @@ import {
 } from './key-word.js';
 import { openTarget, targetFlags } from './target.js';
 
-/** A write for each key would take most of the time. */
+/**
+ * Output is buffered into chunks of this size, because one write per key would dominate the run
+ * time.
+ */
 const chunkCharsMin = 2 ** 16;
 
 export const keysCommand: CommandMaker = define({

@@ -1,4 +1,11 @@
-/** `balsa lock`: runs a command while it holds a lock. */
+/**
+ * Implements `balsa lock NAME -- COMMAND`, which runs a command while holding a lock in the store,
+ * much like flock(1).
+ *
+ * The command receives the lock's fencing token in `BALSA_LOCK_TOKEN`. If the lock is lost, the
+ * command and its descendants are killed. `process-group.ts` manages these processes on POSIX
+ * systems, and `windows-job.ts` on Windows.
+ */
 import type { Lock } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import { flag, invalidValue, optional, whole } from '../../../base/options/options.js';
@@ -94,12 +101,16 @@ async function run(
     return lock.signal.aborted ? exitCode.lockLost : ended.exitCode;
   } finally {
     lock.signal.removeEventListener('abort', onLost);
-    // The work is done, and the lock ends by itself. So the exit code stays that of the command.
+    // A failed release is only reported and does not change the exit code, because the work is done
+    // and the lock will expire anyway.
     await lock.release().catch((error: unknown) => stderr.write(`${failureOf(error).text}\n`));
   }
 }
 
-/** A process that was stopped has not renewed its lock. If in doubt, this gives the lock up. */
+/**
+ * Checks that the lock is still held after Ctrl-Z, since a suspended process cannot renew it. If
+ * that cannot be confirmed, releases the lock and resolves to false.
+ */
 async function confirm({ store }: OpenedTarget, lock: Lock): Promise<boolean> {
   const held = await store.locks().catch(() => []);
   if (held.some(({ name, token }) => name === lock.name && token === lock.token)) return true;
@@ -107,7 +118,7 @@ async function confirm({ store }: OpenedTarget, lock: Lock): Promise<boolean> {
   return false;
 }
 
-/** `undefined` if the time is up. */
+/** Acquires the lock. Resolves to `undefined` if it was not free within `waitMs`. */
 async function take(
   { store }: OpenedTarget,
   name: string,
@@ -117,7 +128,7 @@ async function take(
     return await store.lock(name, { ttlMs, signal, ...(waitMs && { timeoutMs: waitMs }) });
   } catch (error) {
     if (waitMs === undefined || !isRaftError(error, 'RAFT_TIMEOUT')) throw error;
-    // A store that does not answer is a failure, and not a lock that is taken.
+    // Tell a busy lock from an unresponsive store: in the latter case this empty commit throws.
     await store.atomic().commit({ signal });
     return undefined;
   }

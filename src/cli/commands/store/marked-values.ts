@@ -1,18 +1,31 @@
-/** Reads the marks of `value-json.ts` back, so that `set` stores what `get` has printed. */
+/**
+ * Converts the tagged JSON that `balsa get` prints back into JavaScript values, so that `balsa set`
+ * can store them again.
+ *
+ * `value-json.ts` writes a value that JSON cannot represent as an object with a type tag (a
+ * "mark"), such as `{"$balsa":"BigInt","value":"10"}`. A tagged object is accepted only in exactly
+ * the form in which `balsa get` would print it.
+ */
 import { orNothing } from '../../../base/errors.js';
 import { invalidOption } from '../../../base/options/options.js';
 import { jsonOfValue, mark } from './value-json.js';
 
 type Pairs = [string, unknown][];
 
-/** As for a value. A mark and its pairs count as levels here. */
+/**
+ * The maximum nesting depth, the same as for a stored value. Here a tagged object and its arrays of
+ * pairs count as levels too.
+ */
 const levelsMax = 1_000;
 
 const bufferOfBase64 = (text: string): ArrayBuffer => {
   return new Uint8Array(Buffer.from(text, 'base64')).buffer;
 };
 
-/** Errors and cycles are missing: their JSON does not say all about them. */
+/**
+ * The constructor for each type tag. Errors and cycles are not supported, because their JSON form
+ * is lossy.
+ */
 const makers: ReadonlyMap<unknown, (value: never) => unknown> = new Map(
   Object.entries({
     undefined: () => undefined,
@@ -36,7 +49,10 @@ const makers: ReadonlyMap<unknown, (value: never) => unknown> = new Map(
   }),
 );
 
-/** The value that parsed JSON stands for. Throws `RAFT_INVALID_OPTION`. */
+/**
+ * Recursively replaces the tagged objects in parsed JSON with the values they represent. Throws
+ * `RAFT_INVALID_OPTION` for an invalid tagged object or excessive nesting.
+ */
 export function unmarked(json: unknown, level = 0): unknown {
   if (typeof json !== 'object' || json === null) return json;
   if (level > levelsMax) throw invalidOption('the value', 'is too deep', 'at most 1,000 levels');
@@ -53,9 +69,13 @@ export function unmarked(json: unknown, level = 0): unknown {
   throw invalidOption('the value', found, `${kinds}, exactly as balsa get prints them`);
 }
 
-/** The makers accept more than they should, such as a date that does not exist. */
+/**
+ * Whether `made` would be printed with exactly this tag and payload. The round trip is needed
+ * because the constructors are too lenient, and accept a date that does not exist, for example.
+ */
 function isPrintedAs(made: unknown, kind: unknown, value: unknown): boolean {
-  // The parts of these are checked already. Printing them again at each level would be quadratic.
+  // The elements of these containers have already been checked, so compare them by identity.
+  // Printing them again at each level would take quadratic time.
   if (kind === 'Set') return hasItems(value, [...(made as Set<unknown>)], Object.is);
   const isPair = (one: unknown, pair: unknown[]): boolean => hasItems(one, pair, Object.is);
   if (kind === 'Map') return hasItems(value, [...(made as Map<unknown, unknown>)], isPair);

@@ -1,8 +1,14 @@
 /**
- * Runs a program in a process group of its own, and waits for all that it starts.
+ * Runs the command of `balsa lock` on POSIX systems, so that the command and its descendants (the
+ * "job") do not outlive the lock.
  *
- * Node.js makes a group only together with a session. So the program inherits the standard streams,
- * but has no controlling terminal, and gets Ctrl-C once: from here.
+ * The command runs in its own process group. This process forwards signals to the job, waits for
+ * all of it to exit, and kills it if the lock is lost. A watchdog shell (`Guard`) kills the job if
+ * this process dies first.
+ *
+ * Node.js can create a process group only together with a session. The command therefore inherits
+ * the standard streams but has no controlling terminal, and it receives Ctrl-C exactly once,
+ * forwarded from here.
  */
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { constants } from 'node:os';
@@ -14,38 +20,49 @@ import { JobProcesses } from './job-processes.js';
 
 export interface GroupOptions {
   readonly env: NodeJS.ProcessEnv;
-  /** Ends the group: with SIGTERM, and after `killAfterMs` with SIGKILL. */
+  /**
+   * Aborting this signal terminates the job: first with SIGTERM, and after `killAfterMs` with
+   * SIGKILL.
+   */
   readonly signal: AbortSignal;
   readonly killAfterMs: number;
-  /** Whether it waits for the processes that the program leaves behind. */
+  /** Whether to also wait for descendants that are still running when the command exits. */
   readonly waitChildren: boolean;
-  /** Called once, if that wait is long enough for a person to wonder. */
+  /** Called once if the wait for descendants lasts long enough that the user should be informed. */
   readonly onWaiting: () => void;
-  /** Whether a job that Ctrl-Z has stopped may go on. Never rejects. */
+  /** Resolves to whether a job that was suspended by Ctrl-Z may continue. Must not reject. */
   readonly mayResume: () => Promise<boolean>;
 }
 
 export interface Ended {
-  /** As a shell counts: 128 plus the number of a signal. */
+  /**
+   * The exit code by shell conventions: 128 plus the signal number if a signal killed the command.
+   */
   readonly exitCode: number;
-  /** Why the program did not start. */
+  /** The error, if the command could not be started. */
   readonly error?: NodeJS.ErrnoException;
 }
 
-/** Nobody reports when the last process of a group ends. */
+/**
+ * The polling interval while waiting for the job, since no event reports that the last process of a
+ * group has exited. After `quietWaitMs`, polling slows down to `slowPollMs`.
+ */
 const pollMs = 20;
 const slowPollMs = 250;
 const quietWaitMs = 1_000;
 
 /**
- * As with flock(1), the job inherits a descriptor, which closes with its last process. That finds
- * those that `JobProcesses` cannot see. Shell scripts use the numbers up to 9.
+ * The descriptor of a pipe that the job inherits, as with flock(1). The pipe closes when its last
+ * holder exits, which reveals processes that `JobProcesses` cannot see. The number is high because
+ * shell scripts use descriptors up to 9.
  */
 const inheritedFd = 19;
 
 const endingSignals: readonly NodeJS.Signals[] = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM'];
 
-/** Resolves when the program and its descendants have ended. */
+/**
+ * Runs a command, and resolves once it has exited and, with `waitChildren`, its descendants too.
+ */
 export async function runInGroup(
   program: string,
   args: readonly string[],
@@ -53,11 +70,12 @@ export async function runInGroup(
 ): Promise<Ended> {
   const { signal, waitChildren } = options;
   if (signal.aborted) return { exitCode: exitCode.failed };
-  // The name is what differs, so a job within a job has both marks.
+  // This environment variable identifies the job's processes. Its name is unique, rather than its
+  // value, so a nested job carries the markers of both jobs.
   const mark = `BALSA_JOB_${process.pid}_${Math.floor(wallClockMs())}`;
   using guard = new Guard(mark);
   let onSignal: ((name: NodeJS.Signals) => void) | undefined;
-  // Before the start, or an early Ctrl-Z would stop only this process.
+  // Intercept signals before spawning. Otherwise an early Ctrl-Z would suspend only this process.
   using _signals = divertSignals((name) => onSignal?.(name));
   let child: ChildProcess;
   try {
@@ -75,7 +93,8 @@ export async function runInGroup(
   const forward = forwarderTo(job, options);
   let lateSignal: NodeJS.Signals | undefined;
   onSignal = (name) => {
-    // The program has said that all is well, and cannot know that its children are cut short.
+    // The command has already exited successfully, but this signal interrupts its descendants.
+    // Report the signal in the exit code instead of success.
     if (child.exitCode === 0 && endingSignals.includes(name)) lateSignal ??= name;
     void forward(name);
   };
@@ -115,7 +134,11 @@ async function waitWhile(isRunning: () => boolean, options: GroupOptions): Promi
   }
 }
 
-/** Root may be acting as the owner of a directory. What it runs is still to run as root. */
+/**
+ * Returns the spawn options that run a child as the real user. When started as root, this process
+ * may have switched its effective user to the owner of the data directory, but children must still
+ * run as root.
+ */
 function realUser(): { readonly uid?: number | undefined; readonly gid?: number | undefined } {
   const uid = process.getuid?.();
   return uid === process.geteuid?.() ? {} : { uid, gid: process.getgid?.() };
@@ -134,6 +157,10 @@ export function notStarted(error: NodeJS.ErrnoException): Ended {
   return { exitCode: error.code === 'ENOENT' ? exitCode.notFound : exitCode.cannotRun, error };
 }
 
+/**
+ * Returns a handler that forwards signals to the job. Ctrl-Z suspends both the job and this
+ * process, and the job is resumed only if `mayResume` allows it.
+ */
 function forwarderTo(
   job: JobProcesses,
   { mayResume }: GroupOptions,
@@ -142,7 +169,8 @@ function forwarderTo(
   return async (name) => {
     if (name === 'SIGTSTP') {
       stop = Symbol();
-      // The kernel drops SIGTSTP for a group that is alone in its session.
+      // Send SIGSTOP instead, because the kernel discards SIGTSTP for a process group that is alone
+      // in its session (an orphaned group).
       job.signal('SIGSTOP');
       process.kill(process.pid, 'SIGSTOP');
     } else if (name === 'SIGCONT' && stop !== undefined) {
@@ -172,8 +200,9 @@ const guardScript = `
   done`;
 
 /**
- * Kills the job if this process dies first, even by SIGKILL. It is a shell that reads the number
- * of the group, and then waits for `done`. If its input ends before that, nobody is left.
+ * A watchdog that kills the job if this process dies first, even by SIGKILL. The watchdog is a
+ * shell that reads the process group id from standard input and then waits for `done`. If its input
+ * closes before that, this process has died.
  */
 class Guard implements Disposable {
   readonly #shell: ChildProcess;
@@ -185,7 +214,7 @@ class Guard implements Disposable {
       env: {},
       ...realUser(),
     });
-    // The command also runs where there is no shell.
+    // Ignore errors, so that the command still runs on a system without a shell.
     this.#shell.on('error', () => {}).stdin?.on('error', () => {});
   }
 

@@ -1,4 +1,8 @@
-/** `balsa set`: gives a key a value. */
+/**
+ * Implements `balsa set`, which writes one key to a store, optionally with a TTL or a condition,
+ * and prints the new revision. The value comes from an argument or from standard input, and
+ * `value-input.ts` encodes it with the store's codec.
+ */
 
 import { addAbortSignal } from 'node:stream';
 import type { CodecName } from '../../../api/codec.js';
@@ -21,7 +25,10 @@ import { storedOfInput, type ValueInput } from './value-input.js';
 import { codecOfBytes } from './value-json.js';
 import { sayOutcome } from './write-outcome.js';
 
-/** Several times the longest value, because JSON is longer than what is stored. */
+/**
+ * The size limit for standard input. It is several times the maximum value size, because JSON is
+ * longer than the stored form.
+ */
 const inputBytesMax = 2 ** 26;
 
 const options = {
@@ -68,13 +75,14 @@ async function run(
   valueWord: string | undefined,
 ): Promise<number> {
   const key = keyOfWord('the key', keyWord, flags);
-  // Whoever writes to the pipe may need the directory first.
+  // Read the input before opening the store, because the command that feeds the pipe may need the
+  // same directory.
   const input = await inputOf(valueWord, flags, signal);
   const valueFor = async (opened: OpenedTarget): Promise<Uint8Array> => {
     const { valueBytesMax } = sizeLimitsOf(opened.store);
     return storedOfInput(input, await codecOf(opened, key, signal), valueBytesMax);
   };
-  // An upgrade cannot be taken back, so a wrong value or codec must be found before it.
+  // An upgrade is irreversible, so validate the value and the codec with read-only access first.
   if (flags.upgrade) {
     await using copy = await openTarget(flags, 'read', signal);
     await valueFor(copy);
@@ -102,7 +110,7 @@ async function inputOf(
   const [form, other] = (['json', 'text', 'bytes'] as const).filter((name) => flags[name]);
   if (other !== undefined) throw invalidOption(`--${other}`, `is given beside --${form}`, 'one');
   if (word !== undefined && word !== '-') {
-    // Node.js puts this character for the bytes of an argument that are not UTF-8.
+    // Node.js replaces invalid UTF-8 in an argument with U+FFFD, so the original bytes are lost.
     if (word.includes('\ufffd')) throw invalidValue('the value', word, 'UTF-8, or standard input');
     return { bytes: Buffer.from(word), isPiped: false, form };
   }
@@ -110,7 +118,7 @@ async function inputOf(
     throw invalidOption('the value', 'is missing', 'a word after the key, or - to type it');
   }
   const bytes = await readStandardInput(signal);
-  // The command before the pipe has probably failed.
+  // Empty input probably means that the previous command in the pipeline failed.
   if (bytes.length === 0 && form !== 'text' && form !== 'bytes') {
     throw invalidOption('standard input', 'is empty', 'a value, or --text or --bytes for none');
   }
@@ -130,7 +138,11 @@ async function readStandardInput(signal: AbortSignal): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-/** A value of the wrong codec would break the programs. So the default must fit another value. */
+/**
+ * Returns the codec to write with. A value in the wrong codec would break the applications that
+ * read it. If the codec is unknown, the default (`balsa`) is therefore used only if the store is
+ * empty or a sampled value has that codec. Otherwise the user must pass `--codec`.
+ */
 async function codecOf(
   { store, codec }: OpenedTarget,
   key: string,

@@ -1,4 +1,13 @@
-/** Which store a command works on: the flags that name it, and how it is opened. */
+/**
+ * Defines the flags that select the store a CLI command works on (its "target"), and opens that
+ * store. The target is either an embedded cluster (`--data-dir`), running or closed, or an etcd
+ * (`--store`).
+ *
+ * `openTarget` returns values as raw bytes, and is used by the commands in this directory: `get`,
+ * `set`, `delete`, `keys`, `watch` and `lock`. They convert keys with `key-word.ts`, and values
+ * with `value-json.ts` and `value-input.ts`. `openDecoded` returns decoded values, for
+ * `balsa queue` and `balsa cache`.
+ */
 
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { type CodecName, codecOption } from '../../../api/codec.js';
@@ -46,16 +55,20 @@ export type TargetFlags = ValuesOf<typeof targetFlags> & {
   readonly upgrade?: boolean;
 };
 
-/** Disposing it closes the store. */
+/** An open store. Disposing of this object closes the store. */
 export interface OpenedTarget
   extends Pick<OpenedDirectory, 'isCopy' | 'outdated'>,
     AsyncDisposable {
-  /** Its values are their stored bytes. */
+  /** The store, which reads and writes values as raw bytes. */
   readonly store: Store;
-  /** Absent: nobody has said it. */
+  /** The codec of the values, or `undefined` if it is neither recorded nor given by the user. */
   readonly codec: CodecName | undefined;
 }
 
+/**
+ * Opens the store that the flags name, with values as raw bytes. `use` determines how a closed
+ * directory is opened (see `open-directory.ts`).
+ */
 export async function openTarget(
   flags: TargetFlags,
   use: 'read' | 'hold' | 'write',
@@ -71,8 +84,8 @@ export async function openTarget(
 }
 
 /**
- * Opens the store with its codec, for code that needs values and not their bytes. Where the codec
- * is not recorded, the first value below `prefix` tells whether it is that of balsa or JSON.
+ * Opens the store with its codec, for commands that need decoded values. If the codec is not
+ * recorded, the first value under `prefix` is sampled to tell balsa's codec from JSON.
  */
 export async function openDecoded(
   flags: TargetFlags,
@@ -88,12 +101,16 @@ export async function openDecoded(
     return raw.codec ?? 'balsa';
   };
   if (flags.store !== undefined) return await openEtcd(place, flags, await sampled());
-  // A store that has not recorded its codec would take that of balsa.
+  // A store without a recorded codec would default to balsa's, so open it raw if the sample
+  // differs.
   const isRaw = storedClusterIn(place).codec === undefined && (await sampled()) !== 'balsa';
   return await openDirectory(place, use, { timeoutMs: flags.timeoutMs, signal, isRaw });
 }
 
-/** The directory or the URL that the flags name. Throws `RAFT_INVALID_OPTION`. */
+/**
+ * Returns the directory or the etcd URL that the flags name. Throws `RAFT_INVALID_OPTION` unless
+ * exactly one is given.
+ */
 export function placeOf({ dataDir, store: url, storeOptions }: TargetFlags): string {
   if (url !== undefined && dataDir === undefined) return url;
   if (dataDir === undefined || url !== undefined) {

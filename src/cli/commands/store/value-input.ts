@@ -1,4 +1,11 @@
-/** What `balsa set` stores for a word, or for its standard input. In doubt it refuses. */
+/**
+ * Converts the value given to `balsa set`, as an argument or on standard input, into the bytes to
+ * store.
+ *
+ * Unless a flag selects the format, valid JSON is stored as the value it denotes and other text as
+ * a string. Ambiguous input is rejected instead of guessed at: malformed JSON, numbers such as
+ * `1.10` that would be reformatted, and numbers that JavaScript cannot hold.
+ */
 
 import { isUtf8 } from 'node:buffer';
 import { type CodecName, checkValue, codecs } from '../../../api/codec.js';
@@ -11,13 +18,16 @@ import { unmarked } from './marked-values.js';
 
 export interface ValueInput {
   readonly bytes: Buffer;
-  /** Whether it was read from standard input, where the last line usually has an end. */
+  /** Whether the bytes came from standard input, which usually ends with a line break. */
   readonly isPiped: boolean;
-  /** How to read it. Default: as JSON if it is JSON, otherwise as text. */
+  /** How to interpret the bytes. Default: as JSON if they are JSON, otherwise as text. */
   readonly form: 'json' | 'text' | 'bytes' | undefined;
 }
 
-/** The bytes to store. Throws `RAFT_INVALID_OPTION`, and as the codec does. */
+/**
+ * Encodes the input with the codec. Throws `RAFT_INVALID_OPTION` for invalid or ambiguous input,
+ * and passes on the codec's errors.
+ */
 export function storedOfInput(
   { bytes, isPiped, form }: ValueInput,
   codec: CodecName,
@@ -33,7 +43,7 @@ export function storedOfInput(
   if (!isUtf8(bytes)) throw invalidOption('the value', 'is not UTF-8', 'a string, or --bytes');
   const text = bytes.toString();
   if (form === 'text') return encode(text);
-  // Some editors put this character first.
+  // Strip the byte order mark that some editors add, and the final line break.
   const word = isPiped ? text.replace(/^\ufeff|\r?\n$/g, '') : text;
   if (form === undefined && !isMeantAsJson(word)) return encode(word);
   return encode(parse(word, codec));
@@ -47,7 +57,8 @@ function isMeantAsJson(word: string): boolean {
   const value = orNothing(() => JSON.parse(word) as unknown);
   if (value === undefined) return false;
   if (JSON.stringify(value) === word || word === '-0') return true;
-  // A version such as 1.10, or a hash such as 12e45.
+  // Valid JSON that does not round-trip is ambiguous: it may be a version such as 1.10, or a hash
+  // such as 12e45.
   throw invalidValue('the value', word, `--text for a string, or --json for ${value}`);
 }
 
@@ -60,12 +71,16 @@ function parse(json: string, codec: CodecName): unknown {
     throw invalidOption('the value', `is not JSON (${why})`, 'JSON, or --text', cause);
   }
   refuseRounded(json);
-  // With the codec json, an object that looks marked is only an object.
+  // The `json` codec has no type tags, so there an object with a `$balsa` property is a plain
+  // object.
   const meant = codec === 'json' ? value : unmarked(value);
   checkValue(meant);
   return meant;
 }
 
+/**
+ * Throws if the JSON text contains an integer that would be rounded, or a number that overflows.
+ */
 function refuseRounded(json: string): void {
   for (const [at, piece] of splitAtStrings(json).entries()) {
     for (const [digits] of at % 2 === 0 ? piece.matchAll(/\d[\d.eE+-]*/g) : []) {

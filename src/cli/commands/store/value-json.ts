@@ -1,10 +1,11 @@
 /**
- * Stored values as JSON. What JSON cannot say becomes an object with a mark:
+ * Prints stored values as JSON, for `balsa get`, `balsa watch` and `balsa queue`. A value that JSON
+ * cannot represent becomes an object with a type tag (a "mark"):
  *
  *     10n   {"$balsa":"BigInt","value":"10"}
  *
- * An object that has this property itself is marked, too, so no two values look alike.
- * `marked-values.ts` reads the marks back.
+ * An object that has its own `$balsa` property is tagged too, so the output is unambiguous.
+ * `marked-values.ts` parses tagged values back.
  */
 import { types } from 'node:util';
 import { type CodecName, codecs } from '../../../api/codec.js';
@@ -18,30 +19,38 @@ import { isValueTag } from '../../../protocol/value.js';
 
 export const mark = '$balsa';
 
-/** A part that a value holds twice is written twice. That can double the text at each level. */
+/**
+ * Limits the output for repeated objects. An object that a value references twice is written twice,
+ * which can double the text at each nesting level. Beyond this many repeated characters, or
+ * `repeatedLevelsMax` levels, a repeat is written as a `Repeated` tag.
+ */
 const repeatedCharsMax = 2 ** 24;
 const repeatedLevelsMax = 1_000;
 
-/** The codec that has probably written these bytes. No JSON begins as a value of balsa does. */
+/** Guesses which codec wrote these bytes. No JSON text starts with a tag byte of balsa's codec. */
 export function codecOfBytes(bytes: Uint8Array): CodecName {
   if (isValueTag(bytes[0])) return 'balsa';
   return orNothing(() => codecs.json.decode(bytes)) === undefined ? 'bytes' : 'json';
 }
 
-/** One line that is safe on a terminal. Throws as the codec does. */
+/**
+ * Decodes stored bytes into one line of JSON that is safe to print on a terminal. Throws if the
+ * codec cannot decode them.
+ */
 export function jsonOfStored(bytes: Uint8Array, codec: CodecName = codecOfBytes(bytes)): string {
   const value = codecs[codec].decode(bytes);
   if (codec !== 'json' || bytes.length === 0) return printable(jsonOfValue(value));
-  // Another program may have written numbers that JavaScript would round.
+  // Print the original text, because another application may have written numbers that JavaScript
+  // would round.
   return printable(withoutSpace(bufferOf(bytes).toString()));
 }
 
-/** With `lengthMax`, only the beginning. */
+/** Serializes a value as tagged JSON. With `lengthMax`, returns only the beginning of the text. */
 export function jsonOfValue(value: unknown, lengthMax: number = Infinity): string {
   return boundedText(lengthMax, (write) => new JsonWriter(write, lengthMax).part(value));
 }
 
-/** For bytes that their codec cannot read. */
+/** Returns a tagged base64 form for bytes that their codec cannot decode. */
 export function jsonOfUnreadable(bytes: Uint8Array): string {
   return marked('Unreadable', base64(bytes));
 }
@@ -54,9 +63,12 @@ class JsonWriter {
   readonly #write: Write;
   readonly #lengthMax: number;
   readonly #seen = new Set<object>();
-  /** The objects around the present part, each with its level. */
+  /** The ancestors of the value being written, each with its depth. Used to detect cycles. */
   readonly #around = new Map<object, number>();
-  /** How many of those are written for the second time. */
+  /**
+   * How many of those ancestors have been written before. While positive, output counts as
+   * repeated.
+   */
   #repeats = 0;
   #repeatedChars = 0;
 
@@ -93,7 +105,10 @@ class JsonWriter {
     this.#write(text);
   }
 
-  /** A value may have 1,000 levels, so each takes few frames of the stack. */
+  /**
+   * Writes an object that contains other values. A value may be nested 1,000 levels deep, so each
+   * level must use few stack frames.
+   */
   #container(value: object): void {
     const kind = kindOfContainer(value);
     if (kind) this.#counted(`{"${mark}":"${kind}","value":`);
@@ -142,7 +157,9 @@ class JsonWriter {
   }
 }
 
-/** Its mark. `undefined` for an array or an object that JSON can say. */
+/**
+ * Returns a container's type tag, or `undefined` for an array or object that plain JSON represents.
+ */
 function kindOfContainer(value: object): string | undefined {
   if (types.isMap(value)) return 'Map';
   if (types.isSet(value)) return 'Set';
@@ -160,7 +177,9 @@ function jsonOfPrimitive(value: unknown, lengthMax: number): string {
   return JSON.stringify(value);
 }
 
-/** `undefined` for an object that holds other values. */
+/**
+ * Serializes a date, a regular expression or binary data. Returns `undefined` for other objects.
+ */
 function jsonOfLeaf(value: object): string | undefined {
   if (types.isDate(value)) return marked('Date', JSON.stringify(value));
   if (types.isRegExp(value)) return marked('RegExp', JSON.stringify([value.source, value.flags]));

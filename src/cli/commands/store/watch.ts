@@ -1,4 +1,10 @@
-/** `balsa watch`: prints the changes of keys as they happen. */
+/**
+ * Implements `balsa watch`, which streams the changes to a key or a key range as JSON lines.
+ *
+ * If no application is running and the data directory cannot safely be run by this command, the
+ * watch starts on a temporary copy. It moves to the real store once an application opens it, and
+ * resumes after the last revision printed.
+ */
 
 import type { CodecName } from '../../../api/codec.js';
 import type { Change, Store } from '../../../api/store.js';
@@ -41,7 +47,8 @@ Examples:
     const keys = keysOfWords(word, flags) ?? {};
     let left = flags.limit ?? Number.POSITIVE_INFINITY;
     for await (const { changes, codec } of changesOf(keys, flags, { stderr, signal })) {
-      // One line at a time: a small value with shared parts may have a long text.
+      // Write one line at a time, with backpressure. A small stored value can expand to a very long
+      // text if it references the same object many times.
       for (const change of changes) await stdout.writeInTurn(`${lineOf(change, codec)}\n`, signal);
       left -= changes.length;
       if (left <= 0) break;
@@ -53,7 +60,11 @@ Examples:
 const waiting =
   'waiting for a program: the directory is read-only, or of another user or an earlier release';
 
-/** The changes of each revision. A copy has the past, and whoever writes next has what follows. */
+/**
+ * Yields the changes of each revision, and reopens the store whenever the opened one becomes
+ * outdated. A copy of the directory provides only past changes. Later ones come from whichever
+ * process writes to the directory next.
+ */
 async function* changesOf(
   keys: Parameters<Store['watch']>[0],
   flags: TargetFlags & { readonly since: number | undefined },
@@ -74,7 +85,8 @@ async function* changesOf(
     if (isFirst && isCopy) stderr.write(`${waiting}\n`);
     try {
       for await (const { revision, changes } of revisions) {
-        // Leases go on ending in a copy, at revisions that the store may give to other changes.
+        // Ignore revisions that the copy itself creates as its leases expire. The real store may
+        // use the same revision numbers for other changes.
         if (revision > last) continue;
         since = revision;
         yield { changes, codec };
@@ -86,7 +98,10 @@ async function* changesOf(
   }
 }
 
-/** A program may need longer for its start than a call may take. Each attempt has waited. */
+/**
+ * Ignores `RAFT_STORAGE_LOCKED` so that the caller retries, because an application may take longer
+ * to start than the call timeout. The retry needs no delay, since each attempt has already waited.
+ */
 function unlessStarting(error: unknown): undefined {
   if (!isRaftError(error, 'RAFT_STORAGE_LOCKED')) throw error;
 }
@@ -94,7 +109,8 @@ function unlessStarting(error: unknown): undefined {
 function lineOf(change: Change<Uint8Array>, codec: CodecName | undefined): string {
   if (change.type === 'delete') return printable(JSON.stringify(change));
   const { value } = change;
-  // One value must not hide the changes after it.
+  // Print an undecodable value as base64, so that it does not stop the watch and hide later
+  // changes.
   return jsonOfEntry(
     change,
     orNothing(() => jsonOfStored(value, codec)) ?? jsonOfUnreadable(value),

@@ -1,8 +1,11 @@
 /**
- * How Windows starts a program with words, as if there were no shell.
+ * Builds the `spawn` arguments with which `balsa lock` starts a command on Windows, so that the
+ * command receives its arguments ("words") literally, as if no shell were involved.
  *
- * Only cmd.exe runs a `.cmd` or `.bat` script, such as npm. It reads the line first, and the script
- * reads the words again. So each word stands in quotes that neither of them ever leaves.
+ * An executable is spawned directly, but a `.cmd` or `.bat` script such as npm can be run only by
+ * cmd.exe. cmd.exe parses the command line, and then the script parses the arguments again. Each
+ * argument is therefore quoted so that neither pass leaves the quotes, and an argument that cannot
+ * be protected is rejected.
  */
 import { statSync } from 'node:fs';
 import { basename, delimiter, extname, join, resolve } from 'node:path';
@@ -16,7 +19,10 @@ export interface WindowsCommand {
   readonly windowsVerbatimArguments: boolean;
 }
 
-/** Throws `RAFT_INVALID_OPTION` for a word that a script cannot get. */
+/**
+ * Resolves a command and prepares its arguments. Throws `RAFT_INVALID_OPTION` for an argument that
+ * cannot be passed safely to a script.
+ */
 export function windowsCommand(program: string, args: readonly string[]): WindowsCommand {
   const file = find(program) ?? program;
   if (!/\.(?:cmd|bat)$/i.test(file) || !isFile(file)) {
@@ -25,18 +31,25 @@ export function windowsCommand(program: string, args: readonly string[]): Window
   const line = [file, ...args].map(quoted).join(' ');
   return {
     file: systemProgram('cmd.exe'),
-    // No AutoRun commands, no expansion of `!NAME!`, and only the outer quotes are taken off.
+    // Skip AutoRun commands (/d), do not expand `!NAME!` (/v:off), and strip only the outer quotes
+    // (/s).
     args: ['/d', '/v:off', '/s', '/c', `"${line}"`],
     windowsVerbatimArguments: true,
   };
 }
 
-/** By its whole path, because Windows looks in the working directory first. */
+/**
+ * Returns the absolute path of a program in System32. A bare name is unsafe, because Windows
+ * searches the working directory first.
+ */
 export function systemProgram(...path: string[]): string {
   return join(process.env['SystemRoot'] ?? 'C:\\Windows', 'System32', ...path);
 }
 
-/** Searches as cmd.exe does. Beside `npm.cmd` lies `npm`, which is for a Unix shell. */
+/**
+ * Searches for a program as cmd.exe does. Only runnable extensions match, because `npm.cmd` has a
+ * sibling `npm` that is meant for a Unix shell.
+ */
 function find(program: string): string | undefined {
   const { PATH = '', PATHEXT = '.COM;.EXE;.BAT;.CMD' } = process.env;
   const isRunnable = (ending: string): boolean => /^\.(?:com|exe|bat|cmd)$/i.test(ending);
@@ -54,14 +67,16 @@ function isFile(path: string): boolean {
 }
 
 function quoted(word: string): string {
-  // Quotes do not protect these. Each `call` in a script would expand `%NAME%` once more.
+  // Quoting does not protect these characters. Escaping `%` is no solution either, because each
+  // `call` in a script would expand `%NAME%` once more.
   if (/[%\r\n]/.test(word)) {
     const expected = 'no % and no line break; pass such a text in an environment variable';
     throw invalidValue('a word for a .cmd or .bat script', word, expected);
   }
-  // Scripts compare such words, as in `if "%1"=="--all"`.
+  // Leave simple arguments unquoted, because scripts compare them, as in `if "%1"=="--all"`.
   if (/^[\w@+./:\\-]+$/.test(word)) return word;
-  // The program behind the script halves the backslashes before a quote, and reads `""` as `"`.
+  // The program that the script starts halves the backslashes before a quote and reads `""` as `"`,
+  // so double both.
   const inner = word.replace(/(?<!\\)\\+(?="|$)/g, '$&$&').replaceAll('"', '""');
   return `"${inner}"`;
 }

@@ -1,8 +1,11 @@
 /**
- * Runs a program on Windows, which has neither signals nor process groups.
+ * Runs the command of `balsa lock` on Windows, and kills it with all its descendants if the lock is
+ * lost or this process dies. `process-group.ts` is the POSIX counterpart.
  *
- * The console gives Ctrl-C to the program itself, so nothing is passed on. Node.js ends its children
- * when it dies, but not theirs. So a guard finds these in the table of processes.
+ * Windows has neither signals nor process groups. The console delivers Ctrl-C directly to the
+ * command, so nothing is forwarded. When Node.js dies it terminates its direct children, but not
+ * their descendants. A separate watchdog process (`TreeGuard`) therefore finds them in the process
+ * table.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { exitCode } from '../../command.js';
@@ -10,7 +13,10 @@ import { divertSignals } from '../../terminal/interruption.js';
 import { type Ended, endOf, type GroupOptions, notStarted } from './process-group.js';
 import { systemProgram, windowsCommand } from './windows-command.js';
 
-/** Resolves when the program has ended, and after an abort also its descendants. */
+/**
+ * Runs a command and resolves once it has exited. If the signal aborts, it also waits until the
+ * command's descendants have been killed.
+ */
 export async function runOnWindows(
   program: string,
   words: readonly string[],
@@ -40,14 +46,20 @@ export async function runOnWindows(
   return result;
 }
 
-/** For a system that shows no table. taskkill misses the children of a process that has ended. */
+/**
+ * The fallback for when the watchdog fails, as on a system where the process table is unavailable.
+ * taskkill misses the children of a process that has already exited.
+ */
 function killTree(child: ChildProcess): void {
   if (child.exitCode !== null || child.signalCode !== null) return;
   spawnSync(systemProgram('taskkill.exe'), ['/pid', `${child.pid}`, '/t', '/f']);
   child.kill('SIGKILL');
 }
 
-/** Each prints a line for each process: its start, its parent and its number. One is enough. */
+/**
+ * Returns alternative commands that list all processes, each on a line with its start time, parent
+ * pid and pid. The watchdog uses the first one that works.
+ */
 function listers(): string[][] {
   const wmic = [systemProgram('wbem', 'wmic.exe'), 'process', 'get'];
   const query =
@@ -57,15 +69,17 @@ function listers(): string[][] {
     [...wmic, 'CreationDate,ParentProcessId,ProcessId'],
     // Windows 11 may lack wmic.
     [systemProgram('WindowsPowerShell', 'v1.0', 'powershell.exe'), '-NoProfile', '-Command', query],
-    // Wine does not tell the start.
+    // Wine does not report start times.
     [...wmic, 'ParentProcessId,ProcessId'],
   ];
 }
 
 /**
- * A process keeps the number of its parent when that has ended, and Windows soon gives the number
- * away. So a child counts only if it is younger than its parent, and a parent only while no other
- * process has its number. A process may start a child before it is killed, so the guard looks again.
+ * The watchdog's source code. It kills a process tree, and must allow for pid reuse: a process
+ * keeps its parent's pid after the parent exits, and Windows soon reassigns that pid. A child
+ * therefore counts only if it is younger than its parent, and a parent only while no other process
+ * has its pid. A process may start a child just before it is killed, so the watchdog repeats the
+ * scan.
  */
 const guardScript = String.raw`
   const [owner, listers] = JSON.parse(process.argv[1]);
@@ -108,8 +122,9 @@ const guardScript = String.raw`
   });`;
 
 /**
- * A process that reads the number of the program, and then waits for `done`. If its input ends
- * before that, as it does when this process is killed, it kills the program and its descendants.
+ * A watchdog process that reads the command's pid from standard input and then waits for `done`. If
+ * its input closes before that, as it does when this process is killed, it kills the command and
+ * its descendants.
  */
 class TreeGuard implements Disposable {
   readonly #process: ChildProcess;
@@ -121,7 +136,8 @@ class TreeGuard implements Disposable {
       stdio: ['pipe', 'ignore', 'ignore'],
       detached: true,
       windowsHide: true,
-      // Windows cannot remove the working directory of a process.
+      // Windows cannot delete a directory that a process uses as its working directory, so stay out
+      // of the user's.
       cwd: systemProgram(),
       env: { ...process.env, NODE_OPTIONS: '' },
     });
@@ -133,7 +149,7 @@ class TreeGuard implements Disposable {
     this.#process.stdin?.write(`${pid}\n`);
   }
 
-  /** Resolves to whether all of them have ended. */
+  /** Makes the watchdog kill the process tree now, and resolves to whether it succeeded. */
   async endTree(): Promise<boolean> {
     this.#process.stdin?.end();
     return (await this.#ended).exitCode === 0;

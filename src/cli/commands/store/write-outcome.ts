@@ -1,8 +1,13 @@
-/** Tells the person at the terminal when a write that failed may still have happened. */
+/**
+ * Warns the user of `balsa set` or `balsa delete` when a write failed with an unknown outcome.
+ * After a timeout or Ctrl-C, for example, the write may still have been applied.
+ */
 import { isRaftError } from '../../../base/errors.js';
 import type { Terminal } from '../../terminal/terminal.js';
 
-/** Resolves and rejects as the write does. */
+/**
+ * Awaits a write and passes on its result or error, printing a warning if the outcome is unknown.
+ */
 export async function sayOutcome<T>(
   writing: Promise<T>,
   { stderr, signal }: Pick<Terminal, 'stderr' | 'signal'>,
