@@ -2,8 +2,8 @@
  * The simulated application thread on which the membership coordinator runs. To the coordinator it
  * is a `Clock`, so controlling its timers controls all of the coordinator's progress.
  *
- * Freezing the thread postpones its timers. Killing it stops them for good, so pending operations
- * never resume and no cleanup code runs, just as when a real process is killed.
+ * Freezing the thread postpones its timers. Killing it stops them permanently, so pending
+ * operations never resume and no cleanup code runs, just as when a real process is killed.
  */
 import type { Prng } from '../../../base/prng.js';
 import { type Clock, sleep, type Timer } from '../../../base/time/clock.js';
