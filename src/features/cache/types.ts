@@ -1,41 +1,51 @@
-/** The public types of `balsa/cache`. */
+/**
+ * The public types of `balsa/cache`, a size-limited cache inside a balsa store: the `Cache`
+ * interface that `openCache` returns, its options, and its statistics. The implementation is in
+ * `cache.ts`.
+ */
 import type { Transaction, Value } from '../../api/store.js';
 
 /** The options of `openCache`. */
 export interface CacheOptions {
-  /** The most bytes that the cache takes in the store. Whole number from 1,024. */
+  /**
+   * The size limit: the most bytes that the cache may use in the store. Whole number from 1,024.
+   */
   readonly bytesMax: number;
-  /** The TTL of an entry that is stored without one. Whole ms > 0. Default: no TTL. */
+  /** The TTL for entries that are stored without their own. Whole ms > 0. Default: no TTL. */
   readonly ttlMs?: number | undefined;
-  /** The timeout of each call but `getOrLoad`. Whole ms > 0. Default: that of the store. */
+  /** The timeout for every call except `getOrLoad`. Whole ms > 0. Default: that of the store. */
   readonly timeoutMs?: number | undefined;
   /**
-   * How long `getOrLoad` waits for an answer of the store. After that it goes on without the cache.
-   * Whole ms > 0. Default: 1,000, or `timeoutMs` if that is given.
+   * How long `getOrLoad` waits for the store to respond. After that, it continues without the
+   * cache. Whole ms > 0. Default: 1,000, or `timeoutMs` if that is given.
    */
   readonly storeWaitMs?: number | undefined;
   /**
-   * How long `getOrLoad` waits for the load of another caller. After that it loads the value
-   * itself. Whole ms > 0, default 30,000.
+   * How long `getOrLoad` waits for another caller's load. After that, it loads the value itself.
+   * Whole ms > 0, default 30,000.
    */
   readonly loadWaitMs?: number | undefined;
-  /** Gets the errors of the store that no call rejects with, as in `getOrLoad`. Default: none. */
+  /**
+   * Called with store errors that do not fail a call, such as those in `getOrLoad`. Default: none.
+   */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
 
-/** What ends a call of a cache early. */
+/** The timeout and abort signal of a cache call. */
 export interface CacheCallOptions {
-  /** The timeout of the call. Whole ms > 0. Default: `timeoutMs` of the cache. */
+  /** The timeout for this call. Whole ms > 0. Default: `timeoutMs` of the cache. */
   readonly timeoutMs?: number | undefined;
   /** Rejects the call with the signal's reason when aborted. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** When an entry stops being valid. */
+/** Options that control when an entry expires or is invalidated. */
 export interface CacheEntryOptions {
-  /** The TTL. Whole ms > 0, or `Infinity` for none. Default: `ttlMs` of the cache. */
+  /**
+   * The entry's time to live. Whole ms > 0, or `Infinity` for none. Default: `ttlMs` of the cache.
+   */
   readonly ttlMs?: number | undefined;
-  /** Up to 128 strings. `invalidate` with one of them ends the entry. Default: none. */
+  /** Up to 128 tags. Passing any of them to `invalidate` invalidates the entry. Default: none. */
   readonly tags?: readonly string[] | undefined;
 }
 
@@ -44,66 +54,77 @@ export interface CacheSetOptions extends CacheEntryOptions, CacheCallOptions {}
 
 /** The options of `getOrLoad`. */
 export interface CacheLoadOptions extends CacheEntryOptions {
-  /** Rejects the call with the signal's reason when aborted. The load goes on for the others. */
+  /**
+   * Rejects the call with the signal's reason when aborted. The load continues for other callers.
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
 /** The options of `delete` and `invalidate`. */
 export interface CacheChangeOptions extends CacheCallOptions {
-  /** The change takes effect when this transaction of the same store commits. Default: none. */
+  /** A transaction of the same store. The change takes effect when it commits. Default: none. */
   readonly tx?: Transaction | undefined;
 }
 
-/** What `stats` resolves to. The counters are those of all processes since the last `clear`. */
+/**
+ * The size and counters of a cache, as returned by `stats`. The counters cover all processes since
+ * the last `clear`.
+ */
 export interface CacheStats {
-  /** How many entries the store has. Invalidated entries and running loads count, too. */
+  /** The number of entries in the store, including invalidated ones and loads in progress. */
   readonly entries: number;
-  /** What the cache takes in the store, with its keys and its own records. Above 64 MiB, an upper bound. */
+  /**
+   * The bytes that the cache uses in the store, including keys and bookkeeping. Above 64 MiB, this
+   * is an upper bound.
+   */
   readonly bytes: number;
-  /** The bound that this handle keeps to. */
+  /** The size limit in effect for this handle. */
   readonly bytesMax: number;
-  /** Calls of `get` and `getOrLoad` that have found a value. */
+  /** The number of `get` and `getOrLoad` calls that found a value. */
   readonly hits: number;
-  /** Calls of `get` and `getOrLoad` that have found none. */
+  /** The number of `get` and `getOrLoad` calls that found no value. */
   readonly misses: number;
-  /** `hits` divided by the sum of `hits` and `misses`; 0 before the first of them. */
+  /** `hits` divided by the sum of `hits` and `misses`, or 0 if both are 0. */
   readonly hitRatio: number;
-  /** How often `getOrLoad` has called a `load`. */
+  /** The number of times that `getOrLoad` called a `load` function. */
   readonly loads: number;
-  /** Entries that were removed to make room. */
+  /** The number of entries that were evicted to free space. */
   readonly evictions: number;
 }
 
 /**
- * A cache in a store. All threads and processes share its entries and its bound.
+ * A handle to a size-limited cache in a store.
  *
- * A key or a tag is any string. A value is whatever `structuredClone` can copy, under every codec.
- * An object with a custom `toJSON` method, at any depth, is replaced by the result of that method.
- * The writes of one handle happen in the order of their calls. A wrong argument rejects with
- * `RAFT_INVALID_OPTION`, and all methods but `getOrLoad` reject with the errors of the store.
+ * All threads and processes that open the cache share its entries and its size limit. Keys and tags
+ * can be any string. Values can be anything that `structuredClone` can copy, whichever codec the
+ * store uses. An object with a custom `toJSON` method, at any depth, is replaced by the result of
+ * that method.
+ *
+ * Writes through one handle are applied in the order of the calls. An invalid argument rejects with
+ * `RAFT_INVALID_OPTION`. All methods except `getOrLoad` also reject with the store's errors.
  */
 export interface Cache<T = Value> {
-  /** The name that was given to `openCache`. */
+  /** The name that was passed to `openCache`. */
   readonly name: string;
 
-  /** Reads an entry. Resolves to `undefined` if there is none, or if it is no longer valid. */
+  /** Reads an entry. Resolves to `undefined` if it is missing, expired or invalidated. */
   get<V extends T = T>(key: string, options?: CacheCallOptions): Promise<V | undefined>;
 
   /**
-   * Stores a value, and evicts other entries of this cache if it needs their room.
+   * Stores a value, evicting other entries of this cache if space is needed.
    *
-   * Resolves to false if the value is not cached, because it takes more than a quarter of the
-   * bound. The key then has no entry. `undefined` is refused.
+   * Resolves to false if the value is not cached because it takes more than a quarter of the size
+   * limit. Any previous entry for the key is then removed. The value must not be `undefined`.
    */
   set(key: string, value: T, options?: CacheSetOptions): Promise<boolean>;
 
   /**
    * Resolves to the cached value, or calls `load` and caches its result.
    *
-   * Of all callers that miss a key, in all processes, one loads, and the others wait for it. If the
-   * store is full, down or slow, the caller gets the loaded value all the same. A result of
-   * `undefined` is not cached. Rejects with the error of `load`, and with
-   * `RAFT_VALUE_NOT_CLONEABLE` for a result that no cache could hold.
+   * If several callers miss the same key, in any process, one of them loads it and the others wait.
+   * If the store is full, down or slow, the caller still gets the loaded value. A result of
+   * `undefined` is not cached. Rejects with the error from `load`, or with
+   * `RAFT_VALUE_NOT_CLONEABLE` if the result cannot be serialized.
    *
    * An entry that lacks one of `tags` is a miss, and the reloaded entry gets both its old tags and
    * the new ones, up to 128. `load` must not read through a transaction.
@@ -118,16 +139,18 @@ export interface Cache<T = Value> {
   ): Promise<V>;
 
   /**
-   * Removes an entry. No later call gets the old value, not even from a load that is running.
+   * Removes an entry. No later call gets the old value, even from a load that is still running.
    *
-   * Resolves to whether it has removed an entry, which may have been invalidated before. With `tx`
-   * it resolves to whether there is one now.
+   * Resolves to whether an entry was removed, even one that had already been invalidated. With
+   * `tx`, resolves to whether an entry exists at the time of the call.
    */
   delete(key: string, options?: CacheChangeOptions): Promise<boolean>;
 
   /**
-   * Ends all entries that have a tag, or one of several tags, as `delete` ends one. It takes one
-   * write for each tag, however many entries have it.
+   * Invalidates all entries that have the given tag, or any tag in a list.
+   *
+   * The guarantees are the same as for `delete`. The call costs one write per tag, however many
+   * entries have it.
    *
    * @example
    * await store.transaction(async (tx) => {
@@ -137,12 +160,17 @@ export interface Cache<T = Value> {
    */
   invalidate(tags: string | readonly string[], options?: CacheChangeOptions): Promise<void>;
 
-  /** Removes all entries at once, as `delete` removes one, and sets the counters to zero. */
+  /**
+   * Atomically removes all entries and resets the counters. The guarantees are the same as for
+   * `delete`.
+   */
   clear(options?: CacheCallOptions): Promise<void>;
 
   /**
-   * Reads the size and the counters. Other handles report their counts within a second. On etcd, one
-   * with few calls may take 30 s.
+   * Reads the size and the counters of the cache.
+   *
+   * Other handles report their counts within a second. On etcd, a handle with few calls may take 30
+   * s.
    */
   stats(options?: CacheCallOptions): Promise<CacheStats>;
 }
