@@ -1,11 +1,15 @@
 /**
- * `balsa/express-rate-limit`: counts the requests for express-rate-limit in a store.
+ * `balsa/express-rate-limit`: keeps the request counts of express-rate-limit in a balsa store.
  *
- *     WINDOW_MS/window/KEY          when the window of a client ends, in ms since 1970
- *     WINDOW_MS/hits/REVISION/KEY   its requests in the window that this revision has opened
+ * Each client has a fixed window that starts with its first request, and two keys:
  *
- * Processes compete only to open a window. They count with `increment`, which cannot conflict. A
- * count that comes late goes to its own window, and never to the next one.
+ *     WINDOW_MS/window/KEY          the end of the client's window, in ms since 1970
+ *     WINDOW_MS/hits/REVISION/KEY   its request count in the window opened at REVISION
+ *
+ * Processes compete only to open a window, which is a compare-and-set. They count with `increment`,
+ * which cannot conflict. Because the counter's key includes the revision, a delayed increment goes
+ * to its own window and never to the next one. Concurrent requests from one client are batched into
+ * a single write.
  */
 import type { Call } from '../../api/bounds/bounded-call.js';
 import { CallLimit } from '../../api/bounds/call-limit.js';
@@ -34,11 +38,11 @@ import { type AdapterOptions, adapterOptions } from './options.js';
 
 export type { AdapterOptions };
 
-/** The requests of a client in its window. */
+/** A client's request count in its current window. */
 export interface RateLimitHits {
-  /** How many were counted. */
+  /** The number of requests counted. */
   totalHits: number;
-  /** When the window ends. */
+  /** The time at which the window ends. */
   resetTime: Date;
 }
 
@@ -47,37 +51,39 @@ interface Window {
   readonly counterKey: string;
 }
 
-/** A counter after a write. */
+/** The result of writing a batch to a counter. */
 interface Count {
   readonly total: number;
   readonly endsAt: number;
-  /** How many calls it has counted. */
+  /** The number of calls that the write counted. */
   readonly size: number;
 }
 
-/** A call in a batch. */
+/** One call in a batch. */
 interface Member {
   readonly call: Call;
-  /** Among the calls that the write counts, from 1. */
+  /** The call's position among those that the write counts, starting at 1. */
   place: number;
 }
 
-/** Calls for one key that have come while a write was under way. They share the next write. */
+/** The calls for one key that arrived while a write was in flight. They share the next write. */
 interface Batch {
   readonly members: Member[];
   readonly counted: Promise<Count>;
 }
 
-/** Writes a batch. `opened` has the time limit of its newest call. */
+/** Writes a batch. `opened` is bound to the timeout of the batch's newest call. */
 type BatchWrite = (opened: OpenedStore, members: readonly Member[]) => Promise<Count>;
 
-/** A counter outlasts its window by this time, so that a late count does not begin at 1 again. */
+/** A counter outlives its window by this long, so that a late increment does not restart at 1. */
 const counterGraceMs = 10_000;
 
-/** The last moment that a `Date` can have. */
+/** The latest time that a `Date` can represent. */
 const dateMsMax = 8.64e15;
 
-/** Clients whose key is `[object Object]` would all share one counter. */
+/**
+ * Rejects objects that stringify to `[object Object]`, since those clients would share a counter.
+ */
 const idObject: Option<string> = {
   expected: 'a string, a number, or an id with a toString of its own',
   accept: (id) => (/^\[object \w+\]$/.test(String(id)) ? undefined : String(id)),
@@ -86,15 +92,17 @@ const idObject: Option<string> = {
 const windowOption = decimal({ min: Number.MIN_VALUE });
 
 /**
- * A store for express-rate-limit. The window of a client begins with its first request. Limiters
- * share their counts if they have the same namespace and the same `windowMs`.
+ * A store for express-rate-limit.
+ *
+ * A client's window begins with its first request. Limiters share their counts if they have the
+ * same namespace and the same `windowMs`.
  *
  * @example
  * const counts = new RateLimitStore(store, { timeoutMs: 1_000 });
  * app.use(rateLimit({ windowMs: 60_000, limit: 100, store: counts }));
  */
 export class RateLimitStore {
-  /** False, because other processes see the same counters. */
+  /** Always false, because the counters are shared with other processes. */
   readonly localKeys: boolean = false;
   readonly #opening: Promise<OpenedStore>;
   readonly #writes = new KeyQueues();
@@ -103,7 +111,10 @@ export class RateLimitStore {
   readonly #limit: CallLimit;
   #windowMs: number | undefined;
 
-  /** Uses a store, and never closes it. Throws `RAFT_INVALID_OPTION`. */
+  /**
+   * Creates the adapter, which never closes `store`. Throws `RAFT_INVALID_OPTION` for an invalid
+   * argument.
+   */
   constructor(store: Store | PromiseLike<Store>, options: AdapterOptions = {}) {
     checkFramework('express-rate-limit');
     const { namespace, timeoutMs } = checkOptions(adapterOptions, options);
@@ -112,20 +123,25 @@ export class RateLimitStore {
     this.#opening = whenOpen(store);
   }
 
-  /** What its keys in the store begin with. express-rate-limit tells limiters apart by it. */
+  /**
+   * The prefix of this limiter's keys in the store. express-rate-limit uses it to distinguish
+   * limiters.
+   */
   get prefix(): string {
     return `${this.#namespacePrefix}${this.#windowMs ?? ''}/`;
   }
 
   /**
-   * The limiter calls it with its options. Throws `RAFT_INVALID_OPTION` unless `windowMs` is above
-   * 0. Until then, the other methods reject with that code.
+   * Receives the limiter's options from express-rate-limit.
+   *
+   * Throws `RAFT_INVALID_OPTION` unless `windowMs` is greater than 0. Until `init` has been called,
+   * the other methods reject with the same code.
    */
   init(options: { readonly windowMs: number }): void {
     this.#windowMs = checkOption(windowOption, 'windowMs', options?.windowMs);
   }
 
-  /** Reads the count of a client. Resolves to `undefined` if it has no open window. */
+  /** Reads a client's count. Resolves to `undefined` if the client has no open window. */
   async get(key: string): Promise<RateLimitHits | undefined> {
     return await this.#limit.run(async (call) => {
       const opened = boundTo(call, await this.#opening);
@@ -136,7 +152,9 @@ export class RateLimitStore {
     });
   }
 
-  /** Counts a request, and opens a window if there is none. Each request gets its own number. */
+  /**
+   * Counts a request, opening a window if there is none. Concurrent requests get distinct counts.
+   */
   async increment(key: string): Promise<RateLimitHits> {
     const name = nameOf(key);
     const { total, endsAt, size, place } = await this.#join(`+${name}`, async (opened, members) => {
@@ -146,7 +164,7 @@ export class RateLimitStore {
     return { totalHits: Math.max(0, total - size) + place, resetTime: new Date(endsAt) };
   }
 
-  /** Takes a request back. It opens no window, and leaves no count below 0. */
+  /** Subtracts one request. Never opens a window or leaves the count below 0. */
   async decrement(key: string): Promise<void> {
     const name = nameOf(key);
     await this.#join(`-${name}`, async (opened, members) => {
@@ -159,15 +177,15 @@ export class RateLimitStore {
     });
   }
 
-  /** Ends the window of a client. */
+  /** Resets a client's count by closing its window. */
   async resetKey(key: string): Promise<void> {
     await this.#limit.run(async (call) => {
-      // Nobody finds the counter without its window, and it expires by itself.
+      // The counter is unreachable without its window key, and expires automatically.
       await boundTo(call, await this.#opening).store.delete(this.#windowKey(nameOf(key)));
     });
   }
 
-  /** Ends the windows of all clients of this limiter. */
+  /** Resets the counts of all clients of this limiter. */
   async resetAll(): Promise<void> {
     this.#checkInit();
     await this.#limit.run(async (call) => {
@@ -175,7 +193,10 @@ export class RateLimitStore {
     });
   }
 
-  /** A flood from one client takes one write at a time, however many requests it has. */
+  /**
+   * Adds a call to the pending batch for `queue`. A flood of requests from one client therefore has
+   * only one write in flight at a time.
+   */
   #join(queue: string, write: BatchWrite): Promise<Count & Pick<Member, 'place'>> {
     return this.#limit.run(async (call) => {
       const batch: Batch = this.#batches.get(queue) ?? {
@@ -196,7 +217,7 @@ export class RateLimitStore {
   async #findWindow(opened: OpenedStore, name: string): Promise<Window | undefined> {
     const entry = await opened.store.entry(this.#windowKey(name));
     const window = entry && this.#windowOf(name, entry, opened);
-    // etcd deletes a key late.
+    // Check the time, because etcd deletes expired keys late.
     return window && window.endsAt > wallClockMs() ? window : undefined;
   }
 
@@ -207,13 +228,14 @@ export class RateLimitStore {
     let entry = await store.entry(key);
     const found = entry && this.#windowOf(name, entry, opened);
     if (found && found.endsAt > wallClockMs()) return found;
-    // This ends in the second round at the latest: without a key, a write succeeds or finds one.
+    // The loop runs at most twice: a write that expects no key either succeeds or returns the
+    // existing one.
     for (;;) {
       const value = jsonToValue(Math.min(Math.ceil(wallClockMs() + windowMs), dateMsMax), codec);
       const condition = { ifRevision: entry?.revision ?? 0, ...expiryAfter(windowMs) };
       const { succeeded, revision, entry: other } = await store.set(key, value, condition);
       if (succeeded) return this.#windowOf(name, { value, revision }, opened);
-      // Another process has opened it during this call.
+      // Another process opened the window during this call.
       if (other) return this.#windowOf(name, other, opened);
       entry = undefined;
     }
@@ -233,14 +255,14 @@ export class RateLimitStore {
     return `${this.prefix}window/${name}`;
   }
 
-  /** Returns `windowMs`. */
+  /** Returns `windowMs`, or throws if `init` has not been called. */
   #checkInit(): number {
     if (this.#windowMs !== undefined) return this.#windowMs;
     throw invalidOption('windowMs', 'is not known', 'a call of init with a number above 0');
   }
 }
 
-/** Counts the calls of a batch, apart from those that have timed out while they waited. */
+/** Counts the calls of a batch with one write, skipping those that timed out while waiting. */
 async function count(
   members: readonly Member[],
   { endsAt }: Window,
@@ -250,7 +272,8 @@ async function count(
   const total = write(waiting.length);
   for (const [at, member] of waiting.entries()) {
     member.place = at + 1;
-    // The store of the newest call counts the write by itself.
+    // Track the shared write in each call, so that a timeout reports the right outcome. The newest
+    // call already tracks it, because the write goes through its store.
     if (member.call.signal && member !== members.at(-1)) member.call.track(total).catch(() => {});
   }
   return { total: await total, endsAt, size: waiting.length };
@@ -261,7 +284,10 @@ async function add({ store }: OpenedStore, window: Window, by: number): Promise<
   return await store.increment(window.counterKey, by, expiryAfter(leftMs + counterGraceMs));
 }
 
-/** A `keyGenerator` may return the number of a user, or `undefined` for a missing header. */
+/**
+ * Converts a client's key to a string that can be stored. A `keyGenerator` may return a numeric
+ * user id, or `undefined` for a missing header.
+ */
 function nameOf(key: unknown): string {
   return storableKey(typeof key === 'object' ? checkOption(idObject, 'key', key) : String(key));
 }

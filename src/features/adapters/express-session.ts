@@ -1,4 +1,9 @@
-/** `balsa/express-session`: keeps the sessions of express-session in a store. */
+/**
+ * `balsa/express-session`: keeps the sessions of express-session in a balsa store.
+ *
+ * This file adapts express-session's callback interface to `Sessions`, which does the work and is
+ * shared with the Fastify adapter.
+ */
 
 import { Store as BaseStore, type SessionData } from 'express-session';
 import type { Store } from '../../api/store.js';
@@ -8,14 +13,14 @@ import { answer, Sessions } from './sessions.js';
 
 export type { SessionStoreOptions };
 
-/** The parameters and the result of `createSession`, whose types belong to Express. */
+/** The signature of `createSession`, whose parameter and result types belong to Express. */
 type CreateSession = BaseStore['createSession'];
 
 /**
- * A store for express-session. A session expires with its cookie.
+ * A session store for express-session. A session expires with its cookie.
  *
- * Each method passes its result or its error to the callback. Without a callback, it returns a
- * promise of the result.
+ * Each method passes its result or error to the callback. Without a callback, it returns a promise
+ * of the result.
  *
  * @example
  * const sessions = new SessionStore(store, { timeoutMs: 5_000 });
@@ -24,14 +29,17 @@ type CreateSession = BaseStore['createSession'];
 export class SessionStore extends BaseStore {
   readonly #sessions: Sessions<SessionData>;
 
-  /** Uses a store, and never closes it. Throws `RAFT_INVALID_OPTION`. */
+  /**
+   * Creates the adapter, which never closes `store`. Throws `RAFT_INVALID_OPTION` for an invalid
+   * argument.
+   */
   constructor(store: Store | PromiseLike<Store>, options: SessionStoreOptions = {}) {
     super();
     checkFramework('express-session');
     this.#sessions = new Sessions(store, options);
   }
 
-  /** Reads a session. The result is `null` if there is none, or if it has expired. */
+  /** Reads a session. The result is `null` if the session does not exist or has expired. */
   get(
     id: string,
     callback?: (error: unknown, session?: SessionData | null) => void,
@@ -40,18 +48,21 @@ export class SessionStore extends BaseStore {
   }
 
   /**
-   * Saves a session as JSON. If its cookie has expired, it deletes the session. Of a session that
-   * was read, it saves only the properties that were changed since, and nothing if the session has
-   * been destroyed or has expired meanwhile. So a slow request cannot undo a logout.
+   * Saves a session as JSON, or deletes it if its cookie has expired.
+   *
+   * For a session that was read earlier, only the properties changed since then are saved. Nothing
+   * is saved if the session was destroyed or expired in the meantime, so a slow request cannot undo
+   * a logout.
    */
   set(id: string, session: SessionData, callback?: (error?: unknown) => void): Promise<void> {
     return answer(callback, this.#sessions.set(id, session));
   }
 
   /**
-   * Replaces a session if it has this generation, and otherwise fails with the code `ENOENT`.
-   * `@fastify/session` calls it. `balsa/fastify-session` also merges the changes of concurrent
-   * requests, and needs no express-session.
+   * Replaces a session if its generation matches, and otherwise fails with the code `ENOENT`.
+   *
+   * This method is for `@fastify/session`. With Fastify, prefer `balsa/fastify-session`, which also
+   * merges the changes of concurrent requests and does not need express-session.
    */
   compareAndSet(
     id: string,
@@ -62,7 +73,7 @@ export class SessionStore extends BaseStore {
     return answer(callback, this.#sessions.compareAndSet(id, generation, session));
   }
 
-  /** Renews the cookie and the TTL of a session. It changes no data, and creates no session. */
+  /** Renews the cookie and the TTL of a session. Never changes its data or creates a session. */
   override touch(
     id: string,
     session: SessionData,
@@ -76,7 +87,7 @@ export class SessionStore extends BaseStore {
     return answer(callback, this.#sessions.destroy(id));
   }
 
-  /** Lists the sessions of this namespace as they were at one moment, each with its `id`. */
+  /** Lists a consistent snapshot of the sessions in this namespace, each with its `id`. */
   override all(
     callback?: (error: unknown, sessions?: (SessionData & { id: string })[]) => void,
   ): Promise<(SessionData & { id: string })[]> {
@@ -88,12 +99,15 @@ export class SessionStore extends BaseStore {
     return answer(callback, this.#sessions.length());
   }
 
-  /** Deletes all sessions of this namespace. */
+  /** Deletes all sessions in this namespace. */
   override clear(callback?: (error?: unknown) => void): Promise<void> {
     return answer(callback, this.#sessions.clear());
   }
 
-  /** @internal express-session copies what it has read. */
+  /**
+   * @internal express-session copies the session that `get` returned. This override links the copy
+   * to the original, so that `set` can tell what the request changed.
+   */
   override createSession(...[request, read]: Parameters<CreateSession>): ReturnType<CreateSession> {
     const session = super.createSession(request, read);
     this.#sessions.noteCopy(session, read);

@@ -1,4 +1,10 @@
-/** `balsa/fastify-session`: keeps the sessions of `@fastify/session` in a store. */
+/**
+ * `balsa/fastify-session`: keeps the sessions of `@fastify/session` in a balsa store.
+ *
+ * This file adapts Fastify's callback interface to `Sessions`, which does the work and is shared
+ * with the Express adapter. `Sessions` saves only what a request changed, so this adapter marks
+ * each session that it returns in order to recognize Fastify's copy of it later.
+ */
 
 import type { Store } from '../../api/store.js';
 import type { SessionStoreOptions } from './options.js';
@@ -7,12 +13,13 @@ import { answer, Sessions } from './sessions.js';
 export type { SessionStoreOptions };
 
 /**
- * Fastify copies the properties of what it has read into a new object, and by default saves that
- * after every request. This property goes along, and tells what the request began with.
+ * The name of the marker property. Fastify copies the properties of the session that it read into a
+ * new object, and by default saves that after every request. The marker is copied too, and
+ * identifies the state that the request started from.
  */
 const originKey = '__balsaOrigin';
 
-/** The value of that property. JSON leaves it out. */
+/** The value of the marker property. It is omitted from JSON, so it is never stored. */
 class Origin {
   toJSON(): undefined {
     return undefined;
@@ -20,11 +27,13 @@ class Origin {
 }
 
 /**
- * A store for `@fastify/session`. It has the keys and the options of `SessionStore`, and needs no
- * express-session. `S` is the type of a session.
+ * A session store for `@fastify/session`.
  *
- * Each method passes its result or its error to the callback. Without a callback, it returns a
- * promise of the result.
+ * It uses the same keys and options as `SessionStore`, but does not need express-session. `S` is
+ * the type of a session.
+ *
+ * Each method passes its result or error to the callback. Without a callback, it returns a promise
+ * of the result.
  *
  * @example
  * const options = { secret, store: new FastifySessionStore(store, { timeoutMs: 5_000 }) };
@@ -33,12 +42,15 @@ class Origin {
 export class FastifySessionStore<S extends object = any> {
   readonly #sessions: Sessions<S>;
 
-  /** Uses a store, and never closes it. Throws `RAFT_INVALID_OPTION`. */
+  /**
+   * Creates the adapter, which never closes `store`. Throws `RAFT_INVALID_OPTION` for an invalid
+   * argument.
+   */
   constructor(store: Store | PromiseLike<Store>, options: SessionStoreOptions = {}) {
     this.#sessions = new Sessions(store, options);
   }
 
-  /** Reads a session. The result is `null` if there is none, or if it has expired. */
+  /** Reads a session. The result is `null` if the session does not exist or has expired. */
   get(id: string, callback?: (error: unknown, session?: S | null) => void): Promise<S | null> {
     const read = this.#sessions.get(id).then((session) => {
       if (session === null) return null;
@@ -50,16 +62,18 @@ export class FastifySessionStore<S extends object = any> {
   }
 
   /**
-   * Saves a session as JSON, or deletes it if its cookie has expired. Of a session that was read,
-   * it saves only the properties that were changed since, and nothing if the session is gone.
+   * Saves a session as JSON, or deletes it if its cookie has expired.
+   *
+   * For a session that was read earlier, only the properties changed since then are saved, and
+   * nothing is saved if the session no longer exists.
    */
   set(id: string, session: S, callback?: (error?: unknown) => void): Promise<void> {
     return answer(callback, this.#sessions.set(id, this.#traced(session)));
   }
 
   /**
-   * As `set`, if the stored session has this generation. Fails with the code `ENOENT` if it has
-   * expired, or was destroyed or regenerated.
+   * Saves a session like `set`, but only if the stored one has this generation. Fails with the code
+   * `ENOENT` if the session has expired, or was destroyed or regenerated.
    */
   compareAndSet(
     id: string,
@@ -70,12 +84,12 @@ export class FastifySessionStore<S extends object = any> {
     return answer(callback, this.#sessions.compareAndSet(id, generation, this.#traced(session)));
   }
 
-  /** Deletes a session. Its id is `request.session.sessionStoreId`. */
+  /** Deletes a session. The id to pass is `request.session.sessionStoreId`. */
   destroy(id: string, callback?: (error?: unknown) => void): Promise<void> {
     return answer(callback, this.#sessions.destroy(id));
   }
 
-  /** Lists the sessions of this namespace as they were at one moment, each with its `id`. */
+  /** Lists a consistent snapshot of the sessions in this namespace, each with its `id`. */
   all(
     callback?: (error: unknown, sessions?: (S & { id: string })[]) => void,
   ): Promise<(S & { id: string })[]> {
@@ -87,11 +101,12 @@ export class FastifySessionStore<S extends object = any> {
     return answer(callback, this.#sessions.length());
   }
 
-  /** Deletes all sessions of this namespace. */
+  /** Deletes all sessions in this namespace. */
   clear(callback?: (error?: unknown) => void): Promise<void> {
     return answer(callback, this.#sessions.clear());
   }
 
+  /** Uses the marker to link Fastify's copy of a session to the version that was read. */
   #traced(session: S): S {
     const origin: unknown = Object(session)[originKey];
     if (origin instanceof Origin) this.#sessions.noteCopy(session, origin);

@@ -1,15 +1,16 @@
 /**
- * Which versions of its framework an adapter works with.
+ * Checks at run time that the installed version of a framework is one that its adapter supports.
  *
- * The peer ranges in package.json have the same upper ends, but no lower ones. npm refuses to
- * install balsa beside a version outside a range, even if the program never uses the adapter.
+ * The peer dependency ranges in package.json have the same upper limits but no lower ones, because
+ * npm will not install balsa alongside a version outside a range, even if the application never
+ * uses that adapter.
  */
 import { readFileSync } from 'node:fs';
 import { orNothing, type RaftError } from '../../base/errors.js';
 import { invalidOption } from '../../base/options/options.js';
 import { builtFile } from '../../built-file.js';
 
-/** The first and the last major version that works. */
+/** The oldest and newest supported major version of each framework. */
 export const frameworkMajors = {
   'abstract-level': { min: 3, max: 3 },
   'express-rate-limit': { min: 6, max: 8 },
@@ -20,10 +21,13 @@ export const frameworkMajors = {
 
 type Framework = keyof typeof frameworkMajors;
 
-/** A program may make an adapter for each request. */
+/** Caches the installed versions, because an application may create an adapter per request. */
 const versions = new Map<Framework, string | undefined>();
 
-/** Throws `RAFT_INVALID_OPTION` for another version. A bundle may have none that can be found. */
+/**
+ * Throws `RAFT_INVALID_OPTION` if the installed version is unsupported. Passes if no version can be
+ * found, as may happen in a bundled application.
+ */
 export function checkFramework(name: Framework): void {
   if (!versions.has(name)) versions.set(name, installedVersionOf(name));
   const version = versions.get(name) ?? '';
@@ -39,7 +43,10 @@ export function otherVersion(name: Framework, version: string): RaftError {
   return invalidOption(name, `is version ${version}`, expected);
 }
 
-/** It looks where Node.js would. Not every framework exports its package.json. */
+/**
+ * Searches the `node_modules` directories as Node.js would. The file is read directly because not
+ * every framework exports its package.json.
+ */
 function installedVersionOf(name: Framework): string | undefined {
   for (let folder = builtFile('src/'); ; ) {
     const file = new URL(`node_modules/${name}/package.json`, folder);

@@ -1,17 +1,26 @@
+/**
+ * Per-key serialization of asynchronous work. The store does not guarantee that concurrent calls
+ * are applied in the order they were made, so the session and rate limit adapters queue their
+ * writes to each key here.
+ */
+
 import { isRaftError } from '../../base/errors.js';
 
-/** Runs the work for each key in the order of the calls. A store promises no such order. */
+/** Runs the tasks for each key one at a time, in order. Different keys run concurrently. */
 export class KeyQueues {
-  /** The end of the last work for each key that has any. It never rejects. */
+  /** For each key with pending work, a promise for the end of its last task. Never rejects. */
   readonly #ends = new Map<string, Promise<void>>();
   readonly #settles: boolean;
 
-  /** With `settles`, a write that has failed as `unknown` keeps its place while it may happen. */
+  /**
+   * With `settles`, a write that failed with the outcome `unknown` blocks its queue for as long as
+   * it could still be applied.
+   */
   constructor({ settles }: { readonly settles: boolean } = { settles: false }) {
     this.#settles = settles;
   }
 
-  /** Never begins within the call. A failure does not stop the work behind it. */
+  /** Queues a task, which never starts synchronously. A failure does not affect later tasks. */
   add<T>(key: string, work: () => Promise<T>): Promise<T> {
     const result = this.drained(key).then(work);
     const forget = (): void => {
@@ -22,22 +31,22 @@ export class KeyQueues {
     return result;
   }
 
-  /** Resolves when the work that was added so far has ended. */
+  /** Resolves when all tasks queued so far for `key` have finished. */
   drained(key: string): Promise<void> {
     return this.#ends.get(key) ?? Promise.resolve();
   }
 
-  /** The same for all keys. */
+  /** Resolves when all tasks queued so far, for any key, have finished. */
   async allDrained(): Promise<void> {
     await Promise.all(this.#ends.values());
   }
 }
 
-/** Resolves when the store knows the outcome, or says that it cannot find out. */
+/** Resolves once the outcome of a failed write is known, or the store reports that it cannot be. */
 async function settled(failure: unknown): Promise<void> {
   while (isRaftError(failure)) {
     const answer: unknown = await failure.settle().catch((reason) => reason);
-    // Only a question that was really asked has a timeout. It is asked again.
+    // Retry only if the query was actually sent and timed out, in which case it has a `timeoutMs`.
     if (!isRaftError(answer, 'RAFT_TIMEOUT') || answer.details.timeoutMs === undefined) return;
   }
 }

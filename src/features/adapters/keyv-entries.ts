@@ -1,4 +1,11 @@
-/** The entries of Keyv without `bytesMax`: plain keys, in the places of `keyv-places.ts`. */
+/**
+ * The Keyv adapter's storage when it has no `bytesMax`: each entry is an ordinary store key.
+ *
+ * Different Keyv versions use different key layouts, called _places_ (`keyv-places.ts`). A read
+ * checks all places of the namespace. A write goes to the current place (`own`) and atomically
+ * deletes the entry from the `earlier` ones, which migrates it. A key that cannot be stored
+ * verbatim is replaced by its hash, and the original is kept in the value.
+ */
 import type { CodecName } from '../../api/codec.js';
 import type { Value } from '../../api/store.js';
 import type { CacheNames, PlainEntries } from './entries/entries.js';
@@ -13,7 +20,10 @@ import {
   valueToJson,
 } from './namespace.js';
 
-/** What a hashed key holds. Other keys hold only the value. */
+/**
+ * The value stored under a hashed key, which includes the original key. Other keys hold only the
+ * value.
+ */
 interface NamedValue {
   readonly key: string;
   readonly value: unknown;
@@ -98,7 +108,7 @@ export class KeyvEntries implements PlainEntries<unknown> {
     }
   }
 
-  /** For each key of Keyv, its key of the store in each place. The first one that exists counts. */
+  /** Returns each Keyv key's store key in every place, in order of precedence. */
   #storeKeysOf(keys: readonly string[]): { place: Place; key: string }[][] {
     return keys.map((key) => {
       const { own, earlier } = placesOfKey(this.#places, key);
@@ -107,7 +117,10 @@ export class KeyvEntries implements PlainEntries<unknown> {
   }
 }
 
-/** `undefined` if the entry does not exist, or lacks the `keyPrefix` of the place. */
+/**
+ * Decodes a store entry. Returns `undefined` if it does not exist, or if its key lacks the place's
+ * `keyPrefix` and so belongs to another place.
+ */
 function unpack(
   { prefix, keyPrefix }: Place,
   entry: { readonly key: string; readonly value: Value | undefined },

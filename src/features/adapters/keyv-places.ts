@@ -1,13 +1,15 @@
 /**
- * Where the entries of a namespace of Keyv are.
+ * Maps a Keyv namespace to store keys for the Keyv adapter. Keyv versions pass keys in different
+ * forms, so there are several layouts, each called a _place_:
  *
  *     keyv/NAMESPACE/NAMESPACE:KEY   Keyv 5 and earlier, whose default namespace is `keyv`
  *     keyv/NAMESPACE/KEY             the same without `useKeyPrefix`, or without a namespace
  *     keyv//NAMESPACE::KEY           Keyv 6 on balsa 0.2.0, or through a `KeyvBridgeAdapter`
  *     keyv6/NAMESPACE/KEY            Keyv 6
  *
- * Keyv 6 reads all of them, and a write moves the entry to the last. It cannot write where Keyv 5
- * does, because there `a` and `NAMESPACE:a` are one key.
+ * With Keyv 6, the adapter reads all four, so data survives an upgrade, and a write moves the entry
+ * to the last. Keyv 6 cannot write to Keyv 5's place, because there `a` and `NAMESPACE:a` would be
+ * the same key.
  */
 import type { RaftError } from '../../base/errors.js';
 import { invalidOption, invalidValue } from '../../base/options/options.js';
@@ -15,24 +17,33 @@ import { type CacheNames, cacheNameOf } from './entries/entries.js';
 import { prefixOf, storableKey } from './namespace.js';
 
 export interface Place {
-  /** What the keys of the store begin with. */
+  /** The prefix of the store keys. */
   readonly prefix: string;
-  /** What comes before a key of Keyv. It is part of the hash of a long key. */
+  /** Text that precedes the Keyv key. Unlike `prefix`, it is included when a long key is hashed. */
   readonly keyPrefix: string;
 }
 
+/** All the places in which a namespace's entries may be. */
 export interface Places {
-  /** Where writes go. */
+  /** The place that writes go to. */
   readonly own: Place;
-  /** A write deletes the key here. So an entry in one of these is newer than that in `own`. */
+  /**
+   * Older places. A write deletes the key from these, so an entry found here is newer than the one
+   * in `own`.
+   */
   readonly earlier: readonly Place[];
-  /** Where the entries are with `bytesMax`, and for Keyv 6 where those of Keyv 5 were. */
+  /**
+   * The cache that holds the entries if `bytesMax` is set. For Keyv 6, also the one that Keyv 5
+   * used.
+   */
   readonly caches: CacheNames;
-  /** Present if several Keyv share the adapter: their namespaces. `own` is that of the last one. */
+  /**
+   * If several Keyv instances share one adapter, their namespaces. `own` is the place of the last.
+   */
   readonly shared?: readonly string[];
 }
 
-/** Keyv 5 and earlier put the namespace before the key themselves. */
+/** Returns the places for Keyv 5 and earlier, which prefix keys with the namespace themselves. */
 export function placesOfKeyv5(namespace: string): Places {
   const own = { prefix: prefixOf('keyv', namespace), keyPrefix: '' };
   return { own, earlier: [], caches: [cacheNameOf('keyv', namespace)] };
@@ -52,8 +63,9 @@ export function placesOfKeyv6(namespace: string): Places {
 }
 
 /**
- * The places of one key. With a shared adapter, only its beginning tells whose it is. balsa 0.2.0
- * has put all such keys into the namespace of the last Keyv.
+ * Returns the places of one key. If several Keyv instances share the adapter, only the key's prefix
+ * shows which namespace it belongs to. balsa 0.2.0 stored all such keys in the last instance's
+ * namespace, so that is included as an earlier place.
  */
 export function placesOfKey(places: Places, key: string): Places {
   if (typeof key !== 'string') throw invalidValue('key', key, 'a string');
@@ -65,12 +77,12 @@ export function placesOfKey(places: Places, key: string): Places {
   return { own, caches, earlier: own.prefix === places.own.prefix ? [] : [places.own] };
 }
 
-/** The error for a call of which the adapter cannot tell the namespace. */
+/** Creates the error for a call whose namespace is ambiguous because the adapter is shared. */
 export function sharedAdapter(): RaftError {
   return invalidOption('store', 'is the KeyvStore of another Keyv', 'a new KeyvStore for each');
 }
 
-/** The key of the store for a key of Keyv. */
+/** Returns the store key for a Keyv key in a place. */
 export function keyIn({ prefix, keyPrefix }: Place, key: string): string {
   return prefix + storableKey(keyPrefix + key);
 }

@@ -1,4 +1,13 @@
-/** `balsa/keyv`: keeps the entries of Keyv in a store. */
+/**
+ * `balsa/keyv`: a Keyv storage adapter that keeps its entries in a balsa store.
+ *
+ * Entries are ordinary store keys (`KeyvEntries`), or with `bytesMax` the entries of a size-limited
+ * cache. `Placement` chooses between the two.
+ *
+ * One class supports every Keyv version up to 6, although their interfaces and key layouts differ.
+ * It detects the version from the properties that Keyv reads while attaching the adapter, which is
+ * why some getters have side effects.
+ */
 import { EventEmitter } from 'node:events';
 import { unboundedCall } from '../../api/bounds/bounded-call.js';
 import { CallLimit } from '../../api/bounds/call-limit.js';
@@ -27,37 +36,37 @@ import type { BoundOptions, TimeoutOptions } from './options.js';
 
 export type { BoundOptions, TimeoutOptions };
 
-/** The options of a `KeyvStore`. The namespace and the TTL are options of Keyv. */
+/** The options of a `KeyvStore`. Set the namespace and the TTL on Keyv itself. */
 export interface KeyvStoreOptions extends TimeoutOptions, BoundOptions {}
 
-/** What Keyv has stored under a key. */
+/** The data that Keyv stored under a key. */
 export type KeyvData<T> = T | { value?: T; expires?: number | undefined } | undefined;
 
-/** One write of `setMany`. */
+/** One entry to write with `setMany`. */
 export interface KeyvWrite {
-  /** The key, as Keyv has made it. */
+  /** The key, as passed by Keyv. */
   readonly key: string;
-  /** The value, as Keyv has serialized it. */
+  /** The value, as serialized by Keyv. */
   readonly value: unknown;
   /** The TTL in ms, as in `set`. */
   readonly ttl?: number | undefined;
-  /** When the key expires, in ms since 1970. It counts only without a `ttl`. */
+  /** The expiry time in ms since 1970. Ignored if `ttl` is set. */
   readonly expires?: number | undefined;
 }
 
-/** What the adapter tells Keyv 6 about itself. */
+/** The capabilities that the adapter reports to Keyv 6. */
 export interface KeyvCapabilities {
-  /** It has all methods that Keyv 6 requires. */
+  /** The adapter has all the methods that Keyv 6 requires. */
   readonly compatible: true;
-  /** It is a storage adapter, not a map. */
+  /** Identifies the object as a storage adapter rather than a map. */
   readonly store: 'keyvStorage';
-  /** Which methods it has. */
+  /** Which methods the adapter implements. */
   readonly methods: Record<KeyvMethod, { exists: boolean; methodType: 'async' | 'none' }>;
-  /** It accepts an absolute expiry time. */
+  /** The adapter accepts absolute expiry times. */
   readonly expires: true;
 }
 
-/** The methods that Keyv 6 asks about. */
+/** The methods that Keyv 6 checks for. */
 export type KeyvMethod =
   | ('get' | 'getMany' | 'has' | 'hasMany' | 'set' | 'setMany')
   | ('delete' | 'deleteMany' | 'clear' | 'iterator' | 'disconnect');
@@ -79,42 +88,49 @@ const listOfKeys = anyList<string>('keys');
 const listOfWrites = anyList<KeyvWrite>('{ key, value, ttl }');
 
 /**
- * A storage adapter for Keyv, up to version 6. Give each `Keyv` a `KeyvStore` of its own.
+ * A storage adapter for Keyv, up to version 6. Give each `Keyv` its own `KeyvStore`.
  *
- * It has the interface of the Keyv that uses it. Without a Keyv, `set` and `deleteMany` are those
- * of Keyv 5.
+ * The adapter follows the interface of the Keyv version that uses it. When it is used without Keyv,
+ * `set` and `deleteMany` behave as for Keyv 5.
  *
  * @example
  * const cache = new Keyv(new KeyvStore(store, { timeoutMs: 1_000 }), { namespace: 'pages' });
  */
 export class KeyvStore extends EventEmitter {
-  /** Keyv 4 and 5 offer `iterator()` only if this names a database that they know. */
+  /** Names a database dialect, because Keyv 4 and 5 offer `iterator()` only for known ones. */
   declare readonly opts: object;
   readonly #opening: Promise<Placement>;
   readonly #limit: CallLimit;
   #namespace: string | undefined;
   #places = placesOfKeyv5('');
   #isKeyv6 = false;
-  /** Whether the code that runs now has read `capabilities`. */
+  /** Whether `capabilities` was just read. Reset in a microtask. */
   #isAsked = false;
-  /** Each Keyv adds an `error` listener, and then sets its namespace. This counts up to the last. */
+  /**
+   * The number of `error` listeners when `namespace` was last set. Each Keyv adds a listener and
+   * then sets its namespace, so a higher count reveals that another Keyv shares the adapter.
+   */
   #listeners = 0;
 
-  /** Uses a store, and never closes it. Throws `RAFT_INVALID_OPTION`. */
+  /**
+   * Creates the adapter, which never closes `store`. Throws `RAFT_INVALID_OPTION` for an invalid
+   * argument.
+   */
   constructor(store: Store | PromiseLike<Store>, options?: KeyvStoreOptions) {
     super();
     checkFramework('keyv');
     const checked = optionsIn(options);
     this.#limit = new CallLimit(checked.timeoutMs);
     this.#opening = whenOpen(store).then((opened) => new Placement(opened, checked));
-    // Each call gets the error.
+    // Avoid an unhandled rejection. If the store fails to open, each call rejects with the error.
     this.#opening.catch(() => undefined);
     const opts = { dialect: 'sqlite' };
     Object.defineProperty(this, 'opts', {
       configurable: true,
       get: () => {
-        // Only Keyv 4 and 5 read this. Without these methods they check the expiry in the value,
-        // which is exact even on etcd, and treat a failure as their options say.
+        // Only Keyv 4 and 5 read `opts`. Hide `has` and `hasMany` from them, so that they check the
+        // expiry time in the value, which is exact even on etcd, and handle failures according to
+        // their own options.
         if (!this.#isKeyv6) Object.assign(this, { has: undefined, hasMany: undefined });
         return opts;
       },
@@ -132,13 +148,13 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * @internal Keyv 6 reads `capabilities`, and at once listens for errors. So the adapter
-   * recognizes it, even beside other versions.
+   * @internal Detects Keyv 6, which reads `capabilities` and then immediately adds an `error`
+   * listener. This works even if other Keyv versions are installed too.
    */
   override on(...[event, listener]: Parameters<EventEmitter['on']>): this {
     if (event === 'error' && this.#isAsked) {
       this.#isAsked = false;
-      // Its keys do not tell their namespace, so two cannot share an adapter.
+      // Keyv 6 keys do not include their namespace, so two instances cannot share an adapter.
       if (this.#isKeyv6) throw sharedAdapter();
       this.#isKeyv6 = true;
       this.#places = placesOfKeyv6(this.#namespace || '');
@@ -149,9 +165,9 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * @internal A `KeyvBridgeAdapter` that a program has made looks for this method, and then asks
-   * `'namespace' in adapter`. If that is false, it puts its namespace and separator before each key
-   * itself, which is where the entries of balsa 0.3.0 are.
+   * @internal Detects a `KeyvBridgeAdapter` created by the application, which looks for this method
+   * and then tests `'namespace' in adapter`. This getter makes that test false, so the bridge adds
+   * its namespace and separator to each key itself. That is where balsa 0.3.0 stored the entries.
    */
   get disconnect(): undefined {
     if (!Reflect.has(this, 'namespace')) return undefined;
@@ -165,7 +181,9 @@ export class KeyvStore extends EventEmitter {
     Object.defineProperty(this, 'disconnect', { value, writable: true, configurable: true });
   }
 
-  /** Keyv sets it. One of more than 128 bytes throws `RAFT_INVALID_OPTION`. */
+  /**
+   * The namespace, which Keyv sets. Setting one longer than 128 bytes throws `RAFT_INVALID_OPTION`.
+   */
   get namespace(): string | undefined {
     return this.#namespace;
   }
@@ -195,24 +213,30 @@ export class KeyvStore extends EventEmitter {
     return (await this.#use((entries) => entries.read(list))) as KeyvData<T>[];
   }
 
-  /** Whether a key exists. An adapter that Keyv 4 or 5 uses lacks it: call their own `has`. */
+  /**
+   * Resolves to whether a key exists. With Keyv 4 or 5 the adapter does not have this method, so
+   * call Keyv's own `has`.
+   */
   async has(key: string): Promise<boolean> {
     return (await this.get(key)) !== undefined;
   }
 
-  /** As `has`, for any number of keys, in their order. */
+  /** Resolves to whether each key exists, in the order of the keys. */
   async hasMany(keys: string[]): Promise<boolean[]> {
     return (await this.getMany(keys)).map((value) => value !== undefined);
   }
 
   /**
-   * Sets a key with a TTL in ms. Without a `ttl`, or with 0, it does not expire. One below 0 deletes
-   * it. For Keyv 6, `ttl` may also be the expiry time in ms since 1970, and it resolves to `true`.
-   * With `bytesMax`, it resolves to `false` if the value is too large for the cache.
+   * Sets a key, with an optional TTL in ms.
+   *
+   * If `ttl` is omitted or 0, the key does not expire. A negative `ttl` deletes the key. With Keyv
+   * 6, `ttl` may also be an expiry time in ms since 1970, and the call resolves to `true`. With
+   * `bytesMax`, it resolves to `false` if the value is too large for the cache.
    */
   // biome-ignore lint/suspicious/noExplicitAny: the versions of Keyv declare different results.
   async set(key: string, value: unknown, ttl?: number): Promise<any> {
-    // A program may still pass a TTL beside Keyv 6. No TTL is half as long as the time since 1970.
+    // An application may still pass a TTL when it uses Keyv 6. Treat the number as a timestamp if
+    // it exceeds half the time since 1970, which no real TTL does.
     const isTime = this.#isKeyv6 && typeof ttl === 'number' && ttl > wallClockMs() / 2;
     const write = isTime ? { key, value, expires: ttl } : { key, value, ttl };
     checkWrite(write);
@@ -220,7 +244,10 @@ export class KeyvStore extends EventEmitter {
     return isKept && (this.#isKeyv6 || undefined);
   }
 
-  /** Sets keys, each by itself. Resolves to whether each is stored, or rejects with the first error. */
+  /**
+   * Sets several keys, non-atomically. Resolves to whether each was stored, or rejects with the
+   * first error.
+   */
   // biome-ignore lint/suspicious/noExplicitAny: Keyv declares `void`, and returns it as a list.
   async setMany(writes: KeyvWrite[]): Promise<any> {
     const list = checkOption(listOfWrites, 'entries', writes).map(checkWrite);
@@ -239,7 +266,10 @@ export class KeyvStore extends EventEmitter {
     return (await this.#delete([key])).every(Boolean);
   }
 
-  /** Deletes keys, each by itself. Resolves to whether all existed; for Keyv 6, to a list. */
+  /**
+   * Deletes several keys, non-atomically. Resolves to whether all of them existed, or with Keyv 6
+   * to one boolean per key.
+   */
   // biome-ignore lint/suspicious/noExplicitAny: the versions of Keyv declare different results.
   async deleteMany(keys: string[]): Promise<any> {
     const existed = await this.#delete(keys);
@@ -247,16 +277,17 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * Deletes all keys of this namespace, whether they were set with or without `bytesMax`. Keys
-   * without a namespace are a namespace, too. Rejects with `RAFT_INVALID_OPTION` if several Keyv
-   * with different namespaces share the adapter.
+   * Deletes all keys in this namespace, whether they were set with or without `bytesMax`.
+   *
+   * Keys without a namespace count as a separate namespace. Rejects with `RAFT_INVALID_OPTION` if
+   * several Keyv instances with different namespaces share the adapter.
    */
   async clear(): Promise<void> {
     if (this.#places.shared) throw sharedAdapter();
     await this.#use((entries) => entries.clear(''));
   }
 
-  /** Yields the keys of this namespace with their values, as they were at one moment. */
+  /** Yields a consistent snapshot of the keys and values in this namespace. */
   async *iterator<T>(): AsyncGenerator<[string, Awaited<T>], void> {
     yield* this.#limit.steps(this.#entries<T>());
   }
@@ -271,13 +302,13 @@ export class KeyvStore extends EventEmitter {
     }
   }
 
-  /** Resolves to whether each key existed. */
+  /** Deletes keys, and resolves to whether each existed. */
   #delete(keys: string[]): Promise<boolean[]> {
     const list = checkKeys(keys, this.#places);
     return this.#use((entries) => entries.remove(list));
   }
 
-  /** One call, in the namespace that the adapter has now. */
+  /** Runs one call, with its timeout, on the entries of the adapter's current namespace. */
   #use<T>(work: (entries: Entries<unknown>) => Promise<T>): Promise<T> {
     const places = this.#places;
     return this.#limit.run(async (call) => {
@@ -288,7 +319,10 @@ export class KeyvStore extends EventEmitter {
   }
 }
 
-/** Resolves to false if the value is too large for the cache. */
+/**
+ * Stores an entry, or deletes it if it has already expired. Resolves to false if the value is too
+ * large for the cache.
+ */
 async function writeTo(entries: Entries<unknown>, write: KeyvWrite): Promise<boolean> {
   const { key, value, ttl, expires } = write;
   const ttlMs = ttl ?? (expires == null ? 0 : expires - wallClockMs() || -1);
@@ -297,7 +331,9 @@ async function writeTo(entries: Entries<unknown>, write: KeyvWrite): Promise<boo
   return true;
 }
 
-/** An index, as `map` adds it, is no option. */
+/**
+ * Validates the constructor's options. Tolerates the index that `Array.map` passes in their place.
+ */
 function optionsIn(options: unknown): PlacementOptions {
   const given: KeyvStoreOptions = Object(options);
   const hasOwn = typeof options === 'object' && ('timeoutMs' in given || 'bytesMax' in given);
@@ -317,7 +353,7 @@ function checkWrite(write: KeyvWrite): KeyvWrite {
   return { key, value, ttl, expires };
 }
 
-/** Copies the list, and throws for a key that has no place. */
+/** Validates and copies a list of keys. Throws for a key whose namespace cannot be determined. */
 function checkKeys(keys: string[], places: Places): string[] {
   const list = [...checkOption(listOfKeys, 'keys', keys)];
   for (const key of list) placesOfKey(places, key);

@@ -1,10 +1,13 @@
 /**
- * The part of a store that one adapter uses.
+ * Store access that all framework adapters (sessions, Keyv, Level and others) share: building keys,
+ * waiting for the store to open, reading and writing in bulk, and storing JSON under any codec.
+ *
+ * Each adapter keeps its data in a _namespace_, a range of keys of the form
  *
  *     ADAPTER/NAMESPACE/KEY
  *
- * A slash in the namespace is escaped. So no prefix is the beginning of another one, and `clear`
- * can delete a range.
+ * Slashes in the namespace are escaped. No namespace's prefix is therefore a prefix of another's,
+ * and `clear` can delete a namespace as one range.
  */
 
 import { createHash } from 'node:crypto';
@@ -17,7 +20,7 @@ import { invalidValue, type Option } from '../../base/options/options.js';
 import { jsonToBytes } from '../../protocol/encoding/json-writer.js';
 import { valueTooLarge } from '../../protocol/encoding/refusal.js';
 
-/** A store that is open, and how it keeps values. */
+/** An open store, with its codec and size limits. */
 export interface OpenedStore extends SizeLimits {
   readonly store: Store;
   readonly codec: CodecName;
@@ -25,22 +28,33 @@ export interface OpenedStore extends SizeLimits {
 
 const namespaceBytesMax = 128;
 
-/** With the longest prefix, such a key still fits into the 1,024 bytes of a key of the store. */
+/**
+ * The longest key that is stored verbatim. Even with the longest prefix, it fits in the store's key
+ * limit of 1,024 bytes.
+ */
 const plainKeyBytesMax = 512;
 
-/** A hundred years. etcd refuses leases that are much longer. */
+/** The longest TTL, a hundred years. etcd rejects leases that are much longer. */
 const ttlMsMax = 100 * 365 * 86_400_000;
 
-/** So many of the longest keys fit into a request of the usual size. */
+/**
+ * The most keys per read. This many keys of maximum length fit in a request of the default size.
+ */
 export const readKeysMax = 500;
 
-/** Writes of one call that are under way together. A store refuses too many. */
+/** The most writes that one call has in flight. The store rejects too many concurrent writes. */
 const writesMax = 1_000;
 
-/** Their values. With much more, the last one would spend its timeout waiting for the others. */
+/**
+ * The limit on the total size of the values in flight. With much more, the last write would spend
+ * its timeout waiting for the others.
+ */
 const groupBytesMax = 2 ** 22;
 
-/** `false,` in JSON is one byte for the codec `balsa`, and so is an escape in a string. */
+/**
+ * How much larger JSON can be than the `balsa` codec's encoding. `false,` takes six bytes in JSON
+ * and one in the codec, as does an escaped character in a string.
+ */
 const jsonBytesPerByteMax = 6;
 
 const loneSurrogate = /\p{Surrogate}/u;
@@ -60,8 +74,9 @@ export function prefixOf(adapter: string, namespace: string): string {
 }
 
 /**
- * Frameworks accept any string as a key, and a visitor may choose it. One that the store would refuse
- * becomes `#` and its hash. So does one that looks like that.
+ * Converts a framework's key into one that the store accepts. Frameworks allow any string, and a
+ * visitor to the site may choose it. A key that is too long or not well-formed becomes `#` followed
+ * by its hash. So does a key that starts with `#`, which could otherwise collide with a hash.
  */
 export function storableKey(key: string): string {
   if (typeof key !== 'string') throw invalidValue('key', key, 'a string');
@@ -77,12 +92,19 @@ export function isHashed(storable: string): boolean {
   return storable.startsWith('#');
 }
 
-/** The option of `set` for a time above 0, which may have a fraction or be infinite. */
+/**
+ * Converts a positive duration, which may be fractional or infinite, into the TTL option of `set`.
+ * Above a hundred years, the key gets no TTL.
+ */
 export function expiryAfter(ms: number): Pick<SetOptions, 'ttlMs'> {
   return ms > ttlMsMax ? {} : { ttlMs: Math.ceil(ms) };
 }
 
-/** Throws at once if it is neither a store nor a promise. Other failures reach each call. */
+/**
+ * Waits for the store that was passed to an adapter, and detects its codec and limits. Throws
+ * immediately if `given` is neither a store nor a promise. Other failures reject the returned
+ * promise, and so reach each call that awaits it.
+ */
 export function whenOpen(given: Store | PromiseLike<Store>): Promise<OpenedStore> {
   if (!hasMethod(given, 'then')) checkStore(given);
   const opening = Promise.resolve(given).then(async (store) => {
@@ -93,14 +115,14 @@ export function whenOpen(given: Store | PromiseLike<Store>): Promise<OpenedStore
   return opening;
 }
 
-/** The store as one call must use it. */
+/** Returns a view of the store whose requests use the call's timeout and signal. */
 export function boundTo(call: Call, opened: OpenedStore): OpenedStore {
   return call.signal ? { ...opened, store: call.bind(opened.store) } : opened;
 }
 
 /**
- * `getMany` for any number of keys. A store limits the size of a request. Without a `revision`,
- * more than `readKeysMax` keys are not read at one moment.
+ * Like `getMany`, but for any number of keys, split into requests that the store accepts. Without a
+ * `revision`, a read of more than `readKeysMax` keys is not a consistent snapshot.
  */
 export async function readMany(
   store: Store,
@@ -114,7 +136,10 @@ export async function readMany(
   return values;
 }
 
-/** Any number of writes, each by itself. Rejects with the first error. */
+/**
+ * Runs one write per item, non-atomically, in concurrent groups of limited size. Rejects with the
+ * first error.
+ */
 export async function inGroups<T>(
   items: readonly T[],
   write: (item: T) => Promise<void>,
@@ -126,7 +151,7 @@ export async function inGroups<T>(
       bytes += lengthOf(Object(items[at]).value);
       writes.push(write(items[at] as T));
     }
-    // No write may still be under way when the caller hears of a failure.
+    // Wait for the whole group, so that no write is still in flight when the caller sees a failure.
     await Promise.allSettled(writes);
     await Promise.all(writes);
   }
@@ -136,12 +161,15 @@ function lengthOf(value: unknown): number {
   return typeof value === 'string' || value instanceof Uint8Array ? value.length : 0;
 }
 
-/** What JSON can say, as a value that the codec accepts. */
+/** Converts JSON-compatible data into a value that the store's codec accepts. */
 export function jsonToValue(json: unknown, codec: CodecName, valueBytesMax?: number): Value {
   return codec === 'bytes' ? jsonToBytes(json, valueBytesMax) : json;
 }
 
-/** What JSON keeps of an object. It stops where no codec could stay within `valueBytesMax`. */
+/**
+ * Copies an object through a JSON round trip. Throws `RAFT_VALUE_TOO_LARGE` as soon as the JSON is
+ * so long that no codec could store it within `valueBytesMax`.
+ */
 export function jsonCopyOf(
   object: object,
   valueBytesMax: number = Infinity,
@@ -154,15 +182,16 @@ export function jsonCopyOf(
   }
 }
 
-/** The inverse of `jsonToValue`. A key that does not exist stays `undefined`. */
+/** The inverse of `jsonToValue`. Returns `undefined` for a missing value. */
 export function valueToJson<T>(value: Value | undefined, codec: CodecName): T | undefined {
   if (codec !== 'bytes' || value === undefined) return value as T | undefined;
   return JSON.parse(Buffer.from(value as Uint8Array).toString());
 }
 
 /**
- * Each codec answers a bigint in its own way. Nothing is sent: if the codec accepts the value, the
- * store refuses the second write of the key.
+ * Detects the store's codec from the error for a write of a bigint, which differs for each codec.
+ * Nothing is sent to the store: if the codec accepts the value, the write still fails validation
+ * because it touches the same key twice.
  */
 async function codecOf(store: Store): Promise<CodecName> {
   const probe = store.atomic().set('codec', 0n).delete('codec');

@@ -1,43 +1,51 @@
-/** The options of the adapters. They are here so that reading them loads no framework. */
+/**
+ * The option types and validation tables that balsa's framework adapters share. They are in a
+ * separate file so that importing them does not load any framework.
+ */
 import { callTimeout } from '../../api/bounds/call-limit.js';
 import { flag, type OptionTable, whole } from '../../base/options/options.js';
 import { namespaceOption } from './namespace.js';
 
-/** How long the calls of an adapter may take. */
+/** The timeout option of an adapter. */
 export interface TimeoutOptions {
   /**
-   * A call rejects with `RAFT_TIMEOUT` after this time, whatever it has waited for. Without it, only
-   * the store limits its requests, and with `retry` it does not.
+   * The timeout for each adapter call, in milliseconds. It includes any time spent waiting for the
+   * store to open or for earlier calls. When it expires, the call rejects with `RAFT_TIMEOUT`.
+   * Without it, only the store's own request timeout applies, so with `retry` a call can wait
+   * indefinitely.
    */
   readonly timeoutMs?: number | undefined;
 }
 
-/** Whether an adapter evicts entries. */
+/** The size limit option of an adapter that can evict entries. */
 export interface BoundOptions {
   /**
-   * The most bytes that the namespace takes in the store. Its entries are then in a cache, which
-   * evicts them, and whose bound all processes share. Default: no bound.
+   * The most bytes that the namespace may use in the store. If set, the entries are kept in a
+   * cache, which evicts them as needed. All processes share the limit. Default: no limit.
    */
   readonly bytesMax?: number | undefined;
 }
 
-/** Which keys of the store an adapter uses. */
+/** The namespace and timeout options of an adapter. */
 export interface AdapterOptions extends TimeoutOptions {
-  /** Adapters of one kind share their data if they have the same namespace. */
+  /**
+   * The name under which the data is stored. Adapters of the same kind share their data if they
+   * have the same namespace.
+   */
   readonly namespace?: string;
 }
 
-/** Where sessions are kept, and for how long. */
+/** The options of the session stores for Express and Fastify. */
 export interface SessionStoreOptions extends AdapterOptions {
-  /** How long a session lasts after its last request, if its cookie does not expire. */
+  /** How long a session lasts after its last request, if its cookie has no expiry time. */
   readonly ttlMs?: number;
 }
 
-/** Where a database of Level is kept, and how it writes. */
+/** The options of a `BalsaLevel` database. */
 export interface LevelOptions extends AdapterOptions {
   /**
-   * Writes a batch in several parts if it is too large for one atomic write of the store. Such a
-   * batch is not atomic. Without this option, it is refused.
+   * Splits a batch that is too large for one atomic write of the store. A split batch is not
+   * atomic. Without this option, such a batch is rejected.
    */
   readonly splitBatches?: boolean;
 }

@@ -1,4 +1,12 @@
-/** The sessions of one namespace. The stores for Express and for Fastify share them. */
+/**
+ * Stores HTTP sessions in a balsa store. The Express and Fastify session adapters both use it.
+ *
+ * Each session is one key, with a TTL that follows its cookie. Concurrent requests often read and
+ * save the same session, and a plain overwrite would lose updates or undo a logout. This class
+ * therefore remembers the version that each request read (`Seen`), and saves with a three-way merge
+ * in a transaction: only the properties that the request changed are applied to the stored session.
+ * A session that was destroyed or has expired in the meantime is not recreated.
+ */
 
 import type { Call } from '../../api/bounds/bounded-call.js';
 import { CallLimit } from '../../api/bounds/call-limit.js';
@@ -21,36 +29,45 @@ import {
 } from './namespace.js';
 import { type SessionStoreOptions, sessionStoreOptions } from './options.js';
 
-/** The properties of a session that the frameworks own. */
+/** The session properties that the frameworks manage. */
 export interface Session {
   readonly cookie?: { readonly originalMaxAge?: number | null };
-  /** `regenerate` of @fastify/session keeps the id in the store, and changes the generation. */
+  /** In @fastify/session, `regenerate` keeps the id in the store and changes the generation. */
   readonly __fastifySessionMetadata?: { readonly generation?: string };
 }
 
-/** What a key holds. */
+/** The value stored at a session's key. */
 interface SessionRecord {
   readonly id: string;
-  /** In ms since 1970. Reads check it, because etcd deletes a key late. */
+  /** The expiry time in ms since 1970. Reads check it, because etcd deletes expired keys late. */
   readonly expiresAt: number;
   readonly session: Session;
 }
 
-/** A session as a request has last read or saved it. */
+/** A session as one request last read or saved it. This is the base of the three-way merge. */
 interface Seen extends Omit<SessionRecord, 'session'> {
   readonly json: string;
 }
 
-/** `SessionStore` describes the methods. `S` is the type that the framework has for a session. */
+/**
+ * The sessions of one namespace. The methods are documented on `SessionStore`. `S` is the
+ * framework's session type.
+ */
 export class Sessions<S extends Session> {
   readonly #opening: Promise<OpenedStore>;
   readonly #prefix: string;
   readonly #ttlMs: number;
   #valueBytesMax: number;
-  /** A `save` that nobody waits for must not overtake a `destroy`, nor be missed by a `get`. */
+  /**
+   * Orders the writes to each session. A `save` that is not awaited must not be reordered with a
+   * `destroy`, or be missed by a later `get`.
+   */
   readonly #writes: KeyQueues;
   readonly #limit: CallLimit;
-  /** By the session, and by its cookie, which a shallow copy of the session shares. */
+  /**
+   * The merge base for each session object. Also keyed by the session's cookie object, which a
+   * shallow copy of the session shares.
+   */
   readonly #seen = new WeakMap<object, Seen>();
 
   constructor(store: Store | PromiseLike<Store>, options: SessionStoreOptions) {
@@ -60,7 +77,8 @@ export class Sessions<S extends Session> {
     this.#limit = new CallLimit(timeoutMs);
     this.#writes = new KeyQueues({ settles: timeoutMs !== undefined });
     this.#opening = whenOpen(store);
-    // A session is copied within its call, which may come before the store is open.
+    // A session is copied synchronously in the call, possibly before the store is open, so a size
+    // limit is needed from the start.
     this.#valueBytesMax = sizeLimitsOf(store).valueBytesMax;
     this.#opening.then(
       ({ valueBytesMax }) => {
@@ -138,13 +156,19 @@ export class Sessions<S extends Session> {
     });
   }
 
-  /** Notes that a framework has made `copy` of what `get` gave it, unless `copy` is known. */
+  /**
+   * Records that a framework copied `read`, a result of `get`, so that `copy` gets the same merge
+   * base. Does nothing if `copy` already has one.
+   */
   noteCopy(copy: object, read: object): void {
     const seen = this.#seen.get(read);
     if (seen && !this.#seen.has(copy)) this.#remember(copy, seen);
   }
 
-  /** Resolves to false if the session is gone, or has another generation than the one given. */
+  /**
+   * Saves a session, merging it with the stored one if it was read before. Resolves to false if the
+   * session no longer exists or its generation differs from the given one.
+   */
   async #save(id: string, session: S, generation: string | undefined): Promise<boolean> {
     const key = this.#keyOf(id);
     const record = this.#recordOf(id, session);
@@ -154,7 +178,7 @@ export class Sessions<S extends Session> {
         let next = record;
         if (seen !== undefined || generation !== undefined) {
           const stored = valueToJson<SessionRecord>(await tx.get(key), codec);
-          // Nothing tells whether a session has only expired, or was destroyed before that.
+          // Don't recreate the session. We cannot tell whether it merely expired or was destroyed.
           if (!isAlive(stored)) return false;
           if (generation !== undefined && generation !== generationOf(stored)) return false;
           if (seen !== undefined) next = merged(record, { seen, stored });
@@ -167,7 +191,10 @@ export class Sessions<S extends Session> {
     });
   }
 
-  /** A call that times out while it waits keeps its place. In its turn, its store refuses it. */
+  /**
+   * Runs a write after the earlier writes to the same session. A call that times out while waiting
+   * stays in the queue, and its store rejects the write when it is reached.
+   */
   #inOrder<T>(id: string, write: (opened: OpenedStore) => Promise<T>): Promise<T> {
     return this.#limit.run((call) =>
       this.#writes.add(id, async () => await write(boundTo(call, await this.#opening))),
@@ -178,7 +205,10 @@ export class Sessions<S extends Session> {
     this.#seen.set(session, seen).set(Object(session.cookie), seen);
   }
 
-  /** `undefined` for a new session, also one that has got the cookie of the session before it. */
+  /**
+   * Returns the merge base of a session. Returns `undefined` for a new session, even if it took
+   * over the cookie of a previous one.
+   */
   #lastSeen(id: string, session: Session): Seen | undefined {
     const ofOriginal = isOfRequest(session) ? undefined : this.#seen.get(Object(session.cookie));
     const seen = this.#seen.get(session) ?? ofOriginal;
@@ -189,7 +219,10 @@ export class Sessions<S extends Session> {
     return this.#prefix + storableKey(id);
   }
 
-  /** A copy, because the request may change its session while the write waits. */
+  /**
+   * Builds the record to store. Copies the session, because the request may change it while the
+   * write waits.
+   */
   #recordOf(id: string, given: Session): SessionRecord {
     if (typeof given !== 'object' || given === null) {
       throw invalidValue('session', given, 'an object');
@@ -209,7 +242,10 @@ export class Sessions<S extends Session> {
   }
 }
 
-/** Not by `instanceof`: the application may have another copy of express-session. */
+/**
+ * Whether this is the framework's own session object for a request, rather than plain data. Avoids
+ * `instanceof`, because the application may have a different copy of express-session.
+ */
 function isOfRequest(session: Session): boolean {
   return 'regenerate' in session && typeof session.regenerate === 'function';
 }
@@ -218,7 +254,10 @@ function generationOf({ id, session }: SessionRecord): unknown {
   return session.__fastifySessionMetadata?.generation ?? id;
 }
 
-/** `@fastify/session` knows it by its code, and then clears the cookie. */
+/**
+ * Creates the error for a failed `compareAndSet`. `@fastify/session` recognizes its code and clears
+ * the cookie.
+ */
 function sessionGone(): Error {
   const message = 'the session has expired, or another request has destroyed or regenerated it';
   return Object.assign(new Error(message), { code: 'ENOENT' });
@@ -233,13 +272,19 @@ interface Versions {
   readonly stored: SessionRecord;
 }
 
-/** A slow request must not take back the time that another one has given meanwhile. */
+/**
+ * Whether another request has meanwhile extended the session beyond our expiry time. A slow request
+ * must not shorten the session again, unless it is deliberately ending it.
+ */
 function isOvertaken(own: SessionRecord, { seen, stored }: Versions): boolean {
   const isEnded = (own.session.cookie?.originalMaxAge ?? 1) <= 0;
   return !isEnded && seen.expiresAt !== stored.expiresAt && own.expiresAt < stored.expiresAt;
 }
 
-/** The stored session with the changes of one request. Many a logout only removes a property. */
+/**
+ * Applies one request's changes to the stored session. Deleted properties count as changes, because
+ * a logout often just removes a property.
+ */
 function merged(own: SessionRecord, { seen, stored }: Versions): SessionRecord {
   const before = new Map(Object.entries(JSON.parse(seen.json)));
   const properties = new Map<string, unknown>(Object.entries(stored.session));
@@ -253,7 +298,10 @@ function merged(own: SessionRecord, { seen, stored }: Versions): SessionRecord {
   return { ...own, expiresAt, session: jsonCopyOf(Object.fromEntries(properties)) };
 }
 
-/** A change of `user.lastSeen` must not bring back a `user` that was removed, at any depth. */
+/**
+ * Returns `own` without the parts, at any depth, that another request has removed. For example,
+ * updating `user.lastSeen` must not bring back a `user` that a logout deleted.
+ */
 function withoutRemoved(own: unknown, before: unknown, stored: unknown): unknown {
   if (before && !stored && isSame(own, before)) return stored;
   if (!isObject(own) || !isObject(before)) return own;
@@ -282,7 +330,10 @@ function isAlive(record: SessionRecord | undefined): record is SessionRecord {
   return record !== undefined && record.expiresAt > wallClockMs();
 }
 
-/** Calls back once, also if the callback throws. An error that it gets counts as handled. */
+/**
+ * Passes the outcome of a promise to an optional Node.js-style callback, and returns the promise.
+ * The callback is called only once, even if it throws. An error passed to it counts as handled.
+ */
 export function answer<T>(
   callback: ((error: unknown, result?: T) => void) | undefined,
   result: Promise<T>,

@@ -1,11 +1,13 @@
 /**
- * The entries of a namespace with `bytesMax`. In its cache they are:
+ * The storage of the Keyv and unstorage adapters when `bytesMax` is set: the namespace's entries
+ * live in a size-limited cache (`balsa/cache`), which evicts them as needed.
  *
  *     KEY     the value
- *     #HASH   [key, value], for a key that the cache would hash, and so could not list
+ *     #HASH   [key, value], for a key that the cache would hash and so could not list
  *
- * It never reads the plain keys of the namespace. But it removes the plain key of each entry that
- * it changes, which would be stale if `bytesMax` were taken away.
+ * Without `bytesMax`, the same namespace uses ordinary store keys (_plain_ entries). This class
+ * never serves those. It does delete the plain entry for every key that it changes, because that
+ * entry would be stale if `bytesMax` were later removed.
  */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import type { Call } from '../../../api/bounds/bounded-call.js';
@@ -80,7 +82,7 @@ export class CachedEntries<T> implements Entries<T>, WatchedKeys {
   async *list(base: string): AsyncGenerator<Named<T>> {
     const { scan } = this.#cacheOf();
     const { revision } = await this.#store.atomic().commit();
-    // The range of the empty base includes the hashed keys.
+    // Hashed keys need their own scan, except with an empty base, whose range already covers them.
     const starts = base === '' ? [''] : nameOf(base) === base ? [base, '#'] : ['#'];
     for (const start of starts) {
       for await (const entry of scan.entries(this.#store, start, revision)) {
@@ -106,7 +108,7 @@ export class CachedEntries<T> implements Entries<T>, WatchedKeys {
     return name === key ? (found as T | undefined) : (found as Named<T> | undefined)?.[1];
   }
 
-  /** Resolves to the keys that had an entry. */
+  /** Deletes keys from the cache. Resolves to those that had an entry. */
   async #delete(keys: readonly string[]): Promise<Set<string>> {
     const { signal } = this.#call;
     const existed = new Set<string>();
@@ -117,7 +119,10 @@ export class CachedEntries<T> implements Entries<T>, WatchedKeys {
     return existed;
   }
 
-  /** The change has begun, so the writes of the cache keep the order of the calls. */
+  /**
+   * Waits for a change to the cache while deleting the plain entries of the same keys. The caller
+   * starts the change first, so that cache writes keep the order of the calls.
+   */
   async #withoutPlain<R>(keys: readonly string[], change: Promise<R>): Promise<R> {
     const [changed, removed] = await allSettled([change, this.#removePlain(keys)]);
     if (changed.status === 'rejected') throw changed.reason;
@@ -125,7 +130,10 @@ export class CachedEntries<T> implements Entries<T>, WatchedKeys {
     return changed.value;
   }
 
-  /** Most keys have none, and a read is cheaper than a delete. */
+  /**
+   * Deletes plain entries. Reads first, because most keys have none and a read is cheaper than a
+   * delete.
+   */
   async #removePlain(keys: readonly string[]): Promise<void> {
     const values = await this.#plain.read(keys);
     const left = keys.filter((_, at) => values[at] !== undefined);
@@ -133,7 +141,7 @@ export class CachedEntries<T> implements Entries<T>, WatchedKeys {
   }
 }
 
-/** The key in the cache. */
+/** Returns the cache key for a framework's key. */
 function nameOf(key: string): string {
   if (typeof key !== 'string') throw invalidValue('key', key, 'a string');
   return isPlain(key) && !isHashed(key) ? key : hashedKey(key);

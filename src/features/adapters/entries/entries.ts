@@ -1,41 +1,65 @@
-/** The entries of one namespace of Keyv or unstorage, as one call uses them. */
+/**
+ * The storage interface that the Keyv and unstorage adapters are written against.
+ *
+ * `Entries` is the key-value data of one namespace, as seen by one adapter call. It has two kinds
+ * of implementation: ordinary store keys (`PlainEntries`), and, if the adapter has a `bytesMax`, a
+ * size-limited cache (`CachedEntries`). `Placement` chooses between them.
+ */
 import { createHash } from 'node:crypto';
 import type { ReadOptions, Value } from '../../../api/store.js';
 import type { OpenedStore } from '../namespace.js';
 
-/** Its keys are those of the framework. */
+/** The entries of one namespace. Keys are the framework's keys, not store keys. */
 export interface Entries<T> {
-  /** `undefined` for a key that has no entry. */
+  /** Reads the values in the order of the keys, with `undefined` for a missing entry. */
   read(keys: readonly string[]): Promise<(T | undefined)[]>;
-  /** `ttlMs` is above 0, or `Infinity`. Resolves to false if the value is too large for a cache. */
+  /**
+   * Stores a value. `ttlMs` is positive, or `Infinity`. Resolves to false if the value is too large
+   * for the cache.
+   */
   write(key: string, value: T, ttlMs: number): Promise<boolean>;
-  /** Resolves to whether each key had an entry. */
+  /** Removes entries, and resolves to whether each one existed. */
   remove(keys: readonly string[]): Promise<boolean[]>;
-  /** Removes the entries whose keys begin with `base`. Keyv has only the base `''`. */
+  /** Removes the entries whose keys begin with `base`. Keyv always passes `''`. */
   clear(base: string): Promise<void>;
-  /** Yields them, as they were at one moment. unstorage needs no values, and may get none. */
+  /**
+   * Yields a consistent snapshot of the entries whose keys begin with `base`. Values may be omitted
+   * for unstorage, which does not need them.
+   */
   list(base: string): AsyncGenerator<readonly [key: string, value?: T]>;
 }
 
-/** Entries that are plain keys of the store, as they are without `bytesMax`. */
+/** Entries that are stored as ordinary store keys, which is the case without `bytesMax`. */
 export interface PlainEntries<T> extends Entries<T> {
   readonly opened: OpenedStore;
-  /** The cache that has the key with `bytesMax`, and then those in which it may have been before. */
+  /**
+   * Returns the name of the cache that would hold the key with `bytesMax`, followed by any caches
+   * that may have held it earlier.
+   */
   cachesOf(key?: string): CacheNames;
 }
 
 export type CacheNames = readonly [own: string, ...earlier: string[]];
 
-/** What a watch needs. Each entry is one key of the store: the prefix, and a key or `#HASH`. */
+/**
+ * What a watch needs to map store keys back to the framework's keys. Each entry is one store key:
+ * `prefix`, followed by the framework's key or by `#HASH`.
+ */
 export interface WatchedKeys {
   readonly prefix: string;
-  /** The key of the framework, from what a hashed key has held. `undefined` if that is lost. */
+  /**
+   * Recovers the framework's key from the value of a hashed key. Resolves to `undefined` if it is
+   * no longer available.
+   */
   keyIn(stored: Value, at: ReadOptions): Promise<string | undefined>;
 }
 
 const nameBytesMax = 128;
 
-/** `balsa:ADAPTER:NAMESPACE`, or `balsa:ADAPTER#HASH` if that is too long for a cache. */
+/**
+ * Returns the name of an adapter's cache: `balsa:ADAPTER:NAMESPACE`, or `balsa:ADAPTER#HASH` if
+ * that would be too long.
+ */
 export function cacheNameOf(adapter: string, namespace: string): string {
   const name = `balsa:${adapter}:${namespace}`;
   if (Buffer.byteLength(name) <= nameBytesMax) return name;

@@ -1,10 +1,10 @@
 /**
- * Chooses where an adapter keeps its entries in one store: in plain keys, or with `bytesMax` in a
- * cache.
+ * Chooses where the Keyv and unstorage adapters keep their entries: in ordinary store keys (_plain_
+ * entries), or in a size-limited cache if `bytesMax` is set.
  *
- * An earlier deployment may have left a cache that this adapter does not use. Its first change
- * makes that cache stale, and so deletes it. Plain keys are never deleted like that, because they
- * may be the only copy of their data.
+ * An earlier deployment with other settings may have left a cache that this adapter does not use.
+ * The adapter's first change would make that cache stale, so it also deletes the cache. Plain
+ * entries are never deleted wholesale like this, because they may be the only copy of their data.
  */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import type { Call } from '../../../api/bounds/bounded-call.js';
@@ -32,9 +32,9 @@ export const placementOptions: OptionTable<PlacementOptions> = {
 export class Placement {
   readonly opened: OpenedStore;
   readonly #options: PlacementOptions;
-  /** By name. It has one for each namespace that the adapter has had. */
+  /** The open caches by name, one for each namespace that the adapter has used. */
   readonly #caches = new Map<string, OpenedCache>();
-  /** The names of the unused caches that are deleted, or about to be. */
+  /** The names of the unused caches that have been deleted or are being deleted. */
   readonly #dropped = new Set<string>();
 
   constructor(opened: OpenedStore, options: PlacementOptions) {
@@ -42,7 +42,10 @@ export class Placement {
     this.#options = options;
   }
 
-  /** The entries of the namespace that has these plain keys. */
+  /**
+   * Returns the entries for one call: the namespace's cache if there is a size limit, and otherwise
+   * `plain`. Changes made through the result also delete the namespace's unused caches.
+   */
   entries<T>(plain: PlainEntries<T>, call: Call): Entries<T> {
     const cached = this.cached(plain, call);
     const entries = cached ?? plain;
@@ -61,7 +64,7 @@ export class Placement {
     };
   }
 
-  /** `undefined` without `bytesMax`. */
+  /** Returns the namespace's entries in its cache, or `undefined` if there is no `bytesMax`. */
   cached<T>(plain: PlainEntries<T>, call: Call): CachedEntries<T> | undefined {
     const { bytesMax, timeoutMs } = this.#options;
     if (bytesMax === undefined) return undefined;
@@ -76,7 +79,10 @@ export class Placement {
     });
   }
 
-  /** Has the result of the change. If a cache cannot be deleted, the next change tries again. */
+  /**
+   * Deletes the named caches while `change` runs, and settles like `change`. If a cache cannot be
+   * deleted, the next change tries again.
+   */
   #dropping<R>(store: Store, names: readonly string[], change: Promise<R>): Promise<R> {
     const drops: Promise<unknown>[] = [];
     for (const name of names) {
@@ -88,7 +94,7 @@ export class Placement {
   }
 }
 
-/** It writes nothing if there is no such cache. */
+/** Deletes all keys of a cache. Writes nothing if the cache does not exist. */
 async function dropCache(store: Store, name: string): Promise<void> {
   const { state, prefix } = new CacheKeys(name);
   if ((await store.get(state)) !== undefined) await store.delete({ prefix });
