@@ -1,20 +1,27 @@
-/** A batch of Level as an atomic write. */
+/**
+ * Converts a Level batch of puts and deletes into store writes, for the `balsa/level` adapter. A
+ * batch is normally one atomic write. If it is too large for that, it is rejected, or with the
+ * `splitBatches` option written in several parts.
+ */
 
 import type { Store, Value } from '../../../api/store.js';
 import { tooLarge } from '../../../api/write-limits.js';
 import { isRaftError, RaftError } from '../../../base/errors.js';
 import type { LevelSpace } from './level-space.js';
 
-/** Without a value, it deletes the key. */
+/** A put, or a delete if the value is `undefined`. */
 type LevelWrite = readonly [key: Buffer, value: Value | undefined];
 
-/** Copies a batch for the store. Throws before that if it is too large, and may not be split. */
+/**
+ * Copies and encodes a batch for the store. Throws as soon as the batch is too large, unless it may
+ * be split.
+ */
 export function storeWrites(
   space: LevelSpace,
   writes: readonly (readonly [key: Buffer, value: Buffer | undefined])[],
   { splitBatches }: { readonly splitBatches: boolean },
 ): LevelWrite[] {
-  // Level lets a batch write a key twice, and a store does not.
+  // Level allows a batch to write a key twice and the store does not, so keep only the last write.
   const last = [...new Map(writes.map((write) => [write[0].toString('latin1'), write])).values()];
   const { writeBytesMax } = space.limits;
   let bytes = 0;
@@ -26,7 +33,7 @@ export function storeWrites(
   });
 }
 
-/** All or nothing. */
+/** Writes a batch atomically. If it is too large, the error suggests `splitBatches`. */
 export async function writeWhole(store: Store, writes: readonly LevelWrite[]): Promise<void> {
   try {
     await commit(store, writes);
@@ -42,7 +49,10 @@ function refused(keys: number, cause: RaftError): RaftError {
   return new RaftError(cause.code, message, { cause, details: cause.details });
 }
 
-/** The limits differ between stores. So it halves what is refused. */
+/**
+ * Writes a batch in as many parts as needed. Size limits differ between stores, so any part that is
+ * rejected as too large is split in half and retried.
+ */
 export async function writeInParts(store: Store, writes: readonly LevelWrite[]): Promise<void> {
   try {
     await commit(store, writes);
@@ -55,7 +65,7 @@ export async function writeInParts(store: Store, writes: readonly LevelWrite[]):
 }
 
 function commit(store: Store, writes: readonly LevelWrite[]): Promise<unknown> {
-  // In a cluster, `setMany` accepts more keys than an atomic write.
+  // Prefer `setMany`, which in a balsa cluster accepts more keys than an atomic write.
   if (writes.every(([, value]) => value !== undefined)) return store.setMany(writes);
   const atomic = store.atomic();
   for (const [key, value] of writes) {

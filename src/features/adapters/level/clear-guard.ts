@@ -1,4 +1,9 @@
-/** abstract-level ignores what it does not understand. For `clear`, that means all keys. */
+/**
+ * Protects users of the `balsa/level` adapter from deleting all their data by mistake.
+ *
+ * abstract-level ignores options that it does not understand, and `clear` without a range deletes
+ * every key. A misspelled range would therefore wipe the database, so this guard rejects it.
+ */
 import { rangeFields } from '../../../api/key-range.js';
 import { checkOption, invalidOption, invalidValue } from '../../../base/options/options.js';
 
@@ -12,11 +17,15 @@ const names = [...ends, 'limit', 'reverse', 'snapshot', 'keyEncoding', 'valueEnc
 const expected = 'a range with gt, gte, lt or lte, or nothing for all keys';
 const range = rangeFields(names, expected);
 
-/** Checks the argument of `clear`, also on all sublevels. `_clear` no longer sees the mistake. */
+/**
+ * Wraps `clear` on a database and all its sublevels to validate its argument. The check cannot be
+ * in `_clear`, where the mistake is no longer visible.
+ */
 export function guardClear(database: Database): Database {
   const clear = database.clear.bind(database);
   database.clear = async (options) => await clear(options == null ? {} : checked(options));
-  // The hook `newsub` must stay empty until the program adds to it.
+  // Wrap `sublevel` instead of using the `newsub` hook, which must stay empty until the application
+  // adds to it.
   const sublevel = database.sublevel.bind(database);
   database.sublevel = (name, options) => guardClear(sublevel(name, options));
   return database;
@@ -25,7 +34,8 @@ export function guardClear(database: Database): Database {
 function checked(options: unknown): object {
   const fields = checkOption(range, 'range', options);
   const stranger = Object.keys(fields).find((name) => !names.includes(name));
-  // Beside a range, Level allows options for listeners and plugins.
+  // Unknown options are allowed alongside a range, because Level passes them to listeners and
+  // plugins.
   if (stranger !== undefined && !ends.some((end) => end in fields)) {
     throw invalidOption(stranger, 'does not exist', expected);
   }

@@ -1,4 +1,16 @@
-/** `balsa/level`: a database of abstract-level in a store. */
+/**
+ * `balsa/level`: an abstract-level (LevelDB-style) database that keeps its data in a balsa store.
+ *
+ * `BalsaLevel` implements abstract-level's private methods (`_get`, `_put` and so on) on one
+ * namespace of the store:
+ *
+ * - `LevelSpace` converts keys, values and ranges.
+ * - Iterators and snapshots read at a fixed store revision, which `HeldRevision` keeps available.
+ * - `batch.ts` turns a batch into an atomic write.
+ *
+ * Level promises that a read never sees a write that was made after it. Each write therefore waits
+ * until all earlier reads have fixed their revision.
+ */
 import { type AbstractDatabaseOptions, AbstractLevel } from 'abstract-level';
 import type { Call } from '../../../api/bounds/bounded-call.js';
 import { CallLimit } from '../../../api/bounds/call-limit.js';
@@ -26,19 +38,22 @@ const manifest = {
   implicitSnapshots: true,
   explicitSnapshots: true,
   has: true,
-  // Only some stores can answer at once, and those not always.
+  // Only some stores support synchronous reads, and even those not always.
   getSync: false,
-  // A namespace has no existence apart from its keys.
+  // A namespace is just its keys, so it cannot be created or be missing.
   createIfMissing: false,
   errorIfExists: false,
   signals: { iterators: false },
 };
 
-/** Keys that a `clear` with a limit or a snapshot deletes together. Any store accepts so many. */
+/**
+ * How many keys a `clear` with a limit or a snapshot deletes per write. Any store accepts this
+ * many.
+ */
 const deletesMax = 100;
 
 /**
- * A database of abstract-level 3, with all its methods except `getSync`.
+ * An abstract-level 3 database that supports every method except `getSync`.
  *
  * @example
  * const db = new BalsaLevel(store, { namespace: 'books', valueEncoding: 'json', timeoutMs: 5_000 });
@@ -51,16 +66,19 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   readonly #opening: Promise<OpenedStore>;
   readonly #options: Required<LevelOptions>;
   readonly #limit: CallLimit;
-  /** abstract-level calls no other method before `_open` has set it. */
+  /** Set by `_open`. abstract-level calls no other method before that. */
   #space!: LevelSpace;
-  /** Settles when all reads so far have their revision. A read must not see a later write. */
+  /**
+   * Resolves when all reads so far have fixed their revision. Writes wait for this, because a read
+   * must not see a later write.
+   */
   #reads: Promise<unknown> = Promise.resolve();
-  /** Settles when all writes so far have ended. */
+  /** Resolves when all writes so far have finished. */
   #writes: Promise<unknown> = Promise.resolve();
 
   /**
-   * Uses a store, and never closes it. Other options than those of `LevelOptions` go to
-   * abstract-level. Throws `RAFT_INVALID_OPTION`.
+   * Creates the database, which never closes `store`. Options other than those in `LevelOptions`
+   * are passed to abstract-level. Throws `RAFT_INVALID_OPTION` for an invalid argument.
    */
   constructor(
     store: Store | PromiseLike<Store>,
@@ -85,7 +103,9 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
     this.#space = new LevelSpace(opened, prefixOf('level', this.#options.namespace));
   }
 
-  /** @internal The program may close the store next. */
+  /**
+   * @internal Waits for pending reads and writes, because the application may close the store next.
+   */
   protected async _close(): Promise<void> {
     await Promise.all([this.#reads, this.#writes]);
   }
@@ -192,6 +212,9 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
     }
   }
 
+  /**
+   * Pins the current revision for reading `range`, and makes later writes wait until that is done.
+   */
   #hold(range: KeyRange | undefined): HeldRevision {
     const held = new HeldRevision(this.#space.store, range, this.#limit);
     void this.#read(held.revision);
@@ -211,7 +234,9 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   }
 }
 
-/** It resolves to nothing, so that a long chain keeps no results. */
+/**
+ * Waits for both promises. Resolves to nothing, so that a long chain does not retain their results.
+ */
 async function bothSettled(earlier: Promise<unknown>, later: Promise<unknown>): Promise<void> {
   await Promise.allSettled([earlier, later]);
 }

@@ -1,4 +1,8 @@
-/** An iterator of Level: scans of the store at one revision. Each `seek` begins a new scan. */
+/**
+ * The iterator of the `balsa/level` adapter. It streams a key range from the store at one fixed
+ * revision, so it sees a consistent snapshot. A `seek`, or a retry after an error, starts a new
+ * scan at the same revision.
+ */
 import { AbstractIterator } from 'abstract-level';
 import type { CallLimit } from '../../../api/bounds/call-limit.js';
 import type { StoreEntry } from '../../../api/store.js';
@@ -12,10 +16,10 @@ import {
 } from './level-space.js';
 import type { HeldRevision, LevelSnapshot } from './snapshot.js';
 
-/** What abstract-level passes to `_iterator` and `_clear`. */
+/** The options that abstract-level passes to `_iterator` and `_clear`. */
 export interface LevelScan extends LevelRange {
   readonly reverse: boolean;
-  /** -1 stands for all. */
+  /** The maximum number of entries, or -1 for no limit. */
   readonly limit: number;
   readonly values?: boolean;
   readonly snapshot?: LevelSnapshot | undefined;
@@ -25,12 +29,15 @@ type LevelEntry = [key: Buffer, value: Buffer | undefined];
 
 export interface IteratorParts {
   readonly space: LevelSpace;
-  /** The iterator closes it, unless it belongs to a snapshot. */
+  /** The revision to read. The iterator releases it on close, unless it belongs to a snapshot. */
   readonly held: HeldRevision;
   readonly calls: CallLimit;
 }
 
-/** Programs often read only a few entries behind a `seek`. So a scan asks for these first. */
+/**
+ * The size of a scan's first request. It is small because applications often read only a few
+ * entries after a `seek`.
+ */
 const firstEntries = 32;
 
 export class LevelIterator extends AbstractIterator<object, Buffer, Buffer> {
@@ -40,9 +47,9 @@ export class LevelIterator extends AbstractIterator<object, Buffer, Buffer> {
   readonly #held: HeldRevision;
   readonly #calls: CallLimit;
   #scan: AsyncGenerator<LevelEntry, void> | undefined;
-  /** Where the rest of the scan begins. */
+  /** Where the unread part of the current scan begins. */
   #position: LevelBound | undefined;
-  /** Where the next read begins a new scan. */
+  /** If set, the next read starts a new scan from here. */
   #start: LevelBound | undefined;
 
   constructor(db: object, options: LevelScan, { space, held, calls }: IteratorParts) {
@@ -64,11 +71,13 @@ export class LevelIterator extends AbstractIterator<object, Buffer, Buffer> {
     }
     try {
       const entry = (await this.#scan?.next())?.value ?? undefined;
-      // A step that has timed out may still find an entry. That one must not move the position.
+      // Advance the position here rather than in the scan, because a step that timed out may still
+      // find an entry that is never returned.
       if (entry) this.#position = { key: this.#space.storeKey(entry[0]), isIncluded: false };
       return entry;
     } catch (error) {
-      // A scan that has failed is done. The next read must go on, and not report the end.
+      // A generator that has thrown is finished. Restart the scan, so that the next read continues
+      // instead of reporting the end.
       this.#start = this.#position;
       throw error;
     }
@@ -76,7 +85,7 @@ export class LevelIterator extends AbstractIterator<object, Buffer, Buffer> {
 
   _seek(target: Buffer): void {
     const key = this.#space.storeKey(target);
-    // A target outside the range ends the iterator.
+    // Seeking outside the range moves the iterator to its end.
     const { lower, upper } = this.#bounds;
     const end = { key: (this.#options.reverse ? lower : upper).key, isIncluded: false };
     this.#start = isBetween(this.#bounds, key) ? { key, isIncluded: true } : end;

@@ -1,8 +1,9 @@
 /**
- * The keys, ranges and values of Level, as the store has them.
+ * Converts keys, values and ranges between Level and the store, for the `balsa/level` adapter.
  *
- * A key is its bytes behind the prefix, so the order stays. A value is a string if it is UTF-8, so
- * that people and other programs can read it.
+ * A store key is the namespace's prefix followed by the bytes of the Level key, which preserves the
+ * order. A value that is valid UTF-8 is stored as a string, unless the codec is `bytes`, so that
+ * people and other applications can read it.
  */
 
 import { isUtf8 } from 'node:buffer';
@@ -14,7 +15,7 @@ import { invalidValue } from '../../../base/options/options.js';
 import { checkValueSize } from '../../../protocol/encoding/refusal.js';
 import type { OpenedStore } from '../namespace.js';
 
-/** The range options of Level. */
+/** Level's range options. */
 export interface LevelRange {
   readonly gt?: Buffer | undefined;
   readonly gte?: Buffer | undefined;
@@ -22,7 +23,7 @@ export interface LevelRange {
   readonly lte?: Buffer | undefined;
 }
 
-/** An end of a range, as a key of the store. */
+/** One end of a range, as a store key. */
 export interface LevelBound {
   readonly key: Buffer;
   readonly isIncluded: boolean;
@@ -38,7 +39,7 @@ export class LevelSpace {
   readonly limits: SizeLimits;
   readonly #codec: CodecName;
   readonly #prefix: Buffer;
-  /** The first key behind all that have the prefix. */
+  /** The first key after all keys with the prefix. */
   readonly #end: Buffer;
 
   constructor({ store, codec, ...limits }: OpenedStore, prefix: string) {
@@ -51,7 +52,7 @@ export class LevelSpace {
   }
 
   storeKey(key: Buffer): Buffer {
-    // No store takes such a key. This refuses it without a copy.
+    // No store accepts a key this long. `keyBytes` throws for it before we copy it.
     if (key.length > 0xffff) keyBytes(key);
     return Buffer.concat([this.#prefix, key]);
   }
@@ -60,7 +61,10 @@ export class LevelSpace {
     return Buffer.from(keyBytes(key, anyKey).subarray(this.#prefix.length));
   }
 
-  /** A copy, because the program may use its buffer again while the write waits. */
+  /**
+   * Encodes a value for the store's codec. The result is a copy, because the application may reuse
+   * its buffer while the write waits.
+   */
   storeValue(value: Buffer): Value {
     checkValueSize({ byteLength: value.length, valueBytesMax: this.limits.valueBytesMax });
     if (this.#codec !== 'bytes' && isUtf8(value)) return value.toString();
@@ -77,7 +81,10 @@ export class LevelSpace {
     throw invalidValue('value', value, 'a string or bytes, as balsa/level writes them');
   }
 
-  /** In Level, `gte` and `lte` win over `gt` and `lt`. */
+  /**
+   * Converts Level's range options to store keys. As in Level, `gte` and `lte` take precedence over
+   * `gt` and `lt`.
+   */
   boundsOf({ gt, gte, lt, lte }: LevelRange): LevelBounds {
     const [from, to] = [gte ?? gt, lte ?? lt];
     return {
@@ -87,7 +94,10 @@ export class LevelSpace {
   }
 }
 
-/** `undefined` if the ends are the wrong way round. That is no error in Level. */
+/**
+ * Builds the store's range. Returns `undefined` if the ends are reversed, which in Level is an
+ * empty range rather than an error.
+ */
 export function rangeBetween({ lower, upper }: LevelBounds): KeyRange | undefined {
   if (Buffer.compare(lower.key, upper.key) > 0) return undefined;
   return {

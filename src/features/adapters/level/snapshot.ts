@@ -1,34 +1,40 @@
-/** A snapshot of Level is a revision of the store. */
+/**
+ * Snapshots for the `balsa/level` adapter. The store is multi-versioned, so a snapshot is simply a
+ * store revision at which all of its reads are made.
+ *
+ * The store keeps the history that an unfinished scan needs. `HeldRevision` uses this to keep a
+ * revision readable: it starts a scan and leaves it open until the snapshot or iterator is closed.
+ */
 import * as level from 'abstract-level';
 import type { Call } from '../../../api/bounds/bounded-call.js';
 import type { CallLimit } from '../../../api/bounds/call-limit.js';
 import type { KeyRange, Store } from '../../../api/store.js';
 import { allSettled } from '../../../base/runtime/promises.js';
 
-/** A revision that the store remembers for a range, until it is closed. */
+/** Pins the store's current revision for a key range, until `close` is called. */
 export class HeldRevision {
-  /** Resolves to `undefined` if the range had no keys. */
+  /** The pinned revision, or `undefined` if the range had no keys. */
   readonly revision: Promise<number | undefined>;
-  /** The store keeps the history for a scan that has begun and has not ended. */
+  /** The open scan that makes the store keep the revision's history. */
   #scan: AsyncIterableIterator<string> | undefined;
 
   constructor(store: Store, range: KeyRange | undefined, limit: CallLimit) {
     this.revision = limit.run((call) => this.#hold(call, limit.forScans(store), range));
-    // Each read gets the error.
+    // Avoid an unhandled rejection. Each read that awaits the revision gets the error.
     this.revision.catch(() => undefined);
   }
 
   async close(): Promise<void> {
     const [held] = await allSettled([this.revision]);
     const closing = this.#scan?.return?.();
-    // After a timeout, the first step of the scan may still be under way.
+    // After a timeout, the first step of the scan may still be in flight, so don't wait for it.
     if (held.status === 'fulfilled') await closing;
     else closing?.catch(() => undefined);
   }
 
   async #hold(call: Call, store: Store, range: KeyRange | undefined): Promise<number | undefined> {
     if (range === undefined) return undefined;
-    // A commit without writes changes nothing, and tells the revision.
+    // An empty commit changes nothing and returns the current revision.
     const { revision } = await store.atomic().commit();
     if (revision === 0) return undefined;
     call.signal?.throwIfAborted();
@@ -37,14 +43,17 @@ export class HeldRevision {
   }
 }
 
-/** Before version 3 the class is missing. This file must load, so that `BalsaLevel` can say so. */
+/**
+ * False before abstract-level 3, which has no `AbstractSnapshot`. This file must still load with
+ * those versions, so that `BalsaLevel` can report the problem.
+ */
 export const hasSnapshots: boolean = level.AbstractSnapshot !== undefined;
 
-/** abstract-level declares the class without its constructor. */
+/** The base class, retyped because abstract-level declares it without its constructor. */
 const BaseSnapshot: new (options: object) => level.AbstractSnapshot =
   level.AbstractSnapshot ?? Object;
 
-/** What `db.snapshot()` returns. */
+/** The object that `db.snapshot()` returns. */
 export class LevelSnapshot extends BaseSnapshot {
   readonly held: HeldRevision;
 

@@ -1,6 +1,12 @@
-/** The store of a driver, and the watches on it. */
+/**
+ * Manages the store behind an unstorage driver, and the driver's watches.
+ *
+ * The application either passes a store, which the driver never closes, or a `dataDir`. In the
+ * second case the connection opens a shared store on first use and closes it in `close`. That store
+ * keeps the process alive only while a watch is active.
+ */
 
-// By its name, so that the entry contains no copy of the library.
+// Import the package by name, so that this entry point does not bundle a second copy of balsa.
 import { openStore } from 'balsa';
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { type Call, unboundedCall } from '../../../api/bounds/bounded-call.js';
@@ -20,7 +26,10 @@ export class Connection {
   readonly #watches = new Set<AbortController>();
   #opening: Promise<Placement> | undefined;
 
-  /** Opens nothing: Nitro also makes its drivers while it builds. */
+  /**
+   * Validates the options without opening the store, because Nitro also creates drivers at build
+   * time.
+   */
   constructor(options: CheckedOptions) {
     const { store, dataDir, storeOptions } = options;
     this.#namespace = options.namespace;
@@ -37,19 +46,20 @@ export class Connection {
       throw invalidOption('dataDir', 'is missing', 'the path of a directory, or the option store');
     }
     this.#open = async () => {
-      // Nitro never disposes of the storage of a server, not even after it has prerendered pages.
+      // Unref the store so that the process can exit. Nitro never disposes of a server's storage,
+      // even after prerendering pages.
       const own = (await openStore(dataDir, { shared: true, ...storeOptions })).unref();
       return new Placement(await whenOpen(own), options);
     };
   }
 
-  /** The items, as one call must use them. */
+  /** Returns the namespace's items, bound to one call's timeout and signal. */
   async items(call: Call): Promise<Entries<Item>> {
     const placement = await this.open();
     return placement.entries(new Items(boundTo(call, placement.opened), this.#namespace), call);
   }
 
-  /** After a failure, or after `close`, the next call opens the store again. */
+  /** Opens the store once. After a failure or a `close`, the next call opens it again. */
   open(): Promise<Placement> {
     if (this.#opening !== undefined) return this.#opening;
     const opening = this.#open();
@@ -61,8 +71,8 @@ export class Connection {
   }
 
   /**
-   * Resolves to what ends the watch. Until then, it keeps the process alive. The signal ends only a
-   * watch that has not started yet.
+   * Starts a watch, and resolves to a function that stops it. The watch keeps the process alive
+   * until then. `signal` can cancel the watch only while it is starting.
    */
   async watch(listener: Listener, signal: AbortSignal | undefined): Promise<() => void> {
     const stop = new AbortController();

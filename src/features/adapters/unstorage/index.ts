@@ -1,4 +1,11 @@
-/** `balsa/unstorage`: a driver for unstorage, the storage of Nitro and Nuxt. */
+/**
+ * `balsa/unstorage`: a driver that keeps the items of unstorage in a balsa store.
+ *
+ * unstorage is the storage layer of Nitro and Nuxt. `balsaDriver` validates each call, applies the
+ * timeout, and gets the namespace's items from a `Connection`, which opens the store on first use.
+ * Items are ordinary store keys (`Items`), or with `bytesMax` the entries of a size-limited cache.
+ * `ItemWatch` turns changes in the store into unstorage events.
+ */
 import { CallLimit } from '../../../api/bounds/call-limit.js';
 import type { Store } from '../../../api/store.js';
 import {
@@ -17,58 +24,66 @@ import { itemTtl, type UnstorageOptions, unstorageOptions } from './options.js';
 
 export type { UnstorageOptions };
 
-/** The options of a write. The driver ignores those of other drivers. */
+/** The options of a write. Options meant for other drivers are ignored. */
 export interface ItemOptions {
-  /** The TTL in seconds. 0 means no expiry, and less removes the item. Default: the driver's. */
+  /**
+   * The TTL in seconds. 0 means no expiry, and a negative value removes the item. Default: the
+   * driver's.
+   */
   readonly ttl?: number | undefined;
 }
 
-/** One write of `setItems`. */
+/** One item to write with `setItems`. */
 export interface ItemWrite {
   /** The key, relative to the mount point. */
   readonly key: string;
-  /** The value, as unstorage has serialized it. */
+  /** The value, as serialized by unstorage. */
   readonly value: string;
-  /** They override the options of the call. */
+  /** Options for this item, which override those of the call. */
   readonly options?: ItemOptions | undefined;
 }
 
-/** What unstorage calls. Keys are relative to the mount point. Calls reject as the store's do. */
+/**
+ * The driver interface that unstorage calls. Keys are relative to the mount point, and calls reject
+ * with the store's errors.
+ */
 export interface UnstorageDriver {
-  /** `balsa`. */
+  /** The driver's name, `balsa`. */
   readonly name: string;
   /** Tells unstorage that items can expire. */
   readonly flags: { readonly ttl: boolean };
-  /** Resolves to the store, for transactions, locks and queues. */
+  /** Resolves to the underlying store, for transactions, locks and queues. */
   getInstance(): Promise<Store>;
-  /** Whether an item exists. */
+  /** Resolves to whether an item exists. */
   hasItem(key: string): Promise<boolean>;
-  /** Reads an item as a string; bytes count as UTF-8. Resolves to `null` if it does not exist. */
+  /**
+   * Reads an item as a string, decoding bytes as UTF-8. Resolves to `null` if it does not exist.
+   */
   getItem(key: string): Promise<string | null>;
-  /** Reads an item as it was set: a string, or bytes as a `Buffer`. */
+  /** Reads an item in the form in which it was set: a string, or bytes as a `Buffer`. */
   getItemRaw(key: string): Promise<string | Uint8Array | null>;
-  /** Reads any number of items, in the order of their keys in the call. */
+  /** Reads any number of items, and returns them in the requested order. */
   getItems(items: readonly { key: string }[]): Promise<{ key: string; value: string | null }[]>;
-  /** Resolves to the time of the last write, and to the remaining TTL in seconds if there is one. */
+  /** Resolves to the time of the last write and the remaining TTL in seconds, if any. */
   getMeta(key: string): Promise<{ mtime: Date; ttl?: number } | null>;
-  /** Lists the keys below a base, such as `user:`, that have at most `maxDepth` colons. */
+  /** Lists the keys under a base, such as `user:`, that have at most `maxDepth` colons. */
   getKeys(base?: string, options?: { maxDepth?: number | undefined }): Promise<string[]>;
-  /** Sets an item, and replaces its TTL. */
+  /** Sets an item, replacing its TTL. */
   setItem(key: string, value: string, options?: ItemOptions): Promise<void>;
-  /** As `setItem`, for a string, an `ArrayBuffer` or a view of one. */
+  /** Like `setItem`, but accepts a string, an `ArrayBuffer` or a view of one. */
   setItemRaw(key: string, value: unknown, options?: ItemOptions): Promise<void>;
-  /** Sets any number of items. It is not atomic, and rejects with the first error. */
+  /** Sets any number of items, non-atomically. Rejects with the first error. */
   setItems(items: readonly ItemWrite[], options?: ItemOptions): Promise<void>;
   /** Removes an item. */
   removeItem(key: string): Promise<void>;
-  /** Removes the items below a base, or all items of the namespace. */
+  /** Removes the items under a base, or all items in the namespace. */
   clear(base?: string): Promise<void>;
   /**
-   * Reports the writes of all processes in order, and an expiry or an eviction as `remove`. Resolves
-   * to a function that ends the watch.
+   * Reports the writes of all processes, in order. An expiry or eviction is reported as `remove`.
+   * Resolves to a function that stops the watch.
    */
   watch(listener: (event: 'update' | 'remove', key: string) => unknown): Promise<() => void>;
-  /** Ends the watches, and closes the store if the driver has opened it. It removes no item. */
+  /** Stops all watches, and closes the store if the driver opened it. No items are removed. */
   dispose(): Promise<void>;
 }
 
@@ -76,8 +91,10 @@ const listOfKeys = anyList<{ key: string }>('{ key }');
 const listOfWrites = anyList<ItemWrite>('{ key, value, options }');
 
 /**
- * Makes a driver for unstorage. It is also the default export, which Nitro loads for
- * `driver: 'balsa/unstorage'`. Throws `RAFT_INVALID_OPTION`.
+ * Creates a driver for unstorage.
+ *
+ * This is also the default export, which Nitro loads for `driver: 'balsa/unstorage'`. Throws
+ * `RAFT_INVALID_OPTION` for invalid options.
  *
  * @example
  * const driver = balsaDriver({ store, namespace: 'cache', ttl: 3600, timeoutMs: 5_000 });
@@ -136,7 +153,7 @@ export function balsaDriver(options: UnstorageOptions): UnstorageDriver {
       checkOption(callback, 'listener', listener);
       return await limit.run(({ signal }) => connection.watch(listener, signal));
     },
-    // The store goes on closing after a timeout.
+    // If the call times out, the store still finishes closing.
     dispose: () => limit.run((call) => call.track(connection.close())),
   };
 }
@@ -145,7 +162,10 @@ export function balsaDriver(options: UnstorageOptions): UnstorageDriver {
 // biome-ignore lint/style/noDefaultExport: Nitro imports a driver this way.
 export default balsaDriver;
 
-/** unstorage cannot be told that a value is too large for the cache. It is as if it were evicted. */
+/**
+ * Stores an item, or removes it if its TTL is negative. unstorage has no way to report that a value
+ * is too large for the cache, so such an item behaves as if it had been evicted.
+ */
 async function writeTo(items: Entries<Item>, write: Write): Promise<void> {
   if (write.ttlMs < 0) await items.remove([write.key]);
   else await items.write(write.key, itemOf(write), write.ttlMs);
@@ -156,7 +176,7 @@ function ttlMsOf(given: unknown): number {
   return ttl === 0 ? Number.POSITIVE_INFINITY : ttl * 1_000;
 }
 
-/** With its last colon, so that `user` leaves `users:1` alone. */
+/** Normalizes a base to end with a colon, so that `user` does not match `users:1`. */
 function baseOf(base: unknown = ''): string {
   if (typeof base !== 'string') throw invalidValue('base', base, 'a string');
   return base === '' || base.endsWith(':') ? base : `${base}:`;

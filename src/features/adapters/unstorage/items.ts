@@ -1,10 +1,11 @@
 /**
- * How the items of unstorage are stored.
+ * Defines the stored form of the unstorage driver's items, and reads and writes them as ordinary
+ * store keys:
  *
  *     unstorage/NAMESPACE/KEY     { text or bytes, updatedAt, expiresAt }
- *     unstorage/NAMESPACE/#HASH   the same with `key`, for a key that the store would refuse
+ *     unstorage/NAMESPACE/#HASH   the same plus `key`, for a key that cannot be stored verbatim
  *
- * With `bytesMax`, the same items are the values of a cache.
+ * If the driver has a `bytesMax`, it keeps the same `Item` objects in a size-limited cache instead.
  */
 import { isAnyArrayBuffer } from 'node:util/types';
 import type { Value } from '../../../api/store.js';
@@ -29,25 +30,25 @@ import {
   valueToJson,
 } from '../namespace.js';
 
-/** What a key holds. Times are in ms since 1970. */
+/** A stored item. Times are in ms since 1970. */
 export interface Item {
   readonly key?: string;
   readonly text?: string;
-  /** In a plain key it is Base64, unless the codec is `balsa`. */
+  /** Binary content. In an ordinary store key it is Base64, unless the store's codec is `balsa`. */
   readonly bytes?: Uint8Array | string;
   readonly updatedAt: number;
-  /** Reads check it, because etcd deletes a key late. */
+  /** Reads check this, because etcd deletes expired keys late. */
   readonly expiresAt?: number;
 }
 
 export interface Write {
   readonly key: string;
   readonly value: string | Buffer;
-  /** `Infinity` for no expiry. Below 0, the write deletes the key. */
+  /** `Infinity` means no expiry, and a negative value deletes the key. */
   readonly ttlMs: number;
 }
 
-/** The plain keys of one namespace in a store that is open. */
+/** The items of one namespace, kept as ordinary keys in an open store. */
 export class Items implements PlainEntries<Item>, WatchedKeys {
   readonly opened: OpenedStore;
   readonly prefix: string;
@@ -63,7 +64,7 @@ export class Items implements PlainEntries<Item>, WatchedKeys {
     return [cacheNameOf('unstorage', this.#namespace)];
   }
 
-  /** `undefined` for a key that does not exist, or has expired. */
+  /** Reads items, with `undefined` for one that does not exist or has expired. */
   async read(keys: readonly string[]): Promise<(Item | undefined)[]> {
     const storeKeys = keys.map((key) => this.prefix + storableKey(key));
     const values = await readMany(this.opened.store, storeKeys);
@@ -95,13 +96,13 @@ export class Items implements PlainEntries<Item>, WatchedKeys {
     return (await Promise.all(deletes)).map(({ existed }) => existed);
   }
 
-  /** It reads in pages. */
+  /** Yields the keys of the unexpired items under `base`, reading them in pages at one revision. */
   async *list(base: string): AsyncGenerator<readonly [string]> {
     const { store } = this.opened;
     const { revision } = await store.atomic().commit();
     const range = { prefix: this.prefix + base, revision };
     const hasPlainKeys = storableKey(base) === base;
-    // A cluster hides a key when it expires, so there the values need not be read.
+    // A balsa cluster hides a key as soon as it expires, so the values need not be read.
     if (hasPlainKeys && infoOf(store)?.engine === 'balsa') {
       for await (const key of store.keys(range)) {
         if (!this.#isHashed(key)) yield [key.slice(this.prefix.length)];
@@ -140,7 +141,7 @@ export class Items implements PlainEntries<Item>, WatchedKeys {
   }
 }
 
-/** The item that a write stores. */
+/** Builds the item to store for a write. */
 export function itemOf({ value, ttlMs }: Write): Item {
   const expiry = expiryAfter(ttlMs);
   const updatedAt = Math.floor(wallClockMs());
@@ -151,12 +152,15 @@ export function itemOf({ value, ttlMs }: Write): Item {
   };
 }
 
-/** The string or the bytes that were set. */
+/** Returns the string or bytes that an item was set to. */
 export function contentOf({ text, bytes = '' }: Item): string | Buffer {
   return text ?? (typeof bytes === 'string' ? Buffer.from(bytes, 'base64') : Buffer.from(bytes));
 }
 
-/** Copies bytes, because the caller may change them while the write waits. */
+/**
+ * Validates a value to store. Bytes are copied, because the caller may change them while the write
+ * waits.
+ */
 export function checkContent(value: unknown): string | Buffer {
   if (typeof value === 'string') return value;
   if (isAnyArrayBuffer(value)) return Buffer.from(new Uint8Array(value));

@@ -1,4 +1,4 @@
-/** The options of the driver for unstorage. */
+/** Declares and validates the options of `balsaDriver`, balsa's driver for unstorage. */
 import type { Store } from '../../../api/store.js';
 import {
   decimal,
@@ -11,17 +11,20 @@ import type { OpenOptions } from '../../../open-store.js';
 import { type PlacementOptions, placementOptions } from '../entries/placement.js';
 import { type AdapterOptions, adapterOptions, type BoundOptions } from '../options.js';
 
-/** Which store the driver uses, and its default TTL. It needs either `store` or `dataDir`. */
+/** The options of the unstorage driver. Either `store` or `dataDir` is required. */
 export interface UnstorageOptions extends AdapterOptions, BoundOptions {
   /** A store, or a promise of one. The driver never closes it. */
   readonly store?: Store | PromiseLike<Store>;
-  /** The directory of a shared store. The driver opens it on first use, and `dispose` closes it. */
+  /**
+   * The directory of a shared store. The driver opens the store on first use, and `dispose` closes
+   * it.
+   */
   readonly dataDir?: string;
-  /** More options of `openStore`, such as `size` or `retry`. Only with `dataDir`. */
+  /** Additional options for `openStore`, such as `size` or `retry`. Allowed only with `dataDir`. */
   readonly storeOptions?: Omit<OpenOptions, 'dataDir'>;
-  /** The TTL in seconds of an item that is set without one. With 0 it does not expire. */
+  /** The TTL in seconds for items that are set without their own. 0 means no expiry. */
   readonly ttl?: number;
-  /** Ignored. Nitro passes the name of the module along with the options. */
+  /** Ignored. Nitro passes the module name along with the options. */
   readonly driver?: string;
 }
 
@@ -32,7 +35,7 @@ export type CheckedOptions = Required<Pick<UnstorageOptions, 'namespace' | 'ttl'
       | undefined;
   };
 
-/** Whoever uses the object checks it. */
+/** Accepts any object. The code that uses the object validates it further. */
 function anObject<T>(expected: string): Option<T | undefined> {
   const accept = (given: unknown): T | undefined =>
     Object(given) === given ? (given as T) : undefined;
@@ -49,7 +52,7 @@ export const unstorageOptions: OptionTable<CheckedOptions> = {
   driver: optional(text('a string')),
 };
 
-/** The TTL of one write. Its other options are those of other drivers. */
+/** Validates the TTL of a single write. A write's other options are meant for other drivers. */
 export const itemTtl: Option<number> = {
   expected: 'a number of seconds',
   accept: (ttl) => (typeof ttl === 'number' && !Number.isNaN(ttl) ? ttl : undefined),

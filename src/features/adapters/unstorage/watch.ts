@@ -1,7 +1,10 @@
 /**
- * Turns the changes of a store into the events of unstorage.
+ * Implements `watch` for the unstorage driver, by turning changes in the store into `update` and
+ * `remove` events.
  *
- * unstorage cannot be told that a watch has failed. So this one warns, and continues.
+ * unstorage has no way to report a failed watch, so after an error this one emits a process warning
+ * and resumes. If the store no longer has the history needed to resume, the watch scans the current
+ * keys instead. That recovers missed updates, but not missed removals.
  */
 import type { Store, Value } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
@@ -23,9 +26,12 @@ export class ItemWatch {
   readonly #keys: WatchedKeys;
   readonly #listener: Listener;
   readonly #signal: AbortSignal;
-  /** The keys of unstorage by their hashes. The change that deletes one has no value. */
+  /**
+   * Maps each hashed key to the original unstorage key. The original is kept in the value, which a
+   * delete event does not include.
+   */
   #names = new Map<string, string>();
-  /** The listener has heard of everything up to this revision. */
+  /** The listener has been notified of all changes up to this revision. */
   #revision = 0;
 
   constructor({ store, keys }: Source, listener: Listener, signal: AbortSignal) {
@@ -35,7 +41,10 @@ export class ItemWatch {
     this.#signal = signal;
   }
 
-  /** The listener hears of each change after this has resolved, until the signal is aborted. */
+  /**
+   * Starts the watch. Once this resolves, the listener receives every change until the signal
+   * aborts.
+   */
   async start(): Promise<void> {
     await this.#scan(`${this.#keys.prefix}#`, Number.POSITIVE_INFINITY);
     void this.#run();
@@ -83,7 +92,9 @@ export class ItemWatch {
     }
   }
 
-  /** Moves on to the present revision, and reports the keys that were set after `since`. */
+  /**
+   * Catches up to the current revision by scanning the keys, and reports those set after `since`.
+   */
   async #scan(prefix: string, since: number): Promise<void> {
     const store = this.#store;
     const signal = this.#signal;
@@ -98,6 +109,7 @@ export class ItemWatch {
     this.#revision = revision;
   }
 
+  /** Adds the original key of a hashed entry to `names`. */
   async #learn(
     names: Map<string, string>,
     entry: { readonly key: string; readonly value: Value },
@@ -107,10 +119,13 @@ export class ItemWatch {
     if (key !== undefined) names.set(entry.key.slice(this.#keys.prefix.length), key);
   }
 
-  /** An error of the listener is uncaught, as that of any event listener is. */
+  /**
+   * Calls the listener. An error that it throws becomes an uncaught exception, as with any event
+   * listener.
+   */
   #emit(event: 'update' | 'remove', name: string, names = this.#names): void {
     const key = isHashed(name) ? names.get(name) : name;
-    // Without a key, the item has never been readable since the watch began.
+    // An unknown hashed key belongs to an item that was never readable during this watch.
     if (key === undefined || this.#signal.aborted) return;
     try {
       this.#listener(event, key);
