@@ -1,8 +1,11 @@
 /**
- * The adapter of one namespace of socket.io.
+ * The socket.io adapter for one socket.io namespace. It applies broadcasts and other operations to
+ * the local sockets, and sends them to the other servers through the store. `Member`, which all
+ * namespaces of a server share, does the sending and receiving.
  *
- * The base class acts on the messages of other servers. Its methods that send are replaced: they
- * would let local clients wait for the store, and count the servers before the store has the request.
+ * socket.io's `ClusterAdapter` base class handles most incoming messages. Its sending methods are
+ * overridden, because they would make local clients wait for the store, and would count the servers
+ * before the request has reached the store.
  */
 import type { BroadcastOptions, ClusterMessage, ClusterResponse, Room } from 'socket.io-adapter';
 import { nextTick, systemClock } from '../../../base/time/clock.js';
@@ -10,7 +13,7 @@ import { Adapter, ClusterAdapter, MessageType } from './base.js';
 import type { Member } from './member.js';
 import type { Fields, Head, Packet, ParserOwner } from './messages.js';
 
-/** What the adapter uses of a namespace. */
+/** The parts of a socket.io namespace that the adapter uses. */
 export interface Namespace {
   readonly name: string;
   readonly server: ParserOwner & { readonly _opts: { readonly connectionStateRecovery?: unknown } };
@@ -19,21 +22,26 @@ export interface Namespace {
   use(middleware: (socket: unknown, next: () => void) => void): unknown;
 }
 
-/** The methods for the sockets of this server. With µWebSockets.js, socket.io replaces some. */
+/**
+ * The in-memory adapter's methods, which act only on this server's sockets. They are looked up at
+ * call time, because socket.io replaces some of them when it runs on µWebSockets.js.
+ */
 const local = Adapter.prototype;
 
 export class StoreAdapter extends ClusterAdapter {
   readonly #nsp: Namespace;
   readonly #member: Member;
 
-  /** `memberOf` gets a random id, in case the server has none yet. */
+  /**
+   * `memberOf` returns the server's `Member`. It is passed a random id, in case it must create one.
+   */
   constructor(nsp: Namespace, memberOf: (id: string) => Member) {
     super(nsp);
     const member = memberOf(this.uid);
     this.#nsp = nsp;
     this.#member = member;
     member.attach(nsp.name, this);
-    // The middleware stays when `io.adapter()` replaces this adapter.
+    // The middleware stays installed after `io.adapter()` replaces this adapter, so check for that.
     nsp.use((_, next) => (nsp.adapter === this ? member.admit(next) : next()));
     if (nsp.server._opts.connectionStateRecovery) {
       const reason = 'a client that reconnects gets a new session';
@@ -46,8 +54,9 @@ export class StoreAdapter extends ClusterAdapter {
   }
 
   /**
-   * socket.io calls this for each new socket. A socket can still connect during the close, if it was
-   * waiting in a middleware. It is disconnected at once, so that its handlers can still send messages.
+   * Called by socket.io for each new socket. A socket that was waiting in a middleware can still
+   * connect while the server is closing. It is disconnected immediately, while its handlers can
+   * still send messages.
    */
   override addAll(id: string, rooms: Set<Room>): Promise<void> | void {
     if (this.#member.isClosing && this.#nsp.adapter === this) {
@@ -60,7 +69,8 @@ export class StoreAdapter extends ClusterAdapter {
     return Promise.resolve(this.#member.serverCount);
   }
 
-  // None of these methods is `async`: socket.io ignores their promises, so they must throw.
+  // None of these methods is `async`. socket.io ignores their promises, so errors must be thrown
+  // synchronously.
 
   override broadcast(packet: Packet, opts: BroadcastOptions): Promise<void> {
     this.#send(MessageType.BROADCAST, opts, { packet });
@@ -83,8 +93,11 @@ export class StoreAdapter extends ClusterAdapter {
   }
 
   /**
-   * socket.io asks for `serverCount` right after this call, and waits for so many counts of clients.
-   * The number of servers may change meanwhile. So one count has the sum, and the others are 0.
+   * Broadcasts a packet and collects the clients' acknowledgements.
+   *
+   * socket.io calls `serverCount` right after this method, and then waits for that many client
+   * counts. The number of servers may change in the meantime, so we report the total in one count
+   * and 0 in all the others.
    */
   override broadcastWithAck(
     packet: Packet,
@@ -102,7 +115,7 @@ export class StoreAdapter extends ClusterAdapter {
       this.#member.ask(
         this.#headOf(MessageType.BROADCAST),
         { packet, opts: listed(opts) },
-        // socket.io has a timer of its own, which reports a failure.
+        // Failures are ignored here, because socket.io reports them through its own timer.
         { onResponse: ({ clientCount }) => add(clientCount), onAck, onComplete, onFailure() {} },
       );
     }
@@ -143,13 +156,14 @@ export class StoreAdapter extends ClusterAdapter {
     return Promise.resolve();
   }
 
-  /** Acts on a message of another server. */
+  /** Handles a message from another server. */
   receive(from: string, { type, nsp, requestId }: Head, fields: Fields): void {
     if (type === MessageType.BROADCAST) {
       const { rooms, except, flags } = fields.opts ?? {};
       const opts = { rooms: new Set(rooms), except: new Set(except), flags } as BroadcastOptions;
       if (requestId === undefined) {
-        // The base class would add an offset for connection state recovery to the arguments.
+        // Bypass the base class, which would append an offset for connection state recovery to the
+        // arguments.
         local.broadcast.call(this, fields.packet, opts);
         return;
       }
@@ -181,10 +195,13 @@ export class StoreAdapter extends ClusterAdapter {
     return { type, nsp: this.#nsp.name };
   }
 
-  /** socket.io forgets the callbacks of clients that never answer, but only in the sender. */
+  /**
+   * Removes a broadcast's acknowledgement callbacks after its timeout, so that they don't leak if
+   * clients never respond. socket.io does this only on the sending server.
+   */
   async #forgetAcks(packet: Packet, opts: BroadcastOptions): Promise<void> {
     const sockets = await local.fetchSockets.call(this, opts);
-    // The base class has given the packet its id by now.
+    // The base class has assigned the packet's id by now.
     const { id } = packet;
     const forget = (): void => {
       for (const socket of sockets) socket.acks.delete(id);

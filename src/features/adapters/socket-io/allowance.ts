@@ -1,6 +1,10 @@
 /**
- * Limits the frames that a server keeps to a share of the store's free room. So they give way as the
- * application's data grows, even if their server sends nothing more.
+ * A background task of the socket.io adapter that keeps its messages from filling the store.
+ *
+ * A server keeps the _frames_ (batches of messages) that it has written until all other servers
+ * have read them. This task polls the store's free space and tells the `Writer` how many bytes it
+ * may keep. Old frames are therefore deleted as the application's data grows, even if their server
+ * sends nothing more.
  */
 
 import { sleep, systemClock } from '../../../base/time/clock.js';
@@ -10,10 +14,12 @@ import type { Reader } from './reader.js';
 import type { Scope } from './scope.js';
 import type { Writer } from './writer.js';
 
-/** For the frames of all servers together. */
+/** The fraction of the free space that the frames of all servers together may use. */
 const shareOfFree = 1 / 4;
 
-/** The room is measured often only while the frames have more than `fewBytes`. */
+/**
+ * The polling interval: `min` while more than `fewBytes` of frames are kept, and otherwise `max`.
+ */
 const pauseMs = { min: 100, max: 1_000 } as const;
 const fewBytes = 2 ** 14;
 
@@ -28,7 +34,7 @@ export class Allowance {
     this.#writer = writer;
   }
 
-  /** Resolves when the scope ends. */
+  /** Runs until the server's scope is stopped. */
   async run({ store }: OpenedStore): Promise<void> {
     const [scope, writer] = [this.#scope, this.#writer];
     while (await scope.until(() => writer.keptBytes > 0)) {

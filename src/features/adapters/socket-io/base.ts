@@ -1,6 +1,10 @@
 /**
- * What the adapter uses of socket.io-adapter. socket.io allows versions that lack some of it. With
- * those, an import by name would be a `SyntaxError` that gives no advice.
+ * Re-exports the base classes and message types that balsa's socket.io adapter needs from the
+ * socket.io-adapter package.
+ *
+ * socket.io accepts versions of that package that lack some of them. A named import would then fail
+ * with an unhelpful `SyntaxError`, so this file looks them up and throws an error that says what to
+ * install.
  */
 import * as base from 'socket.io-adapter';
 import { invalidOption } from '../../../base/options/options.js';

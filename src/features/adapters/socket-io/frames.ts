@@ -1,33 +1,37 @@
 /**
- * Packs messages into frames. A frame is the value of one key: it has many short messages, or a
- * piece of a long one.
+ * The binary format in which the socket.io adapter sends messages through the store.
  *
- * A frame and a message are both rows of chunks. A chunk is a byte of flags, a u32 length, and so
- * many bytes.
+ * A _frame_ is the value of one store key. It holds many short messages, or one piece of a long
+ * one. The sender's `Outbox` packs messages into frames, and the receiver's `Inbox` reassembles
+ * them.
+ *
+ * Frames and messages are both sequences of _chunks_. A chunk is a flags byte, a u32 length, and
+ * that many bytes. In a frame, each chunk is a _piece_ of a message. In a message, each chunk is a
+ * _part_: text or binary data, such as the JSON header or an attachment.
  */
 
-/** A part of a message. */
+/** One text or binary part of a message. */
 export type Part = string | Uint8Array;
 
 const headBytes = 5;
 
-/** The flags of a piece in a frame. */
+/** Flags of a chunk in a frame: the piece is the first or last of its message. */
 const isFirst = 1;
 const isLast = 2;
 
-/** The flag of a part in a message. */
+/** Flag of a chunk in a message: the part is binary rather than UTF-8. */
 const isBinary = 1;
 
-/** What the objects of a waiting message take beside its bytes. */
+/** The estimated memory of a queued message, in addition to its bytes. */
 const messageOverheadBytes = 300;
 
-/** A frame without a message: its only piece is empty, and neither begins nor ends one. */
+/** A frame without a message. Its only piece is empty and is neither first nor last. */
 export const pingFrame: Buffer = Buffer.alloc(headBytes);
 
-/** Copies the parts, so that later changes do not matter. */
+/** Encodes parts as one message. The parts are copied, so later changes to them have no effect. */
 export function joinParts(parts: readonly Part[]): Buffer {
   const size = parts.reduce((sum, part) => sum + headBytes + Buffer.byteLength(part), 0);
-  // Not from the pool: a message that waits would hold the garbage beside it, too.
+  // Avoid the shared `Buffer` pool, because a queued message would keep a whole slab in memory.
   const message = Buffer.allocUnsafeSlow(size);
   let at = 0;
   for (const part of parts) {
@@ -39,7 +43,7 @@ export function joinParts(parts: readonly Part[]): Buffer {
   return message;
 }
 
-/** Decodes each part only when it is asked for. */
+/** Decodes the parts of a message lazily, one at a time. */
 export function* partsOf(message: Buffer): Generator<Part, undefined> {
   for (const { flags, bytes } of chunksOf(message)) {
     yield flags & isBinary ? Buffer.from(bytes) : bytes.toString();
@@ -47,19 +51,19 @@ export function* partsOf(message: Buffer): Generator<Part, undefined> {
   return undefined;
 }
 
-/** The messages that wait for a frame, in their order. */
+/** The queue of outgoing messages that have not been packed into a frame yet. */
 export class Outbox {
-  /** Of the waiting messages, with their overhead. */
+  /** The size of the queued messages, including their overhead. */
   bytes = 0;
   readonly #messages: Buffer[] = [];
-  /** So much of the first message is in earlier frames. */
+  /** How many bytes of the first message have already gone into earlier frames. */
   #offset = 0;
 
   get length(): number {
     return this.#messages.length;
   }
 
-  /** Returns false, and adds nothing, if `bytes` would pass the limit. */
+  /** Queues a message. Returns false and adds nothing if `bytes` would exceed `bytesMax`. */
   add(message: Buffer, bytesMax: number): boolean {
     const bytes = this.bytes + message.length + messageOverheadBytes;
     if (bytes > bytesMax) return false;
@@ -68,7 +72,10 @@ export class Outbox {
     return true;
   }
 
-  /** Removes as much as fits into a frame. `count` messages end in it. `putBack` undoes that. */
+  /**
+   * Removes as much data as fits into one frame. `count` is the number of messages that the frame
+   * completes, and `putBack` undoes the removal.
+   */
   takeFrame(bytesMax: number): { frame: Buffer; count: number; putBack(): void } {
     const [offset, bytes] = [this.#offset, this.bytes];
     const frame = Buffer.allocUnsafe(Math.min(bytesMax, this.bytes));
@@ -101,9 +108,12 @@ export class Outbox {
   }
 }
 
-/** Puts the messages of one server together again. */
+/** Reassembles one sender's messages from its frames. */
 export class Inbox {
-  /** The start of a long message. Without it, the other pieces of that message are skipped. */
+  /**
+   * The pieces so far of an incomplete message. If its first piece was missed, this is `undefined`
+   * and the rest of the message is skipped.
+   */
   #pieces: Buffer[] | undefined;
 
   *messagesOf(frame: Buffer): Generator<Buffer> {
@@ -118,7 +128,7 @@ export class Inbox {
     }
   }
 
-  /** The next frame does not follow the last one. */
+  /** Discards any incomplete message. Call this when frames were missed. */
   interrupt(): void {
     this.#pieces = undefined;
   }

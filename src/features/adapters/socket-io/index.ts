@@ -1,4 +1,17 @@
-/** `balsa/socket.io`: lets the socket.io servers that share a store act as one. */
+/**
+ * `balsa/socket.io`: an adapter that lets socket.io servers sharing a balsa store act as one.
+ *
+ * The store is the message bus. Each server has a presence key, and writes its outgoing messages as
+ * numbered keys called _frames_. Every server watches all of these keys, and a frame is deleted
+ * once all servers have read it. A broadcast takes this path:
+ *
+ *     StoreAdapter ─> Member ─> Writer ─> store ─> Reader ─> Member ─> StoreAdapter
+ *     └────── sending server ────────┘             └───── each other server ──────┘
+ *
+ * There is one `StoreAdapter` per socket.io namespace, and one `Member` per server. The member also
+ * runs the background tasks that announce the server (`Presence`), exclude servers that hang
+ * (`Watchdog`), and limit the space that frames take (`Allowance`, `Orphans`).
+ */
 import type { Adapter } from 'socket.io-adapter';
 import type { Store } from '../../../api/store.js';
 import { checkOptions } from '../../../base/options/options.js';
@@ -11,8 +24,10 @@ import { type SocketIoOptions, socketIoOptions } from './options.js';
 export type { SocketIoOptions };
 
 /**
- * Makes an adapter for socket.io. It uses the store until `io.close()`, and never closes it. Throws
- * `RAFT_INVALID_OPTION`.
+ * Creates an adapter for socket.io.
+ *
+ * The adapter uses the store until `io.close()`, and never closes it. Throws `RAFT_INVALID_OPTION`
+ * for an invalid argument.
  *
  * @example
  * import { createAdapter } from 'balsa/socket.io';
@@ -29,7 +44,7 @@ export function createAdapter(
   const opening = whenOpen(store);
   const members = new WeakMap<object, Member>();
 
-  // socket.io calls it with `new`, so it cannot be an arrow function.
+  // socket.io calls this function with `new`, so it cannot be an arrow function.
   function adapterOf(namespace: object): Adapter {
     const nsp = namespace as Namespace;
     const adapter = new StoreAdapter(nsp, (id) => {
@@ -37,7 +52,7 @@ export function createAdapter(
       members.set(nsp.server, member);
       return member;
     });
-    // `io.adapter()` does not close the adapter that it replaces.
+    // `io.adapter()` does not close the adapter that it replaces, so close it here.
     if (nsp.adapter instanceof StoreAdapter) void nsp.adapter.close();
     return adapter;
   }

@@ -1,22 +1,23 @@
 /**
- * The keys of the adapter, and their values. They are stored data (docs/formats.md).
+ * Builds and parses the store keys through which the socket.io adapter's servers communicate. The
+ * layout is a stored format (docs/formats.md).
  *
- *     socket.io/NAMESPACE/v1/server/ID         a server, on its lease
- *     socket.io/NAMESPACE/v1/frame/ID/SERIAL   messages of that server, with a TTL
+ *     socket.io/NAMESPACE/v1/server/ID         a server's presence key, attached to its lease
+ *     socket.io/NAMESPACE/v1/frame/ID/SERIAL   a frame: a batch of its messages, with a TTL
  */
 import type { CodecName } from '../../../api/codec.js';
 import type { Value } from '../../../api/store.js';
 import { prefixOf } from '../namespace.js';
 
-/** The value of a server's key. */
+/** The value of a server's presence key, which reports its progress. */
 export interface ServerRecord {
-  /** It has read all frames up to this revision. */
+  /** The server has read all frames up to this store revision. */
   readonly read: number;
-  /** It has written its own frames at least up to this serial number. */
+  /** The server has written its own frames at least up to this serial number. */
   readonly sent: number;
 }
 
-/** A key says whose it is. That of a frame also has a serial number, from 1. */
+/** A parsed key: the id of its server, and for a frame its serial number, which starts at 1. */
 export interface KeyName {
   readonly id: string;
   readonly serial: number | undefined;
@@ -39,7 +40,7 @@ export class Keys {
     return `${this.prefix}frame/${id}/${serial.toString(36).padStart(11, '0')}`;
   }
 
-  /** `undefined` for a key that no server has written. */
+  /** Parses a key. Returns `undefined` if it is neither a presence key nor a frame key. */
   nameOf(key: string): KeyName | undefined {
     const [, server, sender, serial = ''] = keyPattern.exec(key.slice(this.prefix.length)) ?? [];
     if (server !== undefined) return { id: server, serial: undefined };

@@ -1,6 +1,13 @@
 /**
- * One socket.io server among those that share a store. All its namespaces use one watch, one lease
- * and one row of frames, so its messages keep their order across them.
+ * Represents one socket.io server in the group of servers that communicate through a store.
+ *
+ * A `Member` sends the server's messages through a `Writer`, which stores them in batches called
+ * _frames_. It receives every server's messages, including its own, through a `Reader`, and routes
+ * them to the adapter of the right socket.io namespace or to a pending `Request`. It also starts
+ * the background tasks, and manages joining and graceful shutdown.
+ *
+ * All namespaces of the server share one watch, one lease and one sequence of frames, so messages
+ * keep their order across namespaces.
  */
 
 import { RaftError } from '../../../base/errors.js';
@@ -20,23 +27,25 @@ import { Scope } from './scope.js';
 import { Watchdog } from './watchdog.js';
 import { Writer } from './writer.js';
 
-/** The adapter of a namespace. */
+/** The adapter of one socket.io namespace, which handles that namespace's incoming messages. */
 export interface Receiver {
   receive(from: string, head: Head, fields: Fields): void;
 }
 
-/** New clients wait for their server to join, but only so long after its start. */
+/** How long after startup new clients may be held back while the server joins the group. */
 const joinWaitMs = 2_000;
 
-/** How long a close waits for its frames to be read, and then for its lease to end. */
+/** How long a closing server waits for its frames to be read, and then for its lease to close. */
 const cleanUpMs = 1_000;
 
 /**
- *     joining    it may still miss messages, so new clients wait
- *     serving
- *     closing    it sends its last messages, and waits for its requests; new clients wait
- *     leaving    it also stops responding, or the requests of others would prolong the close
- *     closed     socket.io has had its turn to end the connections of the waiting clients
+ * The lifecycle of a server:
+ *
+ *     joining    the server could still miss messages, so new clients wait
+ *     serving    normal operation
+ *     closing    it sends its last messages and waits for its requests; new clients wait
+ *     leaving    it also stops responding, so that others' requests cannot prolong the close
+ *     closed     socket.io has had an event-loop iteration to disconnect the waiting clients
  */
 type Phase = 'joining' | 'serving' | 'closing' | 'leaving' | 'closed';
 
@@ -56,7 +65,7 @@ export class Member {
   readonly #running: Promise<void>;
   #requestCount = 0;
   #phase: Phase = 'joining';
-  /** Resolves when new clients need not wait any longer in this phase. */
+  /** Resolves when the current phase no longer holds back new clients. */
   #gate: Promise<void>;
   #closing: Promise<void> | undefined;
 
@@ -84,7 +93,7 @@ export class Member {
       });
   }
 
-  /** Including this one. */
+  /** The number of servers in the group, including this one. */
   get serverCount(): number {
     const { servers } = this.#reader;
     if (this.scope.signal.aborted) return 1;
@@ -95,13 +104,18 @@ export class Member {
     return this.#phase === 'closing' || this.#phase === 'leaving';
   }
 
-  /** Calls `next` when a new client may go on. A refusal would keep it from reconnecting. */
+  /**
+   * Calls `next` once a new client may connect. The client is delayed rather than rejected, because
+   * a rejected client would not reconnect.
+   */
   admit(next: () => void): void {
     if (this.#phase === 'joining' || this.isClosing) void this.#gate.then(() => this.admit(next));
     else next();
   }
 
-  /** The time that socket.io's `timeout()` has given a call, or else `timeoutMs`. */
+  /**
+   * Returns the timeout that was set with socket.io's `timeout()`, or else the `timeoutMs` option.
+   */
   timeoutOf(flags: { timeout?: number } | undefined): number {
     const given = Number(flags?.timeout);
     return given > 0 ? given : this.scope.options.timeoutMs;
@@ -111,7 +125,7 @@ export class Member {
     this.#receivers.set(nsp, receiver);
   }
 
-  /** The server leaves with its last namespace. Never rejects. */
+  /** Unregisters a namespace. Removing the last one shuts the member down. Never rejects. */
   async detach(nsp: string, receiver: Receiver): Promise<void> {
     if (this.#receivers.get(nsp) === receiver) this.#receivers.delete(nsp);
     if (this.#receivers.size === 0 && this.#closing === undefined) {
@@ -124,7 +138,10 @@ export class Member {
     await this.#closing;
   }
 
-  /** Throws if the message cannot be encoded. Returns the error for which it was dropped, if any. */
+  /**
+   * Queues a message for the other servers. Throws if it cannot be encoded. If the message is
+   * dropped because the queue is full or the server has stopped, returns the error.
+   */
   send(head: Head, fields: Fields): unknown {
     const responds = this.#phase !== 'leaving' && this.#phase !== 'closed';
     if (head.to !== undefined && !responds) return undefined;
@@ -142,7 +159,10 @@ export class Member {
     return error;
   }
 
-  /** Sends a request. Throws if it cannot be encoded. The handler is never called within this call. */
+  /**
+   * Sends a request to all other servers and passes their responses to `handler`, which is never
+   * called synchronously. Throws if the request cannot be encoded.
+   */
   ask(head: Head, fields: Fields, handler: RequestHandler): void {
     this.#requestCount += 1;
     const requestId = String(this.#requestCount);
@@ -151,7 +171,7 @@ export class Member {
     const end = (): void => {
       this.#remove(requestId);
       if (error === undefined) request.timeOut();
-      // A server that has left is alone.
+      // A server that has left the group has nobody to wait for, so the request completes.
       else if (this.#hasLeft) request.start([]);
       else request.fail(error);
     };
@@ -187,6 +207,10 @@ export class Member {
     }
   }
 
+  /**
+   * Decodes and routes an incoming message. Reading our own request fixes the set of servers that
+   * must respond. A request for a namespace that we don't have gets an empty response.
+   */
   #read(from: string, message: Buffer, revision: number): void {
     const { id, signal } = this.scope;
     if (signal.aborted) return;
@@ -237,7 +261,10 @@ export class Member {
     this.scope.changed();
   }
 
-  /** Handlers of `disconnect` have just run. Their messages and requests get their time. */
+  /**
+   * Shuts down gracefully. The `disconnect` handlers have just run, so their messages and requests
+   * are given time to complete.
+   */
   async #close(): Promise<void> {
     const [scope, writer] = [this.scope, this.#writer];
     if (await this.#flush()) {
@@ -252,7 +279,10 @@ export class Member {
     await sleep(systemClock, cleanUpMs, { until: this.#running });
   }
 
-  /** Resolves to whether the store has the messages so far. It waits as long as frames are taken. */
+  /**
+   * Waits until the messages queued so far are in the store, and resolves to whether they are.
+   * Gives up if no frame is written for `timeoutMs`.
+   */
   async #flush(): Promise<boolean> {
     const writer = this.#writer;
     const { added } = writer;
@@ -263,6 +293,7 @@ export class Member {
     return writer.written >= added;
   }
 
+  /** Drops the unsent messages and fails the pending requests, once the scope has stopped. */
   #abandon(): void {
     const { reason } = this.scope.signal;
     const { added, written } = this.#writer;
@@ -275,7 +306,10 @@ export class Member {
   }
 }
 
-/** An error of the program's listener is uncaught, as anywhere. It does not stop the reader. */
+/**
+ * Runs code that calls application listeners. An error becomes an uncaught exception, as with any
+ * event listener, and does not stop the reader.
+ */
 function guarded(run: () => void): void {
   try {
     run();

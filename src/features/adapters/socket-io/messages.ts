@@ -1,15 +1,17 @@
 /**
- * The messages of socket.io's cluster adapter, as parts.
+ * Serializes the messages that socket.io servers exchange through balsa's adapter.
  *
- * The first part is a head in JSON. A packet follows as the server's own parser has encoded it, so
- * a client of another server gets what a local one gets. Other payloads follow as JSON.
+ * A message is a list of text or binary _parts_. The first is a JSON header (`Head`), and the
+ * second holds the other fields as JSON. A broadcast packet or a client's acknowledgement follows
+ * in the encoding of the server's own parser, so clients on other servers receive exactly what
+ * local clients do. Other payloads are included in the JSON.
  */
 
 import { RaftError } from '../../../base/errors.js';
 import { MessageType } from './base.js';
 import type { Part } from './frames.js';
 
-/** What a socket.io server has of its parser. */
+/** The parts of a socket.io server that give access to its packet parser. */
 export interface ParserOwner {
   readonly encoder: { encode(packet: object): unknown[] };
   readonly _parser: { readonly Decoder: new (options: object) => Decoder };
@@ -25,18 +27,21 @@ export interface Packet {
   readonly id?: number;
 }
 
-/** What a server needs to know to ignore a message. */
+/** The header of a message: enough for a server to route or ignore it without decoding the rest. */
 export interface Head {
   readonly type: MessageType;
   readonly nsp: string;
-  /** The server that a response is for. */
+  /** For a response, the id of the server that made the request. */
   readonly to?: string | undefined;
   readonly requestId?: string | undefined;
-  /** The server does not have this namespace. Its response has no fields. */
+  /**
+   * Set in a response from a server that does not have this namespace. Such a response has no
+   * fields.
+   */
   readonly isAbsent?: boolean;
 }
 
-/** The `data` of a message of the base class. Its type says which fields it has. */
+/** The `data` of a `ClusterAdapter` message. The message type determines which fields are set. */
 export interface Fields {
   readonly requestId?: string | undefined;
   readonly packet?: unknown;
@@ -49,14 +54,20 @@ export interface Fields {
 
 const ackPacketType = 3;
 
-/** These limits guard a server against its clients. What a server sends has none. */
+/**
+ * Disables the decoder's limits. They protect a server from its clients, and do not apply to what a
+ * server sends.
+ */
 const decoderOptions = {
   maxAttachments: Infinity,
   maxPayloadElements: Infinity,
   maxBinaryDepth: Infinity,
 };
 
-/** Throws what the parser or `JSON.stringify` throws, as for a cycle. */
+/**
+ * Encodes a message as parts. Throws any error from the parser or `JSON.stringify`, for example for
+ * a circular value.
+ */
 export function encodeMessage(server: ParserOwner, head: Head, fields: Fields): Part[] {
   const { packet, requestId: _, ...rest } = fields;
   const encode = (one: object): Part[] => {
@@ -70,7 +81,7 @@ export function encodeMessage(server: ParserOwner, head: Head, fields: Fields): 
   return [JSON.stringify(head), JSON.stringify({ ...rest, packet })];
 }
 
-/** Reads the parts after the head. */
+/** Decodes the parts that follow the header. */
 export function decodeFields(server: ParserOwner, head: Head, parts: Iterable<Part>): Fields {
   const [json, ...encoded] = parts;
   const fields = { ...JSON.parse(json as string), requestId: head.requestId };

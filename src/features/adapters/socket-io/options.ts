@@ -1,4 +1,4 @@
-/** The options of the adapter for socket.io. */
+/** Declares and validates the options of `createAdapter`, balsa's adapter for socket.io. */
 import type { RaftError } from '../../../base/errors.js';
 import {
   callback,
@@ -9,25 +9,31 @@ import {
 } from '../../../base/options/options.js';
 import { namespaceOption } from '../namespace.js';
 
-/** Which servers belong together, how long they wait, and how much they hold. */
+/** The options of the socket.io adapter. */
 export interface SocketIoOptions {
-  /** Servers reach each other if they have the same namespace. It has nothing to do with `io.of`. */
+  /**
+   * The name of the server group. Servers communicate if they have the same namespace. This is
+   * unrelated to socket.io's own namespaces (`io.of`).
+   */
   readonly namespace?: string;
   /**
-   * How long a server waits for the answers of the others, or at its close for the store.
-   * The method `timeout` of socket.io replaces it for one `fetchSockets` or broadcast.
+   * How long a server waits for responses from the others, or for the store when closing.
+   * socket.io's `timeout` method overrides this for one `fetchSockets` or broadcast.
    */
   readonly timeoutMs?: number;
   /**
-   * The most bytes of messages that wait in this process for the store. A message beyond it reaches
-   * only the clients of this server.
+   * The most bytes of messages that this process queues for the store. A message that exceeds the
+   * limit reaches only this server's clients.
    */
   readonly waitingBytesMax?: number;
-  /** The most bytes that this server keeps in the store for a server that lags, if there is room. */
+  /**
+   * The most bytes of messages that this server keeps in the store for lagging servers. It keeps
+   * less if the store is low on space.
+   */
   readonly keptBytesMax?: number;
   /**
-   * Gets the failures that no call can report. Without it, they are warnings of the process.
-   * Each kind of failure is reported at most once in 10 s.
+   * Called with failures that no call can report. Without it, they are emitted as process warnings.
+   * Each kind of failure is reported at most once every 10 s.
    */
   readonly onError?: ((error: RaftError) => void) | undefined;
 }

@@ -1,10 +1,18 @@
-/** Deletes the frames of servers that have ended, once all present servers have read them. */
+/**
+ * A background task of the socket.io adapter that cleans up after servers that have gone.
+ *
+ * Each server normally deletes its own _frames_, the store keys that carry its messages. If it
+ * exits or dies first, this task deletes them once all remaining servers have read them.
+ */
 import { sleep, systemClock } from '../../../base/time/clock.js';
 import type { OpenedStore } from '../namespace.js';
 import type { Reader } from './reader.js';
 import type { Scope } from './scope.js';
 
-/** Servers that have lost their leases in the same fault get so long to join again. */
+/**
+ * The delay before deleting, which gives servers that lost their leases in the same outage time to
+ * rejoin.
+ */
 const graceMs = 3_000;
 
 export class Orphans {
@@ -16,7 +24,7 @@ export class Orphans {
     this.#reader = reader;
   }
 
-  /** Resolves when the scope ends. */
+  /** Runs until the server's scope is stopped. */
   async run({ store }: OpenedStore): Promise<void> {
     const [scope, { keys, signal }, { newestFrames }] = [this.#scope, this.#scope, this.#reader];
     while (await scope.until(() => this.#senders().length > 0)) {
@@ -27,13 +35,13 @@ export class Orphans {
         if (frame === undefined || !this.#senders().includes(id)) continue;
         newestFrames.delete(id);
         const range = { gte: keys.frame(id, 0), lte: keys.frame(id, frame.serial) };
-        // If this fails, the frames end with their TTL.
+        // If the delete fails, the frames still expire with their TTL.
         await store.delete(range, { signal }).catch(() => undefined);
       }
     }
   }
 
-  /** The absent servers whose frames nobody needs. */
+  /** Returns the ids of the departed servers whose frames all remaining servers have read. */
   #senders(): string[] {
     const [reader, ids]: [Reader, string[]] = [this.#reader, []];
     for (const [id, { revision }] of reader.newestFrames) {

@@ -1,6 +1,12 @@
 /**
- * The key of one server. It tells the other servers to wait for this server's answers, and how far this
- * server has read. If a server dies, its key ends with its lease. If it hangs, `watchdog.ts` deletes the key.
+ * A background task of the socket.io adapter that maintains this server's _presence key_.
+ *
+ * The key tells the other servers to wait for this server's responses. Its value acknowledges how
+ * far this server has read, so that the others can delete their _frames_ (the keys that carry their
+ * messages). The task rewrites the key after reading new frames, and whenever the key is missing.
+ *
+ * If the server dies, the key expires with its lease. If the server hangs, another server deletes
+ * the key (`watchdog.ts`).
  */
 import type { Lease } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
@@ -9,13 +15,21 @@ import type { ServerRecord } from './keys.js';
 import type { Reader } from './reader.js';
 import type { Scope } from './scope.js';
 
-/** Shorter than the default of `timeoutMs`. A live server that loses its lease loses no frame. */
+/**
+ * Shorter than the default `timeoutMs`, so that requests outlast a dead server. A live server that
+ * loses its lease loses no frames.
+ */
 const leaseTtlMs = 3_000;
 
-/** A server confirms its frames after this time, or when it has read so many bytes. */
+/**
+ * A server acknowledges new frames after this delay, or sooner once it has read this many bytes.
+ */
 const confirmAfter = { ms: 100, bytes: 2 ** 20 };
 
-/** In a full store, too, a server must join, and let the others delete their frames. */
+/**
+ * Lets the writes use the store's reserved space. Even in a full store, a server must be able to
+ * join, and to acknowledge frames so that the others can delete them.
+ */
 const reserveBytes = 1_024;
 
 export class Presence {
@@ -28,7 +42,10 @@ export class Presence {
     this.#reader = reader;
   }
 
-  /** Resolves when the scope has ended, and the key is gone or left to its lease. */
+  /**
+   * Runs until the server's scope is stopped, then closes the lease, which deletes the key. If that
+   * fails, the key expires with the lease.
+   */
   async run(opened: OpenedStore): Promise<void> {
     const [scope, reader] = [this.#scope, this.#reader];
     const isMissing = (): boolean => !reader.servers.has(scope.id);
@@ -43,7 +60,9 @@ export class Presence {
     await this.#lease?.close().catch(() => undefined);
   }
 
-  /** Resolves when the reader has seen the write. */
+  /**
+   * Writes the key, with a new lease if needed. Resolves once our own reader has seen the write.
+   */
   async #write(opened: OpenedStore): Promise<void> {
     const { store, codec } = opened;
     const { id, keys, signal } = this.#scope;
