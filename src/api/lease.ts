@@ -1,46 +1,50 @@
-/** Leases and locks, as their holders see them. */
+/**
+ * The public types for leases and locks, as returned by `store.lease`, `store.lock` and
+ * `store.locks`. Each engine (balsa's own cluster, or etcd) has its own implementation.
+ */
 
 /** The id of a lease. */
 export type LeaseId = string;
 
 /**
- * A lease, as in etcd: its keys are deleted when it ends. It ends with the thread that opened it.
+ * A lease, as in etcd: the keys attached to it are deleted when it is closed or expires. A lease
+ * stays alive only as long as the thread that opened it.
  */
 export interface Lease extends AsyncDisposable {
-  /** The `leaseId` for `set`. */
+  /** The id to pass to `set` as `leaseId`. */
   readonly id: LeaseId;
-  /** Its TTL: how long it may outlive its thread, in ms. */
+  /** The TTL in ms: how long the lease may outlive its thread. */
   readonly ttlMs: number;
-  /** Aborted when the lease has ended. */
+  /** Aborted when the lease is closed or expires. */
   readonly signal: AbortSignal;
   /**
-   * Revokes the lease, and deletes its keys. Closing twice is allowed. If it rejects, the lease
-   * ends as soon as the cluster can be reached.
+   * Revokes the lease and deletes its keys. It is safe to close a lease twice. If the call rejects,
+   * the lease is revoked as soon as the cluster can be reached.
    */
   close(): Promise<void>;
 }
 
-/** A held lock. It is released at the end of its `await using` scope, or when its thread ends. */
+/** A held lock. It is released at the end of its `await using` scope, or when its thread exits. */
 export interface Lock extends AsyncDisposable {
   /** The name of the lock. */
   readonly name: string;
   /**
-   * The fencing token, which rises with each holder. Let the protected resource refuse lower
-   * tokens: then a holder that was thought dead can do no harm.
+   * The fencing token, which increases with each new holder. Have the protected resource reject
+   * lower tokens, so that an earlier holder that was presumed dead cannot do any harm.
    */
   readonly token: number;
   /** Aborted when the lock is lost or released. */
   readonly signal: AbortSignal;
-  /** Gives the lock to the next waiter. Releasing twice is allowed. */
+  /** Releases the lock to the next waiter. It is safe to release a lock twice. */
   release(): Promise<void>;
 }
 
-/** A lock that somebody holds. */
+/** Describes a lock that is currently held. */
 export interface LockInfo {
   /** The name of the lock. */
   readonly name: string;
   /** The fencing token of its holder. */
   readonly token: number;
-  /** How many others wait for it. */
+  /** The number of callers waiting for the lock. */
   readonly waiters: number;
 }

@@ -1,10 +1,14 @@
-/** The public name of the keys that `protocol/once-keys.ts` describes. */
+/**
+ * Exports the key range in which a store keeps its idempotency records, so that applications can
+ * count or delete them. A record holds the result of a write made with the `once` option.
+ * `protocol/once-keys.ts` defines the keys.
+ */
 import { onceStart } from '../protocol/once-keys.js';
 import { keyText } from './key-range.js';
 
 /**
- * The range of the idempotency records (`once`), which other ranges leave out.
- * `store.count(onceRange)` counts them, and `store.delete(onceRange)` frees their space, even in a
- * full store. After that, a retry of an earlier write is applied again.
+ * The key range of the idempotency records (`once`), which other ranges do not include.
+ * `store.count(onceRange)` counts the records, and `store.delete(onceRange)` frees their space,
+ * even in a full store. Once its record is deleted, a retry of an earlier write is applied again.
  */
 export const onceRange: { readonly prefix: string } = Object.freeze({ prefix: keyText(onceStart) });

@@ -1,40 +1,45 @@
-/** The options of the methods of a store. `call-options.ts` checks them. */
+/**
+ * The public option types of the `Store` methods. `call-options.ts` validates these options and
+ * fills in their defaults.
+ */
 import type { Consistency } from '../protocol/frames.js';
 import type { Value } from '../protocol/value.js';
 import type { NodeId } from '../raft/index.js';
 import type { LeaseId, Lock } from './lease.js';
 
-/** The options of every call. Calls that are made together share a batch if these are equal. */
+/**
+ * The options that every call accepts. Concurrent calls share a batch if these options are equal.
+ */
 export interface CallOptions {
   /**
-   * The timeout of the call. Whole ms > 0, default 5,000. `requestTimeoutMs` changes that, and a
-   * store with `retry` has none.
+   * The timeout of the call. Whole ms > 0, default 5,000. The store's `requestTimeoutMs` changes
+   * the default, and a store with `retry` has no default timeout.
    */
   readonly timeoutMs?: number;
   /**
-   * Rejects the call with the signal's reason when aborted. A write that was not sent yet has no
-   * effect. If it was sent, its outcome is unknown.
+   * Aborts the call, which then rejects with the signal's reason. A write that has not been sent
+   * yet has no effect. If it was already sent, its outcome is unknown.
    */
   readonly signal?: AbortSignal;
   /**
-   * Sends the call only to this node. It forwards a write or a linearizable read to the leader, so
-   * any node will do; the call fails if this one does not answer. Default: the leader, as far as it
-   * is known, and others when it does not answer.
+   * Sends the call only to this node. Any node works, because it forwards writes and linearizable
+   * reads to the leader, but the call fails if this node does not respond. Default: the last known
+   * leader, then other nodes if it does not respond.
    */
   readonly node?: NodeId;
 }
 
-/** The options of a transaction, which other writes also have. */
+/** The options of a transaction. Other writes accept most of them too. */
 export interface TransactionOptions extends CallOptions, ReserveOptions {
   /**
-   * An idempotency key, of 1 to 1,000 bytes. The write takes effect once, however often any client
-   * retries it within a day, and a retry gets the first result. Outside a transaction, a different
-   * write with a used key rejects with `RAFT_INVALID_OPTION`. Default: none.
+   * An idempotency key of 1 to 1,000 bytes. The write takes effect only once, however often any
+   * client retries it within a day, and a retry returns the first result. Outside a transaction,
+   * reusing the key for a different write rejects with `RAFT_INVALID_OPTION`. Default: none.
    */
   readonly once?: string | IdempotencyKey;
   /**
-   * Locks that must still be held at the commit, or it rejects with `RAFT_LEASE_ENDED`. Default:
-   * none.
+   * Locks that must still be held when the write commits. Otherwise the call rejects with
+   * `RAFT_LEASE_ENDED`. Default: none.
    */
   readonly lock?: Lock | readonly Lock[];
 }
@@ -42,10 +47,10 @@ export interface TransactionOptions extends CallOptions, ReserveOptions {
 /** The options of a write. */
 export interface WriteOptions extends Omit<TransactionOptions, 'once' | 'reserveBytes'> {
   /**
-   * An idempotency key, as in `TransactionOptions`. A `WriteName` is cheaper for a long sequence of
-   * writes. The cluster remembers the newest 65,536 serial numbers of a session, and a session for
-   * a day after its last write (`outstandingMax`, `sessionTtlMs`). A store in etcd refuses a
-   * `WriteName`.
+   * An idempotency key, as in `TransactionOptions`, or a `WriteName`. A `WriteName` is cheaper for
+   * a long sequence of writes. The cluster remembers the newest 65,536 serial numbers of a session,
+   * and keeps a session for a day after its last write (`outstandingMax`, `sessionTtlMs`). A store
+   * on etcd does not support `WriteName`.
    */
   readonly once?: ((string | IdempotencyKey) & Partial<Record<keyof WriteName, never>>) | WriteName;
 }
@@ -53,12 +58,13 @@ export interface WriteOptions extends Omit<TransactionOptions, 'once' | 'reserve
 /** The options of `Atomic.commit`. */
 export interface CommitOptions extends WriteOptions, ReserveOptions {}
 
-/** For writes that help to empty a full store. */
+/** Options for writes that help to free space in a full store. */
 export interface ReserveOptions {
   /**
-   * How many bytes the call may add even to a full store, while the reserve that all calls share
-   * lasts. What it deletes or replaces is subtracted. A whole number from 0 to 1,048,576. etcd
-   * ignores it. Default: none.
+   * The number of bytes that the call may add even if the store is full. The bytes come from
+   * reserved space that all calls share, as long as any is left. Data that the call deletes or
+   * replaces is subtracted. A whole number from 0 to 1,048,576. etcd ignores this option. Default:
+   * none.
    */
   readonly reserveBytes?: number;
 }
@@ -67,26 +73,32 @@ export interface ReserveOptions {
 export interface IdempotencyKey {
   /** A string of 1 to 1,000 bytes. */
   readonly key: string;
-  /** The TTL of the key: how long a retry is recognized. Whole ms > 0. Default: a day. */
+  /**
+   * The TTL of the idempotency key: how long a retry is recognized. Whole ms > 0. Default: a day.
+   */
   readonly ttlMs?: number;
   /**
-   * Any value that describes the request, such as its body. A call with another fingerprint and the
-   * same key rejects with `RAFT_INVALID_OPTION`, even if it is a transaction. If the first call and
-   * its repeat both have one, their arguments are not compared. Default: none.
+   * Any value that describes the request, such as its body. A call with the same key but a
+   * different fingerprint rejects with `RAFT_INVALID_OPTION`, even if it is a transaction. If the
+   * first call and the retry both have a fingerprint, their arguments are not compared. Default:
+   * none.
    */
   readonly fingerprint?: Value;
-  /** Called before the call resolves, if it was a repeat and has changed nothing. Default: none. */
+  /** Called before the call resolves if it was a duplicate and changed nothing. Default: none. */
   readonly onRepeat?: () => void;
 }
 
 /**
- * Identifies a write by a session and a serial number, such as a file and a line. A retry must use
- * the same pair.
+ * Identifies an idempotent write by a session name and a serial number. For example, an import
+ * could use a file name and a line number. A retry must use the same pair.
  */
 export interface WriteName {
-  /** A string of 1 to 1,024 bytes that no other program uses. */
+  /** The name of the session: a string of 1 to 1,024 bytes that no other application uses. */
   readonly session: string;
-  /** The number of the write in its session. Use the numbers roughly in order. Whole number > 0. */
+  /**
+   * The serial number of the write in its session. Use the numbers roughly in order. Whole number >
+   * 0.
+   */
   readonly serial: number;
 }
 
@@ -95,14 +107,15 @@ export interface ReadOptions extends CallOptions {
   /**
    * How fresh the result has to be.
    *
-   * - `linearizable` (default): everything that was acknowledged before the call is seen.
+   * - `linearizable` (default): the read sees every write that was acknowledged before the call.
    * - `lease`: the same, as long as no two clocks drift apart by more than the cluster's
    *   `leaseDriftMs` within an election timeout (dissertation §6.4.1).
-   * - `stale`: what the node that is asked has applied, which may be old without bound if it is cut
-   *   off; two reads of one node that does not restart never go back in time.
+   * - `stale`: the read sees whatever the queried node has applied, which can be arbitrarily old if
+   *   the node is partitioned. Successive reads from one node never go back in time unless it
+   *   restarts.
    */
   readonly consistency?: Consistency;
-  /** Reads the state as of this revision. Default: the present. */
+  /** Reads the state as of this revision. Default: the latest revision. */
   readonly revision?: number;
 }
 
@@ -114,43 +127,49 @@ export interface RangeOptions extends ReadOptions {
   readonly reverse?: boolean;
 }
 
-/** When a key expires. Without any of these options, a write removes the key's TTL or lease. */
+/**
+ * Options that control when a key expires. Without any of them, a write removes the key's TTL or
+ * lease.
+ */
 export interface ExpiryOptions {
   /**
-   * The TTL: the key is deleted after this time, unless it is set again. It also runs while the
-   * store is closed. Whole ms > 0. Default: no TTL.
+   * The TTL: the key is deleted after this time, unless it is set again. The time keeps running
+   * while the store is closed. Whole ms > 0. Default: no TTL.
    */
   readonly ttlMs?: number;
-  /** The key is deleted when this lease ends. Not together with `ttlMs`. Default: none. */
+  /**
+   * Attaches the key to a lease, so that it is deleted when the lease is closed or expires. Cannot
+   * be combined with `ttlMs`. Default: none.
+   */
   readonly leaseId?: LeaseId;
   /**
-   * An existing key keeps its TTL or lease, as with `KEEPTTL` in Redis. Not together with the other
-   * two. Default false.
+   * Keeps the TTL or lease of an existing key, like `KEEPTTL` in Redis. Cannot be combined with
+   * `ttlMs` or `leaseId`. Default false.
    */
   readonly keepTtl?: boolean;
 }
 
-/** The conditions and the TTL of `set`. */
+/** The options of `set`, including its conditions and TTL. */
 export interface SetOptions extends WriteOptions, ExpiryOptions {
   /** Sets the key only if it does not exist. */
   readonly ifAbsent?: boolean;
-  /** Sets the key only if it exists. Not together with `ifAbsent` or `ifRevision`. */
+  /** Sets the key only if it exists. Cannot be combined with `ifAbsent` or `ifRevision`. */
   readonly ifPresent?: boolean;
-  /** Sets the key only if this is its revision; 0 stands for a key that does not exist. */
+  /** Sets the key only if it has this revision; 0 means that the key must not exist. */
   readonly ifRevision?: number;
 }
 
-/** The condition of `delete`. */
+/** The options of `delete`. */
 export interface DeleteOptions extends WriteOptions {
-  /** Deletes the key only if this is its revision. Not for a range. */
+  /** Deletes the key only if it has this revision. Not allowed for a range. */
   readonly ifRevision?: number;
 }
 
-/** The TTL of a new counter. */
+/** The options of `increment`. */
 export interface IncrementOptions extends WriteOptions {
   /**
-   * The TTL, if the call creates the key. An existing key keeps its TTL, or stays without one.
-   * Whole ms > 0.
+   * The TTL to set if the call creates the key. The expiry of an existing key is not changed. Whole
+   * ms > 0.
    */
   readonly ttlMs?: number;
 }
@@ -158,16 +177,17 @@ export interface IncrementOptions extends WriteOptions {
 /** The options of `watch`. */
 export interface WatchOptions {
   /**
-   * The watch yields the changes after this revision. Without it, the watch yields every change
-   * that begins after the call, and perhaps earlier ones that this client has not heard of yet.
-   * It fails with `RAFT_INVALID_OPTION` if the store has not reached this revision.
+   * Yields the changes after this revision. Without this option, the watch yields every change that
+   * starts after the call, and possibly earlier ones that this client has not seen yet. The watch
+   * fails with `RAFT_INVALID_OPTION` if the store has not reached this revision.
    */
   readonly since?: number;
   /**
-   * Watches only through this node. No changes arrive while it is partitioned. Default: the leader.
+   * Watches only through this node. No changes arrive while the node is partitioned. Default: the
+   * leader.
    */
   readonly node?: NodeId;
-  /** Aborts the watch with the reason of the signal. */
+  /** Aborts the watch, which then fails with the signal's reason. */
   readonly signal?: AbortSignal;
 }
 
@@ -179,7 +199,7 @@ export interface LeaseOptions extends CallOptions, ReserveOptions {
   readonly ttlMs?: number;
 }
 
-/** The condition of `breakLock`. */
+/** The options of `breakLock`. */
 export interface BreakLockOptions extends CallOptions {
   /** Breaks the lock only if its holder has this fencing token. Default: whoever holds the lock. */
   readonly token?: number;

@@ -268,39 +268,42 @@ export interface Store<V = Value> extends AsyncDisposable {
    */
   entries<T = V>(range?: ReadRange, options?: RangeOptions): AsyncIterableIterator<StoreEntry<T>>;
 
-  /** Reads the keys of a range, as `entries` does, without their values. */
+  /** Iterates over the keys of a range, like `entries` but without the values. */
   keys(range?: ReadRange, options?: RangeOptions): AsyncIterableIterator<string>;
 
-  /** Counts the keys that `keys` would give. */
+  /** Counts the keys that `keys` would yield. */
   count(range?: ReadRange, options?: RangeOptions): Promise<number>;
 
   /**
    * Sets a key to a value.
    *
-   * Linearizable and exactly once: a write that is resent is applied once. `undefined` is refused,
-   * since `get` returns it for a key that does not exist.
+   * The write is linearizable, and is applied only once even if the client has to resend it.
+   * `undefined` is not allowed as a value, because `get` returns it for a missing key.
    *
    * @example
    * await store.set('session/7', { user: 'ann' }, { ttlMs: 30 * 60_000 });
    */
   set(key: Key, value: V, options?: SetOptions): Promise<SetResult>;
 
-  /** Deletes a key or a range, which may be empty. `{}` is deprecated: use `{ prefix: '' }`. */
+  /**
+   * Deletes a key, or all keys in a range. A range without any keys is not an error. Passing `{}`
+   * to delete everything is deprecated: use `{ prefix: '' }`.
+   */
   delete(target: Key | KeyRange, options?: DeleteOptions): Promise<DeleteResult>;
 
   /**
-   * Adds `by` (default 1) to the number at a key; a key that does not exist counts as 0. Resolves
-   * to the new number. Rejects with `RAFT_NOT_A_NUMBER` if another value is there.
+   * Adds `by` (default 1) to the number at a key, and resolves to the new number. A missing key
+   * counts as 0. Rejects with `RAFT_NOT_A_NUMBER` if the key holds any other type of value.
    */
   increment(key: Key, by?: number, options?: IncrementOptions): Promise<number>;
 
   /**
-   * Compare-and-swap: sets a key if it has the `expected` value. `undefined` stands for a key that
-   * does not exist: as `expected` it requires this, and as `value` it deletes the key.
+   * Compare-and-swap: sets a key only if it has the `expected` value. Pass `undefined` as
+   * `expected` to require that the key does not exist, or as `value` to delete the key.
    *
-   * Values are compared as encoded; docs/guide/values.md says which ones are equal. `set` with
-   * `ifRevision` compares without the value. Like `set`, it removes the key's TTL, unless you pass
-   * `ttlMs` or `keepTtl`.
+   * Values are compared in encoded form; docs/guide/values.md explains which values are equal. To
+   * compare revisions instead of values, use `set` with `ifRevision`. Like `set`, `cas` removes the
+   * key's TTL unless you pass `ttlMs` or `keepTtl`.
    */
   cas(
     key: Key,
@@ -311,7 +314,7 @@ export interface Store<V = Value> extends AsyncDisposable {
 
   /**
    * Sets several keys atomically, in one revision. If a key is listed twice, its last value wins.
-   * All entries must fit into one log entry (`RAFT_VALUE_TOO_LARGE`).
+   * Rejects with `RAFT_VALUE_TOO_LARGE` unless all entries fit into one log entry.
    */
   setMany(
     entries: Iterable<readonly [key: Key, value: V]>,
@@ -331,10 +334,11 @@ export interface Store<V = Value> extends AsyncDisposable {
   /**
    * Runs a function as a serializable, optimistic transaction, and resolves to its result.
    *
-   * The writes commit together. If something that the function has read has changed, it runs again,
-   * so it should have no other side effects. If it throws, nothing is written. Transactions of one
-   * client that touch the same keys wait for each other. Rejects with `RAFT_TIMEOUT` if it does not
-   * succeed in time, and with `RAFT_INVALID_OPTION` for a nested transaction on this store.
+   * The writes are committed atomically. If anything that the function read has changed in the
+   * meantime, the function runs again, so it should have no other side effects. If it throws,
+   * nothing is written. Transactions of one client that touch the same keys wait for each other.
+   * Rejects with `RAFT_TIMEOUT` if the transaction does not succeed in time, and with
+   * `RAFT_INVALID_OPTION` if it is nested inside another transaction on this store.
    *
    * @example
    * await store.transaction(async (tx) => {
@@ -349,11 +353,12 @@ export interface Store<V = Value> extends AsyncDisposable {
   ): Promise<T>;
 
   /**
-   * Iterates over the changes of a key or a range: every change, in order, once, whole revisions
-   * only. It continues after a change of leader and after a restart.
+   * Iterates over the changes to a key or a range. Every change is delivered exactly once and in
+   * order, and a revision is never split. The watch continues across leader changes and restarts.
    *
-   * Changes wait in the bounded history of the store until they are read. A watch that falls too
-   * far behind ends with `RAFT_COMPACTED`; `details.revision` is the oldest one to resume from.
+   * Unread changes are kept in the store's history, which is limited in size. A watch that falls
+   * too far behind fails with `RAFT_COMPACTED`; `details.revision` is the oldest revision to resume
+   * from.
    *
    * @example
    * for await (const { changes } of store.watch({ prefix: 'flag/' })) apply(changes);
@@ -364,16 +369,16 @@ export interface Store<V = Value> extends AsyncDisposable {
   ): AsyncIterableIterator<RevisionChanges<T>>;
 
   /**
-   * Opens a lease. Keys that are set with its id are deleted when it ends. It is kept alive
-   * automatically as long as its thread lives. In a cluster it survives a blocked event loop. On
-   * etcd it expires if the thread is blocked for `ttlMs`.
+   * Opens a lease. Keys that are set with its id are deleted when it is closed or expires. The
+   * lease is kept alive automatically while the thread that opened it is running. In a cluster it
+   * survives a blocked event loop. On etcd it expires if the thread is blocked for `ttlMs`.
    */
   lease(options?: LeaseOptions): Promise<Lease>;
 
   /**
-   * Acquires an exclusive lock; waiters get it in FIFO order. It is held until it is released or
-   * its thread ends. Rejects with `RAFT_TIMEOUT` only if `timeoutMs` is given. Lock names are
-   * separate from keys.
+   * Acquires an exclusive lock; waiters get it in FIFO order. The lock is held until it is released
+   * or its thread exits. The call waits indefinitely unless you pass `timeoutMs`, after which it
+   * rejects with `RAFT_TIMEOUT`. Lock names are separate from keys.
    *
    * @example
    * await using lock = await store.lock('report');
@@ -381,21 +386,24 @@ export interface Store<V = Value> extends AsyncDisposable {
    */
   lock(name: string, options?: LeaseOptions): Promise<Lock>;
 
-  /** Lists the held locks by name. Above 2,000 locks, the list is not a consistent snapshot. */
+  /**
+   * Lists the locks that are held, by name. With more than 2,000 locks, the list is not a
+   * consistent snapshot.
+   */
   locks(options?: CallOptions): Promise<LockInfo[]>;
 
   /**
-   * Releases a lock by force: the `signal` of its holder is aborted, and the next waiter gets it.
-   * Resolves to false if nobody holds it, or if the holder has another `token`.
+   * Forcibly releases a lock. The holder's `signal` is aborted, and the next waiter acquires the
+   * lock. Resolves to false if nobody holds the lock, or if the holder has a different `token`.
    */
   breakLock(name: string, options?: BreakLockOptions): Promise<boolean>;
 
-  /** Discards the history before a revision. The store also limits its history by itself. */
+  /** Discards the history before a revision. The store also limits its history automatically. */
   compact(revision: number, options?: CallOptions): Promise<void>;
 
   /**
-   * Closes the store. Pending calls, and calls made later, reject with `RAFT_STOPPED`. Closing
-   * twice is allowed.
+   * Closes the store. Pending calls and later calls reject with `RAFT_STOPPED`. It is safe to close
+   * a store twice.
    */
   close(): Promise<void>;
 }
