@@ -1,8 +1,11 @@
 /**
- * Follows the keys of all servers, including its own, and passes each message on once, in order.
+ * The receiving side of the socket.io adapter. It follows the store keys of all servers, including
+ * its own, and delivers each message once and in order.
  *
- * A watch brings the frames. If the store has forgotten the changes that the watch needs, the reader
- * scans the frames that their servers still keep. Serial numbers show what is repeated or missing.
+ * Each server writes its messages as numbered keys called _frames_, and has a presence key that
+ * says how far it has read. The reader gets both from a store watch. If the store has compacted the
+ * history that the watch needs, the reader scans the frames that still exist instead. Serial
+ * numbers reveal duplicate frames, which are skipped, and missing ones, which are reported.
  */
 import type { Change, StoreEntry } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
@@ -13,48 +16,49 @@ import { type ServerRecord, valueToFrame } from './keys.js';
 import type { Scope } from './scope.js';
 
 export interface Listener {
-  /** `revision` is that of the frame in which the message ends. */
+  /** Receives a complete message. `revision` is that of the frame with its last piece. */
   onMessage(from: string, message: Buffer, revision: number): void;
   onLeft(id: string): void;
 }
 
+/** What the reader knows about a server from its presence key. */
 export interface ServerState extends ServerRecord {
-  /** It reads every frame that is written after this revision. */
+  /** The revision at which the server joined. It reads every frame written after that. */
   readonly joinedAt: number;
-  /** Of its key. */
+  /** The revision of the latest write to the presence key. */
   readonly revision: number;
-  /** When this server read that write, on its monotonic clock. */
+  /** When we saw that write, on our monotonic clock. */
   readonly seenMs: number;
 }
 
 interface Sender {
-  /** Of its newest frame that was read. */
+  /** The serial number of the newest frame read from this sender. */
   serial: number;
   readonly inbox: Inbox;
 }
 
 /**
- * A server that has lost its lease may come back, and repeat a frame. So the serial numbers of this
- * many servers that have left are remembered.
+ * How many departed servers' serial numbers are remembered. A server that lost its lease may come
+ * back and write a frame again, which must be recognized as a duplicate.
  */
 const formerSendersMax = 1_024;
 
-/** After this time, the start of a long message of such a server is dropped. */
+/** How long an incomplete message from a departed server is kept, in case the server comes back. */
 const comeBackMs = 60_000;
 
-/** Between two scans, if the watch has brought nothing after the first. */
+/** The pause between two scans if the watch delivered nothing after the first. */
 const scanPauseMs = 10;
 
 export class Reader {
-  /** The servers whose keys exist. */
+  /** The servers whose presence keys exist, by id. */
   readonly servers: Map<string, ServerState> = new Map();
-  /** Everything up to it has been read. Absent until the first scan has ended. */
+  /** All changes up to this revision have been read. `undefined` until the first scan finishes. */
   revision: number | undefined;
-  /** Of all frames so far. */
+  /** The total size of all frames read so far. */
   bytesRead = 0;
-  /** The revision of the newest frame that it has read. */
+  /** The revision of the newest frame read so far. */
   frameRevision = 0;
-  /** By sender: its newest frame, while the store has that. */
+  /** Each sender's newest frame, for as long as it exists in the store. */
   readonly newestFrames: Map<string, { serial: number; revision: number }> = new Map();
   readonly #scope: Scope;
   readonly #listener: Listener;
@@ -65,7 +69,7 @@ export class Reader {
     this.#listener = listener;
   }
 
-  /** The serial number of the newest frame that it has read from a server. */
+  /** Returns the serial number of the newest frame read from a server, or 0. */
   serialOf(id: string): number {
     return this.#senders.get(id)?.serial ?? 0;
   }
@@ -74,13 +78,13 @@ export class Reader {
     return this.servers.size > (this.servers.has(this.#scope.id) ? 1 : 0);
   }
 
-  /** All servers have read the frames up to this revision. */
+  /** The revision up to which all servers have read the frames. 0 while our own key is missing. */
   get confirmed(): number {
     if (!this.servers.has(this.#scope.id)) return 0;
     return Math.min(...Array.from(this.servers.values(), ({ read }) => read));
   }
 
-  /** Resolves when the scope ends. */
+  /** Reads until the server's scope is stopped. */
   async run(opened: OpenedStore): Promise<void> {
     let mustScan = true;
     await this.#scope.retry('read messages', async (progressed) => {
@@ -93,7 +97,8 @@ export class Reader {
           await this.#follow(opened, progressed);
           throw new Error('the watch has ended');
         } catch (error) {
-          // The second code means that the store was replaced, and has not reached the revision.
+          // `RAFT_INVALID_OPTION` means that the store was replaced by one that has not reached our
+          // revision.
           const hasGap =
             isRaftError(error, 'RAFT_COMPACTED') || isRaftError(error, 'RAFT_INVALID_OPTION');
           if (!hasGap || mustScan) throw error;
@@ -120,7 +125,7 @@ export class Reader {
 
   async #scan(opened: OpenedStore): Promise<void> {
     const { keys, signal } = this.#scope;
-    // The scan names no revision, because a store without history could not serve it.
+    // The scan is not pinned to a revision, because a store without history could not serve that.
     let { revision } = await opened.store.atomic().commit({ signal });
     const frames: StoreEntry[] = [];
     const present = new Map<string, StoreEntry>();
@@ -158,7 +163,7 @@ export class Reader {
       const { read, sent } = valueToJson(change.value, codec) as ServerRecord;
       if (!Number.isInteger(read) || !Number.isInteger(sent)) throw new Error('it is no record');
       const { createRevision: joinedAt, revision } = change;
-      // A scan brings unchanged keys, too. They are no sign of life.
+      // A scan also returns unchanged keys, which must not count as activity of their server.
       const isKnown = this.servers.get(id)?.revision === revision;
       if (!isKnown)
         this.servers.set(id, { read, sent, joinedAt, revision, seenMs: systemClock.nowMs() });
@@ -169,7 +174,7 @@ export class Reader {
 
   #readFrame(id: string, serial: number, { value, revision }: StoreEntry): void {
     this.newestFrames.set(id, { serial, revision });
-    // A new server skips the frames that were sent before its start.
+    // A new server skips the frames that were sent before it started.
     if (this.revision === undefined) {
       this.#skipTo(id, serial);
       return;
@@ -185,7 +190,7 @@ export class Reader {
     }
   }
 
-  /** Gives up on the frames up to `serial` that have not come. */
+  /** Gives up on any frames up to `serial` that have not arrived, and reports the loss. */
   #skipTo(id: string, serial: number): Sender {
     const sender = this.#senders.get(id) ?? { serial: 0, inbox: new Inbox() };
     this.#senders.set(id, sender);

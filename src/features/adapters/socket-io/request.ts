@@ -1,9 +1,10 @@
 /**
- * A request that waits for the responses of all other servers.
+ * Tracks a request from one socket.io server to all the others, such as `fetchSockets` or a
+ * broadcast with acknowledgements, until every response has arrived.
  *
- * Its own server reads it from the store as the others do, and so before any response. The servers
- * that have joined by then are exactly those that must respond. The request does not wait for a
- * server that has left.
+ * The requesting server reads its own request back from the store like any other message, and
+ * therefore before any response. The servers that had joined by then are exactly those that must
+ * respond (`start`). The request stops waiting for a server that leaves.
  */
 
 import { RaftError } from '../../../base/errors.js';
@@ -11,20 +12,20 @@ import { MessageType } from './base.js';
 import type { Fields, Head } from './messages.js';
 
 export interface RequestHandler {
-  /** A server has responded to the request. */
+  /** Called with each server's response. */
   onResponse(fields: Fields): void;
-  /** A client of another server has acknowledged a broadcast. */
+  /** Called when a client of another server acknowledges a broadcast. */
   onAck?(answer: unknown): void;
-  /** All servers have responded. */
+  /** Called when all servers have responded. Client acknowledgements may still follow. */
   onComplete(): void;
   onFailure(error: unknown): void;
 }
 
 export class Request {
   readonly #handler: RequestHandler;
-  /** The servers that have not responded yet. Absent until the request has been read. */
+  /** The servers that have not responded yet. `undefined` until the request has been read back. */
   #missing: Set<string> | undefined;
-  /** How many acknowledgements each server has yet to pass on. */
+  /** The number of client acknowledgements that each server has yet to forward. */
   readonly #acks = new Map<string, number>();
   #responses = 0;
 
@@ -32,7 +33,7 @@ export class Request {
     this.#handler = handler;
   }
 
-  /** Nothing more will come. */
+  /** Whether all responses and acknowledgements have arrived. */
   get isDone(): boolean {
     return this.#missing?.size === 0 && this.#acks.size === 0;
   }
@@ -56,7 +57,7 @@ export class Request {
     }
   }
 
-  /** A server has left. */
+  /** Stops waiting for a server that has left. */
   excuse(id: string): void {
     this.#acks.delete(id);
     this.#stopMissing(id);
@@ -66,7 +67,10 @@ export class Request {
     this.#handler.onFailure(error);
   }
 
-  /** The message begins as that of socket.io's own adapters, because programs look for it. */
+  /**
+   * Fails the request with `RAFT_TIMEOUT`. The message starts like that of socket.io's own
+   * adapters, because applications match on it.
+   */
   timeOut(): void {
     const [received, missing] = [this.#responses, this.#missing?.size];
     const found =

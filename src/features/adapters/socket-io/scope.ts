@@ -1,4 +1,12 @@
-/** What the tasks of one server share: their end, their retries, and how they report failures. */
+/**
+ * The context shared by the socket.io adapter's background tasks (reader, writer and others) for
+ * one server. It provides:
+ *
+ * - a stop signal for all tasks;
+ * - a condition variable: `until` waits for a condition, and `changed` re-evaluates the waiters;
+ * - retries with exponential backoff;
+ * - rate-limited error reports, to the user's `onError` or as process warnings.
+ */
 import { setMaxListeners } from 'node:events';
 import { type ErrorCode, isRaftError, RaftError } from '../../../base/errors.js';
 import { ExponentialBackoff } from '../../../base/time/backoff.js';
@@ -8,19 +16,24 @@ import type { CheckedOptions } from './options.js';
 
 const retryPausesMs = { min: 10, max: 1_000 };
 
-/** An outage would otherwise be reported for each message. */
+/**
+ * The minimum time between reports of the same kind. Without it, an outage would be reported once
+ * per message.
+ */
 const reportIntervalMs = 10_000;
 
 export class Scope {
-  /** Of this server. */
+  /** The id of this server. */
   readonly id: string;
   readonly options: CheckedOptions;
   readonly keys: Keys;
-  /** Aborted when the server has left, or the store is closed or could not be opened. */
+  /** Aborted when the server has left the group, or the store is closed or could not be opened. */
   readonly signal: AbortSignal;
   readonly #controller = new AbortController();
   readonly #reportedMs = new Map<string, number>();
-  /** Each is called after every change, until it removes itself. */
+  /**
+   * The checks of the pending `until` calls. Each runs after every change until it removes itself.
+   */
   readonly #waiters = new Set<() => void>();
 
   constructor(id: string, options: CheckedOptions) {
@@ -31,18 +44,20 @@ export class Scope {
     setMaxListeners(32, this.signal);
   }
 
-  /** The first reason counts. */
+  /** Stops all tasks. Only the first reason is kept. */
   stop(reason: unknown): void {
     this.#controller.abort(reason);
     this.changed();
   }
 
-  /** Something has happened that a task may be waiting for. */
+  /**
+   * Re-evaluates all pending `until` conditions. Call this after changing state that they may read.
+   */
   changed(): void {
     for (const check of this.#waiters) check();
   }
 
-  /** Resolves to true when the condition holds, and to false at the timeout or the end. */
+  /** Resolves to true once the condition holds, or to false on timeout or when the scope stops. */
   until(condition: () => boolean, timeoutMs?: number): Promise<boolean> {
     return new Promise((resolve) => {
       const end = (holds: boolean): void => {
@@ -62,8 +77,8 @@ export class Scope {
   }
 
   /**
-   * Repeats an attempt until it succeeds or the scope ends. Never rejects. The attempt calls
-   * `progressed` to make the next pause short again.
+   * Retries an attempt until it succeeds or the scope stops, reporting failures. Never rejects. The
+   * attempt can call `progressed` to reset the backoff.
    */
   async retry(task: string, attempt: (progressed: () => void) => Promise<void>): Promise<void> {
     const backoff = new ExponentialBackoff(retryPausesMs);
@@ -79,13 +94,13 @@ export class Scope {
     }
   }
 
-  /** Reports a failure under the code of its cause, or else under `code`. */
+  /** Reports a failure with the error code of its cause, or with `code` if the cause has none. */
   reportCause(effect: string, cause: unknown, code: ErrorCode = 'RAFT_STOPPED'): void {
     const reason = String(Object(cause).message ?? cause);
     this.report(isRaftError(cause) ? cause.code : code, effect, { reason, cause });
   }
 
-  /** Failures with the same `code` and `effect` are of one kind. */
+  /** Reports a failure, unless one with the same `code` and `effect` was reported recently. */
   report(code: ErrorCode, effect: string, why: { reason: string; cause?: unknown }): void {
     const nowMs = systemClock.nowMs();
     const kind = `${code} ${effect}`;

@@ -1,12 +1,15 @@
 /**
- * Leaves out the servers that hang. Their leases stay, because their processes are alive.
+ * A background task of the socket.io adapter that excludes servers that hang. A hung server keeps
+ * its lease because its process is alive, so the others would keep waiting for its responses.
  *
- * Every server confirms every frame by writing its key. A server that owes a confirmation gets pings,
- * which are frames without a message. If it confirms none, its key is deleted. It writes the key again
- * when it wakes. Idle servers owe nothing, so they let the store sleep.
+ * Servers send messages in store keys called _frames_, and acknowledge every frame by rewriting
+ * their presence key. While a server is behind, the watchdog sends pings, which are frames without
+ * a message. If the server acknowledges none of them, the watchdog deletes its presence key. The
+ * server writes the key again when it recovers. Idle servers have nothing to acknowledge, so they
+ * cause no writes and the store can sleep.
  *
- * The delay is counted in ticks, and a tick waits for its ping. So nobody is blamed for the time in
- * which this server or the store stands still.
+ * The delay is counted in ticks, and each tick waits for its ping to be written. A server is
+ * therefore not blamed for time during which this server or the store was stalled.
  */
 import { infoOf } from '../../../api/write-limits.js';
 import { sleep, systemClock } from '../../../base/time/clock.js';
@@ -17,16 +20,22 @@ import type { Writer } from './writer.js';
 
 const tickMs = 1_000;
 
-/** After so many ticks without a confirmation. A request with the default timeout outlasts them. */
+/**
+ * The number of ticks without an acknowledgement before a server is pinged, and before it is
+ * excluded. A request with the default timeout outlasts both.
+ */
 const lateTicks = { ping: 1, leaveOut: 4 } as const;
-/** A server is never left out sooner after its last write. */
+/** A server is never excluded sooner than this after its last write. */
 const silenceMs = 10_000;
 
 export class Watchdog {
   readonly #scope: Scope;
   readonly #reader: Reader;
   readonly #writer: Writer;
-  /** Each write of a server's key gives it another state, so its count begins again. */
+  /**
+   * The ticks for which each server has been behind. Every write of its presence key creates a new
+   * `ServerState`, which restarts the count.
+   */
   readonly #ticks = new WeakMap<ServerState, number>();
 
   constructor(scope: Scope, reader: Reader, writer: Writer) {
@@ -35,9 +44,9 @@ export class Watchdog {
     this.#writer = writer;
   }
 
-  /** Resolves when the scope ends. */
+  /** Runs until the server's scope is stopped. */
   async run(opened: OpenedStore): Promise<void> {
-    // On etcd, a process that hangs loses its lease.
+    // No watchdog is needed on etcd, where a process that hangs loses its lease.
     if (infoOf(opened.store)?.engine === 'etcd') return;
     const scope = this.#scope;
     while (await scope.until(() => this.#lateServers().length > 0)) {

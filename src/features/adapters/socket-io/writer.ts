@@ -1,8 +1,13 @@
 /**
- * Writes the messages of one server as frames, and deletes the frames that all servers have read.
+ * The sending side of the socket.io adapter. It packs a server's outgoing messages into _frames_,
+ * and writes each frame to the store under a key with the next serial number.
  *
- * One frame is in flight at a time, and is repeated until the store confirms it. That keeps the
- * order. If the outcome of an attempt was unknown, readers may see it twice, with one serial number.
+ * One frame is in flight at a time, and is retried until the store confirms it, which preserves the
+ * order. If the outcome of an attempt was unknown, readers may see the frame twice, with the same
+ * serial number.
+ *
+ * The writer keeps its frames in the store until all servers have read them. It deletes the oldest
+ * ones earlier if they exceed `keptBytesMax` or the store is low on space.
  */
 import { isRaftError, type RaftError } from '../../../base/errors.js';
 import { systemClock } from '../../../base/time/clock.js';
@@ -19,36 +24,44 @@ interface KeptFrame {
   readonly writtenMs: number;
 }
 
-/** It keeps a commit short, also in base64. */
+/** The size limit of a frame, which keeps a commit small even in Base64. */
 const frameBytesMax = 2 ** 18;
 
-/** With its key, and in base64, it fits the part of a store's reserve that is for small calls. */
+/**
+ * The frame size to fall back to when the store is full. Including its key, and in Base64, such a
+ * frame fits in the part of the store's reserved space that is set aside for small calls.
+ */
 const smallFrameBytes = 384;
 
-/** More than the key of a frame, and what the store adds to it. */
+/** An upper bound on the size of a frame's key plus the store's overhead for it. */
 const keyBytes = 512;
 
-/** A frame outlives its server, because another one may still have to read it. */
+/**
+ * Frames have a TTL rather than their server's lease, because other servers may still need to read
+ * them after the sender is gone.
+ */
 const frameTtlMs = 30_000;
 
-/** Even without room, the others get so long to read the newest frame. */
+/**
+ * The newest frame is kept this long even if the store is low on space, so that others can read it.
+ */
 const newestFrameMs = 1_000;
 
 export class Writer {
-  /** The messages that it has accepted. */
+  /** The number of messages accepted so far. */
   added = 0;
-  /** Those of them that the store has. */
+  /** The number of accepted messages that have been written to the store. */
   written = 0;
-  /** Of the newest frame that the store has. */
+  /** The serial number of the newest frame written. */
   serial = 0;
   readonly #scope: Scope;
   readonly #reader: Reader;
   readonly #outbox = new Outbox();
-  /** The frames that are not deleted yet, the oldest first. */
+  /** The frames that have not been deleted yet, oldest first. */
   readonly #kept: KeptFrame[] = [];
   #keptBytes = 0;
   #allowedBytes = Infinity;
-  /** A ping is due until `serial` has reached it. */
+  /** A ping is pending until `serial` reaches this value. */
   #pingSerial = 0;
 
   constructor(scope: Scope, reader: Reader) {
@@ -60,20 +73,22 @@ export class Writer {
     return this.#keptBytes;
   }
 
-  /** The store has room for so many bytes of kept frames. */
+  /** Sets how many bytes of frames the store currently has space to keep. */
   allow(bytes: number): void {
     this.#allowedBytes = bytes;
     this.#scope.changed();
   }
 
-  /** Resolves when the store has one more frame, with messages or without. */
+  /**
+   * Resolves once one more frame has been written. If no messages are waiting, the frame is empty.
+   */
   async ping(): Promise<void> {
     this.#pingSerial = this.serial + 1;
     this.#scope.changed();
     await this.#scope.until(() => this.serial >= this.#pingSerial);
   }
 
-  /** Returns false if too much is waiting. */
+  /** Queues a message. Returns false if the queue would exceed `waitingBytesMax`. */
   add(message: Buffer): boolean {
     if (!this.#outbox.add(message, this.#scope.options.waitingBytesMax)) return false;
     this.added += 1;
@@ -81,17 +96,17 @@ export class Writer {
     return true;
   }
 
-  /** Frees the messages that will never be written. */
+  /** Discards the queued messages, once they can no longer be written. */
   clear(): void {
     this.#outbox.clear();
   }
 
-  /** Resolves when the scope ends. */
+  /** Writes and deletes frames until the server's scope is stopped. */
   async run(opened: OpenedStore): Promise<void> {
     const scope = this.#scope;
     const availableBytes = Math.min(opened.valueBytesMax, opened.writeBytesMax - 2 * keyBytes);
     const bytesMax = Math.max(16, Math.min(frameBytesMax, Math.floor(0.7 * availableBytes)));
-    // The reader must see the requests of its own server.
+    // Wait for the reader to start, because it must see this server's own requests.
     await scope.until(() => this.#reader.revision !== undefined);
     const isDue = (): boolean => this.#outbox.length > 0 || this.serial < this.#pingSerial;
     let frameBytes = bytesMax;
@@ -105,7 +120,10 @@ export class Writer {
     }
   }
 
-  /** Resolves to false if the frame has no room, and its messages wait for a smaller one. */
+  /**
+   * Writes the next frame, retrying on failure. Resolves to false if the store has no space for it,
+   * in which case its messages are requeued for a smaller frame.
+   */
   async #send(opened: OpenedStore, frameBytes: number): Promise<boolean> {
     const { frame, count, putBack } = this.#outbox.takeFrame(frameBytes);
     let mayShrink = frame.length > smallFrameBytes;
@@ -115,7 +133,8 @@ export class Writer {
         await this.#write(opened, frame.length > 0 ? frame : pingFrame);
         this.written += count;
       } catch (error) {
-        // After any other failure, a reader may have this frame under its serial number.
+        // Shrink the frame only if every attempt was definitely rejected. After any other failure,
+        // a reader may already have this frame under its serial number.
         mayShrink &&= isFull(error) && error.details.outcome === 'rejected';
         if (!mayShrink) throw error;
         putBack();
@@ -136,7 +155,8 @@ export class Writer {
     };
     const { revision } = await commit({}).catch(async (error: unknown) => {
       if (!isFull(error)) throw error;
-      // The earlier frames go first, so a server takes a full store past its limit by one frame.
+      // Delete the earlier frames before using reserved space, so that a server takes a full store
+      // past its limit by at most one frame.
       await this.#delete(opened, this.#kept.length);
       const result = await commit({ reserveBytes: bytes });
       if (frame !== pingFrame) this.#scope.reportCause('keeps only its newest messages', error);
@@ -147,7 +167,10 @@ export class Writer {
     this.#keptBytes += bytes;
   }
 
-  /** How many of the oldest frames all servers have read, or have no room. */
+  /**
+   * Returns how many of the oldest frames to delete, because all servers have read them or there is
+   * no space to keep them.
+   */
   #needlessCount(): number {
     const { confirmed } = this.#reader;
     const newest = this.#kept.at(-1);
@@ -179,7 +202,10 @@ function isFull(error: unknown): error is RaftError {
   return isRaftError(error, 'RAFT_OVERLOADED') && Boolean(error.details['resource']);
 }
 
-/** It makes room for more than one frame, or else each write would need a delete. */
+/**
+ * Returns how many bytes to delete if `bytes` exceeds the limit. Goes down to 7/8 of the limit, so
+ * that not every write needs a delete.
+ */
 function excessOf(bytes: number, bytesMax: number): number {
   return bytes > bytesMax ? bytes - (7 / 8) * bytesMax : 0;
 }
