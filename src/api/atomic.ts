@@ -1,4 +1,10 @@
-/** Collects the operations of one atomic write. */
+/**
+ * The builder behind `store.atomic()`. It validates and collects the checks and writes of one
+ * atomic write, and passes them to the store on `commit`.
+ *
+ * The chained methods never throw. The first error is saved, later calls are ignored, and `commit`
+ * rejects with that error.
+ */
 
 import {
   checkOption,
@@ -18,21 +24,24 @@ import { bytesOfWrite, checkCount, tooLarge, type WriteLimits } from './write-li
 import { checkApart, moveOf } from './writes/move.js';
 import { setOf } from './writes/write.js';
 
-/** What an atomic write needs of its store. */
+/** The limits, option validators and store description that `AtomicWrite` needs from its store. */
 export interface AtomicEngine extends WriteLimits {
   readonly options: MethodOptions;
   readonly keyBytesMax: number;
   readonly info: StoreInfo;
 }
 
-/** What `increment` adds. */
+/** Validates the `by` argument of `increment`. */
 export const step: Option<number> = {
   expected: 'a finite number',
   default: 1,
   accept: (by) => (Number.isFinite(by) ? (by as number) : undefined),
 };
 
-/** While its client is overloaded, an atomic write collects no more than this. */
+/**
+ * Once an atomic write has collected more value bytes than this, each further write first checks
+ * that the client is not overloaded.
+ */
 const smallBytesMax = 1_024;
 
 const expectedRevision = whole({ min: 0, default: 0 });
@@ -44,7 +53,9 @@ export class AtomicWrite implements BalsaAtomic {
   readonly #writes = new Map<string, StoreOperation>();
   #move: Move | undefined;
   #bytes = 0;
-  /** The first error. A chain of calls has one place to catch it: `commit`. */
+  /**
+   * The first error. It is saved for `commit`, so that the caller has a single place to catch it.
+   */
   #refusal: { readonly reason: unknown } | undefined;
 
   constructor(
@@ -149,7 +160,10 @@ export class AtomicWrite implements BalsaAtomic {
   }
 }
 
-/** Without a revision, a check demands that the key does not exist. */
+/**
+ * Throws if a condition without `revision` has any field other than `key`. A misspelled `revision`
+ * would otherwise silently turn into a check that the key does not exist.
+ */
 function refuseMisspelt(condition: object): void {
   for (const [name, value] of Object.entries(condition)) {
     if (name === 'key' || value === undefined) continue;

@@ -1,31 +1,38 @@
 /**
- * Under a memory limit, the calls in flight of all clients share one budget.
+ * A shared memory budget for the in-flight calls of all store clients in a process. It applies only
+ * if the process has a memory limit, as in a container. When the budget is exhausted, further calls
+ * fail with `RAFT_OVERLOADED` (`client-limits.ts`).
  *
- * The clients of a thread count in one variable, whichever store they belong to. Those of a cluster
- * also tell each other across threads, in steps, so that a call touches no shared memory.
+ * All clients in a thread add to the same counters, whichever store they belong to. Clients of the
+ * same cluster also report their usage to other threads, but only in 64 KiB steps, so that a
+ * typical call touches no shared memory.
  *
- * The budget counts encoded bytes. Near the limit it is smaller, and counts the heap of the calls,
- * too, because a full store or the program has taken its room.
+ * The budget normally counts encoded bytes. When a full store or the application has left the
+ * process short of memory, the budget is "tight": it shrinks, and also counts the calls' heap
+ * overhead.
  */
 import { callBytesFor, memoryLeft, memoryLimitBytes } from '../base/memory/process-limit.js';
 
-/** Reads are counted apart, so that a burst of writes does not make them fail. */
+/** Reads and writes are counted separately, so that a burst of writes does not make reads fail. */
 export type CallKind = 'reads' | 'writes';
 
 export interface CallBudget {
   readonly bytesMax: number;
-  /** Default: the clients of other threads are out of reach. */
+  /** Shares usage with clients in other threads. Default: other threads are not counted. */
   readonly threads?: OtherThreads;
 }
 
 export interface OtherThreads {
-  /** Tells them what this client has in flight. */
+  /** Publishes the number of bytes that this client has in flight. */
   tell(kind: CallKind, bytes: number): void;
-  /** What their clients have told. */
+  /** Returns the total that clients in other threads have published. */
   sum(kind: CallKind): number;
 }
 
-/** `undefined` without a memory limit, and if the program states `outstandingBytesMax`. */
+/**
+ * Returns the budget for this process, or `undefined` if there is no memory limit or the
+ * application has set `outstandingBytesMax` explicitly.
+ */
 export function callBudgetOf(given: {
   readonly outstandingBytesMax?: number;
 }): CallBudget | undefined {
@@ -33,13 +40,22 @@ export function callBudgetOf(given: {
   return limitBytes === undefined ? undefined : { bytesMax: callBytesFor(limitBytes) };
 }
 
-/** Other threads hear of a change of this size. A client with less is never refused. */
+/**
+ * The granularity at which usage is reported to other threads. A client with less than this in
+ * flight is never rejected.
+ */
 const stepBytes = 2 ** 16;
 
-/** While the process has less free memory than the budget, only this much of it may be used. */
+/**
+ * The tight budget, which applies while the process has less free memory than the full budget: this
+ * fraction of the full budget, but at least `bytesMin`.
+ */
 const tight = { share: 1 / 4, bytesMin: 2 ** 23 } as const;
 
-/** The heap of a thread's calls may be so many times the budget. V8 allows little more. */
+/**
+ * The heap overhead of a thread's calls is limited to this multiple of the budget. V8 would allow
+ * little more.
+ */
 const heapFactor = 3;
 
 const ofThread: Record<CallKind, { bytes: number; heapBytes: number }> = {
@@ -47,7 +63,7 @@ const ofThread: Record<CallKind, { bytes: number; heapBytes: number }> = {
   writes: { bytes: 0, heapBytes: 0 },
 };
 
-/** What the reads, or the writes, of one client take of the budget. */
+/** Tracks how much of the budget one client's reads, or its writes, are using. */
 export class BudgetShare {
   readonly #wholeBytes: number;
   readonly #tightBytes: number;
@@ -55,9 +71,9 @@ export class BudgetShare {
   readonly #kind: CallKind;
   #bytes = 0;
   #heapBytes = 0;
-  /** Both together, in steps, when the other threads were last told. */
+  /** `#bytes` plus `#heapBytes`, in units of `stepBytes`, at the last report to other threads. */
   #steps = 0;
-  /** Of the other threads, at the last look. */
+  /** The bytes in flight in other threads, as of the last `#look`. */
   #otherBytes = 0;
   #isTight = false;
 
@@ -68,12 +84,15 @@ export class BudgetShare {
     this.#kind = kind;
   }
 
-  /** The budget, at the last look. */
+  /** The budget that currently applies, as of the last `#look`. */
   get bytesMax(): number {
     return this.#isTight ? this.#tightBytes : this.#wholeBytes;
   }
 
-  /** `ownBytes` are counted already, and belong to the call that asks. */
+  /**
+   * Returns whether the budget admits another call. `ownBytes` is the part of the counted bytes
+   * that belongs to that call itself.
+   */
   hasCapacity(ownBytes: number): boolean {
     if (this.#bytes + this.#heapBytes - ownBytes < stepBytes) return true;
     const { bytes, heapBytes } = ofThread[this.#kind];
@@ -83,6 +102,7 @@ export class BudgetShare {
     return this.#otherBytes < leftBytes;
   }
 
+  /** Adjusts the counts of encoded bytes and heap overhead. Negative values release them. */
   count(change: number, heapChange: number): void {
     this.#bytes += change;
     this.#heapBytes += heapChange;
@@ -95,10 +115,11 @@ export class BudgetShare {
     if (change > 0) this.#look();
   }
 
+  /** Refreshes the usage of other threads, and whether the budget is tight. */
   #look(): void {
     this.#otherBytes = this.#threads?.sum(this.#kind) ?? 0;
     const { bytes, heapBytes } = ofThread[this.#kind];
-    // Asking the system takes some µs, so only a large burst does it.
+    // Querying the free memory takes a few µs, so it is done only during a large burst.
     const isLarge = this.#otherBytes + bytes + heapBytes >= this.#tightBytes;
     this.#isTight = isLarge && memoryLeft() < this.#wholeBytes;
   }

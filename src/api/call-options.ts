@@ -1,4 +1,12 @@
-/** The options of the methods: checked in the same way whatever the engine is. */
+/**
+ * Validates the options of the `Store` methods and fills in their defaults, in the same way for
+ * both engines (balsa's own cluster and etcd).
+ *
+ * `methodOptions` returns one validator for each kind of call. A validator turns a public option
+ * type from `store-options.ts` into one of the internal types below, in which every field is
+ * present. The rest of the code calls such an object a `call`. Reads and `set` have hand-written
+ * fast paths for the common options.
+ */
 
 import { isPlain } from '../base/options/fields.js';
 import {
@@ -23,42 +31,45 @@ import type { NodeId } from '../raft/index.js';
 import { codecs } from './codec.js';
 import type { LeaseId, Lock, ReadOptions, SetOptions, WriteName } from './store.js';
 
-/** `CallOptions`, checked. */
+/** Validated `CallOptions`. */
 export interface CheckedCall {
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
   readonly node: NodeId | undefined;
 }
 
-/** The call with the time that is left for it, whenever it is asked. */
+/**
+ * Starts the call's timeout now. Returns a function that gives a copy of `call` whose `timeoutMs`
+ * is the time remaining, at least 1 ms.
+ */
 export function remainderOf<Call extends CheckedCall>(call: Call, clock: Clock): () => Call {
   const endMs = clock.nowMs() + call.timeoutMs;
   return () => ({ ...call, timeoutMs: Math.max(1, Math.ceil(endMs - clock.nowMs())) });
 }
 
-/** An idempotency key, checked. */
+/** A validated idempotency key (the `once` option). */
 export interface OnceKey {
   readonly name: string;
-  /** The key of its record. */
+  /** The store key of the record that holds the write's result. */
   readonly key: Uint8Array;
   readonly ttlMs: number;
-  /** The hash of the caller's. */
+  /** The hash of the fingerprint that the caller passed. */
   readonly fingerprint: Uint8Array | undefined;
   readonly onRepeat: (() => void) | undefined;
 }
 
-/** `ReserveOptions`, checked. Only some calls have it. */
+/** Validated `ReserveOptions`. Not every kind of call accepts them. */
 export interface Reserve {
   readonly reserveBytes?: number | undefined;
 }
 
-/** `WriteOptions`, checked. */
+/** Validated `WriteOptions`. */
 export interface WriteCall extends CheckedCall {
   readonly once: OnceKey | WriteName | undefined;
   readonly lock: readonly Lock[] | undefined;
 }
 
-/** `TransactionOptions`, checked. */
+/** Validated `TransactionOptions`. */
 export interface CheckedTransaction extends WriteCall, Reserve {
   readonly once: OnceKey | undefined;
 }
@@ -72,24 +83,24 @@ export function isGuarded({ once, lock }: WriteCall): boolean {
   return lock !== undefined || isOnceKey(once);
 }
 
-/** What a read has besides its key and its revision. */
+/** Validated `ReadOptions`, without the revision. */
 export interface ReadCall extends CheckedCall {
   readonly consistency: Consistency;
 }
 
-/** `ReadOptions`, checked. */
+/** Validated `ReadOptions`. */
 export interface CheckedRead extends ReadCall {
-  /** 0 for the present. */
+  /** The revision to read, or 0 for the latest. */
   readonly revision: number;
 }
 
-/** `RangeOptions`, checked. */
+/** Validated `RangeOptions`. */
 export interface CheckedRange extends CheckedRead {
   readonly limit: number;
   readonly reverse: boolean;
 }
 
-/** How long a key stays. The three exclude each other. */
+/** Validated `ExpiryOptions`. The three fields are mutually exclusive. */
 export interface Expiry {
   readonly ttlMs: number | undefined;
   readonly leaseId: LeaseId | undefined;
@@ -100,54 +111,57 @@ export function hasExpiry({ ttlMs, leaseId, keepTtl }: Partial<Expiry>): boolean
   return keepTtl === true || (ttlMs ?? leaseId) !== undefined;
 }
 
-/** `SetOptions`, checked. */
+/** Validated `SetOptions`. */
 export interface CheckedSet extends WriteCall, Expiry {
   readonly ifAbsent: boolean;
   readonly ifPresent: boolean;
-  /** 0 for a key that must not exist, also with `ifAbsent`; `undefined` for no condition. */
+  /**
+   * The required revision, or `undefined` for none. 0 means that the key must not exist, and is
+   * also set by `ifAbsent`.
+   */
   readonly ifRevision: number | undefined;
 }
 
-/** `DeleteOptions`, checked. */
+/** Validated `DeleteOptions`. */
 export interface CheckedDelete extends WriteCall {
   readonly ifRevision: number | undefined;
 }
 
-/** `IncrementOptions`, checked. */
+/** Validated `IncrementOptions`. */
 export interface CheckedIncrement extends WriteCall, Pick<Expiry, 'ttlMs'> {}
 
-/** `BreakLockOptions`, checked. */
+/** Validated `BreakLockOptions`. */
 export interface CheckedBreak extends CheckedCall {
   readonly token: number | undefined;
 }
 
-/** `LeaseOptions`, checked. */
+/** Validated `LeaseOptions`. */
 export interface CheckedLease extends CheckedCall, Reserve {
   readonly ttlMs: number;
 }
 
-/** `WatchOptions`, checked. */
+/** Validated `WatchOptions`. */
 export interface CheckedWatch extends Pick<CheckedCall, 'node' | 'signal'> {
   readonly since: number | undefined;
 }
 
-/** What each method accepts. */
+/** The option validators of a store, one for each kind of call. */
 export interface MethodOptions {
   readonly call: Option<CheckedCall>;
   readonly write: Option<WriteCall>;
   readonly commit: Option<WriteCall & Reserve>;
   readonly transaction: Option<CheckedTransaction>;
-  /** Of `cas` and `setMany`. */
+  /** For `cas` and `setMany`. */
   readonly expiring: Option<WriteCall & Expiry>;
   readonly read: Option<CheckedRead>;
-  /** Of a read of the present. */
+  /** For reads that do not accept `revision`, such as `ttl`. */
   readonly present: Option<ReadCall>;
   readonly range: Option<CheckedRange>;
   readonly expiry: Option<Expiry>;
   readonly set: Option<CheckedSet>;
   readonly delete: Option<CheckedDelete>;
   readonly increment: Option<CheckedIncrement>;
-  /** Of an increment within an atomic write. */
+  /** For an increment inside an atomic write or a transaction. */
   readonly ttl: Option<Pick<Expiry, 'ttlMs'>>;
   readonly lease: Option<CheckedLease>;
   readonly breakLock: Option<CheckedBreak>;
@@ -244,24 +258,30 @@ const expiry: OptionTable<Expiry> = {
   },
 };
 
-/** Every option that some write has. */
+/** The names of all options that any write method accepts. */
 export const writeOptionNames: readonly string[] = [
   ...['timeoutMs', 'signal', 'node', 'once', 'lock', 'ifAbsent', 'ifPresent', 'ifRevision'],
   ...Object.keys({ ...expiry, ...reserve }),
 ];
 
-/** What the options depend on. */
+/** The store settings that affect validation and defaults. */
 export interface MethodSettings {
-  /** Time limit of a call that states none. `Infinity` with `retry`. */
+  /** The default timeout of a call. `Infinity` if the store has `retry`. */
   readonly requestTimeoutMs: number;
-  /** Whether `once` may name a session. Default: that is refused. */
+  /**
+   * Whether `once` may be a session name with a serial number (`WriteName`). Default: it may not.
+   */
   readonly hasSessions?: boolean;
 }
 
-/** The tables for the latest settings. A simulation opens thousands of stores with a few. */
+/**
+ * Caches the validators by settings. A simulation opens thousands of stores with only a few
+ * distinct settings.
+ */
 const known = new Map<string, MethodOptions>();
 const knownMax = 8;
 
+/** Returns the option validators for a store with these settings. */
 export function methodOptions(settings: MethodSettings): MethodOptions {
   const key = `${settings.requestTimeoutMs} ${settings.hasSessions}`;
   const options = known.get(key) ?? tablesOf(settings);
@@ -330,15 +350,19 @@ function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOpti
   };
 }
 
-/** Options that need not be given. Calls without any share one result. */
+/**
+ * Returns a validator for an options object that may be omitted. All calls that omit it share one
+ * default object.
+ */
 function withDefaults<T>(table: OptionTable<T>): Option<T> {
   const option = group(table);
   return { ...option, default: checkOption(option, '', {}) };
 }
 
 /**
- * The same option. The general check takes longer than a read of shared memory, so `usual`
- * accepts the usual cases. It leaves every other one, and so every refusal, to `general`.
+ * Adds a fast path to a validator, because general validation takes longer than a read from shared
+ * memory. `usual` handles the common cases and returns `undefined` for the rest, which go to
+ * `general`. All errors therefore come from `general`.
  */
 function quick<T>(general: Option<T>, usual: (given: object) => T | undefined): Option<T> {
   const accept = (given: unknown, name: string): T | undefined => {
@@ -410,11 +434,13 @@ function isAbsentOrFrom(value: number | undefined, min: number): boolean {
   return value === undefined || (Number.isSafeInteger(value) && value >= min);
 }
 
+/** Returns a validator for a flag that must be false or absent because option `name` is set. */
 function falseBeside(name: string): Option<boolean> {
   const accept = (given: unknown): false | undefined => (given === false ? given : undefined);
   return { expected: `false beside ${name}`, default: false, accept };
 }
 
+/** Returns a validator for an option that must be absent because option `name` is set. */
 function nothingBeside<T>(name: string, standard: T): Option<T> {
   return { expected: `nothing beside ${name}`, default: standard, accept: () => undefined };
 }

@@ -1,6 +1,11 @@
 /**
- * Calls that wait for their turn: behind the earlier ones that write the same keys, and while too
- * many are under way. Their time limits count meanwhile.
+ * A store client's queue for ordering and throttling its calls. A call waits until earlier calls
+ * that write the same keys have finished. With `retry` or a memory budget (`call-budget.ts`), it
+ * also waits while too many calls are running. The call's timeout keeps running while it waits.
+ *
+ * Each call is a `Turn`, a node in a dependency graph. A turn follows the latest earlier turn for
+ * each of its keys, and any earlier turn whose range it overlaps. It starts when all of those have
+ * been released and a concurrency slot is free.
  */
 import { RaftError } from '../base/errors.js';
 import { CallDeadline } from '../base/time/call-deadline.js';
@@ -15,7 +20,10 @@ import { failureOf } from './write-outcome.js';
 export interface CallQueueParts {
   readonly clock: Clock;
   readonly outstanding: OutstandingBytes;
-  /** The option `retry`. With it, or under a budget, a burst waits here. Default false. */
+  /**
+   * The store's `retry` option. With it, or with a memory budget, the number of running calls is
+   * limited, so a burst waits in this queue. Default false.
+   */
   readonly retry?: boolean;
   /** Default: `engineBounds`. */
   readonly bounds?: EngineBounds;
@@ -23,48 +31,66 @@ export interface CallQueueParts {
 
 export interface QueuedCall<Call> {
   readonly call: Call;
-  /** The keys that it writes. */
+  /** The keys that the call writes. */
   readonly keys?: readonly Uint8Array[];
   readonly range?: KeySpan | undefined;
-  /** They count as outstanding while it waits. */
+  /** The call's encoded size, which counts as outstanding while the call waits. */
   readonly bytes?: number;
-  /** The next one need not wait for its end, because the engine keeps their order. */
+  /**
+   * Whether later calls on the same keys may start as soon as this one has started. This is safe if
+   * the engine applies writes in the order in which they are sent.
+   */
   readonly isPipelined?: boolean;
-  /** Aborted when its store is closed. */
+  /** Aborted when the call's store is closed. */
   readonly closing: AbortSignal;
 }
 
-/** Gets the call with the time that is left, and the result of the task that it has waited for. */
+/**
+ * The work of a call. It receives the call's options with the remaining timeout, and the result of
+ * the task that it waited for, if any.
+ */
 export type Task<Call, T> = (call: Call, previous?: unknown) => Promise<T>;
 
-/** Keys are texts of one character for each byte, so that they compare as the bytes do. */
+/**
+ * One call's position in the queue. Keys are latin1 strings, with one character per byte, so that
+ * they compare in the same order as the bytes.
+ */
 interface Turn {
   readonly keys: readonly string[];
   readonly range: { readonly start: string; readonly end: string } | undefined;
-  /** How many turns before it are not over. */
+  /** The number of earlier turns that this one is still waiting for. */
   ahead: number;
   followers: Turn[] | undefined;
-  /** Absent once its caller has given up. It still stands between its neighbours. */
+  /**
+   * Starts the waiting call. Cleared if the call times out or is aborted, but the turn stays in the
+   * graph so that its neighbours keep their order.
+   */
   begin: (() => void) | undefined;
   previous: unknown;
-  /** How many places it takes while it runs. */
+  /** The number of concurrency slots that the call occupies while it runs. */
   readonly places: number;
 }
 
-/** A task that runs copies its bytes several times. Under a budget, so many take one more place. */
+/**
+ * Under a memory budget, a call takes one extra slot per this many bytes, because a running task
+ * copies its bytes several times.
+ */
 const placeBytes = 2 ** 13;
 const waitingMax = 2 ** 18;
-/** What a call that waits takes on the heap. */
+/** The estimated heap overhead of a waiting call, in bytes. */
 const waitingBytes = 4_000;
-/** Comes after all keys, because no byte is so high. */
+/** The end of an unbounded range. It sorts after every key, because no byte is this large. */
 const noEnd = '\u0100';
 
 export class CallQueue {
   readonly #parts: CallQueueParts;
-  /** The last turn of each key. */
+  /** The most recent turn for each key. */
   readonly #last = new Map<string, Turn>();
   readonly #ranges = new Set<Turn>();
-  /** Turns that wait only for a free place. A new iterator would pass all that have left. */
+  /**
+   * Turns that are waiting only for a free slot, oldest first. `#nextReady` is reused, because a
+   * new iterator would have to skip all the deleted entries.
+   */
   readonly #ready = new Set<Turn>();
   readonly #nextReady = this.#ready.values();
   #free: number;
@@ -76,12 +102,18 @@ export class CallQueue {
     this.#free = parts.retry || parts.outstanding.hasBudget ? runningMax : Number.POSITIVE_INFINITY;
   }
 
-  /** Whether no write has to wait for its keys. */
+  /**
+   * Whether the queue tracks no keys or ranges, so that a new write has no earlier write to wait
+   * for.
+   */
   get isEmpty(): boolean {
     return this.#last.size === 0 && this.#ranges.size === 0;
   }
 
-  /** A task that need not wait begins within this call. */
+  /**
+   * Runs `task` once the call is allowed to start. If there is nothing to wait for, the task starts
+   * synchronously.
+   */
   async run<Call extends CheckedCall, T>(
     queued: QueuedCall<Call>,
     task: Task<Call, T>,
@@ -103,6 +135,7 @@ export class CallQueue {
     }
   }
 
+  /** Creates the turn for a call, and links it behind the earlier turns that it conflicts with. */
   #join({ keys = [], range: span, bytes = 0 }: QueuedCall<unknown>): Turn {
     const range = span && { start: textOf(span.start), end: span.end ? textOf(span.end) : noEnd };
     const turn: Turn = {
@@ -116,7 +149,7 @@ export class CallQueue {
     };
     for (const other of this.#ranges) if (meets(other, turn)) follow(other, turn);
     if (range) {
-      // Later turns need to follow only this one, for all that it covers.
+      // This turn replaces the keys and ranges that it covers: later turns only need to follow it.
       for (const [key, other] of this.#last) {
         if (key < range.start || key >= range.end) continue;
         follow(other, turn);
@@ -136,11 +169,14 @@ export class CallQueue {
     return turn;
   }
 
-  /** Resolves with a place taken. */
+  /**
+   * Waits until the turn may start. When the promise resolves, the turn's slots are already taken.
+   */
   #wait<Call extends CheckedCall>(turn: Turn, queued: QueuedCall<Call>): Promise<Call> {
     const { clock, outstanding } = this.#parts;
     const { call, closing, bytes = 0 } = queued;
-    // Calls without bytes are never refused, and must not make others fail.
+    // Calls without bytes are never rejected for overload, and must not cause others to be
+    // rejected.
     const heapBytes = bytes > 0 ? waitingBytes : 0;
     const left = remainderOf(call, clock);
     if (turn.ahead === 0) this.#ready.add(turn);
@@ -173,7 +209,10 @@ export class CallQueue {
     });
   }
 
-  /** Lets those go on that have waited for it, or for a place. It may be repeated. */
+  /**
+   * Releases a turn, and starts the turns that were waiting for it or for a slot. It is safe to
+   * call this twice for the same turn.
+   */
   #leave(first: Turn, result: unknown): void {
     this.#release(first, result);
     while (this.#free > 0 && this.#ready.size > 0) {
@@ -210,7 +249,10 @@ function follow(before: Turn, turn: Turn): void {
   turn.ahead += 1;
 }
 
-/** Whether the range of a turn has a key of another one. */
+/**
+ * Whether the first turn's range overlaps the second turn's range, or else contains one of its
+ * keys.
+ */
 function meets({ range }: Turn, { keys, range: other }: Pick<Turn, 'keys' | 'range'>): boolean {
   const { start = '', end = '' } = range ?? {};
   if (other) return other.start < end && start < other.end;

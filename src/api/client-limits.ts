@@ -1,4 +1,8 @@
-/** The limits that protect the memory of one client, on every engine. */
+/**
+ * The limits that protect a store client's memory, on either engine (balsa's own cluster or etcd):
+ * the bytes of its in-flight calls and the number of its open watches. This file defines the
+ * options, the byte counter, and the `RAFT_OVERLOADED` errors for exceeding a limit.
+ */
 import { RaftError } from '../base/errors.js';
 import { flag, type OptionTable, whole } from '../base/options/options.js';
 import type { BudgetShare } from './call-budget.js';
@@ -15,12 +19,14 @@ export const clientLimits: OptionTable<ClientLimits> = {
   watchesMax: whole({ min: 1, max: 2 ** 23, default: 250_000 }),
 };
 
-/** The encoded bytes of calls that have not settled. */
+/** Counts the encoded bytes of a client's in-flight calls, and rejects new calls at the limit. */
 export class OutstandingBytes {
   readonly #bytesMax: number;
   readonly #share: BudgetShare | undefined;
   #bytes = 0;
-  /** The refused calls of a burst share it, because an error takes longer to make than a write. */
+  /**
+   * The error shared by all rejected calls of a burst. Creating an error takes longer than a write.
+   */
   #refusal: RaftError | undefined;
 
   /** With a `share`, the calls also count against the budget of the process. */
@@ -33,7 +39,10 @@ export class OutstandingBytes {
     return this.#share !== undefined;
   }
 
-  /** Throws `RAFT_OVERLOADED` if a limit is reached. So a call that is alone always passes. */
+  /**
+   * Throws `RAFT_OVERLOADED` if other calls have already reached a limit. `ownBytes`, the caller's
+   * part of the count, is ignored, so a call that is alone is always admitted.
+   */
   admit(ownBytes = 0): void {
     const share = this.#share;
     if (share !== undefined && !share.hasCapacity(ownBytes)) {
@@ -45,8 +54,8 @@ export class OutstandingBytes {
   }
 
   /**
-   * Bytes have come or, if `change` is negative, gone. `heapChange` is what their calls take beside
-   * them. Only the budget counts that.
+   * Adds `change` bytes to the count, or releases them if it is negative. `heapChange` is the
+   * additional heap overhead of the calls, which only the process budget counts.
    */
   count(change: number, heapChange = 0): void {
     this.#bytes += change;
@@ -54,7 +63,9 @@ export class OutstandingBytes {
     if (change < 0) this.#refusal = undefined;
   }
 
-  /** Admits a call and counts it until it has settled. One without bytes is never refused. */
+  /**
+   * Admits a call and counts its bytes until it settles. A call without bytes is never rejected.
+   */
   during<T>(bytes: number, send: () => Promise<T>): Promise<T> {
     if (bytes === 0) return send();
     this.admit();

@@ -1,4 +1,7 @@
-/** The codec as an option of a store. */
+/**
+ * Validation of a store's `codec` option, which selects how values are serialized, and of the
+ * values passed to writes. Also re-exports the codecs from `protocol/codecs.ts`.
+ */
 import { invalidValue, type Option, oneOf } from '../base/options/options.js';
 import { type CodecName, codecs } from '../protocol/codecs.js';
 import type { Value } from './store.js';
@@ -11,7 +14,7 @@ export const codecOption: Option<CodecName> = {
   default: 'balsa',
 };
 
-/** The error for `undefined`, which no codec accepts. */
+/** Throws `RAFT_INVALID_OPTION` if the value is `undefined`, which no codec accepts. */
 export function checkValue(value: Value): void {
   if (value === undefined) throw invalidValue('value', value, 'a value; `delete` removes a key');
 }

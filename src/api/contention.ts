@@ -1,61 +1,84 @@
 /**
- * Clients that read a key and then write it take turns when they all want it. Otherwise the one
- * that has won last wins again, because it knows the value first, and the others starve.
+ * Client-side backoff that keeps optimistic read-modify-write calls, such as transactions, fair
+ * when several clients contend for one key. Without it, the last winner would keep winning, because
+ * it is the first to know the new value, and the other clients would starve.
  *
  *     A   ████████████ ·  ·  ·  ·  ·  ·  ·  · ████████████
  *     B   x x x ·  ·  ·  ████████████ ·  ·  ·  ·  ·  ·  ·
  *
- * A client pauses after a streak of commits (█) to one key. It also waits if it keeps losing
- * (x). Meanwhile it polls the key (·) until that stops changing. The more streaks others have had since
- * its own, the sooner it believes that. So the turns go round. Nothing is locked, and a client that ends holds up
- * nobody.
+ * A client pauses after a streak of successful commits (█) to one key, and also after repeated
+ * conflicts (x). While paused, it polls the key (·) until the key has been unchanged for a quiet
+ * period. The more streaks other clients have had since its own, the shorter that period, so the
+ * clients take turns. Nothing is locked, so a client that exits blocks nobody.
  *
- * Times are counted in round trips of a commit.
+ * `Contention` holds a client's statistics for each key, and `Contender` applies them to one call.
+ * Names that end in `Trips` are durations, measured in commit round trips.
  */
 import { type Clock, sleep } from '../base/time/clock.js';
 import type { CheckedCall } from './call-options.js';
 import { type EngineBounds, engineBounds } from './engine-bounds.js';
 
-/** A collision or two are chance, and the next try comes at once. */
+/**
+ * The number of conflicts after which a call pauses. One or two can be coincidence, and are retried
+ * immediately.
+ */
 const lossesMax = 3;
 /**
- * A streak ends with so many commits, within these times. A key that it has left is then free if it
- * does not change for `quietTrips`. A client pauses even if it seems alone, because it cannot see
- * the failed commits of others.
+ * The length of a streak, by how contended the key seems. A streak ends after `commits` commits,
+ * but lasts at least `msMin` and at most `msMax`. The client then considers the key free once it
+ * has not changed for `quietTrips`. A client pauses even if it seems to be alone, because it cannot
+ * see the failed commits of others.
  */
 const streaks = {
-  /** Another client has had a streak during the last pause. */
+  /** Another client had a streak during the last pause, or a commit has conflicted. */
   crowded: { commits: 32, msMin: 0, msMax: 125, quietTrips: 32 },
-  /** There was no pause yet, or only a few changes in it. */
+  /** There has been no pause yet, or the key changed only a few times during the last one. */
   unsure: { commits: 32, msMin: 40, msMax: 125, quietTrips: 12 },
   alone: { commits: 128, msMin: 200, msMax: 1_000, quietTrips: 10 },
 } as const;
-/** The quiet that is needed falls to this. Another client's streak has shorter gaps. */
+/** The shortest quiet period. The gaps within another client's streak are shorter than this. */
 const quietTripsMin = 3;
-/** Clients that look less often would notice the end of a streak in the order of chance. */
+/**
+ * The polling interval. With less frequent polls, chance would decide which client first notices
+ * the end of a streak.
+ */
 const lookTrips = 2;
 const quietMsMax = 100;
-/** So many changes during a wait are a streak of another client. */
+/** This many changes during a wait count as a streak of another client. */
 const changesOfCrowd = 3;
-/** Plain writes never pause. So after this time a call only tries. */
+/**
+ * The limit on a call's total waiting time, after which it retries without pausing. Plain writes
+ * never pause, so the key may never become quiet.
+ */
 const patience = { trips: 512, msMax: 500 } as const;
-/** Timers, and the scheduling of processes, are no more exact. */
+/**
+ * The lower limit of the round-trip estimate. Timers and process scheduling are no more precise.
+ */
 const tripMsMin = 1;
 
-/** How a client has fared with one key. */
+/** A client's contention statistics for one key. */
 interface Standing {
   company: keyof typeof streaks;
-  /** The commits of its streak, and the time that they have taken. Losses do not end it. */
+  /**
+   * The number of commits in the current streak, and the time they took. A conflict does not end
+   * the streak.
+   */
   commits: number;
   spentMs: number;
-  /** When it has last won or lost. */
+  /** The time of the last successful or conflicting commit. */
   lastMs: number;
-  /** The revisions of the key when its last wait has ended (0: unknown), and its last streak. */
+  /**
+   * The key's revision at the end of the last wait (0 if unknown), and at the end of the last
+   * streak.
+   */
   resumedAt: number;
   pausedAt: number;
-  /** By how much the revision has grown with each commit of that streak, because of other keys. */
+  /**
+   * The average revision increase per commit in the last streak. Writes to other keys raise it
+   * above 1.
+   */
   stride: number;
-  /** Since it has last won twice in a row. */
+  /** The number of conflicts since the client last succeeded twice in a row. */
   losses: number;
   hasWon: boolean;
 }
@@ -63,7 +86,7 @@ interface Standing {
 /** Resolves to the revision of a key, or to 0 if it does not exist. */
 export type Look = () => Promise<number>;
 
-/** What one client knows of the keys that it keeps writing. */
+/** One client's statistics on the keys that it writes repeatedly, and its round-trip estimate. */
 export class Contention {
   readonly clock: Clock;
   standings: Map<string, Standing> = new Map();
@@ -75,7 +98,10 @@ export class Contention {
     this.clock = clock;
   }
 
-  /** For a commit that was sent at this time. A client that has left the key alone begins anew. */
+  /**
+   * Returns the statistics of a key for a commit sent at `sentMs`, creating them if necessary. The
+   * streak and the conflict count are reset if the client has not written the key for a while.
+   */
   standingOf(key: string, sentMs: number): Standing {
     let standing = this.standings.get(key);
     if (standing === undefined) {
@@ -103,14 +129,20 @@ export class Contention {
     return standing;
   }
 
-  /** A slow commit says little about the next one. So the estimate falls quickly, and rises slowly. */
+  /**
+   * Updates the round-trip estimate. One slow commit says little about the next, so the estimate
+   * falls quickly and rises slowly.
+   */
   noteTrip(tookMs: number): void {
     const { tripMs } = this;
     const risen = Math.min(tookMs, 1.02 * tripMs);
     this.tripMs = Math.max(tookMs < tripMs / 2 ? tookMs : Math.max(risen, 0.9 * tripMs), tripMsMin);
   }
 
-  /** Most keys are written once. Those that are not stay, unless they are many. */
+  /**
+   * Drops the keys that were written only once without a conflict, which is most of them. If too
+   * many keys remain, drops them all.
+   */
   #forget(): void {
     const kept = new Map<string, Standing>();
     this.standings.forEach((standing, key) => {
@@ -120,12 +152,12 @@ export class Contention {
   }
 }
 
-/** One call, over all its tries. */
+/** Applies the backoff to one call, across all of its attempts. */
 export class Contender {
   readonly #contention: Contention;
   readonly #call: Pick<CheckedCall, 'timeoutMs' | 'signal'>;
   #sentMs = 0;
-  /** Of the streak that this call has ended, until it waits. */
+  /** The length of the streak that `mustWait` has just ended. Reset by `wait`. */
   #endedCommits = 0;
   #losses = 0;
   #waitedMs = 0;
@@ -135,7 +167,10 @@ export class Contender {
     this.#call = call;
   }
 
-  /** Whether the streak of this key is over. Then the call has to `wait` before it commits. */
+  /**
+   * Returns true if the client's streak on this key is over, in which case the call must `wait`
+   * before it commits.
+   */
   mustWait(key: string): boolean {
     const contention = this.#contention;
     if ((contention.standings.get(key)?.commits ?? 0) < 2) return false;
@@ -149,12 +184,12 @@ export class Contender {
     return true;
   }
 
-  /** Call it when a commit leaves. */
+  /** Records that a commit is being sent. */
   sent(): void {
     this.#sentMs = this.#contention.clock.nowMs();
   }
 
-  /** The commit has changed these keys, which it had read. */
+  /** Records a successful commit that changed these keys after reading them. */
   won(keys: Iterable<string>): void {
     const nowMs = this.#answered();
     for (const key of keys) {
@@ -167,7 +202,10 @@ export class Contender {
     }
   }
 
-  /** The commit has failed because this key had changed. True if the call has to `wait` now. */
+  /**
+   * Records a commit that failed because this key had changed. Returns true if the call must `wait`
+   * before it retries.
+   */
   lost(key: string): boolean {
     const nowMs = this.#answered();
     const standing = this.#contention.standingOf(key, this.#sentMs);
@@ -181,7 +219,10 @@ export class Contender {
     );
   }
 
-  /** Waits until the key, which has this revision, is left alone. True if it has changed. */
+  /**
+   * Polls the key, which is at `revision`, until it has been unchanged for the quiet period or the
+   * call's wait limit is reached. Resolves to true if the key changed.
+   */
   async wait(key: string, revision: number, look: Look): Promise<boolean> {
     const { clock, tripMs } = this.#contention;
     const { signal } = this.#call;
@@ -190,7 +231,8 @@ export class Contender {
     this.#endedCommits = 0;
     let seen = revision;
     let changes = 0;
-    // How long the key has stayed as it is. A look takes longer in some processes, so its time counts.
+    // How long the key has been unchanged. This includes the time spent polling, because a poll
+    // takes longer in some processes than in others.
     let stillMs = 0;
     let quietMs = quietMsFor(standing, seen, tripMs);
     while (stillMs < quietMs && this.#waitedMs < this.#patienceMs) {
@@ -234,10 +276,13 @@ function notePause(standing: Standing, revision: number, commits: number): void 
   standing.pausedAt = revision;
 }
 
-/** How long a key must stay at this revision. */
+/**
+ * Returns the quiet period: how long the key must stay at this revision before the client resumes.
+ */
 function quietMsFor(standing: Standing, revision: number, tripMs: number): number {
   const { quietTrips } = streaks[standing.company];
-  // The streaks of others since its own. By the clock, a quick client would count too many.
+  // Estimate the number of streaks that others have had since this client's own. Use revisions,
+  // because by elapsed time a fast client would count too many.
   const halvings =
     Math.abs(revision - standing.pausedAt) / standing.stride / streaks.crowded.commits;
   const trips = quietTripsMin + (quietTrips - quietTripsMin) / 2 ** halvings;

@@ -1,9 +1,11 @@
 /**
- * What ends a transaction early: its time limit, its signal, or the closing of its store.
+ * Interrupts a store's transactions when they time out, their signal is aborted, or the store is
+ * closed.
  *
- * Nearly all transactions end before that. A timer and a listener for each would be a large part of
- * their cost. So they stand in lists, which share one listener. One timer looks every few ms whether
- * a time limit may be due, as long as there are any.
+ * Nearly all transactions finish first, and a timer and a close listener for each would be a large
+ * part of their cost. The deadlines are therefore kept in linked lists that share one listener for
+ * the store's closing. While any deadline has a timeout, a single timer checks every few ms whether
+ * one is due.
  */
 import { Link, LinkedList } from '../base/memory/linked-list.js';
 import type { Clock, Timer } from '../base/time/clock.js';
@@ -11,10 +13,13 @@ import type { Interruption } from '../base/time/interruption.js';
 import { onAbort } from '../base/time/on-abort.js';
 import type { CheckedCall } from './call-options.js';
 
-/** The process lives at most this much longer than its last time limit. */
+/**
+ * The longest interval between checks. The timer keeps the process alive for at most this long
+ * after the last deadline is disposed.
+ */
 const lookMs = 5;
 
-/** Says why a call has run out of time. */
+/** Creates the error for a call that has timed out. */
 export interface Lateness {
   timedOut(timeoutMs: number): unknown;
 }
@@ -26,7 +31,7 @@ export class Deadlines {
   readonly #closing: AbortSignal;
   readonly #timed = new LinkedList<Deadline>();
   readonly #untimed = new LinkedList<Deadline>();
-  /** No time limit is due before this. */
+  /** No timeout is due before this time. */
   #earliestMs = Number.POSITIVE_INFINITY;
   #timer: Timer | undefined;
   /** When the timer is due. */
@@ -42,7 +47,11 @@ export class Deadlines {
     });
   }
 
-  /** Until it is disposed, a deadline with a time limit keeps the process alive. */
+  /**
+   * Triggers `interruption` when the call times out, its signal is aborted, or the store is closed.
+   * Dispose of the result when the call finishes. Until then, a deadline with a timeout keeps the
+   * process alive.
+   */
   add(call: Limits, interruption: Interruption, lateness: Lateness): Disposable {
     const deadline = new Deadline(call, interruption, lateness);
     const isTimed = call.timeoutMs < Number.POSITIVE_INFINITY;

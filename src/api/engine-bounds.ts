@@ -1,19 +1,34 @@
-/** The internal bounds of the methods of a store, on every engine. Tests make them tiny. */
+/**
+ * Internal limits of the `Store` methods that both engines (balsa's own cluster and etcd) share.
+ * They are not user options. Tests set tiny values to reach the code that handles each limit.
+ */
 
 export interface EngineBounds {
-  /** Entries of one page. An engine may return fewer. */
+  /**
+   * The maximum number of entries to request per page of a range read. An engine may return fewer.
+   */
   readonly pageEntriesMax: number;
-  /** Keys that `getMany` asks for at the same time, unless the engine has its own. */
+  /**
+   * The number of keys that `getMany` reads concurrently, unless the engine overrides `getMany`.
+   */
   readonly parallelReadsMax: number;
-  /** In a larger burst each task would take so long that it is repeated, and leases would end. */
+  /**
+   * The number of calls that `CallQueue` runs concurrently when it throttles. In a larger burst,
+   * each call would take so long that it is resent, and leases would expire.
+   */
   readonly runningMax: number;
-  /** Keys of which a client remembers how it has fared (`contention.ts`). */
+  /** The number of keys for which a client keeps contention statistics (`contention.ts`). */
   readonly contendedKeysMax: number;
-  /** How far behind the first keys of a move their reads end (`writes/head-reader.ts`). */
+  /**
+   * The size of a read window, in keys. A client-side move reads only this far into its prefix
+   * (`writes/head-reader.ts`).
+   */
   readonly windowKeys: number;
-  /** Many keys may have come into a window, so it is not used for ever. */
+  /**
+   * The number of reads before a window is recomputed, since many keys may have been added to it.
+   */
   readonly windowReads: number;
-  /** Prefixes that have a window. */
+  /** The maximum number of prefixes that have a window. */
   readonly windowsMax: number;
 }
 

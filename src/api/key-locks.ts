@@ -1,34 +1,44 @@
 /**
- * Key locks: transactions of one client that touch the same keys run one after the other, so that
- * none of them works with values that another one is about to change.
+ * In-memory key locks that make one client's transactions on the same keys run one after another,
+ * so that none works with values that another is about to change. They are unrelated to
+ * `store.lock`.
  *
  *     ann   held by T1   T2 and T3 wait
  *     bob   held by T1   T4 waits
  *
- * The locks only save repeats: whatever a transaction has read is checked when it commits. So
- * nobody waits for long, and who would wait in a circle goes on at once. With a lock, the next
- * transaction gets what the last one knows of the key, and need not ask the store. A range is
- * locked under a name that no key has (`transaction-range.ts`).
+ * The locks only avoid retries. Correctness comes from the commit, which checks everything that the
+ * transaction read. A lock can therefore be taken from a slow holder, and a transaction whose wait
+ * would deadlock simply continues without the lock.
+ *
+ * A lock also passes on what its holder knows about the key (an `Observation`), so the next
+ * transaction does not have to read it from the store. A range is locked under a name that cannot
+ * be a key (`transaction-range.ts`).
  */
 import type { Clock, Timer } from '../base/time/clock.js';
 
-/** What a client knows of a key: it was so from `since` until `seenAt`, and maybe is still. */
+/**
+ * The state of a key, known to be valid from revision `since` through revision `seenAt`. It may
+ * still be current.
+ */
 export interface Observation {
-  /** Encoded; `undefined` for a key that does not exist. */
+  /** The encoded value, or `undefined` if the key does not exist. */
   readonly value: Uint8Array | undefined;
-  /** The revision of the key, or 0. */
+  /** The revision of the key, or 0 if it does not exist. */
   readonly revision: number;
   readonly since: number;
   readonly seenAt: number;
 }
 
-/** `value` is encoded; without one, the key does not exist. */
+/**
+ * Creates the observation of a key that was read at revision `seenAt`. `value` is encoded, or
+ * `undefined` if the key does not exist.
+ */
 export function observationOf(
   value: Uint8Array | undefined,
   revision: number,
   seenAt: number,
 ): Observation {
-  // Nobody knows since when a key does not exist.
+  // There is no way to know how long a key has been absent.
   return { value, revision, since: value ? revision : seenAt, seenAt };
 }
 
@@ -40,9 +50,9 @@ interface KeyLock {
   readonly key: string;
   holder: KeyLocker;
   readonly waiting: Waiting[];
-  /** The newest that any of them knows. */
+  /** The newest observation of the key that any transaction has published. */
   observation: Observation | undefined;
-  /** Takes the lock from a holder that takes too long. */
+  /** Takes the lock away from a holder that keeps it too long. */
   timer: Timer | undefined;
 }
 
@@ -54,11 +64,11 @@ interface Waiting {
 /** A transaction holds a key at most this long while others wait for it. */
 const holdMsMax = 1_000;
 
-/** The locked keys of one client. */
+/** The table of locked keys, shared by all transactions of one client. */
 export class KeyLocks {
   readonly clock: Clock;
   readonly byKey: Map<string, KeyLock> = new Map();
-  /** The holder of the locks that are no longer in use. */
+  /** The placeholder holder of locks that are no longer in use. */
   readonly nobody: KeyLocker = new KeyLocker(this);
 
   constructor(clock: Clock) {
@@ -66,17 +76,23 @@ export class KeyLocks {
   }
 }
 
-/** Takes and holds the locks of one transaction. */
+/** Acquires and holds the key locks of one transaction. */
 export class KeyLocker {
   readonly #locks: KeyLocks;
   readonly #held = new Set<string>();
-  /** At most one lock, so a circle is found by going from holder to holder. */
+  /**
+   * The lock that this transaction is waiting for. There is at most one, so a deadlock can be
+   * detected by following the chain of holders.
+   */
   #waitsFor: KeyLock | undefined;
   #wait: Promise<void> | undefined;
-  /** What it has told, and what it was told by those whose locks it took over. */
+  /**
+   * The observations that this transaction has published. They are copied into `#observations` of
+   * each waiter that it wakes.
+   */
   readonly #told = new Map<string, Observation>();
   #observations: Map<string, Observation> | undefined;
-  /** The keys that it has waited for in order to write them. */
+  /** The keys that this transaction has requested in order to write them. */
   #wanted: Set<string> | undefined;
   isOver = false;
 
@@ -84,7 +100,10 @@ export class KeyLocker {
     this.#locks = locks;
   }
 
-  /** Waits for the key, and resolves to what is known of it. */
+  /**
+   * Waits for the key's lock, and resolves to the newest known observation of the key, if any. The
+   * caller may resume without the lock: if waiting would deadlock, or if the holder calls `share`.
+   */
   async take(key: string): Promise<Observation | undefined> {
     for (;;) {
       const lock = this.#locks.byKey.get(key);
@@ -99,14 +118,20 @@ export class KeyLocker {
     return newest(this.latest(key), this.#observations?.get(key));
   }
 
-  /** As `take`. From now on it keeps its place in the line of the key when others `share` it. */
+  /**
+   * Like `take`, but from now on this transaction stays in the key's wait queue when a holder calls
+   * `share`.
+   */
   async takeToWrite(key: string): Promise<void> {
     this.#wanted ??= new Set();
     this.#wanted.add(key);
     await this.take(key);
   }
 
-  /** Takes the key if nobody holds it. True if so, and if `take` would know nothing of it. */
+  /**
+   * Takes the key's lock if it is free. Returns true if it was, and if there is no inherited
+   * observation that `take` would have returned.
+   */
   takeIfFree(key: string): boolean {
     const { byKey } = this.#locks;
     if (this.isOver || byKey.has(key)) return false;
@@ -119,17 +144,20 @@ export class KeyLocker {
     return this.#locks.byKey.get(key)?.holder === this;
   }
 
-  /** What others have told of the key since then. */
+  /** Returns the newest observation published for the key while it has been locked. */
   latest(key: string): Observation | undefined {
     return this.#locks.byKey.get(key)?.observation;
   }
 
-  /** What those have told whose locks it took over, also of other keys. */
+  /**
+   * The observations inherited from the transactions that this one waited for, including those of
+   * other keys.
+   */
   get observations(): Iterable<readonly [key: string, observation: Observation]> {
     return this.#observations ?? [];
   }
 
-  /** Tells the others who wait for the key, or will lock it after this one. */
+  /** Publishes an observation to the transactions that are waiting for the key or lock it next. */
   tell(key: string, observation: Observation): void {
     this.#told.set(key, observation);
     const lock = this.#locks.byKey.get(key);
@@ -137,8 +165,9 @@ export class KeyLocker {
   }
 
   /**
-   * It did not and will not change the key: all who wait to read it may go on together. Writers
-   * would only make each other run again, once for each reader among them.
+   * Releases a key that this transaction only read, and wakes all waiting readers together. Waiting
+   * writers still get the lock one at a time, because they would otherwise only force each other to
+   * retry, once for each of them that read the key.
    */
   share(key: string): void {
     const lock = this.#release(key);
@@ -150,14 +179,15 @@ export class KeyLocker {
     this.#pass(lock);
   }
 
-  /** Releases all its locks. */
+  /** Releases all locks of this transaction. */
   end(): void {
     this.isOver = true;
     for (const key of this.#held) {
       const lock = this.#release(key);
       if (lock) this.#pass(lock);
     }
-    // Who still waits finds out that it is too late.
+    // If this transaction is still waiting for a lock, wake it so that it sees that it has
+    // finished.
     for (const waiting of this.#waitsFor?.waiting ?? []) {
       if (waiting.locker === this) this.#letGo(waiting);
     }
@@ -186,13 +216,17 @@ export class KeyLocker {
     go();
   }
 
-  /** The lock of a key that it holds. It may have lost it, because it took too long. */
+  /**
+   * Returns the key's lock if this transaction still holds it, for the caller to pass on. The lock
+   * may have been taken away after `holdMsMax`.
+   */
   #release(key: string): KeyLock | undefined {
     if (!this.isOver) this.#held.delete(key);
     const lock = this.#locks.byKey.get(key);
     return lock?.holder === this ? lock : undefined;
   }
 
+  /** Gives the lock to the next waiter, or deletes it if there is none. */
   #pass(lock: KeyLock): void {
     lock.timer?.[Symbol.dispose]();
     lock.timer = undefined;
@@ -200,7 +234,8 @@ export class KeyLocker {
     while (next?.locker.isOver) next = lock.waiting.shift();
     if (next === undefined) {
       this.#locks.byKey.delete(lock.key);
-      // The former tables of the map keep the lock for a long time (`base/memory/linked-list.ts`).
+      // Clear the references, because V8's discarded hash tables can keep the lock object alive for
+      // a long time (see `base/memory/linked-list.ts`).
       lock.holder = this.#locks.nobody;
       lock.observation = undefined;
       return;

@@ -1,11 +1,14 @@
 /**
- * Keys and ranges as bytes, which is what every engine compares.
+ * Validates the keys and ranges passed to the `Store` methods, and converts them to bytes, which is
+ * what the engines compare. A key or range becomes a span (`KeySpan`): a half-open interval of keys
+ * with an inclusive start and an exclusive end.
  *
- *     'a'                         a                up to and without  a 00
- *     { prefix: 'a' }             a                up to and without  b
- *     { gt: 'a', lte: 'b' }       a 00             up to and without  b 00
- *     { prefix: 'a', gt: 'am' }   am 00            up to and without  b
- *     {}                          the lowest key   up to the last key
+ *     argument                    start            end (exclusive)
+ *     'a'                         a                a 00
+ *     { prefix: 'a' }             a                b
+ *     { gt: 'a', lte: 'b' }       a 00             b 00
+ *     { prefix: 'a', gt: 'am' }   am 00            b
+ *     {}                          the lowest key   none
  */
 import { isUint8Array } from 'node:util/types';
 import { RaftError } from '../base/errors.js';
@@ -26,46 +29,47 @@ import type { Key, KeyRange } from './store.js';
 
 export { keyText };
 
-/** Bytes of a key, unless the store says otherwise. */
+/** The maximum key length in bytes, unless the store sets another. */
 const keyBytesMaxDefault = 1_024;
 
-/** The bytes of a key. Throws `RAFT_INVALID_OPTION` or `RAFT_KEY_TOO_LONG`. */
+/** Validates a key and returns its bytes. Throws `RAFT_INVALID_OPTION` or `RAFT_KEY_TOO_LONG`. */
 export function keyBytes(key: unknown, options: KeyOptions = {}): Uint8Array {
   const bytes = bytesOf(key, options);
   if (bytes.length > 0 || options.hasEmptyKey) return bytes;
   throw invalidOption(options.name ?? 'key', 'is empty', `${expectedKey}, and at least one byte`);
 }
 
-/** A key as text, which stands for the same bytes. Throws as `keyBytes` does. */
+/** Validates a key and returns the string that represents its bytes. Throws as `keyBytes` does. */
 export function checkedKeyText(key: unknown, options: KeyOptions): string {
   if (typeof key !== 'string') return keyText(keyBytes(key, options));
-  // No character has more than three bytes.
+  // A UTF-16 code unit takes at most three bytes in UTF-8.
   const isShort = key.length > 0 && 3 * key.length <= (options.keyBytesMax ?? keyBytesMaxDefault);
   if (!isShort || !isWellFormed(key)) keyBytes(key, options);
   return key;
 }
 
-/** How to check a key. */
+/** Options for validating a key. */
 export interface KeyOptions {
-  /** What the error calls it. Default 'key'. */
+  /** The name of the argument in error messages. Default 'key'. */
   readonly name?: string;
   /** Default 1,024. */
   readonly keyBytesMax?: number | undefined;
-  /** Whether a key may have no bytes. Default false, as in etcd. */
+  /** Whether the empty key is allowed. Default false, as in etcd. */
   readonly hasEmptyKey?: boolean;
 }
 
-/** For a key that a store has returned. */
+/** Options that accept any key, for keys that the store itself returned. */
 export const anyKey: KeyOptions = { keyBytesMax: Number.MAX_SAFE_INTEGER, hasEmptyKey: true };
 
-/** The span of one key. */
+/** Returns the span that contains only this key. */
 export function spanOfKey(key: Uint8Array): KeySpan {
   return { start: key, end: after(key) };
 }
 
 /**
- * Accepts a range with these fields, as a plain copy. A range without ends stands for all keys, so
- * an object that hides its content is refused.
+ * Returns a validator that copies the named fields of a range into a plain object. A range without
+ * bounds selects all keys, so an object that only appears to be empty, such as a `Map`, is
+ * rejected.
  */
 export function rangeFields(
   names: readonly string[],
@@ -75,7 +79,7 @@ export function rangeFields(
     if (!isRecord(range, names)) return undefined;
     if (Object.keys(range).length > 0) return copyFields(range, names);
     if (isPlain(range) && Reflect.ownKeys(range).length === 0) return {};
-    // An id may have a getter `prefix`, too.
+    // An id object may also have a getter named `prefix`, and must not be taken for a range.
     const found = isValueObject(range) ? [] : fieldNames(range);
     const isKnown = found.length > 0 && found.every((name) => names.includes(name));
     return isKnown ? copyFields(range, found) : undefined;
@@ -83,14 +87,17 @@ export function rangeFields(
   return { expected, accept };
 }
 
-/** The fields of a range, with those that only reads accept. Throws `RAFT_INVALID_OPTION`. */
+/**
+ * Returns the fields of a range, including `limit`, `reverse` and `revision`, which only reads
+ * accept. Throws `RAFT_INVALID_OPTION`.
+ */
 export function fieldsOfRange(range: unknown): Record<string, unknown> {
   return checkOption(anyRange, 'range', range);
 }
 
 /**
- * The span of a range to read. Beside a prefix, a bound may be `undefined`: the first page has no
- * cursor, and the prefix still confines the read.
+ * Returns the span of a range to read. If there is a prefix, a bound may be `undefined`: the first
+ * page has no cursor yet, and the prefix still confines the read.
  */
 export function spanOfRange(range: unknown = {}, options: KeyOptions = {}): KeySpan {
   const fields = fieldsOfRange(range);
@@ -99,13 +106,16 @@ export function spanOfRange(range: unknown = {}, options: KeyOptions = {}): KeyS
   return spanOfFields(Object.fromEntries(given), options);
 }
 
-/** The keys that fit all fields of a range. If there can be none, the span ends where it starts. */
+/**
+ * Returns the span of the keys that satisfy all fields of a range. If no key can, the span's end
+ * equals its start.
+ */
 function spanOfFields(fields: Record<string, unknown>, options: KeyOptions): KeySpan {
   const { keyBytesMax } = options;
   const given: Partial<Record<End, Uint8Array>> = {};
   for (const [name, key] of Object.entries(fields)) {
     if (!isEnd(name)) throw invalidOption(name, 'does not exist', expectedRange);
-    // An `undefined` by mistake would widen the range, so it is refused.
+    // This rejects `undefined`, which would widen the range if it was passed by mistake.
     given[name] = bytesOf(key, { name, keyBytesMax });
   }
   for (const [one, other] of exclusive) {
@@ -120,25 +130,31 @@ function spanOfFields(fields: Record<string, unknown>, options: KeyOptions): Key
   const lowest = options.hasEmptyKey ? nothing : new Uint8Array(1);
   const start = [prefix, gt ? after(gt) : gte].reduce<Uint8Array>(higher, lowest);
   const end = lower(prefix && afterPrefix(prefix), lte ? after(lte) : lt);
-  // An empty span has one form, so that engines need not know others.
+  // Normalize an empty span to `end` equal to `start`, so that engines handle only that form.
   return { start, end: end && higher(start, end) };
 }
 
-/** Whether a range is meant, and not one key. */
+/** Whether the target is a range rather than a single key. */
 export function isRange(target: Key | KeyRange): target is KeyRange {
   return typeof target === 'object' && target !== null && !isUint8Array(target);
 }
 
-/** The span of one key or of a range. */
+/** Returns the span of a key or a range. */
 export function spanOf(target: Key | KeyRange, options: KeyOptions = {}): KeySpan {
   if (isRange(target)) return spanOfFields(fieldsOfRange(target), options);
   return spanOfKey(keyBytes(target, options));
 }
 
-/** ES modules and CommonJS load a copy of this package each. */
+/**
+ * Marks the process once the warning has been emitted. The flag is global because ES modules and
+ * CommonJS each load their own copy of this package.
+ */
 const hasWarned = Symbol.for('balsa has warned of delete({})');
 
-/** The same for a delete. Warns once of `{}`, which may be a filter that has stayed empty. */
+/**
+ * Like `spanOf`, for `delete`. Emits a deprecation warning, once, for `{}`, which may be a filter
+ * that was left empty by accident.
+ */
 export function deletedSpanOf(target: Key | KeyRange, options: KeyOptions = {}): KeySpan {
   if (!isRange(target)) return spanOf(target, options);
   const fields = fieldsOfRange(target);
@@ -153,14 +169,14 @@ export function deletedSpanOf(target: Key | KeyRange, options: KeyOptions = {}):
   return spanOfFields(fields, options);
 }
 
-/** The same for a watch. Refuses a range that no key can be in, because it would wait for ever. */
+/** Like `spanOf`, for `watch`. Throws for an empty span, because the watch would wait forever. */
 export function watchedSpanOf(target: Key | KeyRange, options: KeyOptions = {}): KeySpan {
   const span = spanOf(target, options);
   if (isEmptySpan(span)) throw invalidOption('range', 'has no keys', 'one with keys to watch');
   return span;
 }
 
-/** Whether no other key than the first one can be in the span. */
+/** Whether the span contains exactly one possible key, its start. */
 export function isOneKey({ start, end }: KeySpan): boolean {
   const { length } = start;
   if (end?.length !== length + 1 || end[length] !== 0) return false;
@@ -198,12 +214,12 @@ function higher(one: Uint8Array, other: Uint8Array | undefined): Uint8Array {
   return other && Buffer.compare(other, one) > 0 ? other : one;
 }
 
-/** Of two ends. `undefined` is behind all keys. */
+/** Returns the lower of two span ends. `undefined` is higher than every key. */
 function lower(one: Uint8Array | undefined, other: Uint8Array | undefined): Uint8Array | undefined {
   return !one || (other && Buffer.compare(other, one) < 0) ? other : one;
 }
 
-/** The next possible key: the same with a zero byte behind it. */
+/** Returns the next possible key: the same bytes followed by a zero byte. */
 function after(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);
@@ -212,15 +228,20 @@ function after(key: Uint8Array): Uint8Array {
 
 function bytesOf(key: unknown, { name = 'key', keyBytesMax }: KeyOptions): Uint8Array {
   const most = keyBytesMax ?? keyBytesMaxDefault;
-  // A text has at least as many bytes as characters: a huge one is refused without a copy of it.
+  // A string has at least as many bytes as characters, so a huge one can be rejected without
+  // encoding it.
   if (typeof key === 'string' && key.length > most) throw keyTooLong(leastByteLength(key), most);
   const bytes = typeof key === 'string' ? bytesOfText(key) : key;
   if (!isUint8Array(bytes)) throw invalidValue(name, key, expectedKey);
   if (bytes.length > most) throw keyTooLong(bytes.length, most);
-  // A copy: the caller may change its bytes while the call is under way.
+  // Copy the bytes, because the caller may modify them while the call is in flight.
   return typeof key === 'string' ? bytes : Uint8Array.from(bytes);
 }
 
+/**
+ * The inverse of `keyText`: the lone surrogates U+DC80 to U+DCFF represent bytes that are not valid
+ * UTF-8. Returns `undefined` for a string that `keyText` cannot produce.
+ */
 function bytesOfText(text: string): Uint8Array | undefined {
   if (isWellFormed(text)) return utf8Of(text);
   const parts = text.split(/([\udc80-\udcff]+)/u);

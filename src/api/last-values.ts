@@ -1,4 +1,8 @@
-/** Collects the entries of a `setMany`, and stops where they cannot fit into one write. */
+/**
+ * Collects and deduplicates the entries passed to `store.setMany`. It throws `RAFT_VALUE_TOO_LARGE`
+ * as soon as they cannot fit into one write, so that a huge or endless iterable does not exhaust
+ * memory.
+ */
 import { isMap } from 'node:util/types';
 import { isRaftError } from '../base/errors.js';
 import { checkOption, invalidValue, isList } from '../base/options/options.js';
@@ -9,10 +13,10 @@ import { tooLarge, type WriteLimits } from './write-limits.js';
 type Limits = KeyOptions & WriteLimits;
 
 const pairs = 'pairs of a key and a value';
-/** No engine needs fewer bytes around a key and its value. */
+/** A lower limit on the overhead per entry, in bytes, on any engine. */
 const entryBytesMin = 8;
 
-/** The last value of each key, in the order in which the keys come. */
+/** Returns the last value given for each key, in the order in which the keys first appear. */
 export function lastValues(entries: unknown, limits: Limits): ReadonlyMap<string, Value> {
   const accept = (): Map<string, Value> | undefined =>
     isList(entries) ? collect(entries, limits) : undefined;
@@ -21,7 +25,8 @@ export function lastValues(entries: unknown, limits: Limits): ReadonlyMap<string
 
 function collect(entries: Iterable<unknown>, limits: Limits): Map<string, Value> {
   const values = new Map<string, Value>();
-  // A generator may make each value when it is asked, and only this map would keep it alive.
+  // A generator may create each value on demand, and then only `values` keeps it in memory, so
+  // measure the values as they arrive. Those of an array or a map are in memory anyway.
   const sizes = Array.isArray(entries) || isMap(entries) ? undefined : new Map<string, number>();
   let keysBytes = 0;
   let valuesBytes = 0;
@@ -41,7 +46,9 @@ function collect(entries: Iterable<unknown>, limits: Limits): Map<string, Value>
   return values;
 }
 
-/** A key may be given as text and as bytes. */
+/**
+ * Returns the key as a string, so that the same key given as a string and as bytes is one entry.
+ */
 function nameOf(key: unknown, limits: Limits): string {
   const isShort = typeof key === 'string' && key.length <= (limits.keyBytesMax ?? 0);
   return isShort ? key : keyText(keyBytes(key, limits));
@@ -52,7 +59,7 @@ function sizeOf(value: Value, { codec, valueBytesMax }: Limits): number {
     return codec.encode(value, valueBytesMax).length;
   } catch (error) {
     if (isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) throw error;
-    // The write refuses it, unless a later value of its key replaces it.
+    // The write will reject this value later, unless another value for the same key replaces it.
     return 0;
   }
 }

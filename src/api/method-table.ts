@@ -1,11 +1,15 @@
 /**
- * The methods of a store, for code that wraps them: `withLock` and the simulator.
+ * A table that describes every `BalsaStore` method: its effect, its return type and the role of
+ * each argument. Code that wraps a store generically, such as `withLock` and the simulator, is
+ * driven by this table.
  *
- * The compiler demands a row for each method of `BalsaStore`, with a role for each parameter.
+ * The types make the compiler require a row for each method, and a role for each parameter.
  */
 import type { BalsaStore, LockedStore } from './balsa-store.js';
 
-/** What an argument is. `pairs` are keys with their values, and `target` is a key or a range. */
+/**
+ * The role of an argument. `pairs` is a list of key-value pairs, and `target` is a key or a range.
+ */
 export type Role =
   | ('key' | 'keys' | 'range' | 'target')
   | ('value' | 'expected' | 'pairs')
@@ -13,13 +17,15 @@ export type Role =
 
 export interface MethodRow {
   /**
-   * - `read`: it changes nothing.
-   * - `write`: it changes keys or locks, and its outcome can be unknown.
-   * - `request`: it asks the store for something else, such as a lease.
-   * - `none`: it sends no request of its own.
+   * What the method does:
+   *
+   * - `read`: changes nothing.
+   * - `write`: changes keys or locks, and can fail with an unknown outcome.
+   * - `request`: requests something else from the store, such as a lease.
+   * - `none`: sends no request itself.
    */
   readonly effect: 'read' | 'write' | 'request' | 'none';
-  /** What it works on. `LockedStore` has the methods on `keys`. */
+  /** What the method operates on. `LockedStore` has the methods that operate on `keys`. */
   readonly on: 'keys' | 'leases' | 'store';
   readonly returns: 'promise' | 'iterator' | 'value';
   readonly args: readonly Role[];
@@ -29,7 +35,7 @@ type Methods = Required<BalsaStore>;
 
 type Roles<Args> = { readonly [At in keyof Args]-?: Role };
 
-/** The row that fits the signature of a method. */
+/** The type of a method's row, derived from the method's signature. */
 type RowOf<Name extends MethodName> = MethodRow & {
   readonly on: Name extends Exclude<keyof LockedStore, 'withLock'> ? 'keys' : 'leases' | 'store';
   readonly returns: ReturnType<Methods[Name]> extends Promise<unknown>
@@ -86,7 +92,7 @@ export const methodTable: { readonly [Name in MethodName]: RowOf<Name> } = {
   unref: { effect: 'none', on: 'store', returns: 'value', args: [] },
 };
 
-/** The names of the methods whose rows pass a test. */
+/** Returns the names of the methods whose rows satisfy a predicate. */
 export function methodsWhere(passes: (row: MethodRow) => boolean): MethodName[] {
   return (Object.keys(methodTable) as MethodName[]).filter((name) => passes(methodTable[name]));
 }

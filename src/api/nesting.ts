@@ -1,42 +1,47 @@
 /**
- * Finds out whether a call comes from within some code, also after that code has waited.
+ * Detects nested transactions: whether the current call comes from inside a transaction callback
+ * that is still running, even after that callback has awaited.
  *
- * The stack of an error names all async functions that wait for the current one. So each piece of
- * code runs in a function with a name of its own, and the name is looked for in the stack. An
- * `AsyncLocalStorage` would make every promise of the thread slower on Node.js 20.
+ * An async stack trace lists all async functions that are awaiting the current one. Each callback
+ * therefore runs inside a uniquely named wrapper function (a `Runner`), and `isInside` searches the
+ * stack for those names. `AsyncLocalStorage` is not used because on Node.js 20 it slows down every
+ * promise in the thread.
  *
- * A stack trace costs more than a short transaction, so it is taken only if some code can be on it.
- * Microtasks run in the order of their queue. The microtasks of a piece of code come after all that
- * were queued when it began. So a mark is queued just before the code begins. Until the mark has run,
- * the code is _fresh_, and no microtask can belong to it:
+ * A stack trace costs more than a short transaction, so one is captured only if a callback could be
+ * on the stack. Microtasks run in FIFO order, so a callback's continuations come after all
+ * microtasks that were queued when it started. A marker microtask is queued just before the
+ * callback starts. Until that mark has run, the callback is _fresh_, and the current microtask
+ * cannot belong to it:
  *
- *     caller 1, caller 2, caller 3 | mark | code 1 goes on, code 2 goes on, code 3 goes on
+ *     caller 1, caller 2, caller 3 | mark | callback 1 resumes, callback 2 resumes, …
  */
 import { tracesComputedNames } from '../base/runtime/engine.js';
 import { inMicrotask } from '../base/runtime/promises.js';
 
-/** Runs one piece of code at a time, under a name of its own. */
+/** A uniquely named async function that runs one callback at a time. */
 export interface Runner {
   readonly name: string;
   readonly call: <Given, T>(code: (given: Given) => Promise<T> | T, given: Given) => Promise<T>;
-  /** The number of the mark before its code; 0 while it has no code. */
+  /** The number of the mark that was queued before the callback, or 0 while the runner is idle. */
   mark: number;
 }
 
 export class Nesting {
-  /** Those with code, and the spare ones. */
+  /** All runners by name, both busy and spare. */
   readonly #byName = new Map<string, Runner>();
-  /** A function with a new name is slow to make. */
+  /** Idle runners, kept for reuse because a function with a new name is slow to create. */
   readonly #spare: Runner[] = [];
   /** The number of the next mark to run. */
   #mark = 1;
   #isMarkQueued = false;
   #running = 0;
   #fresh = 0;
-  /** Calls of `run` that have not returned. */
+  /** The number of `run` calls on the synchronous stack. */
   #depth = 0;
 
-  /** From now until `release` or `abandon`, `isInside` finds the calls of the runner's code. */
+  /**
+   * Reserves a runner. Until `release` or `abandon`, `isInside` detects calls from its callback.
+   */
   take(): Runner {
     const runner = this.#spare.pop() ?? this.#add();
     if (!this.#isMarkQueued) void inMicrotask(this.#pass);
@@ -56,7 +61,7 @@ export class Nesting {
     }
   }
 
-  /** Its code has ended. */
+  /** Returns a runner to the pool after its callback has finished. */
   release(runner: Runner): void {
     if (runner.mark === 0) return;
     this.#stop(runner);
@@ -64,14 +69,17 @@ export class Nesting {
     else this.#byName.delete(runner.name);
   }
 
-  /** Nobody waits for its code any more. The code may still run, so the name is not used again. */
+  /**
+   * Discards a runner whose callback is no longer awaited. The callback may still be running, so
+   * the name is never reused.
+   */
   abandon(runner: Runner): void {
     if (runner.mark === 0) return;
     this.#stop(runner);
     this.#byName.delete(runner.name);
   }
 
-  /** Whether code that still runs has made this call. */
+  /** Whether the current call was made from a callback that is still running. */
   isInside(): boolean {
     if (this.#depth === 0 && this.#fresh === this.#running) return false;
     return functionNames().some((name) => this.#byName.get(name)?.mark);
@@ -115,7 +123,9 @@ function namedRunner(): Runner {
 
 const framesMax = 200;
 
-/** The names of the functions on the stack, and of those that wait for them. */
+/**
+ * Returns the names of the functions on the stack, including the async functions that await them.
+ */
 function functionNames(): string[] {
   const { stackTraceLimit, prepareStackTrace } = Error;
   try {

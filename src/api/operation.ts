@@ -1,6 +1,8 @@
 /**
- * What an engine has to do for the store: read a page of a range, and commit operations together.
- * Most methods are built on these two, so that they are the same on a cluster and on an etcd.
+ * The data types of the two primitives that a store's engine (balsa's own cluster, or etcd)
+ * provides: reading one page of a key range (`PageQuery`, `Page`), and committing a list of
+ * operations atomically (`StoreOperation`, `CommitResult`). Most `Store` methods are built on these
+ * two, so they behave the same on both engines.
  */
 import type { KeySpan } from '../protocol/batch-writer.js';
 import type { CheckedCall, Reserve } from './call-options.js';
@@ -8,17 +10,17 @@ import type { AtomicResult, LeaseId, Lock, StoreEntry, WriteName } from './store
 
 export type { KeySpan };
 
-/** What must be so for a commit to happen. */
+/** A precondition of a commit. If a guard fails, nothing is written. */
 export type Guard =
-  /** The key has this revision; 0 stands for a key that does not exist. */
+  /** The key has this revision; 0 means that the key does not exist. */
   | { readonly kind: 'check'; readonly key: Uint8Array; readonly revision: number }
-  /** The key has this value, which is encoded; `undefined` stands for a key that does not exist. */
+  /** The key has this encoded value; `undefined` means that the key does not exist. */
   | { readonly kind: 'value'; readonly key: Uint8Array; readonly expected: Uint8Array | undefined }
   /** The key exists. */
   | { readonly kind: 'present'; readonly key: Uint8Array }
   /**
-   * The span has `count` keys, and none of them was set after the revision. So no key has appeared,
-   * changed or gone since then.
+   * The span contains `count` keys, and none of them was set after `revision`. Together, this
+   * proves that no key has been added, changed or deleted since then.
    */
   | {
       readonly kind: 'range';
@@ -26,10 +28,16 @@ export type Guard =
       readonly revision: number;
       readonly count: number;
     }
-  /** The commit rejects with `RAFT_LEASE_ENDED` unless it is held. Locks come first of all. */
+  /**
+   * The lock is held, or else the commit rejects with `RAFT_LEASE_ENDED`. Lock guards come before
+   * all other operations.
+   */
   | { readonly kind: 'lock'; readonly lock: Lock };
 
-/** Gives the first `limit` keys under the prefix `from` the prefix `to`. It comes last. */
+/**
+ * Renames the first `limit` keys under the prefix `from` to the prefix `to`. A move is always the
+ * last operation of its commit.
+ */
 export interface Move {
   readonly kind: 'move';
   readonly from: Uint8Array;
@@ -55,24 +63,24 @@ export type StoreOperation =
       readonly kind: 'increment';
       readonly key: Uint8Array;
       readonly by: number;
-      /** For a key that it creates. */
+      /** The TTL to set if the increment creates the key. */
       readonly ttlMs?: number | undefined;
     }
   /**
-   * Sets the TTL of a key, or removes it. It is also a guard: the commit fails
-   * if there is no key, or nothing to remove.
+   * Sets or removes the TTL of a key. This also acts as a guard: the commit fails if the key does
+   * not exist, or has no TTL or lease to remove.
    */
   | { readonly kind: 'expire'; readonly key: Uint8Array; readonly ttlMs: number | undefined };
 
 export interface CommitCall extends CheckedCall, Reserve {
   readonly once?: WriteName | undefined;
-  /** Whether the result has to say how many keys were deleted. Default false. */
+  /** Whether the result must include the number of deleted keys. Default false. */
   readonly countsDeleted?: boolean;
 }
 
 /**
- * What `Atomic.commit` resolves to, and more if the call asks for it. `entries` has one for each
- * guard of the kinds `check` and `value`.
+ * The result of a commit. It includes `deleted` if the call set `countsDeleted`. `entries` has one
+ * element for each `check` or `value` guard.
  */
 export interface CommitResult extends AtomicResult {
   readonly deleted?: number;
@@ -82,16 +90,18 @@ export interface CommitResult extends AtomicResult {
 export type RawEntry = StoreEntry<Uint8Array>;
 
 export interface PageQuery extends KeySpan {
-  /** The most entries of the page. An engine may return fewer, and says so with `hasMore`. */
+  /** The maximum number of entries. An engine may return fewer, and then sets `hasMore`. */
   readonly limit: number;
   readonly isReverse: boolean;
-  /** The state after this revision; 0 for the present. */
+  /** The revision to read, or 0 for the latest. */
   readonly revision: number;
-  /** `keys`: all values are `undefined`. `count`: there are no entries. */
+  /**
+   * What to return. With `keys`, all values are `undefined`. With `count`, there are no entries.
+   */
   readonly what: 'entries' | 'keys' | 'count';
-  /** Without it, `keys` may also leave out each `leaseId`. */
+  /** Whether a `keys` query needs each entry's `leaseId`. Otherwise the engine may omit it. */
   readonly needsLease?: boolean;
-  /** Each entry is a `RawEntry`. Default false. */
+  /** Whether to leave the values encoded, so that each entry is a `RawEntry`. Default false. */
   readonly isRaw?: boolean;
 }
 
@@ -101,6 +111,9 @@ export interface Page {
   readonly entries: readonly StoreEntry[];
   /** Whether the range has more entries after these. */
   readonly hasMore: boolean;
-  /** Keys in the range. Only for `count`, but etcd always says it. */
+  /**
+   * The number of keys in the range. Guaranteed only for a `count` query, but etcd always reports
+   * it.
+   */
   readonly count: number;
 }

@@ -1,15 +1,21 @@
 /**
- * The second argument of `tx.get` for a key that a feature reads in the transaction of a user, and
- * that must not use up its limits. The commit checks the key as any other, unless it would then be
- * refused as too large. A wrapper that drops the argument makes an ordinary read.
+ * Internal markers for best-effort reads and writes in a transaction. A feature such as the job
+ * queue uses them for its own keys inside an application's transaction, so that those keys never
+ * push the transaction over its size limits.
+ */
+
+/**
+ * Pass this as the second argument of `tx.get` to make the read optional. The commit checks the key
+ * like any other, but omits the check if the commit would otherwise be too large. If a wrapper
+ * drops the argument, the read is an ordinary one.
  */
 export const optionalRead: unique symbol = Symbol.for('balsa.optional-read');
 
 /**
- * The fourth argument of `tx.set` for a key that a feature writes in the transaction of a user, and
- * that must not use up its limits. The commit includes all such writes, or none if it would be too
- * large, does not fit into a full store, or has no other write. Reads in the transaction do not see
- * them, and an ordinary write of the same key takes precedence. A wrapper that drops the argument
- * makes an ordinary write.
+ * Pass this as the fourth argument of `tx.set` to make the write optional. The commit includes
+ * either all optional writes or none: they are dropped if the commit would be too large, does not
+ * fit into a full store, or has no other write. Reads in the transaction do not see optional
+ * writes, and an ordinary write to the same key takes precedence. If a wrapper drops the argument,
+ * the write is an ordinary one.
  */
 export const optionalWrite: unique symbol = Symbol.for('balsa.optional-write');

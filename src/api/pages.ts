@@ -1,4 +1,8 @@
-/** Reads a range at one revision, page by page. */
+/**
+ * Paginated range reads for `store.entries`, `store.keys` and transactions. `pagesOf` reads all
+ * pages at the revision of the first one, so the result is a consistent snapshot. A `Hold` keeps
+ * the store from compacting that revision in the meantime.
+ */
 import type { CheckedRange, ReadCall } from './call-options.js';
 import type { EngineBounds } from './engine-bounds.js';
 import { anyKey, keyBytes, spanOfKey } from './key-range.js';
@@ -6,29 +10,36 @@ import type { KeySpan, Page, PageQuery } from './operation.js';
 
 export type ReadPage = (query: PageQuery, call: ReadCall) => Promise<Page>;
 
-/** Keeps history for one reader, until it is disposed. */
+/** Keeps the store from compacting the history that one reader needs, until it is disposed. */
 export interface Hold extends Disposable {
   /**
-   * The reader has learnt its revision, and now waits for the program. From now on the signals end
-   * the hold, too. So does the garbage collector, if the program drops the reader.
+   * Pins the hold to the revision that the reader has learned, before the reader yields to the
+   * application. From then on, the hold is also released if one of `signals` is aborted, or if the
+   * application drops the reader and it is garbage collected.
    */
   keep(revision: number, signals: readonly AbortSignal[]): void;
 }
 
-/** What a reader of several pages needs of its store. */
+/** What a multi-page read needs from its store. */
 export interface Holder {
-  /** Keeps the history that a reader needs. An engine that cannot do so returns nothing. */
+  /**
+   * Holds the history from a revision on (0 for the latest). Returns `undefined` if the engine does
+   * not support holds.
+   */
   readonly hold: (revision: number) => Hold | undefined;
   /** Aborted when the store is closed. */
   readonly closing: AbortSignal;
 }
 
-/** Asks for the entry of one key; revision 0 stands for the present. */
+/** Returns the query for the entry of a single key. Revision 0 means the latest. */
 export function oneEntry({ start, end }: KeySpan, revision: number): PageQuery {
   return { start, end, limit: 1, isReverse: false, revision, what: 'entries' };
 }
 
-/** The pages of a span. Each is read when it is asked for, and the history waits for the last. */
+/**
+ * Yields the pages of a span, reading each one on demand. With a `holder`, the revision is held
+ * until the last page has been read.
+ */
 export async function* pagesOf(
   { readPage, bounds }: { readonly readPage: ReadPage; readonly bounds: EngineBounds },
   span: KeySpan,
@@ -48,7 +59,8 @@ export async function* pagesOf(
     const last = page.entries.at(-1);
     const isLast = !page.hasMore || last === undefined || left <= 0;
     revision = page.revision;
-    // A caller that names the revision may want to watch from it after the last entry.
+    // A caller that passed a revision may want to watch from it after the last entry, so keep the
+    // hold in that case.
     if (isLast && call.revision === 0) hold?.[Symbol.dispose]();
     else hold?.keep(revision, [holder?.closing ?? [], call.signal ?? []].flat());
     yield page;

@@ -1,26 +1,38 @@
 /**
- * How long reads from memory may keep the event loop of their thread from running.
+ * Keeps store reads that are served from shared memory from starving the event loop.
  *
- * Such a read resolves at once, so loops of them would run as microtasks for ever.
+ * Such a read resolves immediately, so a loop of them would run as microtasks forever. `ReadBudget`
+ * limits them to two time slices per event-loop iteration. After the first slice it schedules a
+ * callback for the next iteration. If the second slice runs out before that callback runs, further
+ * reads wait for it:
  *
- *     a turn ── one slice ──> the next turn is ordered ── one slice ──> reads wait for that turn
+ *     'free' ── one slice ──> 'ordered' (callback scheduled) ── one slice ──> 'spent' (reads wait)
  *
- * All clients of a thread share one budget. Those that wait go on in their order, one in each
- * microtask, so that what the program does with a result counts before the next one begins.
+ * All clients in a thread share one budget. Waiting reads resume in FIFO order, one per microtask,
+ * so that the time the application spends on a result is counted before the next read resumes.
  */
 import { afterInput, type Clock, systemClock } from '../base/time/clock.js';
 
-/** A timer may have to wait for four slices: two before the turn, and two in it. */
+/**
+ * The length of a slice. A timer can be delayed by up to four slices: two before the scheduled
+ * callback, and two within it.
+ */
 const sliceMs = 1.5;
-/** Reading the clock would show in the cost of a `get`. So quick reads share one reading. */
+/**
+ * Reading the clock would add noticeably to the cost of a `get`, so up to `reads` reads share one
+ * clock reading while the readings are less than `withinMs` apart.
+ */
 const quick = { reads: 16, withinMs: 0.1 } as const;
-/** Decoding 256 bytes counts as a read. */
+/** Decoding 256 bytes (`2 ** readBits`) counts as one read. */
 const readBits = 8;
-/** Simulated code takes no time. This makes two slices 6,000 reads. */
+/**
+ * The time charged per read in a simulation, where code takes no time. Two slices are then 6,000
+ * reads.
+ */
 const simulatedReadMs = 0.0005;
 
 interface EventLoop {
-  /** `reads`: how many there were since the last call. */
+  /** Returns the current time. `reads` is the number of reads since the previous call. */
   readonly nowMs: (reads: number) => number;
   readonly afterTurn: (callback: () => void) => void;
 }
@@ -32,13 +44,16 @@ interface WaitingRead {
 }
 
 export class ReadBudget {
-  /** Fake timers do not change it. */
+  /** The budget shared by all clients in this thread. Fake timers do not affect it. */
   static readonly ofThread: ReadBudget = new ReadBudget({
     nowMs: systemClock.nowMs,
     afterTurn: afterInput,
   });
 
-  /** Counts reads instead of real time, and lets virtual time pass. */
+  /**
+   * Creates a budget for the simulator. It counts reads instead of real time, and lets virtual time
+   * advance when it is spent.
+   */
   static simulated(clock: Clock): ReadBudget {
     let all = 0;
     return new ReadBudget({
@@ -51,14 +66,18 @@ export class ReadBudget {
   }
 
   readonly #loop: EventLoop;
-  /** Invariant: while reads wait, a turn is ordered or is resuming them. */
+  /** Invariant: while any read is waiting, `#turn` is either scheduled or resuming reads. */
   #state: 'free' | 'ordered' | 'spent' = 'free';
   #sliceBeganMs = 0;
   #checkedMs = 0;
-  /** Since the clock was read, and until it is read again. */
+  /**
+   * The number of reads since the clock was last read, and the number at which it is read again.
+   */
   #reads = 0;
   #readsMax = 0;
-  /** A queue of two stacks: the oldest read is the last one of `#leaving`. */
+  /**
+   * The waiting reads, as a queue made of two stacks. The oldest read is at the end of `#leaving`.
+   */
   #arriving: WaitingRead[] = [];
   #leaving: WaitingRead[] = [];
 
@@ -66,7 +85,7 @@ export class ReadBudget {
     this.#loop = loop;
   }
 
-  /** Counts a read. If this is true, it has to wait. */
+  /** Counts a read, and returns true if the budget is spent and the read must wait. */
   isSpent(): boolean {
     this.#reads += 1;
     return this.#reads >= this.#readsMax && (this.#state === 'spent' || this.#check());
@@ -76,22 +95,25 @@ export class ReadBudget {
     this.#reads += byteLength >> readBits;
   }
 
-  /** Calls `resume` in a later turn. Only after `isSpent` was true; `resume` must not throw. */
+  /**
+   * Calls `resume` in a later event-loop iteration. Call this only after `isSpent` returned true.
+   * `resume` must not throw.
+   */
   defer(resume: () => void, owner?: object): void {
     this.#arriving.push({ owner, resume, result: undefined });
   }
 
-  /** The same as a promise, which resolves to `result`. */
+  /** Like `defer`, but returns a promise that resolves to `result`. */
   wait<T = void>(result?: T): Promise<T> {
     return new Promise((resume) => this.#arriving.push({ owner: undefined, resume, result }));
   }
 
-  /** How many reads wait. */
+  /** The number of waiting reads. */
   get waiting(): number {
     return this.#leaving.length + this.#arriving.length;
   }
 
-  /** Resumes all reads of one owner now. */
+  /** Immediately resumes all reads that were deferred with this owner. */
   flush(owner: object): void {
     const all = this.#leaving.reverse().concat(this.#arriving);
     this.#leaving = [];

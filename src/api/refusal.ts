@@ -1,10 +1,14 @@
-/** Errors that every engine gives in the same words. */
+/**
+ * Factories for the `RaftError`s that both engines (balsa's own cluster and etcd) report, so that
+ * codes and messages are the same on each. The functions at the end turn synchronous errors into
+ * promise rejections or defer them.
+ */
 import { RaftError } from '../base/errors.js';
 import { invalidOption } from '../base/options/options.js';
 import { inMicrotask } from '../base/runtime/promises.js';
 import type { LeaseId } from './store.js';
 
-/** `oldest`: the oldest revision that is still available. */
+/** The error for a revision that has been compacted. `oldest` is the oldest one still available. */
 export function compacted(revision: number, oldest: number): RaftError {
   const message = `revision ${revision} is forgotten; the oldest one available is ${oldest}`;
   return new RaftError('RAFT_COMPACTED', message, {
@@ -12,12 +16,15 @@ export function compacted(revision: number, oldest: number): RaftError {
   });
 }
 
-/** `newest`: the revision of the store. */
+/** The error for a revision that does not exist yet. `newest` is the store's current revision. */
 export function notYet(revision: number, newest: number, option = 'revision'): RaftError {
   return invalidOption(option, `${revision} does not exist yet`, `at most ${newest}, the newest`);
 }
 
-/** `revision`: the present one of the store. */
+/**
+ * The error for a store whose revision has gone backwards, as after a restore. `revision` is the
+ * store's current revision.
+ */
 export function wentBack(revision: number): RaftError {
   const message =
     'the store has lost revisions that this client has seen; ' +
@@ -37,7 +44,7 @@ export function notANumber(key: string): RaftError {
   return new RaftError('RAFT_NOT_A_NUMBER', message, { details: { outcome: 'rejected', key } });
 }
 
-/** `why` says why the value cannot be read at once. */
+/** The error that `peek` throws. `why` explains why the value cannot be read synchronously. */
 export function tryGet(why: string): RaftError {
   return new RaftError('RAFT_TRY_GET', `${why}; await get() instead`, {
     details: { outcome: 'rejected' },
@@ -72,8 +79,9 @@ export function stopped(outcome: 'rejected' | 'unknown'): RaftError {
 }
 
 /**
- * As `Promise.reject`, but after the caller could attach its handler. Node.js tracks each promise
- * that is rejected without one, and that takes several times as long as a write.
+ * Like `Promise.reject`, but rejects in a microtask, after the caller has had a chance to attach a
+ * handler. Node.js tracks every promise that is rejected without a handler, which takes several
+ * times as long as a write.
  */
 export function rejectSoon(reason: unknown): Promise<never> {
   return new Promise((_, reject) => void inMicrotask(() => reject(reason)));
@@ -81,7 +89,7 @@ export function rejectSoon(reason: unknown): Promise<never> {
 
 /**
  * Runs `check` immediately, and returns a function that returns its result or throws its error. An
- * iterator uses it to copy its arguments within the call, but report errors from the first `next`.
+ * iterator uses this to copy its arguments synchronously, but report errors from the first `next`.
  */
 export function deferError<T>(check: () => T): () => T {
   try {
@@ -94,7 +102,7 @@ export function deferError<T>(check: () => T): () => T {
   }
 }
 
-/** The promise of a call, which rejects if the call throws. */
+/** Returns the promise from `call`, or a rejected promise if `call` throws synchronously. */
 export function orRejected<T>(call: () => Promise<T>): Promise<T> {
   try {
     return call();

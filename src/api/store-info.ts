@@ -1,10 +1,12 @@
-/** What `store.info()` returns. */
+/**
+ * Builds the frozen object that `store.info()` returns: the store's engine, codec and size limits.
+ */
 import { codecNames } from '../protocol/once-record.js';
 import type { StoreInfo } from './balsa-store.js';
 import { type CodecName, codecs } from './codec.js';
 import type { WriteLimits } from './write-limits.js';
 
-/** The `info` of a new client. */
+/** Creates the `info` of a new client, including the unique `client` object that identifies it. */
 export function newInfo(engine: StoreInfo['engine'], limits: WriteLimits): StoreInfo {
   const { valueBytesMax, writeBytesMax, operationsMax } = limits;
   const codec = codecNames.find((name) => codecs[name] === limits.codec) as CodecName;

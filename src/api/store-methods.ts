@@ -1,10 +1,13 @@
 /**
- * The methods that are the same on every engine, built on the few that an engine provides.
+ * The abstract base class of both store engines: the client of balsa's own cluster (`src/client/`)
+ * and the etcd client (`src/etcd/`). It implements most of `BalsaStore` on top of two primitives
+ * that the engine provides, `readPage` and `commit`:
  *
- *     readPage   has, ttl, entry, getMany, entries, keys, count
- *     both       all writes of keys (`writes/`), transaction
+ *     readPage          has, ttl, entry, getMany, entries, keys, count
+ *     readPage, commit  all key writes (`writes/`), transaction
  *
- * An engine may override any of them if it has a faster way.
+ * An engine may override any of these methods with a faster version. One client can have several
+ * handles, which are instances of this class that share their state but are closed separately.
  */
 
 import { type ErrorCode, isRaftError } from '../base/errors.js';
@@ -59,63 +62,76 @@ import { HeadReader } from './writes/head-reader.js';
 import { type Decider, KeyWrites } from './writes/key-writes.js';
 import { isBasic } from './writes/plans.js';
 
-/** What the methods have to know of their engine. */
+/** The settings and capabilities that an engine passes to `StoreMethods`. */
 export interface EngineOptions extends MethodSettings, WriteLimits {
   readonly clock: Clock;
-  /** A clock that stands still while the process is frozen. Default: `clock` does. */
+  /** The clock for timeouts, which stops while the process is frozen. Default: `clock`. */
   readonly limitClock?: Clock;
   readonly keyBytesMax: number;
-  /** For an engine that answers reads from memory. */
+  /** Keeps reads from starving the event loop. Set by an engine that serves reads from memory. */
   readonly readBudget?: ReadBudget;
-  /** Whether a key may have no bytes. Default false. */
+  /** Whether the empty key is allowed. Default false. */
   readonly hasEmptyKey?: boolean;
-  /** Whether commits happen in the order in which they are made. Default false. */
+  /** Whether the engine applies commits in the order in which they are sent. Default false. */
   readonly keepsOrder?: boolean;
-  /** The keys of one `setMany` or `deleteMany`. Default: only their bytes limit them. */
+  /**
+   * The maximum number of keys in one `setMany` or `deleteMany`. Default: only their size is
+   * limited.
+   */
   readonly keysMax?: number;
-  /** The option `retry`. Default false. */
+  /** The store's `retry` option. Default false. */
   readonly retry?: boolean;
   /** Default: `engineBounds`. */
   readonly bounds?: EngineBounds;
 }
 
-/** What all handles of one client share. */
+/** The state that all handles of one client share. */
 interface Common extends EngineOptions {
   readonly info: StoreInfo;
   readonly bounds: EngineBounds;
-  /** Checks the options of each method. */
+  /** The option validators of the methods. */
   readonly options: MethodOptions;
   readonly keyLocks: KeyLocks;
   readonly contention: Contention;
   readonly nesting: Nesting;
-  /** The writes that others of their keys have to wait for. */
+  /** Orders writes to the same keys. */
   readonly order: CallQueue;
 }
 
-/** The end of a scope cannot know whether it holds back an error. So even `retry` has a limit. */
+/**
+ * How long disposing of a lease or lock may wait if the store has `retry`. The disposer cannot know
+ * whether it is delaying an error from its scope, so it must not wait indefinitely.
+ */
 const disposalMsMax = 5_000;
 
 export abstract class StoreMethods implements BalsaStore {
-  /** The options of the engine, and what its handles share. */
+  /** The engine's options, and the state shared by all handles of the client. */
   protected readonly common: Common;
   /**
-   * The engine aborts it when it closes, with `RAFT_STOPPED` as the reason. This ends transactions
-   * and locks that wait for something else than an answer of the engine.
+   * Aborted by the engine when it closes, with `RAFT_STOPPED` as the reason. This cancels
+   * transactions and lock calls that are waiting for something other than a response from the
+   * engine.
    */
   protected readonly closing: AbortController = new AbortController();
   protected readonly keyWrites: KeyWrites;
-  /** Set by an engine that decides whole writes. Other writes are plans, and end in `commit`. */
+  /**
+   * Set by an engine that can evaluate whole writes on the server. Any other write is planned on
+   * the client (`writes/plans.ts`) and sent with `commit`.
+   */
   protected decider: Decider | undefined;
   readonly #engine: TransactionEngine;
 
-  /** A handle of another store shares all that with it. */
+  /**
+   * Creates a new client from an engine's options, or another handle that shares the state of an
+   * existing one.
+   */
   constructor(origin: EngineOptions | StoreMethods) {
     this.common =
       'common' in origin
         ? origin.common
         : {
             ...origin,
-            // Only etcd has no sessions.
+            // etcd is the only engine without sessions.
             info: newInfo(origin.hasSessions ? 'balsa' : 'etcd', origin),
             bounds: origin.bounds ?? engineBounds,
             options: methodOptions(origin),
@@ -154,12 +170,12 @@ export abstract class StoreMethods implements BalsaStore {
   abstract compact(revision: number, options?: api.CallOptions): Promise<void>;
   abstract close(): Promise<void>;
 
-  /** Reads a page of a range. The call is checked: it needs no further look. */
+  /** Reads one page of a range. The call's options have already been validated. */
   protected abstract readPage(query: PageQuery, call: ReadCall): Promise<Page>;
 
   /**
-   * Does all operations in one revision, or none if a check fails. Without operations it resolves
-   * to the revision of the store. The call is checked.
+   * Applies all operations in one revision, or none if a guard fails. With no operations, it
+   * resolves to the store's current revision. The call's options have already been validated.
    */
   protected abstract commit(
     operations: readonly StoreOperation[],
@@ -168,27 +184,36 @@ export abstract class StoreMethods implements BalsaStore {
 
   protected abstract openLease(call: CheckedLease): Promise<api.Lease>;
 
-  /** Unless `hasLimit`, the time limit of the call is only that of each request. */
+  /**
+   * Acquires a lock. If `hasLimit` is true, the call's timeout covers the whole wait. Otherwise it
+   * applies only to each request.
+   */
   protected abstract takeLock(
     name: string,
     call: CheckedLease,
     hasLimit: boolean,
   ): Promise<api.Lock>;
 
-  /** The ms until a lease or a deadline ends; 0 if it has ended. */
+  /**
+   * Resolves to the time in ms until a lease or a key's TTL expires, or 0 if it already has. A TTL
+   * is also identified by a lease id.
+   */
   protected abstract timeLeft(leaseId: api.LeaseId, call: ReadCall): Promise<number>;
 
-  /** Whether `commit` accepts a guard or an operation. A plan reads the key for any other. */
+  /**
+   * Whether `commit` supports this guard or operation. The client emulates an unsupported one by
+   * reading the key first (`writes/plans.ts`).
+   */
   protected hasOperation(operation: StoreOperation): boolean {
     return isBasic(operation);
   }
 
-  /** Keeps the history of a revision for a reader, if the engine can; 0 stands for the present. */
+  /** Keeps a revision (0 for the latest) from being compacted, if the engine supports that. */
   protected hold(_revision: number): Hold | undefined {
     return undefined;
   }
 
-  /** Reads a key for a transaction without waiting, if the engine can. */
+  /** Reads a key synchronously for a transaction. Returns `undefined` if the engine cannot. */
   protected observe(_key: Key, _revision: number, _call: CheckedCall): Observation | undefined {
     return undefined;
   }
@@ -208,7 +233,7 @@ export abstract class StoreMethods implements BalsaStore {
     return await this.exists(key, call);
   }
 
-  /** Implements `has` for options that are already checked. */
+  /** Implements `has` for options that have already been validated. */
   protected async exists(key: Key, call: CheckedRead): Promise<boolean> {
     const query = oneEntry(spanOfKey(keyBytes(key, this.common)), call.revision);
     return (await this.readPage({ ...query, what: 'keys' }, call)).entries.length > 0;
@@ -222,7 +247,8 @@ export abstract class StoreMethods implements BalsaStore {
       const { leaseId } = entry;
       if (leaseId === undefined) return Number.POSITIVE_INFINITY;
       const leftMs = await this.timeLeft(leaseId, left());
-      // The key may have got another end meanwhile, and the old one may be gone.
+      // The key may have been given a new TTL or lease in the meantime, and the old one may be
+      // gone.
       if (leftMs === 0) entry = await this.#head(own, left());
       if (entry?.leaseId === leaseId) return leftMs;
     }
@@ -353,7 +379,10 @@ export abstract class StoreMethods implements BalsaStore {
     return this.common.limitClock ?? this.common.clock;
   }
 
-  /** Takes a lease or a lock. The end of its scope keeps to the limits that the caller gave. */
+  /**
+   * Acquires a lease or a lock through `attempt`. Wraps its disposer, so that leaving an
+   * `await using` scope respects the caller's timeout and signal.
+   */
   async #take<T extends AsyncDisposable>(
     call: CheckedLease,
     givenMs: number | undefined,
@@ -361,7 +390,8 @@ export abstract class StoreMethods implements BalsaStore {
   ): Promise<T> {
     const clock = this.#limitClock;
     const endMs = clock.nowMs() + (givenMs ?? Infinity);
-    // A waiter that was cut off for its `ttlMs` has lost its place, and joins the line again.
+    // A waiter that was disconnected for `ttlMs` loses its position, and must rejoin the wait
+    // queue.
     const held = await this.#despite('RAFT_LEASE_ENDED', call, attempt);
     const dispose = held[Symbol.asyncDispose];
     const value = async (): Promise<void> => {
@@ -378,7 +408,10 @@ export abstract class StoreMethods implements BalsaStore {
     });
   }
 
-  /** With `retry`, a call that fails with this code has done nothing, and begins again. */
+  /**
+   * Runs `attempt`. If the store has `retry`, runs it again whenever it fails with `code` or
+   * `RAFT_SESSION_EXPIRED`. Such a failure means that the attempt had no effect.
+   */
   #despite<Call extends CheckedCall, T>(
     code: ErrorCode,
     call: Call,
@@ -394,7 +427,7 @@ export abstract class StoreMethods implements BalsaStore {
     return attempt(call).catch(again);
   }
 
-  /** The entry of a key with its lease, and without its value. */
+  /** Reads a key's entry with its lease id, but without its value. */
   async #head(key: Uint8Array, call: ReadCall): Promise<api.StoreEntry | undefined> {
     const query = { ...oneEntry(spanOfKey(key), 0), what: 'keys', needsLease: true } as const;
     return (await this.readPage(query, call)).entries[0];
@@ -404,7 +437,7 @@ export abstract class StoreMethods implements BalsaStore {
     const values: unknown[] = [];
     let { revision } = call;
     while (values.length < spans.length) {
-      // The first answer says which revision the others have to read.
+      // Read one key first, to learn the revision at which to read the others.
       const count = revision === 0 ? 1 : this.common.bounds.parallelReadsMax;
       const pages = await Promise.all(
         spans

@@ -1,10 +1,15 @@
-/** Decodes stored values. If that fails, the error names the key. */
+/**
+ * Decodes a value that was read from the store, and adds the key to the error if decoding fails.
+ */
 import { isRaftError, RaftError } from '../base/errors.js';
 import type { Codec } from './codec.js';
 import { keyText } from './key-range.js';
 import type { Key, Value } from './store.js';
 
-/** Throws `RAFT_VALUE_UNREADABLE`, or `RAFT_INVALID_OPTION` for a value of another codec. */
+/**
+ * Decodes the value of `key`. Throws `RAFT_VALUE_UNREADABLE`, or `RAFT_INVALID_OPTION` if the value
+ * was written with a different codec.
+ */
 export function decodeAt(codec: Codec, bytes: Uint8Array, key: Key): Value {
   try {
     return codec.decode(bytes);
@@ -13,7 +18,10 @@ export function decodeAt(codec: Codec, bytes: Uint8Array, key: Key): Value {
   }
 }
 
-/** The error of a codec, with the key. Only reads and failed conditions decode a value. */
+/**
+ * Returns a codec's error with the key added. The outcome is `rejected`, because only reads and
+ * writes whose condition failed decode a value.
+ */
 export function unreadableAt(key: Key, error: unknown): RaftError {
   const text = typeof key === 'string' ? key : keyText(key);
   const known = isRaftError(error) ? error : undefined;

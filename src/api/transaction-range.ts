@@ -1,11 +1,14 @@
 /**
- * One read of a range by a run: the keys of the store merged with the run's own writes, and the part
- * of the range that the code has seen. Only that part guards the commit.
+ * Range reads inside a transaction (`tx.entries`, `tx.keys` and `tx.count`).
  *
- *     store    a       c   d       f
- *     run          b   -
- *     code     a   b       d           it stops here
- *     guard  |-------------|           3 keys, none of them set after the revision
+ * A `RangeRead` merges the keys in the store with the uncommitted writes of the current run (one
+ * attempt of the transaction). It also tracks how much of the range the callback has consumed. The
+ * commit has a guard for that part only, so changes in the rest of the range cause no conflict.
+ *
+ *     store      a       c   d       f
+ *     run            b   -               the run has set b and deleted c
+ *     callback   a   b       d           the callback stops here
+ *     guard    |-------------|           3 stored keys, none of them set after the revision
  */
 import { checkOption, flag, group, invalidOption, whole } from '../base/options/options.js';
 import { bufferOf } from '../protocol/bytes.js';
@@ -23,7 +26,7 @@ import { keyOfWrite, type Write } from './transaction-writes.js';
 
 export type RangeGuard = Extract<StoreOperation, { readonly kind: 'range' }>;
 
-/** A key as the run sees it. It has at least one of `stored` and `write`. */
+/** A key in the merged view. At least one of `stored` and `write` is defined. */
 export interface Found {
   readonly key: string;
   readonly stored: RawEntry | undefined;
@@ -46,7 +49,10 @@ const order = group<Order>(
   {},
 );
 
-/** As for the store, the options override those in the range. */
+/**
+ * Validates the arguments of a range read. As in `store.entries`, `options` overrides the same
+ * fields in the range.
+ */
 export function rangeQueryOf(
   range: unknown = {},
   options: Partial<Order> | undefined,
@@ -63,12 +69,15 @@ export function rangeQueryOf(
 
 export class RangeRead {
   readonly query: RangeQuery;
-  /** The writes that the run had made in the range when the read began; the next one is last. */
+  /**
+   * The run's writes within the range when the read started, in reverse iteration order, so that
+   * the next one can be popped.
+   */
   readonly #own: (readonly [name: string, write: Write])[];
   #revision = 0;
-  /** The keys of the store in the part that was read. */
+  /** The number of stored keys in the part that has been read. */
   #count = 0;
-  /** Where that part ends, unless it is the whole range. */
+  /** The last key of that part. Irrelevant once the whole range has been read. */
   #last: string | undefined;
   #isWhole = false;
 
@@ -79,18 +88,23 @@ export class RangeRead {
       .sort(([, a], [, b]) => this.#compare(keyOfWrite(b), keyOfWrite(a)));
   }
 
-  /** Whether the store's own count is the answer. */
+  /**
+   * Whether the store's own count of the range is the result: there is no limit, and no write to
+   * merge.
+   */
   get isPlain(): boolean {
     return this.#own.length === 0 && this.query.limit === noLimit;
   }
 
-  /** How many keys of the store are enough for the limit. */
+  /**
+   * The number of stored keys needed to reach the limit, allowing for those that the run deleted.
+   */
   get storedMax(): number {
     const deletes = this.#own.filter(([, { kind }]) => kind === 'delete');
     return Math.min(noLimit, this.query.limit + deletes.length);
   }
 
-  /** `undefined` if the code has learnt nothing. */
+  /** The guard for the part that has been read, or `undefined` if the callback has seen nothing. */
   get guard(): RangeGuard | undefined {
     let { span } = this.query;
     if (!this.#isWhole) {
@@ -101,6 +115,7 @@ export class RangeRead {
     return { kind: 'range', span, revision: this.#revision, count: this.#count };
   }
 
+  /** Records the result of a count query, which covers the whole range, and returns the count. */
   counted({ revision, count }: Page): number {
     this.#revision = revision;
     this.#count = count;
@@ -108,7 +123,10 @@ export class RangeRead {
     return count;
   }
 
-  /** The guard grows before each key is handed out, because the code may just stop asking. */
+  /**
+   * Yields the stored keys merged with the run's writes. The guard is extended before each key is
+   * yielded, because the callback may stop iterating at any point.
+   */
   async *merge(pages: AsyncIterable<Page>): AsyncGenerator<Found> {
     let left = this.query.limit;
     for await (const page of pages) {
@@ -149,7 +167,7 @@ export class RangeRead {
   }
 }
 
-/** The guards of all reads, each part once. */
+/** Returns the guards of all reads, with one guard per distinct span. */
 export function guardsOf(reads: readonly RangeRead[]): RangeGuard[] {
   const guards = new Map<string, RangeGuard>();
   for (const { guard } of reads) {
@@ -160,31 +178,35 @@ export function guardsOf(reads: readonly RangeRead[]): RangeGuard[] {
   return [...guards.values()];
 }
 
-/** Whether a read of the span would show the key. */
+/**
+ * Whether a read of the span would return the key. Idempotency records are hidden unless the span
+ * starts among them.
+ */
 export function isIn({ start, end }: KeySpan, key: Uint8Array): boolean {
   if (Buffer.compare(key, start) < 0 || (end && Buffer.compare(key, end) >= 0)) return false;
   return !isRecord(key) || isRecord(start);
 }
 
 /**
- * The name of the key lock of a range: the longest prefix that all its keys have. Ranges that share
- * a key have prefixes of that key, so however their ends differ, they stand in a few lines only.
+ * Returns the name of the key lock (`key-locks.ts`) for a range: the longest prefix common to all
+ * its possible keys. Ranges that contain the same key all get a prefix of that key, so they share a
+ * small number of wait queues however much their bounds differ.
  */
 export function lockOfRange({ start, end }: KeySpan): string {
   if (end === undefined) return mark;
   let length = 0;
   while (length < start.length && start[length] === end[length]) length += 1;
-  // The end of a prefix is that prefix with a higher last byte.
+  // The span of a prefix ends at that prefix with its last byte incremented.
   if (end.length === length + 1 && (end[length] as number) - 1 === start[length]) length += 1;
   return mark + textOf(start.subarray(0, length));
 }
 
-/** Whether a key has the prefix that such a lock stands for. */
+/** Whether a key starts with the prefix of a lock from `lockOfRange`. */
 export function isUnder(lock: string, key: Uint8Array): boolean {
   return textOf(key).startsWith(lock.slice(mark.length));
 }
 
-/** Half a character, which no key has. */
+/** A lone surrogate, which cannot occur in a key. */
 const mark = '\ud800';
 
 function textOf(key: Uint8Array): string {

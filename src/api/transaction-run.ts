@@ -1,14 +1,19 @@
 /**
- * One run of the code of a transaction: what it has read, and what it wants to write.
+ * The `tx` object that a transaction's callback receives. A `TransactionRun` is one run (attempt)
+ * of the callback: it records what was read and buffers the writes. `transaction.ts` then commits
+ * them, or starts another run after a conflict.
  *
- * All reads see one revision, but nobody chooses it in advance. Whatever was read was so from one
- * revision to another, and the run keeps what these times have in common:
+ * All reads of a run must be consistent with one revision, but that revision is not chosen in
+ * advance. Each value that is read (an `Observation`) is known to be valid over an interval of
+ * revisions, and the run keeps the intersection of these intervals:
  *
  *     ann        |--------------------|
  *     bob   |-------------|
- *     run        |--------|            carl is read at the end of this time
+ *     run        |--------|            the next key is read at the end of this interval
  *
- * Nobody knows since when a range was as it is, so a range leaves the run one revision.
+ * This lets a run use values that the client already has, from a failed commit or from another
+ * transaction (`key-locks.ts`), if their intervals overlap its own. It is not known how long a
+ * range has been unchanged, so a range read narrows the interval to a single revision.
  */
 
 import { isRaftError, type RaftError } from '../base/errors.js';
@@ -42,7 +47,7 @@ import {
 import { folded, valueAfter, type Write } from './transaction-writes.js';
 import { bytesOfWrite, tooLarge, type WriteLimits } from './write-limits.js';
 
-/** What a run needs of its store. */
+/** What a run needs from its store. */
 export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
   readonly info: StoreInfo;
   readonly bounds: EngineBounds;
@@ -50,15 +55,18 @@ export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
   readonly keyBytesMax: number;
   readonly options: MethodOptions;
   readonly readPage: ReadPage;
-  /** Reads a key without waiting, if the engine can; revision 0 stands for the present. */
+  /**
+   * Reads a key synchronously, or returns `undefined` if the engine cannot. Revision 0 means the
+   * latest.
+   */
   readonly observe: (key: Key, revision: number, call: CheckedCall) => Observation | undefined;
 }
 
-/** What the reads of a transaction carry, beside its options. */
+/** The extra field that a transaction's reads pass to the engine along with their options. */
 export interface InTransaction {
   /**
-   * When it was called. A read of an earlier revision rejects with `RAFT_COMPACTED` if it finds a
-   * key whose time was over by then. The next run gets a revision without that key.
+   * When the transaction was called. A read at a past revision rejects with `RAFT_COMPACTED` if it
+   * finds a key that had expired by then. The next run gets a revision without that key.
    */
   readonly beganMs?: number;
 }
@@ -70,13 +78,13 @@ export interface RunOwner extends Required<InTransaction> {
   readonly locker: KeyLocker;
 }
 
-/** What the run before has left behind. */
+/** What a run inherits from the previous run. */
 export interface Known {
-  /** What the store has answered to the last commit, by key. */
+  /** The current state of each checked key, from the response to the failed commit. */
   readonly observations: ReadonlyMap<string, Observation>;
-  /** What was seen earlier is outdated. */
+  /** The lowest revision that the run may read at. Anything observed only before it is stale. */
   readonly from: number;
-  /** Believes the store only, and not what other transactions have seen. */
+  /** Whether to trust only the store, and ignore the observations of other transactions. */
   readonly isAlone: boolean;
 }
 
@@ -88,26 +96,34 @@ export class TransactionRun implements BalsaTransaction {
   readonly writes: Map<string, Write> = new Map();
   /** The keys that were set with `optionalWrite`. */
   optionalWrites: Map<string, Write> | undefined;
-  /** The store itself has answered since the transaction began, and not only a key lock. */
+  /**
+   * Whether all reads are known to be fresh, because they came from the store after the transaction
+   * started. False if a value was inherited through a key lock, so that even a read-only run must
+   * be validated.
+   */
   isProven = true;
-  /** The history that the run needs is forgotten. */
+  /** Whether a read failed because the run's revision has been compacted. */
   isOutdated = false;
-  /** A limit has refused a write. The others must not commit, even if the code catches this. */
+  /**
+   * Set when a write exceeds a limit. The other writes must then not be committed, even if the
+   * callback catches the error.
+   */
   refusal: RaftError | undefined;
-  /** It has to call `resolveTtls` before it commits. */
+  /** Whether `resolveTtls` must be called before the commit. */
   hasOpenTtls = false;
-  /** Of `writes`. They count as outstanding until `release`. */
+  /** The size of the values in `writes`, which counts as outstanding until `release`. */
   #bytes = 0;
   #isOver = false;
   /** The keys that were read only with `optionalRead`. */
   #optional: Set<string> | undefined;
-  /** Keeps the history for the later reads of the run. */
+  /** Keeps the run's revision from being compacted before its later reads. */
   #hold: Hold | undefined;
   readonly #engine: RunEngine;
   readonly #call: CheckedCall;
   readonly #locker: KeyLocker;
   readonly #beganMs: number;
   readonly #known: Known;
+  /** The interval of revisions, from `#from` through `#to`, at which all reads so far are valid. */
   #from: number;
   #to = Number.POSITIVE_INFINITY;
 
@@ -165,9 +181,9 @@ export class TransactionRun implements BalsaTransaction {
   async #getLater<T>(name: string, written: Write | undefined): Promise<T | undefined> {
     const { readBudget } = this.#engine;
     const observation = await this.#look(name);
-    // Another `get` of the same key may have been faster.
+    // A concurrent `get` of the same key may have finished first.
     if (!this.reads.has(name)) this.reads.set(name, observation);
-    // All that have waited for one key go on together.
+    // All transactions that waited for this key may resume together, so check the budget again.
     if (readBudget?.isSpent()) await readBudget.wait();
     return this.#valueOf(name, written);
   }
@@ -177,8 +193,9 @@ export class TransactionRun implements BalsaTransaction {
   }
 
   /**
-   * Reads the record of `once`, before any other key. If there is none, that does not fix the
-   * revision of the run, which would be outdated after any wait for a key. The commit checks it.
+   * Reads the transaction's idempotency record (`once`), before any other key. A missing record
+   * does not narrow the run's revision interval, which would be stale after any wait for a key
+   * lock. The commit checks that the record is still missing.
    */
   async getRecord(key: Uint8Array): Promise<Value | undefined> {
     const [from, to] = [this.#from, this.#to];
@@ -264,7 +281,10 @@ export class TransactionRun implements BalsaTransaction {
     this.#write(nameOf(key, bytes), () => write);
   }
 
-  /** Reads the keys whose TTL depends on whether they exist (see `Write`). */
+  /**
+   * Resolves each `set` that has both `keepTtl` and `ttlMs` (see `Write`), by reading whether its
+   * key exists.
+   */
   async resolveTtls(): Promise<void> {
     for (const [name, write] of this.writes) {
       if (write.kind !== 'set' || !write.keepTtl || write.ttlMs === undefined) continue;
@@ -277,14 +297,17 @@ export class TransactionRun implements BalsaTransaction {
     }
   }
 
-  /** For a commit that is too large. Returns whether it had optional writes. */
+  /** Drops the optional writes from a commit that is too large. Returns whether there were any. */
   dropOptionalWrites(): boolean {
     const hadWrites = this.optionalWrites !== undefined;
     this.optionalWrites = undefined;
     return hadWrites;
   }
 
-  /** For a commit that is too large. Returns whether it has fewer checks now. */
+  /**
+   * Drops the optional reads from a commit that is too large. Returns whether any check was
+   * removed.
+   */
   dropOptionalReads(): boolean {
     // Optional writes may depend on these reads.
     this.dropOptionalWrites();
@@ -293,13 +316,16 @@ export class TransactionRun implements BalsaTransaction {
     return this.reads.size < size;
   }
 
-  /** The code has ended, and may make no further call. */
+  /** Closes the run after the callback has finished. Any later use of `tx` fails. */
   end(): void {
     this.#isOver = true;
     this.#hold?.[Symbol.dispose]();
   }
 
-  /** Its writes are dropped, or handed to the engine, which counts them itself. */
+  /**
+   * Stops counting the writes as outstanding, because they are being discarded or handed to the
+   * engine, which counts them itself.
+   */
   release(): void {
     this.#engine.outstanding.count(-this.#bytes);
     this.#bytes = 0;
@@ -326,7 +352,7 @@ export class TransactionRun implements BalsaTransaction {
     }
   }
 
-  /** The revision of the next read; 0 stands for the present. */
+  /** The revision for the next read, or 0 for the latest. */
   get #revision(): number {
     return Number.isFinite(this.#to) ? this.#to : 0;
   }
@@ -352,7 +378,7 @@ export class TransactionRun implements BalsaTransaction {
     return read;
   }
 
-  /** The pages of the store at the revision of the run. A count has one. */
+  /** Yields the stored pages of a range at the run's revision. A count has a single page. */
   async *#pages(read: RangeRead, what: PageQuery['what']): AsyncGenerator<Page> {
     const { span, reverse } = read.query;
     if (isEmptySpan(span)) return;
@@ -369,7 +395,8 @@ export class TransactionRun implements BalsaTransaction {
         call,
         what,
       )) {
-        // Only the first page can disagree: another read has chosen the revision meanwhile.
+        // Only the first page can fall outside the interval, if a concurrent read has narrowed it
+        // in the meantime. In that case, start again.
         agrees = this.#agrees({ since: page.revision, seenAt: page.revision });
         if (!agrees) break;
         yield page;
@@ -377,7 +404,7 @@ export class TransactionRun implements BalsaTransaction {
     }
   }
 
-  /** A write of the run has no revision yet. */
+  /** Builds the entry that the callback sees. An uncommitted write has revision 0. */
   #entryOf<T>({ key, stored, write }: Found): StoreEntry<T> {
     const value = this.#decode<T>(key, valueAfter(write, stored?.value, this.#engine.codec)) as T;
     if (write === undefined) return { ...(stored as StoreEntry), value };
@@ -388,17 +415,24 @@ export class TransactionRun implements BalsaTransaction {
 
   #decode<T>(name: string, value: Uint8Array | undefined): T | undefined {
     this.#engine.readBudget?.countBytes(value?.length ?? 0);
-    // Each caller gets a copy of its own, and may change it.
+    // Decode on every read, so that each caller gets its own copy and may modify it.
     return value && (decodeAt(this.#engine.codec, value, name) as T);
   }
 
-  /** The usual case: no other transaction has the key, and the engine need not ask for it. */
+  /**
+   * The fast path for a read: no other transaction has locked the key, and the engine can read it
+   * synchronously.
+   */
   #lookAtOnce(name: string): Observation | undefined {
     if (this.#known.observations.has(name) || !this.#locker.takeIfFree(name)) return undefined;
     const observation = this.#engine.observe(name, this.#revision, this.#call);
     return observation && this.#agrees(observation) ? observation : undefined;
   }
 
+  /**
+   * The slow path for a read. Waits for the key lock, and then uses an inherited observation if it
+   * fits the run's interval, or else reads from the store.
+   */
   async #look(name: string): Promise<Observation> {
     const told = await this.#locker.take(name);
     const known = this.#known.observations.get(name);
@@ -411,12 +445,16 @@ export class TransactionRun implements BalsaTransaction {
       const revision = this.#revision;
       const seen = this.#engine.observe(name, revision, this.#call);
       const observation = seen ?? (await this.#ask(keyBytes(name, this.#engine), revision));
-      // Of two reads at once, the later one may have seen more. It has to look again.
+      // If a concurrent read has narrowed the interval, this result may be too new. Then read
+      // again.
       if (this.#agrees(observation)) return observation;
     }
   }
 
-  /** Whether it was so at a time of this run; then the run keeps to the time in common. */
+  /**
+   * Returns whether an observation overlaps the run's revision interval, and if so narrows the
+   * interval to the overlap.
+   */
   #agrees({ since, seenAt }: Pick<Observation, 'since' | 'seenAt'>): boolean {
     if (since > this.#to || seenAt < this.#from) return false;
     this.#from = Math.max(this.#from, since);
@@ -438,7 +476,7 @@ export class TransactionRun implements BalsaTransaction {
   }
 }
 
-/** What a key is at present, outside of any run. */
+/** Reads the latest state of a key, outside any run. */
 export async function lookAt(
   engine: RunEngine,
   key: string,
@@ -470,7 +508,9 @@ function needsStore(written: Write | undefined): boolean {
   return written === undefined || written.kind === 'increment';
 }
 
-/** A key may be given as text and as bytes. */
+/**
+ * Returns the key as a string, so that the same key given as a string and as bytes is one entry.
+ */
 function nameOf(key: Key, bytes: Uint8Array): string {
   return typeof key === 'string' ? key : keyText(bytes);
 }

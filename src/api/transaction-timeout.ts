@@ -1,20 +1,30 @@
-/** The error of a transaction that has run out of time: how far it came, and what held it up. */
+/**
+ * Tracks the progress of a transaction in order to build a helpful `RAFT_TIMEOUT` error. The error
+ * says how many times the callback ran, whether the callback or the commit was still pending, and
+ * which key caused the most conflicts.
+ */
 import { RaftError } from '../base/errors.js';
 import { describe } from '../base/options/options.js';
 
 export class Progress {
   runs = 0;
   isCommitting = false;
-  /** How often each key was the reason for another run. `undefined` stands for a range. */
+  /** The number of conflicts per key. Conflicts on a range are counted under `undefined`. */
   #conflicts: Map<string | undefined, number> | undefined;
 
-  /** Others have changed this key, or else a range, after a run had read it. */
+  /**
+   * Records that another writer changed this key (or a range, if `undefined`) after the transaction
+   * read it.
+   */
   conflicted(key: string | undefined): void {
     this.#conflicts ??= new Map();
     this.#conflicts.set(key, (this.#conflicts.get(key) ?? 0) + 1);
   }
 
-  /** Its outcome is `rejected`. The caller makes that unknown if a commit may have written. */
+  /**
+   * Creates the timeout error, with the outcome `rejected`. The caller changes that to `unknown` if
+   * a commit may have been applied.
+   */
   timedOut(timeoutMs: number): RaftError {
     const { runs } = this;
     const times = runs === 1 ? 'once' : `${runs} times`;
@@ -37,7 +47,9 @@ export class Progress {
   }
 }
 
-/** A longer timeout is no advice: plain writes never wait for a transaction. */
+/**
+ * The advice does not suggest a longer timeout, because plain writes never wait for a transaction.
+ */
 const adviceOn = {
   key:
     'To add to a number, call tx.increment and do not read the key. Otherwise let every writer ' +

@@ -1,4 +1,8 @@
-/** A run commits one operation for each key. This folds its writes of a key into that one. */
+/**
+ * Combines a transaction's buffered writes. A commit may contain only one operation per key, so
+ * `folded` merges each new write with the earlier write to that key. `valueAfter` computes the
+ * value that the transaction's own reads see.
+ */
 import { bufferOf } from '../protocol/bytes.js';
 import { numberAt } from '../protocol/number.js';
 import { type Codec, codecs } from './codec.js';
@@ -9,8 +13,9 @@ import { notANumber } from './refusal.js';
 type OperationOf<Kind> = Extract<StoreOperation, { readonly kind: Kind }>;
 
 /**
- * A `set` may have both `keepTtl` and `ttlMs`: the key keeps its TTL if it exists, and gets this one
- * otherwise. No engine knows that form, so the run resolves it before it commits.
+ * A buffered write. A `set` may have both `keepTtl` and `ttlMs`, which means that the key keeps its
+ * TTL if it exists, and gets `ttlMs` otherwise. No engine supports that form, so `resolveTtls`
+ * removes it before the commit.
  */
 export type Write = OperationOf<'set' | 'delete' | 'increment'>;
 
@@ -18,7 +23,10 @@ export function keyOfWrite(write: Write): Uint8Array {
   return write.kind === 'delete' ? write.span.start : write.key;
 }
 
-/** What two writes of one key come to. Throws `RAFT_NOT_A_NUMBER`. */
+/**
+ * Returns one write with the same effect as `earlier` followed by `write`. Throws
+ * `RAFT_NOT_A_NUMBER`.
+ */
 export function folded(earlier: Write | undefined, write: Write, codec: Codec): Write {
   if (earlier === undefined || write.kind === 'delete') return write;
   if (write.kind === 'set') {
@@ -33,7 +41,10 @@ export function folded(earlier: Write | undefined, write: Write, codec: Codec): 
   return { kind: 'set', key, value: added(undefined, write, codec), ttlMs, leaseId: undefined };
 }
 
-/** The encoded value of a key after a write. Throws `RAFT_NOT_A_NUMBER`. */
+/**
+ * Returns the encoded value of a key after applying `write` to `stored`. Throws
+ * `RAFT_NOT_A_NUMBER`.
+ */
 export function valueAfter(
   write: Write | undefined,
   stored: Uint8Array | undefined,
@@ -50,7 +61,7 @@ function added(
   codec: Codec,
 ): Uint8Array {
   const total = sumOf(value ? numberAt(bufferOf(value), 0, value.length) : 0, increment);
-  // With the other codecs, numbers are text.
+  // The other codecs store numbers as text.
   return codec === codecs.balsa ? codec.encode(total) : Buffer.from(`${total}`);
 }
 

@@ -1,9 +1,17 @@
 /**
- * Runs code that reads and writes, as if nobody else used the store meanwhile.
+ * Implements `store.transaction`: serializable transactions with optimistic concurrency control.
  *
- *     lock keys ───> run the code ──> commit, if what it read is unchanged ──> done
- *                        ^                               │
- *                        └── with the current values ────┘
+ * Each run (attempt) calls the application's callback with a `TransactionRun`, which records reads
+ * and buffers writes. The commit applies the writes only if everything that was read is unchanged.
+ * After a conflict, the callback runs again with the current values:
+ *
+ *     lock keys ───> run the callback ──> commit, if the reads are unchanged ──> done
+ *                         ^                               │
+ *                         └── with the current values ────┘
+ *
+ * Two mechanisms reduce conflicts, and neither is needed for correctness. In-memory key locks order
+ * the transactions of one client (`key-locks.ts`), and backoff makes different clients take turns
+ * (`contention.ts`).
  */
 
 import { isRaftError, RaftError } from '../base/errors.js';
@@ -35,7 +43,7 @@ import { keyOfWrite, valueAfter } from './transaction-writes.js';
 import { failureOf, isRefusedForSize, outcomeSaidBy, settledBy } from './write-outcome.js';
 import { OnceUse } from './writes/once.js';
 
-/** What a transaction needs of its store. */
+/** What a transaction needs from its store. */
 export interface TransactionEngine extends RunEngine {
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly deadlines: Deadlines;
@@ -44,14 +52,21 @@ export interface TransactionEngine extends RunEngine {
   readonly keyLocks: KeyLocks;
   readonly contention: Contention;
   readonly nesting: Nesting;
-  /** Commits in its turn, if the locks of the call are held. */
+  /**
+   * Commits the operations after the client's earlier writes to the same keys, provided that the
+   * locks in `call.lock` are still held.
+   */
   readonly write: (operations: readonly StoreOperation[], call: WriteCall) => Promise<CommitResult>;
 }
 
 type Code<T, Tx = BalsaTransaction> = (tx: Tx) => Promise<T> | T;
-/** What the next run should know; `undefined` if there is none. */
+/** What the next run inherits, or `undefined` if the transaction is complete. */
 type Step = Known | undefined | Promise<Known | undefined>;
 
+/**
+ * Validates the arguments, and runs `code` until it commits, throws or is interrupted. Never throws
+ * synchronously.
+ */
 export function runTransaction<T>(
   engine: TransactionEngine,
   code: Code<T>,
@@ -75,8 +90,10 @@ const alone: Known = { ...nothing, isAlone: true };
 const noGuards: readonly RangeGuard[] = [];
 
 /**
- * A transaction that meets no other one has one async function, `#untilCommitted`. Each further one
- * would cost a promise, a microtask, and a copy of its variables.
+ * The retry loop of one transaction.
+ *
+ * A transaction without contention passes through only one async function, `#untilCommitted`. Each
+ * additional one would cost a promise, a microtask and a copy of its variables.
  */
 class Runs<T> implements RunOwner {
   readonly engine: TransactionEngine;
@@ -90,13 +107,21 @@ class Runs<T> implements RunOwner {
   readonly #interruption = new Interruption();
   readonly #deadline: Disposable;
   #run: TransactionRun | undefined;
-  /** While the code runs. */
+  /** Lets `Nesting` detect nested transactions. Set while the callback is running. */
   #runner: Runner | undefined;
-  /** The commit that may have written. A commit that only checks can never do so. */
+  /**
+   * The commit that may have been applied, if any. A commit that has only checks is not recorded.
+   */
   #write: Promise<CommitResult> | undefined;
-  /** What that commit has rejected with. The engine knows best what became of it. */
+  /**
+   * The error with which that commit rejected. It is passed on unchanged, because the engine knows
+   * the outcome best.
+   */
   #writeError: unknown;
-  /** The answer to a commit has come, so the event loop has run. */
+  /**
+   * Whether a commit has received a response, which means that the event loop has had a chance to
+   * run.
+   */
   #isAnswered = false;
 
   constructor(engine: TransactionEngine, call: CheckedTransaction, code: Code<T>) {
@@ -121,7 +146,10 @@ class Runs<T> implements RunOwner {
     );
   }
 
-  /** After the deadline nobody waits for this, and it ends at its next step. */
+  /**
+   * Runs the callback until a run succeeds. After an interruption nobody awaits this loop, and it
+   * stops at its next step.
+   */
   async #untilCommitted(): Promise<T> {
     const { nesting } = this.engine;
     for (let known = nothing; ; ) {
@@ -143,7 +171,8 @@ class Runs<T> implements RunOwner {
       nesting.release(runner);
       run.end();
       this.#interruption.throwIfReached();
-      // An error may come from old values. So what was read is checked, but nothing is written.
+      // The error may have been caused by stale values, so still validate the reads, but write
+      // nothing.
       if (hasFailed) run.writes.clear();
       let step = this.#finish(run);
       if (isThenable(step)) step = await step;
@@ -155,7 +184,7 @@ class Runs<T> implements RunOwner {
 
   #begin(known: Known): TransactionRun {
     this.#interruption.throwIfReached();
-    // It is cleared only when the store has said that nothing was written.
+    // `#write` is cleared only when the store has confirmed that nothing was written.
     if (this.#write !== undefined) throw brokenCommit('may have written');
     this.#run?.release();
     this.#run = new TransactionRun(this, known);
@@ -163,18 +192,22 @@ class Runs<T> implements RunOwner {
     return this.#run;
   }
 
-  /** What the caller gets if `reason` ends the transaction. */
+  /** Returns the error to report when the transaction fails with `reason`. */
   #failure(reason: unknown): unknown {
     const write = this.#write;
     if (write === undefined) {
-      // The code's own error stays as it is, unless it claims that something may have been done.
+      // Pass on the callback's own error unchanged, unless it claims that a write may have
+      // happened.
       return outcomeSaidBy(reason) === undefined ? reason : failureOf(reason, 'rejected');
     }
     if (reason === this.#writeError) return reason;
     return failureOf(reason, 'unknown', () => settledBy(write));
   }
 
-  /** Frees what the transaction holds. Returns a promise if its caller has to wait for that. */
+  /**
+   * Releases everything that the transaction holds. Returns a promise if the caller must first
+   * yield to the event loop.
+   */
   #end(): Promise<void> | undefined {
     const { nesting, readBudget } = this.engine;
     if (this.#runner) nesting.abandon(this.#runner);
@@ -182,7 +215,7 @@ class Runs<T> implements RunOwner {
     this.#run?.release();
     this.#deadline[Symbol.dispose]();
     this.locker.end();
-    // A loop of transactions that need no message must let the event loop run.
+    // A loop of transactions that send no requests must not starve the event loop.
     return !this.#isAnswered && readBudget?.isSpent() ? readBudget.wait() : undefined;
   }
 
@@ -194,9 +227,10 @@ class Runs<T> implements RunOwner {
     throw this.#use ? this.#use.failed(failure) : failure;
   }
 
-  /** Commits the run, or says what the next one should know. */
+  /** Commits the run, or returns what the next run inherits. */
   #finish(run: TransactionRun): Step {
-    // What a key lock has told may be what has led the run into the past.
+    // An observation inherited through a key lock may have pinned the run to the compacted
+    // revision, so the next run trusts only the store.
     if (run.isOutdated) return alone;
     const lacking = this.#lackingLocks(run);
     return lacking.length > 0 ? this.#lockFirst(run, lacking) : this.#evaluateRun(run);
@@ -204,15 +238,17 @@ class Runs<T> implements RunOwner {
 
   async #lockFirst(run: TransactionRun, lacking: readonly string[]): Promise<Known | undefined> {
     for (const name of lacking) await this.locker.takeToWrite(name);
-    // The caller may have heard meanwhile that nothing is done.
+    // The caller may have been told in the meantime that the transaction had no effect.
     this.#interruption.throwIfReached();
     return await this.#evaluateRun(run);
   }
 
-  /** Commits the run, unless this client knows that it would fail, or that it need not. */
+  /**
+   * Commits the run, unless the client already knows that the commit would fail or is unnecessary.
+   */
   #evaluateRun(run: TransactionRun): Step {
     const { reads, ranges, writes } = run;
-    // A run that writes nothing has its place in the order at the revision that it has read.
+    // A read-only run is serialized at the revision that it read, so it needs no range guards.
     const guards = writes.size > 0 && ranges.length > 0 ? guardsOf(ranges) : noGuards;
     const newer = this.#newerIn(guards);
     if (newer.length > 0) this.#progress.conflicted(undefined);
@@ -230,6 +266,9 @@ class Runs<T> implements RunOwner {
     return this.#commitInTurn(run, guards);
   }
 
+  /**
+   * Commits the run, but first pauses for other clients if the backoff in `Contender` requires it.
+   */
   #commitInTurn(run: TransactionRun, guards: readonly RangeGuard[]): Promise<Known | undefined> {
     for (const [key, { revision }] of run.reads) {
       if (!run.writes.has(key) || !this.#contender.mustWait(key)) continue;
@@ -241,7 +280,10 @@ class Runs<T> implements RunOwner {
     return this.#commit(run, guards);
   }
 
-  /** Leaves a key to other clients. If they have changed it, resolves to what is known of it then. */
+  /**
+   * Pauses so that other clients can write a key. If they changed it, resolves to what the next run
+   * inherits.
+   */
   async #waitFor(key: string, revision: number): Promise<Known | undefined> {
     let seen = observationOf(undefined, 0, 0);
     const look = async (): Promise<number> => {
@@ -254,7 +296,10 @@ class Runs<T> implements RunOwner {
     return { observations: new Map([[key, seen]]), from: seen.since, isAlone: false };
   }
 
-  /** Gives up the locks of what the run has only read. Returns those that it has yet to take. */
+  /**
+   * Publishes the run's reads, and releases the key locks for what it only read. Returns the locks
+   * that it must still acquire for its writes.
+   */
   #lackingLocks({ reads, ranges, writes }: TransactionRun): string[] {
     const locker = this.locker;
     for (const [key, observation] of reads) {
@@ -276,7 +321,10 @@ class Runs<T> implements RunOwner {
     return [...ofRanges.sort(), ...lacking];
   }
 
-  /** What the transactions before it in a line have set in these ranges after they were read. */
+  /**
+   * Returns the keys that this client's preceding transactions set in these ranges after the ranges
+   * were read.
+   */
   #newerIn(guards: readonly RangeGuard[]): Observation[] {
     const newer: Observation[] = [];
     const [first] = guards;
@@ -289,7 +337,10 @@ class Runs<T> implements RunOwner {
     return newer;
   }
 
-  /** What another transaction of this client has seen or done in the meantime. */
+  /**
+   * Returns a newer state of the key that another transaction of this client has read or written,
+   * if any.
+   */
   #newerThan(key: string, { revision, seenAt }: Observation): Observation | undefined {
     const latest = this.locker.latest(key);
     return latest && latest.seenAt > seenAt && latest.revision !== revision ? latest : undefined;
@@ -298,7 +349,7 @@ class Runs<T> implements RunOwner {
   #commit(run: TransactionRun, guards: readonly RangeGuard[]): Promise<Known | undefined> {
     const { reads, writes } = run;
     const { write: commit, operationsMax } = this.engine;
-    // The caller has been told that nothing was written.
+    // After an interruption, the caller has been told that nothing was written, so do not send.
     this.#interruption.throwIfReached();
     if (reads.size + guards.length > operationsMax) {
       const what = guards.length > 0 ? 'keys and ranges' : 'keys';
@@ -328,7 +379,8 @@ class Runs<T> implements RunOwner {
         return result.succeeded ? this.#won(run, result) : this.#lost(run, guards, result);
       },
       (error) => {
-        // Only the engine knows the bytes of a commit, and what etcd counts as a check.
+        // Retry without the optional operations if the commit was too large. This cannot be checked
+        // in advance: only the engine knows a commit's size, and what etcd counts as a check.
         const isSmallerNow = isRefusedForSize(error)
           ? run.dropOptionalWrites() || run.dropOptionalReads()
           : isRefusedForSpace(error) && run.dropOptionalWrites();
@@ -342,12 +394,16 @@ class Runs<T> implements RunOwner {
     );
   }
 
+  /**
+   * Handles a successful commit, by publishing the new values to this client's waiting
+   * transactions.
+   */
   #won({ reads, writes }: TransactionRun, { revision }: CommitResult): undefined {
     const changed: string[] = [];
     for (const [key, write] of writes) {
       const read = reads.get(key);
       if (read) changed.push(key);
-      // Only the store knows the sum.
+      // The key was not read, so only the store knows the result of the increment.
       else if (write.kind === 'increment') continue;
       const value = valueAfter(write, read?.value, this.engine.codec);
       this.locker.tell(key, observationOf(value, value ? revision : 0, revision));
@@ -355,6 +411,7 @@ class Runs<T> implements RunOwner {
     this.#contender.won(changed);
   }
 
+  /** Handles a commit whose guards failed, and returns what the next run inherits. */
   async #lost(
     { reads, writes }: TransactionRun,
     guards: readonly RangeGuard[],
@@ -371,7 +428,7 @@ class Runs<T> implements RunOwner {
     const observations = new Map<string, Observation>();
     for (const [at, key] of [...reads.keys()].entries()) {
       const entry = entries[at];
-      // There was no room for its value in the answer.
+      // The value was omitted because the response was too large.
       if (entry && entry.value === undefined) continue;
       const observation = observationOf(
         entry && codec.encode(entry.value),
@@ -381,7 +438,8 @@ class Runs<T> implements RunOwner {
       observations.set(key, observation);
       this.locker.tell(key, observation);
     }
-    // A run that only checks could lose to the next writer in line again and again.
+    // A read-only run whose validation fails could lose to the next queued writer again and again,
+    // so its next run reads from the store, which needs no validation.
     const isAlone = observations.size < reads.size || writes.size === 0;
     const from = guards.length > 0 ? revision : latestOf([...observations.values()]);
     const [key, { revision: now = 0 } = {}] =
@@ -396,7 +454,9 @@ function brokenCommit(found: string): RaftError {
   return new RaftError('RAFT_BROKEN_INVARIANT', message);
 }
 
-/** Nobody needs to look at anything older. */
+/**
+ * Returns the newest `since` of the observations. The next run need not read at any older revision.
+ */
 function latestOf(observations: readonly Observation[]): number {
   return Math.max(...observations.map(({ since }) => since));
 }

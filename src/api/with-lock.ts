@@ -1,4 +1,10 @@
-/** `withLock`: waits for a lock, runs code whose writes require it, and releases it. */
+/**
+ * Implements `store.withLock`: acquires a lock, runs a callback, and releases the lock.
+ *
+ * The callback receives a `LockedStore`, a wrapper that adds the lock to the `lock` option of every
+ * write. The store therefore rejects those writes once the lock is lost. The lock is released only
+ * after the wrapper's pending writes have settled.
+ */
 import { orNothing } from '../base/errors.js';
 import { callback, checkOption, copyOptions, invalidOption } from '../base/options/options.js';
 import { CallDeadline } from '../base/time/call-deadline.js';
@@ -14,12 +20,12 @@ type Method = (...args: unknown[]) => unknown;
 const reads = methodsWhere(({ on, effect }) => on === 'keys' && effect === 'read');
 const writes = methodsWhere(({ on, effect }) => on === 'keys' && effect === 'write');
 
-/** Where a call of `withLock` is made. */
+/** The context of a `withLock` call. */
 interface Scope {
   readonly store: BalsaStore;
-  /** The clock of its time limits. */
+  /** The clock for timeouts. */
   readonly clock: Clock;
-  /** The locks of the calls of `withLock` that it is inside of. */
+  /** The locks held by enclosing `withLock` calls. */
   readonly locks: readonly Lock[];
 }
 
@@ -37,7 +43,8 @@ export async function withLock<T>(
   }
   const beganMs = clock.nowMs();
   const locking = store.lock(name, options);
-  // The caller may change its options during the wait. `lock` rejects those that cannot be read.
+  // Copy these now, because the caller may modify `options` during the wait. If reading them
+  // throws, `lock` reports the error.
   const limits = orNothing(() => ({ timeoutMs: options?.timeoutMs, signal: options?.signal }));
   const lock = await locking;
   let endMs = beganMs + (limits?.timeoutMs ?? Infinity);
@@ -46,7 +53,8 @@ export async function withLock<T>(
   const end = new CallDeadline({ clock, signals, timeoutMs: undefined, late: () => {} });
   const release = async (): Promise<void> => {
     if (underWay.size > 0) await Promise.allSettled(underWay);
-    // If it fails, the lock ends as soon as the store can be reached. The work is done either way.
+    // Ignore a failure: the work is done, and the lock is released as soon as the store is
+    // reachable.
     await lock.release().catch(() => undefined);
     end[Symbol.dispose]();
   };
@@ -61,9 +69,12 @@ export async function withLock<T>(
   }
 }
 
+/**
+ * Builds the store that the callback receives. Its writes are kept in `underWay` until they settle.
+ */
 function lockedStoreOf(scope: Scope, underWay: Set<Promise<unknown>>): LockedStore {
   const { store, locks } = scope;
-  /** Calls `write` with the locks among its options. */
+  /** Calls `write` with the held locks added to its options. */
   const fenced = async (
     write: (options: WriteOptions) => unknown,
     given: unknown,

@@ -1,4 +1,10 @@
-/** How large one write may be. Writes of several keys are measured while they are collected. */
+/**
+ * The size limits of a single write, and the errors for exceeding them. Multi-key writes are
+ * measured against these limits while they are being collected.
+ *
+ * Also lets adapters, queues and caches find the limits of a store that they were given, which may
+ * be a wrapper or a mock.
+ */
 
 import { orNothing, RaftError } from '../base/errors.js';
 import { invalidOption } from '../base/options/options.js';
@@ -12,24 +18,26 @@ import type { Store } from './store.js';
 
 export interface SizeLimits {
   readonly valueBytesMax: number;
-  /** Of the values of one write. The engine checks again, with the keys. */
+  /**
+   * The maximum total size of the values in one write. The engine checks again, including the keys.
+   */
   readonly writeBytesMax: number;
 }
 
 export interface WriteLimits extends SizeLimits {
   readonly codec: Codec;
-  /** The most checks, and the most writes, of one atomic write. */
+  /** The maximum number of checks in one atomic write, and also the maximum number of writes. */
   readonly operationsMax: number;
-  /** Of the writes of this client. */
+  /** Counts the bytes of this client's in-flight writes. */
   readonly outstanding: OutstandingBytes;
 }
 
-/** No cluster accepts more. */
+/** The highest limits that any cluster can have. */
 const highest: SizeLimits = { valueBytesMax: 2 ** 24, writeBytesMax: 2 ** 24 };
 
 /**
- * What a store, an atomic write or a transaction says of itself. A wrapper may lack `info`, or have
- * a member of that name for another purpose.
+ * Returns the `info()` of a store, an atomic write or a transaction, or `undefined` if it has no
+ * valid one. A wrapper may lack `info`, or use that name for something else.
  */
 export function toldBy(source: unknown): StoreInfo | undefined {
   const info = orNothing(() => (source as BalsaStore).info?.());
@@ -38,7 +46,10 @@ export function toldBy(source: unknown): StoreInfo | undefined {
   return isInfo(info) ? info : undefined;
 }
 
-/** Also asks an atomic write, which comes through most wrappers that do not know of `info`. */
+/**
+ * Returns a store's `info()`. Falls back to that of an atomic write, which most wrappers pass
+ * through even if they do not forward `info`.
+ */
 export function infoOf(store: Store): StoreInfo | undefined {
   return toldBy(store) ?? toldBy(store.atomic());
 }
@@ -56,8 +67,9 @@ function isInfo(info: StoreInfo | undefined): boolean {
 }
 
 /**
- * For code that converts a value before a store gets it. Without an answer, as from a promise, it
- * gives `highest`, and the store decides.
+ * Returns a store's size limits, for code that converts a value before passing it to the store. If
+ * the limits are unavailable, as for a promise, returns `highest` and leaves the check to the
+ * store.
  */
 export function sizeLimitsOf(store: Store | PromiseLike<Store>): SizeLimits {
   const info = 'atomic' in store ? infoOf(store) : undefined;
@@ -65,7 +77,7 @@ export function sizeLimitsOf(store: Store | PromiseLike<Store>): SizeLimits {
   return { valueBytesMax, writeBytesMax };
 }
 
-/** The bytes of the value of an operation, if it has one. */
+/** Returns the size of the encoded value in a `set`, or 0 for any other operation. */
 export function bytesOfWrite(operation: StoreOperation | undefined): number {
   return operation?.kind === 'set' ? operation.value.length : 0;
 }

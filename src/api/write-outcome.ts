@@ -1,49 +1,56 @@
 /**
- * The one rule for what a failed write tells its caller, in both engines.
+ * Determines the outcome (`details.outcome`) that a failed write reports to its caller. Both
+ * engines, balsa's own cluster and etcd, use this one rule.
  *
- * `rejected` needs a proof that the write cannot have happened: it was never sent, or the store
- * itself has refused every attempt before it had an effect. Without a proof it is `unknown`.
+ * The outcome is `rejected` only if there is proof that the write cannot have been applied: it was
+ * never sent, or the store itself rejected every attempt before it had any effect. Otherwise the
+ * outcome is `unknown`.
  *
- * An error is no proof. It may come from a proxy, from a signal, or from another request, and then
- * its outcome and its `settle` are about something else. So each engine counts the attempts of a
- * write in `Attempts`, and passes every error through `failureOf` on its way to the caller.
+ * An error alone is not proof. It may come from a proxy, an abort signal or another request, and
+ * then its outcome and its `settle` describe something else. Each engine therefore counts a write's
+ * attempts in `Attempts`, and passes every error through `failureOf` before it reaches the caller.
  */
 import { type FailedOutcome, isRaftError, RaftError, type Settled } from '../base/errors.js';
 
-/** Finds out whether a write was done, and makes sure that it never will be if not. */
+/** Finds out whether a write was applied. If it was not, ensures that it never will be. */
 export type Settle = () => Promise<Settled>;
 
-/** The attempts of one write. Each one is in doubt from the moment it is sent. */
+/**
+ * Counts the attempts of one write that are in doubt. An attempt is in doubt from the moment it is
+ * sent until it is proven to have had no effect.
+ */
 export class Attempts {
   #inDoubt = 0;
 
-  /** Call it before the attempt leaves this thread. */
+  /** Records an attempt. Call this before the attempt leaves the thread. */
   sent(): void {
     this.#inDoubt += 1;
   }
 
-  /** There is a proof that one attempt had no effect, and never will. */
+  /** Records proof that one attempt had no effect and never will. */
   refused(): void {
     this.#inDoubt = Math.max(0, this.#inDoubt - 1);
   }
 
-  /** There is a proof that no attempt so far had an effect, or ever will. */
+  /** Records proof that no attempt so far had an effect or ever will. */
   refusedAll(): void {
     this.#inDoubt = 0;
   }
 
-  /** What is known if the write ends now, without a result. */
+  /** The outcome to report if the write fails now. */
   get outcome(): FailedOutcome {
     return this.#inDoubt > 0 ? 'unknown' : 'rejected';
   }
 }
 
 /**
- * What the caller of a write gets when `reason` ends it. `outcome` is that of its `Attempts`.
+ * Returns the error to report for a write that failed with `reason`. `outcome` comes from the
+ * write's `Attempts`.
  *
- * An error of balsa keeps its code and gets the outcome of this write. Any other reason stays the
- * same object, because programs compare it with that of their signal. It has no outcome, and so it
- * promises nothing. If it claims one all the same, it becomes the cause of `RAFT_STOPPED`.
+ * A `RaftError` keeps its code and gets this write's outcome. Any other reason is returned
+ * unchanged, because applications compare it with their signal's reason. Such a reason has no
+ * outcome, so it promises nothing. If it does claim an outcome that may be wrong, it becomes the
+ * cause of a `RAFT_STOPPED` error instead.
  */
 export function failureOf(
   reason: unknown,
@@ -71,12 +78,14 @@ export function failureOf(
   return new RaftError(reason.code, message, { cause: reason, details, settle });
 }
 
-/** The outcome that anything which was thrown claims to have. It may be that of another write. */
+/**
+ * Returns the outcome that a thrown value claims, if any. The claim may be about a different write.
+ */
 export function outcomeSaidBy(reason: unknown): unknown {
   return (reason as Partial<RaftError> | null | undefined)?.details?.outcome;
 }
 
-/** A commit that is still under way tells what happened. */
+/** Implements `settle` for a commit that is still in flight, by waiting for its result. */
 export async function settledBy(
   commit: Promise<{ readonly succeeded: boolean; readonly revision: number }>,
 ): Promise<Settled> {
@@ -89,12 +98,12 @@ export async function settledBy(
   }
 }
 
-/** Whether a commit was refused for its bytes, or for its number of operations. */
+/** Whether a commit was rejected because it had too many bytes or too many operations. */
 export function isRefusedForSize(error: unknown): boolean {
   if (outcomeSaidBy(error) !== 'rejected') return false;
   if (!isRaftError(error, 'RAFT_INVALID_OPTION')) return isRaftError(error, 'RAFT_VALUE_TOO_LARGE');
   const { option } = error.details;
-  // etcd's own refusal names no option.
+  // The error from the etcd server itself does not name an option.
   if (option === undefined) return error.message.includes('too many operations');
   return option === 'reads' || option === 'writes';
 }

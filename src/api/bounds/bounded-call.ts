@@ -1,19 +1,32 @@
-/** One call of an adapter or a queue. It counts its writes, to tell the outcome of them all. */
+/**
+ * The context of one call to an adapter, queue or cache, which may make several store calls.
+ *
+ * A `BoundedCall` has a timeout or an abort signal (see `call-limit.ts`), which `bind` applies to
+ * every store call. It also counts the writes made, so that a timeout or abort reports the correct
+ * outcome for the call as a whole: `rejected` if nothing can have been written, and otherwise
+ * `unknown`.
+ */
 import { isRaftError } from '../../base/errors.js';
 import type { CallOptions, Store } from '../store.js';
 import { failureOf, outcomeSaidBy } from '../write-outcome.js';
 import { boundedStore } from './bounded-store.js';
 
 export interface Call {
-  /** Aborted when the caller waits no longer. `undefined` if the call has no bounds. */
+  /**
+   * Aborted when the call times out or is cancelled. `undefined` if it has no timeout and no
+   * signal.
+   */
   readonly signal: AbortSignal | undefined;
-  /** The store as this call must use it. */
+  /** Returns the view of the store that this call must use. */
   bind<S extends Store>(store: S): S;
-  /** Counts a write that was not made through `bind`, such as one that several calls share. */
+  /** Counts a write that was not made through `bind`, such as one shared by several calls. */
   track<T>(write: Promise<T>): Promise<T>;
 }
 
-/** It leaves the store as it is, so a mock or a wrapper gets no options. */
+/**
+ * A call without a timeout or signal. It uses the store directly, so a mock or wrapper receives no
+ * extra options.
+ */
 export const unboundedCall: Call = {
   signal: undefined,
   bind: (store) => store,
@@ -23,15 +36,15 @@ export const unboundedCall: Call = {
 export class BoundedCall implements Call {
   readonly signal: AbortSignal;
   readonly #options: CallOptions;
-  /** Writes that are under way. */
+  /** The number of writes in flight. */
   #open = 0;
   #done = 0;
-  /** Writes that have failed, and may still happen. */
+  /** The number of writes that failed but may still have been applied. */
   #inDoubt = 0;
 
   constructor(signal: AbortSignal, timeoutMs: number | undefined) {
     this.signal = signal;
-    // The timeout replaces the store's `requestTimeoutMs`. The signal ends the call as a whole.
+    // The timeout overrides the store's `requestTimeoutMs`. The signal limits the call as a whole.
     this.#options = timeoutMs === undefined ? { signal } : { signal, timeoutMs };
   }
 
@@ -57,12 +70,16 @@ export class BoundedCall implements Call {
     }
   }
 
-  /** What the caller gets. A timeout is `rejected` only if no write of the call can have an effect. */
+  /**
+   * Returns the error to report to the caller. A timeout or abort has the outcome `rejected` only
+   * if none of the call's writes can have taken effect.
+   */
   failure(error: unknown): unknown {
     if (!this.signal.aborted && !isRaftError(error, 'RAFT_TIMEOUT')) return error;
     const writes = this.#open + this.#done + this.#inDoubt;
     if (writes === 0) return failureOf(error, 'rejected');
-    // Only the error of a single write can settle the whole call.
+    // An error's `settle` covers one write, so it is valid for the call only if that was its only
+    // write.
     const isOfOnlyWrite = writes === 1 && this.#inDoubt === 1 && outcomeSaidBy(error) === 'unknown';
     return isOfOnlyWrite ? error : failureOf(error, 'unknown');
   }

@@ -1,4 +1,8 @@
-/** A view of a store that adds the same options to each call. It uses only public methods. */
+/**
+ * A store wrapper that adds the same timeout and abort signal to every call, and reports each write
+ * to a tracker. Adapters, queues and caches use it, through `bounded-call.ts`, to limit an
+ * operation that makes several store calls. It relies only on the store's public methods.
+ */
 import type { BalsaAtomic, StoreInfo } from '../balsa-store.js';
 import type { CallOptions, Store } from '../store.js';
 import { infoOf } from '../write-limits.js';
@@ -9,12 +13,15 @@ interface Writes {
 
 type Method = (...args: unknown[]) => unknown;
 
-/** The methods that adapters and queues call, each with the position of its options. */
+/** The wrapped methods, each with the index of its options argument. */
 const reads = { get: 1, getMany: 1, entry: 1, count: 1, entries: 1, keys: 1 };
 const writes = { set: 2, setMany: 1, delete: 1, increment: 2, transaction: 1 };
 const operations = ['set', 'delete', 'increment', 'move'];
 
-/** It has only the methods above, `atomic` and `info`. After an abort they send nothing. */
+/**
+ * Wraps a store. Despite its type, the result has only the methods listed above, plus `atomic` and
+ * `info`. Once the signal is aborted, calls fail without sending anything.
+ */
 export function boundedStore<S extends Store>(store: S, options: CallOptions, call: Writes): S {
   return new BoundedStore({ store, options, call }) as unknown as S;
 }
@@ -43,7 +50,10 @@ class BoundedStore {
 
 class BoundedAtomic {
   readonly write: BalsaAtomic;
-  /** A commit without writes only reads the revision. */
+  /**
+   * Whether any write was added. A commit without writes only reads the revision, and is not
+   * tracked.
+   */
   hasWrites = false;
   readonly #parts: Parts;
 

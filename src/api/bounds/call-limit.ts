@@ -1,8 +1,10 @@
 /**
- * A timeout and a signal for a call of an adapter or a queue, which may make many calls of a store.
+ * Applies a timeout and an abort signal to one call of an adapter, queue or cache, which may make
+ * many store calls. `CallLimit.run` passes the work a `Call`, whose `bind` wraps the store.
  *
- * The caller hears of the end at once. The code of the call may still wait for something, but its
- * store refuses all further calls. So nothing begins after the caller was told that it failed.
+ * On a timeout or abort, the call rejects promptly. The work itself may still be waiting for
+ * something, but its wrapped store rejects all further calls, so nothing new starts after the
+ * caller has seen the failure.
  */
 import timers from 'node:timers';
 import { RaftError } from '../../base/errors.js';
@@ -21,13 +23,16 @@ export interface Bounds {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The range is that of a call of the store. */
+/** Validates a call's `timeoutMs`, with the same range as for a store call. */
 export const callTimeout: Option<number | undefined> = optional(whole({ min: 1, max: 86_400_000 }));
 
 const setRealTimeout = unfaked(timers, 'setTimeout');
 const clearRealTimeout = unfaked(timers, 'clearTimeout');
 
-/** As the timeouts of a store, it ignores fake timers and freezes, and is virtual in `simulate`. */
+/**
+ * The clock for call timeouts. As with a store's timeouts, it ignores fake timers and time in which
+ * the process was frozen, and uses virtual time inside `simulate`.
+ */
 export const callClock: Pick<Clock, 'setTimer'> = {
   setTimer(delayMs, callback) {
     if (simulations() === undefined) return systemClock.setTimer(delayMs, callback);
@@ -36,10 +41,13 @@ export const callClock: Pick<Clock, 'setTimer'> = {
   },
 };
 
-/** After an abort, the store gets this long to say what became of a write. */
+/** After an abort, how long to wait for the store to report the outcome of a write in flight. */
 const verdictMs = 1;
 
-/** Calls of one moment share it: the store puts only calls with the same signal into one batch. */
+/**
+ * A deadline shared by calls that start together with the same timeout and signal. The store
+ * batches only calls that have the same signal.
+ */
 interface SharedDeadline {
   readonly deadline: CallDeadline;
   readonly timeoutMs: number | undefined;
@@ -48,7 +56,7 @@ interface SharedDeadline {
 }
 
 export class CallLimit {
-  /** Of a call that states none. */
+  /** The default timeout for calls that do not specify one. */
   readonly timeoutMs: number | undefined;
   #latest: SharedDeadline | undefined;
 
@@ -56,20 +64,26 @@ export class CallLimit {
     this.timeoutMs = timeoutMs;
   }
 
-  /** Begins the work within the call. Without a timeout and a signal, it does nothing else. */
+  /**
+   * Runs `work` under the timeout and signal, starting it synchronously. If there is neither, this
+   * simply calls `work`.
+   */
   run<T>(work: (call: Call) => Promise<T>, bounds?: Bounds): Promise<T> {
     const timeoutMs = bounds?.timeoutMs ?? this.timeoutMs;
     if (timeoutMs === undefined && bounds?.signal === undefined) return work(unboundedCall);
     return this.#runBounded(work, this.#deadlineFor(timeoutMs, bounds?.signal));
   }
 
-  /** For a scan that outlasts a call. Each of its requests gets the timeout. */
+  /**
+   * Returns a view of the store for a scan that outlives a single call. The timeout applies to each
+   * request separately.
+   */
   forScans<S extends Store>(store: S): S {
     const { timeoutMs } = this;
     return timeoutMs === undefined ? store : boundedStore(store, { timeoutMs }, unboundedCall);
   }
 
-  /** The same items. Each step is a call. */
+  /** Wraps a generator so that the timeout applies to each `next` separately. */
   steps<T>(items: AsyncGenerator<T, void>): AsyncGenerator<T, void> {
     return this.timeoutMs === undefined ? items : this.#boundedSteps(items);
   }
@@ -85,7 +99,7 @@ export class CallLimit {
         yield step.value;
       }
     } finally {
-      // It comes after a step that has timed out, and is still under way.
+      // `return` queues behind a step that timed out and is still running, so do not await it then.
       const closing = items.return();
       if (isWaiting) closing.catch(() => undefined);
       else await closing;

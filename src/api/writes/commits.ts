@@ -1,9 +1,14 @@
 /**
- * Carries out the plan of a write, with what guards it: its locks, and the record of `once`.
+ * Executes a write on the client side, for engines that cannot evaluate all of it on the server:
+ * etcd, or a shared store whose host runs an earlier release.
  *
- *     its turn ──> read ──> commit, if the locks are held, there is no record, ──> done
- *                   ^       and what was read is unchanged
- *                   └──────────────────────────────────┘
+ * The write's plan (`plans.ts`) lists the keys to read and derives basic operations from their
+ * values. This file runs the plan in an optimistic retry loop. It also adds guards for the call's
+ * locks, and writes the idempotency record if the call has a `once` key.
+ *
+ *     wait for earlier writes ──> read ──> commit, if the locks are held, there is ──> done
+ *                                  ^       no record yet, and the reads are unchanged
+ *                                  └──────────────────────────────────┘
  */
 import { isRaftError } from '../../base/errors.js';
 import { invalidOption } from '../../base/options/options.js';
@@ -45,17 +50,17 @@ import {
   type Write,
 } from './write.js';
 
-/** What a plan needs of its store. */
+/** What executing a plan needs from the store. */
 export interface PlanEngine extends WriteLimits {
   readonly clock: Clock;
   readonly keyBytesMax: number;
   readonly order: CallQueue;
   readonly contention: Contention;
-  /** Whether commits happen in the order in which they are made. */
+  /** Whether the engine applies commits in the order in which they are sent. */
   readonly keepsOrder?: boolean | undefined;
   readonly closing: AbortSignal;
   readonly readPage: ReadPage;
-  /** Whether `commit` accepts a guard or an operation. */
+  /** Whether `commit` supports this guard or operation. */
   readonly has: (operation: StoreOperation) => boolean;
   readonly commit: (
     operations: readonly StoreOperation[],
@@ -63,22 +68,28 @@ export interface PlanEngine extends WriteLimits {
   ) => Promise<CommitResult>;
 }
 
-/** A write with all that its call brings. */
+/** A write together with the options of its call. */
 export interface CalledWrite extends Write {
   readonly call: WriteCall;
-  /** If `once` is a key. */
+  /** The idempotency state of the call, if `once` is an idempotency key. */
   readonly use: OnceUse | undefined;
-  /** If a check fails, the caller can do without the value that is there. Default false. */
+  /**
+   * Whether this is a transaction's commit, which can do without the current values if a check
+   * fails. Default false.
+   */
   readonly isOfTransaction?: boolean | undefined;
 }
 
-/** The guards for the locks of a call. Throws if one is known to be lost. */
+/**
+ * Returns the guards for the call's `lock` option. Throws if a lock is already known to be lost.
+ */
 export function fencesOf({ lock: locks = [] }: WriteCall): StoreOperation[] {
   const lost = locks.find(({ signal }) => signal.aborted);
   if (lost) throw lockNotHeld(lost.name);
   return locks.map((lock) => ({ kind: 'lock', lock }));
 }
 
+/** Plans a write, and executes it after the client's earlier writes to the same keys. */
 export function carryOut(engine: PlanEngine, write: CalledWrite): Promise<Outcome> {
   const { method, call, use } = write;
   const plan = planOf(write, { codec: engine.codec, has: engine.has, mustKnow: use !== undefined });
@@ -96,7 +107,7 @@ export function carryOut(engine: PlanEngine, write: CalledWrite): Promise<Outcom
   );
 }
 
-/** Reads a key for a plan. */
+/** Reads the latest entry of a key, without decoding its value. */
 export async function readKey(
   engine: PlanEngine,
   key: Uint8Array,
@@ -109,7 +120,10 @@ function pageOfKey(engine: PlanEngine, key: Uint8Array, call: WriteCall): Promis
   return readPage(engine, { ...oneEntry(spanOfKey(key), 0), isRaw: true }, call);
 }
 
-/** No commit is under way meanwhile, whatever the reason of an abort claims. */
+/**
+ * Reads a page linearizably. No commit is in flight during the read, so a failure is always
+ * `rejected`, whatever an abort reason claims.
+ */
 async function readPage(engine: PlanEngine, query: PageQuery, call: WriteCall): Promise<Page> {
   const read = { ...call, once: undefined, consistency: 'linearizable' } as const;
   try {
@@ -127,7 +141,7 @@ class Commits {
   readonly #remainder: () => WriteCall;
   readonly #contender: Contender;
   #isFirst = true;
-  /** The revision of a record that this write may replace. */
+  /** The revision of an existing idempotency record that this write may overwrite, or 0. */
   #replaced = 0;
 
   constructor(engine: PlanEngine, write: CalledWrite, plan: Plan, range: KeySpan | undefined) {
@@ -139,7 +153,10 @@ class Commits {
     this.#remainder = remainderOf(write.call, engine.clock);
   }
 
-  /** A plan that reads nothing is committed within this call. */
+  /**
+   * Reads, decides and commits until there is no conflict. A plan that reads nothing sends its
+   * commit synchronously.
+   */
   async run(): Promise<Outcome> {
     const { reads, decide } = this.#plan;
     for (;;) {
@@ -152,7 +169,9 @@ class Commits {
       try {
         step = decide(found);
       } catch (error) {
-        // It may come from a value that an earlier write replaces, or that came after the first call.
+        // Confirm the error with a commit that has only guards. It may be caused by a value that an
+        // earlier write is about to replace, or that was written after the first call with this
+        // `once` key.
         const end = await this.#try({ operations: [], effect: { succeeded: false } }, found, error);
         if (end) return end;
         continue;
@@ -167,7 +186,10 @@ class Commits {
     }
   }
 
-  /** `undefined`: something has changed, and the plan has to look again. */
+  /**
+   * Makes one commit attempt. Resolves to `undefined` if something changed and the plan must read
+   * again. If `refusal` is given, it is thrown once the guards have passed.
+   */
   async #try(
     { operations, effect }: Step,
     read: readonly (RawEntry | undefined)[],
@@ -176,7 +198,8 @@ class Commits {
     const { method, use } = this.#write;
     const once = use?.once;
     const { reads, isByPresence } = this.#plan;
-    // A failure holds at the time of its read, unless an earlier write may still be on its way.
+    // A failed condition was valid at the time of its read, so it needs no guards, unless an
+    // earlier write of this client may still be in flight.
     const found = effect.succeeded || this.#engine.keepsOrder ? read : [];
     const guardOf = (entry: RawEntry | undefined, key: Uint8Array): StoreOperation[] =>
       entry && isByPresence ? [{ kind: 'present', key }] : checkOf(key, entry?.revision ?? 0);
@@ -188,7 +211,8 @@ class Commits {
     this.#contender.sent();
     const result = await this.#commit([...guards, ...operations, ...record], effect);
     const { succeeded, entries = [], deleted } = result;
-    // A watch since the revision of a failure must get each later change of its entries.
+    // Report a failure at the revision of its read, so that a watch from that revision sees every
+    // later change to the returned entries.
     const { revision = result.revision } = effect;
     const index = once || effect.revision ? revision : result.index;
     if (succeeded && operations.length > 0) this.#contender.won(reads.map(keyText));
@@ -212,7 +236,10 @@ class Commits {
     return await this.#try({ operations: [], effect: { ...failed, revision } }, []);
   }
 
-  /** Leaves a key of `reads`, which is as in `entry`, to other clients. True if they have changed it. */
+  /**
+   * Pauses so that other clients can write the key `reads[at]`, which was last seen as `entry`.
+   * Resolves to true if they changed it.
+   */
   #waitFor(at: number, entry: StoreEntry | undefined): Promise<boolean> {
     const key = this.#plan.reads[at] as Uint8Array;
     const look = async (): Promise<number> => (await this.#read(key))?.revision ?? 0;
@@ -231,13 +258,17 @@ class Commits {
       if (!isRaftError(error) || !operations.some(({ kind }) => kind === 'set')) {
         throw failureOf(error, 'rejected');
       }
-      // The record of the failure may be there, and then a repeat gets that failure.
+      // The condition failed, so the write was not applied. But the record of that failure may have
+      // been stored, in which case a retry returns the failure.
       const notDone = { done: false, revision: undefined } as const;
       throw failureOf(error, 'unknown', () => error.settle().then(() => notDone));
     }
   }
 
-  /** What the record says. `undefined` if there is none any more, or if it may be replaced. */
+  /**
+   * Returns the outcome stored in an existing idempotency record, or `undefined` if the record is
+   * gone or may be overwritten.
+   */
   #repeated(use: OnceUse, entry: StoreEntry | undefined): Outcome | undefined {
     this.#replaced = entry?.revision ?? 0;
     return entry && !leavesKeyFree(recordIn(entry.value)) ? use.repeatOf(entry) : undefined;
@@ -250,14 +281,20 @@ class Commits {
     return setOf(key, record, { ttlMs, leaseId: undefined, keepTtl: false });
   }
 
-  /** Such a commit cannot require that a range is unchanged. So its count is only a forecast. */
+  /**
+   * Adds the number of keys in the range to a range delete, for its idempotency record. The commit
+   * cannot require the range to be unchanged, so this count is only a prediction.
+   */
   async #withCount(step: Step, span: KeySpan): Promise<Step> {
     const query = { ...oneEntry(span, 0), what: 'count' } as const;
     const { count } = await readPage(this.#engine, query, this.#left());
     return { ...step, effect: { ...step.effect, deleted: count } };
   }
 
-  /** Corrects a wrong forecast. The write is done, whatever becomes of that. */
+  /**
+   * Corrects the idempotency record if the predicted count was wrong. The write has already been
+   * applied, so errors are ignored.
+   */
   async #counted(forecast: Effect, outcome: Outcome): Promise<Outcome> {
     const { use } = this.#write;
     if (use === undefined || forecast.deleted === outcome.deleted) return outcome;
@@ -271,7 +308,10 @@ class Commits {
     return readKey(this.#engine, key, this.#left());
   }
 
-  /** The first request keeps its time limit, so that it can share a batch with others. */
+  /**
+   * Returns the call with its remaining timeout. The first request keeps the original timeout, so
+   * that it can share a batch with other calls.
+   */
   #left(): WriteCall {
     const call = this.#isFirst ? this.#write.call : this.#remainder();
     this.#isFirst = false;

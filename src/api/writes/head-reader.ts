@@ -1,8 +1,10 @@
 /**
- * Reads the first keys under a prefix, when the client has to carry out a move itself.
+ * Efficiently reads the first keys under a prefix, for a `move` that the client executes itself
+ * (`move-plan.ts`).
  *
- * etcd counts all keys of a range for each read, whatever its limit is. So this remembers a key some
- * way behind the head, and reads only up to there while that gives enough keys.
+ * etcd counts all keys in the range on every read, regardless of the limit, so reading the start of
+ * a large prefix is slow. `HeadReader` therefore remembers a key some way past the start (the end
+ * of a window), and reads only up to that key for as long as that returns enough keys.
  */
 
 import { type EngineBounds, engineBounds } from '../engine-bounds.js';
@@ -40,7 +42,7 @@ export class HeadReader {
     }
     windows.delete(name);
     const page = await readPage(query);
-    // Only etcd says how many keys the range has.
+    // Only etcd reports the size of the range here, so no other engine gets a window.
     if (page.count <= windowKeys) return page;
     const { entries } = await readPage({ ...query, what: 'keys', limit: windowKeys });
     const last = entries.at(-1);

@@ -1,4 +1,15 @@
-/** The methods that change keys: from their arguments to a `Write`, and from its outcome to theirs. */
+/**
+ * Implements the `Store` methods that change keys, such as `set`, `delete`, `increment` and `cas`.
+ * This is the entry point of `src/api/writes/`.
+ *
+ * Each method validates its arguments, converts them to a `Write` (a list of guards and
+ * operations), and converts the `Outcome` to its public result. A write takes one of three paths:
+ *
+ * - The engine's `Decider` sends it whole, to be evaluated on the server.
+ * - Otherwise, the client reads the keys that it needs and commits basic operations (`plans.ts`,
+ *   `commits.ts`).
+ * - If such a write includes a move, `move-plan.ts` executes it.
+ */
 import { anyList, checkOption, invalidOption, invalidValue } from '../../base/options/options.js';
 import { step } from '../atomic.js';
 import { isOnceKey, type MethodOptions, timeToLive, type WriteCall } from '../call-options.js';
@@ -15,18 +26,24 @@ import { carryOutMove, type MoveEngine } from './move-plan.js';
 import { OnceUse } from './once.js';
 import { checkOf, footprintOf, type Outcome, setOf, type WriteMethod } from './write.js';
 
-/** An engine that decides guards, operations and `once` in its log. Its writes keep their order. */
+/**
+ * Implemented by an engine that evaluates guards, operations and `once` in its replicated state
+ * machine. Such an engine applies writes in the order in which they are sent.
+ */
 export interface Decider {
-  /** False if it cannot do so for this write, which then needs a plan. */
+  /** Whether the engine can evaluate this write. If not, the write needs a client-side plan. */
   decides(write: CalledWrite): boolean;
-  /** Sends the write within this call. It may throw. */
+  /** Sends the write synchronously. May throw instead of rejecting. */
   commit(write: CalledWrite): Promise<Outcome>;
 }
 
 export interface WriteEngine extends MoveEngine, Pick<KeyOptions, 'hasEmptyKey'> {
   readonly options: MethodOptions;
   readonly decider: () => Decider | undefined;
-  /** The keys of one `setMany` or `deleteMany`. Default: only their bytes limit them. */
+  /**
+   * The maximum number of keys in one `setMany` or `deleteMany`. Default: only their size is
+   * limited.
+   */
   readonly keysMax?: number | undefined;
 }
 
@@ -37,11 +54,12 @@ type Entries = Iterable<readonly [key: Key, value: Value]>;
 const listOfKeys = anyList<unknown>('keys as strings');
 
 /**
- * Each method has encoded its values, and taken its place in the order, when it returns. It throws
- * if it refuses its arguments.
+ * By the time a method returns, it has encoded its values and fixed its position in the order of
+ * writes. Invalid arguments throw synchronously.
  *
- * None is async. That would cost more than the rest of a write, and would keep its variables alive:
- * each write in flight would hold a second copy of its values, beside its batch.
+ * None of the methods is async. That would cost more than the rest of the write, and would keep its
+ * variables alive, so each in-flight write would hold a second copy of its values in addition to
+ * the one in its batch.
  */
 export class KeyWrites {
   readonly #engine: WriteEngine;
@@ -148,7 +166,9 @@ export class KeyWrites {
     return this.#write('atomic', operations, call, (outcome) => outcome);
   }
 
-  /** The commit of a transaction. Its record of `once` is among the operations. */
+  /**
+   * Sends a transaction's commit. The idempotency record, if any, is already among the operations.
+   */
   commit(operations: readonly StoreOperation[], call: WriteCall): Promise<api.AtomicResult> {
     return this.#send({
       method: 'atomic',
@@ -197,13 +217,13 @@ export class KeyWrites {
       return move ? carryOutMove(engine, write, move) : carryOut(engine, write);
     }
     if (order.isEmpty) return decider.commit(write);
-    // It must not overtake a plan for one of its keys.
+    // The write must not overtake an earlier client-side plan for one of its keys.
     const queued = { ...footprintOf(write), call: write.call, isPipelined: true, closing };
     return order.run(queued, (call) => decider.commit({ ...write, call }));
   }
 }
 
-/** The result for one key instead of several. */
+/** Converts an outcome to a single-key result, which has `entry` instead of `entries`. */
 function resultOf({ succeeded, revision, index, entries }: Outcome): api.SetResult {
   const entry = entries?.[0];
   return entry ? { succeeded, revision, index, entry } : { succeeded, revision, index };

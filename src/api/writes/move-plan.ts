@@ -1,5 +1,9 @@
 /**
- * A write with a move, for an engine that cannot decide it: etcd, or a host of an earlier release.
+ * Executes an atomic write that includes a `move` on the client side, for engines that do not
+ * support moves: etcd, or a shared store whose host runs an earlier release.
+ *
+ * A move renames the first keys under a prefix (the head of the range) to another prefix. The
+ * client reads those keys, and commits a set and a delete for each, retrying after a conflict:
  *
  *     read the head of the range ──> commit its deletes and sets, if it is unchanged ──> done
  *                 ^                                     │
@@ -29,15 +33,15 @@ interface Rename {
   readonly entry: RawEntry;
   readonly from: Uint8Array;
   readonly to: Uint8Array;
-  /** `to` as a text. */
+  /** `to` as a string. */
   readonly name: string;
 }
 
-/** What a read has found at the head of the range. */
+/** The keys to move, as read from the start of the range. */
 interface Head {
   readonly renames: readonly Rename[];
   readonly hasMore: boolean;
-  /** Fails if a key of the head has come, gone or changed since the read. */
+  /** Fails if a key in the head has been added, deleted or changed since the read. */
   readonly guard: StoreOperation;
 }
 
@@ -46,7 +50,7 @@ interface Others {
   readonly writes: readonly StoreOperation[];
 }
 
-/** etcd refuses a longer request, unless it has another `--max-request-bytes`. */
+/** etcd's default request size limit (`--max-request-bytes`). */
 const requestBytesMax = 1.5 * 2 ** 20;
 
 export function carryOutMove(engine: MoveEngine, write: CalledWrite, move: Move): Promise<Outcome> {
@@ -63,12 +67,14 @@ class MovePlan {
   readonly #move: Move;
   readonly #checks: readonly Extract<StoreOperation, { readonly kind: 'check' }>[];
   readonly #writes: readonly StoreOperation[];
-  /** The engine may lack one of the other writes, too. */
+  /** The plan for the other writes, some of which the engine may not support either. */
   readonly #plan: Plan;
   readonly #left: () => WriteCall;
   readonly #contender: Contender;
   #seen: { readonly first: string | undefined; readonly revision: number } | undefined;
-  /** The keys that are known to exist at the target. They decide the version of a moved key. */
+  /**
+   * The entries known to exist at the target keys. They determine the version of each moved key.
+   */
   readonly #replaced = new Map<string, StoreEntry | undefined>();
 
   constructor(engine: MoveEngine, { operations, call }: CalledWrite, move: Move) {
@@ -97,7 +103,10 @@ class MovePlan {
     }
   }
 
-  /** Each key takes two checks and two writes. A lock takes a check, and so may another write. */
+  /**
+   * Returns how many keys one commit can move. Each key needs two checks and two writes. Each lock
+   * needs one check, and so may each of the other writes.
+   */
   #limit(): number {
     const { operationsMax } = this.#engine;
     const ofWrites = this.#writes.filter(needsCheck).length;
@@ -108,7 +117,10 @@ class MovePlan {
     throw invalidOption('move', 'has no room in this atomic write', expected);
   }
 
-  /** A read would overtake the writes of this client that are on their way. A commit does not. */
+  /**
+   * Waits for this client's in-flight writes by sending a commit that only has a check. A read
+   * could overtake those writes, but a commit cannot.
+   */
   async #afterEarlierWrites(): Promise<void> {
     try {
       await this.#engine.commit(checkOf(this.#move.from, 0), { ...this.#left(), once: undefined });
@@ -117,7 +129,10 @@ class MovePlan {
     }
   }
 
-  /** The other writes as the engine accepts them, and the checks of what that has read. */
+  /**
+   * Returns the other writes in a form that the engine supports, with checks for the keys that were
+   * read to convert them.
+   */
   async #others(): Promise<Others> {
     const { reads, decide } = this.#plan;
     const found = await Promise.all(reads.map((key) => readKey(this.#engine, key, this.#left())));
@@ -148,7 +163,10 @@ class MovePlan {
     return { renames, hasMore, guard };
   }
 
-  /** `undefined`: something has changed, and the plan has to look again. */
+  /**
+   * Makes one commit attempt. Resolves to `undefined` if something changed and the plan must read
+   * again.
+   */
   async #try({ renames, hasMore, guard }: Head, others: Others): Promise<Outcome | undefined> {
     const engine = this.#engine;
     const isExact = engine.has(guard);
@@ -159,7 +177,8 @@ class MovePlan {
       ...(isExact ? [guard] : renames.flatMap(({ from, entry }) => checkOf(from, entry.revision))),
       ...others.checks,
     ];
-    // A failed check comes before the refusal, as in the state machine.
+    // If a new key is too long, still commit the guards. As in the state machine, a failed check
+    // takes precedence over that error.
     const writes = tooLong ? [] : [...others.writes, ...renames.flatMap(writesOf)];
     const call = { ...this.#left(), once: undefined };
     this.#contender.sent();
@@ -193,7 +212,10 @@ class MovePlan {
     };
   }
 
-  /** Without a range guard, a key may have come since the read. The write is done either way. */
+  /**
+   * Checks whether any keys remain under the prefix. Without a range guard, one may have been added
+   * since the read. The write has already been applied, so an error counts as true.
+   */
   #hasKeys(): Promise<boolean> {
     return this.#read({ what: 'keys' }).then(
       ({ entries }) => entries.length > 0,
@@ -202,8 +224,9 @@ class MovePlan {
   }
 
   /**
-   * A revision that grows whenever another key comes first: that of the read which found the key.
-   * The key's own revision would not do, because many keys may have the same one.
+   * Returns a revision that increases whenever the first key under the prefix changes, for
+   * `Contender` to poll. This is the revision of the read that first found the key. The key's own
+   * revision would not work, because many keys can share it.
    */
   async #look(): Promise<number> {
     const { entries, revision } = await this.#read({ what: 'keys' });
@@ -212,7 +235,10 @@ class MovePlan {
     return this.#seen.revision;
   }
 
-  /** No commit is under way meanwhile, whatever the reason of an abort claims. */
+  /**
+   * Reads the head of the range. No commit is in flight during the read, so a failure is always
+   * `rejected`, whatever an abort reason claims.
+   */
   async #read(wanted: Partial<PageQuery>): Promise<Page> {
     const { heads, readPage } = this.#engine;
     try {
@@ -225,7 +251,7 @@ class MovePlan {
   }
 }
 
-/** Whether a write depends on what its key is now. */
+/** Whether a write depends on the current state of its key. */
 function needsCheck(one: StoreOperation): boolean {
   return one.kind === 'increment' || (one.kind === 'set' && one.keepTtl === true);
 }

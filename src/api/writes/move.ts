@@ -1,4 +1,8 @@
-/** `move` of an atomic write: which arguments it accepts, and what all engines share. */
+/**
+ * Argument validation and shared functions for `move`, the operation of an atomic write that
+ * renames the first keys under one prefix to another prefix. Used by both engines, balsa's own
+ * cluster and etcd.
+ */
 import {
   checkOption,
   group,
@@ -17,7 +21,10 @@ const head = group<{ readonly prefix: unknown; readonly limit: number }>({
   limit: whole({ min: 1, max: moveKeysMax }),
 });
 
-/** Throws `RAFT_INVALID_OPTION` or `RAFT_KEY_TOO_LONG`. */
+/**
+ * Validates the arguments of `move` and returns the operation. Throws `RAFT_INVALID_OPTION` or
+ * `RAFT_KEY_TOO_LONG`.
+ */
 export function moveOf(range: unknown, target: unknown, { keyBytesMax }: KeyOptions): Move {
   const { prefix, limit } = checkOption(head, 'range', range);
   const from = prefixOf(prefix, { name: 'prefix', keyBytesMax });
@@ -29,7 +36,7 @@ export function moveOf(range: unknown, target: unknown, { keyBytesMax }: KeyOpti
   return { kind: 'move', from, to, limit };
 }
 
-/** Throws if a write of one key lies under a prefix of the move. */
+/** Throws if a single-key write falls under the source or target prefix of the move. */
 export function checkApart({ from, to }: Move, write: StoreOperation): void {
   const key = write.kind === 'delete' ? write.span.start : 'key' in write && write.key;
   if (!key || !(beginsWith(key, from) || beginsWith(key, to))) return;
@@ -37,13 +44,16 @@ export function checkApart({ from, to }: Move, write: StoreOperation): void {
   throw invalidOption('key', found, 'other writes outside of both prefixes');
 }
 
-/** The move of a write, which is its last operation. */
+/** Returns the move among a write's operations, if any. A move is always last. */
 export function moveIn(operations: readonly StoreOperation[]): Move | undefined {
   const last = operations.at(-1);
   return last?.kind === 'move' ? last : undefined;
 }
 
-/** `undefined` if it cannot be decoded. The write is done, so it must not fail for that. */
+/**
+ * Decodes a moved value, or returns `undefined` if that fails. The move has already been applied,
+ * so a decoding error must not fail the call.
+ */
 export function movedValue(codec: Codec, bytes: Uint8Array): Value {
   try {
     return codec.decode(bytes);

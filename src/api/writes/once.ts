@@ -1,6 +1,10 @@
 /**
- * Idempotency keys. A write with `once: 'key'` also sets a record, in the same commit, and requires
- * that there was none. A repeat finds the record, which has the first result.
+ * The client side of idempotency keys (the `once` option).
+ *
+ * A write with `once: 'key'` stores a record of its result in the same commit, on condition that no
+ * such record exists yet. A retry finds the record and returns the first result instead of writing
+ * again. The record also holds the method name and a hash of the arguments (its `print`), so that
+ * reusing a key for a different write is detected.
  */
 import { RaftError } from '../../base/errors.js';
 import { invalidOption } from '../../base/options/options.js';
@@ -18,13 +22,15 @@ import type { StoreEntry, Transaction, Value } from '../store.js';
 import { failureOf } from '../write-outcome.js';
 import { type Effect, isDeletion, type Outcome, type Write, type WriteMethod } from './write.js';
 
-/** Only a fingerprint tells two such calls apart. */
+/**
+ * Calls whose arguments are not hashed. Only a caller's fingerprint can distinguish two of them.
+ */
 type Uncompared = 'transaction' | 'submit';
 
-/** One call under a key of `once`. */
+/** Creates and checks the idempotency record for one call. */
 export class OnceUse {
   readonly once: OnceKey;
-  /** Whether the result of the call is that of an earlier one. */
+  /** Whether this call is a duplicate that returns the result of an earlier call. */
   isRepeat = false;
   readonly #method: WriteMethod | Uncompared;
   readonly #print: Uint8Array | undefined;
@@ -43,19 +49,27 @@ export class OnceUse {
     return print ? { method, print, result } : { method, result };
   }
 
-  /** The bytes of the record of a success. The state machine fills its number in. */
+  /**
+   * Returns the encoded record for a successful write. The state machine fills in the numeric
+   * result, such as the new total.
+   */
   storedSuccess(codec: Codec, bytesMax: number): Uint8Array {
     return storedSuccess(this.recordOf(successOf(this.#method)), codec, bytesMax);
   }
 
-  /** What the first write has come to. Throws if that was another write. */
+  /**
+   * Returns the outcome of the first write from its record. Throws if that was a different write.
+   */
   repeatOf(record: StoreEntry): Outcome {
     const result = this.resultIn(recordIn(record.value)) as Effect & { revision?: number };
     const { revision = record.revision } = result;
     return { ...result, revision, index: revision };
   }
 
-  /** Runs the code of a transaction, unless one with this key has committed. */
+  /**
+   * Wraps a transaction's callback so that it also writes the record. If a transaction with this
+   * key has already committed, the wrapper returns that result without running the callback.
+   */
   around<Tx extends Transaction & { getRecord(key: Uint8Array): Promise<Value> }, T>(
     code: (tx: Tx) => Promise<T> | T,
     { codec, valueBytesMax }: { readonly codec: Codec; readonly valueBytesMax: number },
@@ -72,7 +86,9 @@ export class OnceUse {
     };
   }
 
-  /** What the caller of a write gets. */
+  /**
+   * Converts the outcome of a write to the caller's result, passing it through `done` or `failed`.
+   */
   after<End, Result>(write: Promise<End>, resultIn: (outcome: End) => Result): Promise<Result> {
     return write.then(
       (outcome) => resultIn(this.done(outcome)),
@@ -80,13 +96,16 @@ export class OnceUse {
     );
   }
 
-  /** For the result of the call, on its way to the caller. */
+  /** Calls `onRepeat` if the call was a duplicate, and returns `result` unchanged. */
   done<T>(result: T): T {
     if (this.isRepeat) this.once.onRepeat?.();
     return result;
   }
 
-  /** An unknown outcome names its key, because that makes it safe to call again. */
+  /**
+   * Rethrows an error. If its outcome is unknown, adds the idempotency key as `details.once`,
+   * because the key makes it safe to retry.
+   */
   failed(error: unknown): never {
     if (!(error instanceof RaftError) || error.details.outcome !== 'unknown') throw error;
     const { code, message, cause, details } = error;
@@ -97,7 +116,10 @@ export class OnceUse {
     throw failureOf(new RaftError(code, message, options), 'unknown', () => error.settle());
   }
 
-  /** The first result. Throws if the record is that of another call. */
+  /**
+   * Returns the result in an existing record, and marks this call as a duplicate. Throws if the
+   * record belongs to a different call.
+   */
   resultIn(first: OnceRecord): unknown {
     const other = this.#differenceFrom(first);
     if (other !== undefined) {
@@ -108,13 +130,16 @@ export class OnceUse {
     return first.result;
   }
 
-  /** `undefined` if the first call was the same. Fingerprints decide if both calls have one. */
+  /**
+   * Returns `undefined` if the recorded call matches this one, or else a suffix for the error
+   * message. If both calls have a fingerprint, it is compared instead of the arguments.
+   */
   #differenceFrom({ method, print, fingerprint }: OnceRecord): string | undefined {
     if (method !== this.#method) return '';
     const own = this.once.fingerprint;
     if (fingerprint && own)
       return isSame(fingerprint, own) ? undefined : ' with another fingerprint';
-    // The checks of a repeated atomic write may differ, because the caller has read its keys again.
+    // A retried atomic write may have different checks, because the caller has read its keys again.
     if (method === 'atomic' || !print || !this.#print) return undefined;
     return isSame(print, this.#print) ? undefined : ' with other arguments';
   }
@@ -131,8 +156,9 @@ function isSame(a: Uint8Array, b: Uint8Array): boolean {
 }
 
 /**
- * Stored records have the hash of these, so they must not change. TTLs and leases are left out: a
- * program that has started again has another lease, and less time left.
+ * Returns the parts of a write that are hashed to compare calls. Stored records contain this hash,
+ * so the parts must never change. TTLs and leases are omitted, because a restarted application has
+ * a different lease and less time left.
  */
 function argumentsOf({ operations }: Write): (Uint8Array | number | undefined)[] {
   const parts: (Uint8Array | number | undefined)[] = [];

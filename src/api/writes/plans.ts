@@ -1,7 +1,10 @@
 /**
- * A write for an engine that cannot decide all of it: etcd, or a host of an earlier release. The
- * plan says which keys to read first, and turns what it finds into operations that the engine has.
- * `commits.ts` carries it out.
+ * Plans a write for an engine that cannot evaluate all of it on the server: etcd, or a shared store
+ * whose host runs an earlier release.
+ *
+ * A `Plan` lists the keys to read first. Its `decide` function then uses their entries to replace
+ * unsupported guards and operations with basic ones. For example, `expire` becomes a `set` of the
+ * current value with a new TTL. `commits.ts` executes the plan.
  */
 import { RaftError } from '../../base/errors.js';
 import { numberAt } from '../../protocol/number.js';
@@ -13,28 +16,38 @@ import { notANumber } from '../refusal.js';
 import { decodeAt } from '../stored-value.js';
 import { type Effect, isDeletion, setOf, type Write } from './write.js';
 
+/** The operations to commit, and the result to report if the commit succeeds. */
 export interface Step {
   readonly operations: readonly StoreOperation[];
   readonly effect: Effect;
 }
 
 export interface Plan {
-  /** The keys that `decide` gets. The commit requires that they have not changed. */
+  /** The keys whose entries are passed to `decide`. The commit requires that they are unchanged. */
   readonly reads: readonly Uint8Array[];
-  /** The commit requires only that they still exist, or still do not. It has no other guard. */
+  /**
+   * Whether the commit requires only that each of those keys still exists, or still does not. Such
+   * a commit has no other guard.
+   */
   readonly isByPresence: boolean;
   readonly decide: (found: readonly (RawEntry | undefined)[]) => Step;
 }
 
 export interface PlanContext {
   readonly codec: Codec;
-  /** Whether the engine has a guard or an operation. It has at least those of `isBasic`. */
+  /**
+   * Whether the engine supports a guard or an operation. It supports at least those that `isBasic`
+   * accepts.
+   */
   readonly has: (operation: StoreOperation) => boolean;
-  /** The client writes a record of `once`, so it must know the result before the commit. */
+  /**
+   * Whether the result must be known before the commit, because the client writes it into an
+   * idempotency record (`once`).
+   */
   readonly mustKnow: boolean;
 }
 
-/** What every engine has. */
+/** Whether every engine supports the operation. */
 export function isBasic(operation: StoreOperation): boolean {
   const { kind } = operation;
   if (kind === 'set') return !operation.keepTtl;
@@ -45,7 +58,7 @@ export function planOf({ method, operations }: Write, context: PlanContext): Pla
   const reads: Uint8Array[] = [];
   const [first] = operations;
   const isDeleting = context.mustKnow && isDeletion(method);
-  // A check says whether its key exists.
+  // A revision check already determines whether its key exists, and thus how many keys are deleted.
   const checked = first?.kind === 'check' ? Math.min(first.revision, 1) : undefined;
   const isCounted = isDeleting && checked === undefined;
   const isAdded = method === 'increment';
@@ -53,7 +66,8 @@ export function planOf({ method, operations }: Write, context: PlanContext): Pla
     const isKnown = one.kind === 'delete' ? !isCounted : one.kind !== 'increment' || !isAdded;
     const key = isKnown && context.has(one) ? undefined : keyOf(one);
     if (key === undefined) return -1;
-    // A guard stands right before the operation of its key.
+    // A guard comes directly before the operation on its key, so comparing with the last key is
+    // enough to avoid duplicates.
     if (reads.at(-1) !== key) reads.push(key);
     return reads.length - 1;
   });
@@ -83,7 +97,9 @@ function keyOf(operation: StoreOperation): Uint8Array | undefined {
 
 const failed: Step = { operations: [], effect: { succeeded: false } };
 
-/** What stands for a guard or an operation if its key is as in `entry`. */
+/**
+ * Returns the basic operations that replace a guard or an operation, given the key's current entry.
+ */
 function lower(one: StoreOperation, entry: RawEntry | undefined, codec: Codec): Step {
   const done = (...operations: StoreOperation[]): Step => {
     return { operations, effect: { succeeded: true } };
@@ -117,13 +133,18 @@ function lower(one: StoreOperation, entry: RawEntry | undefined, codec: Codec): 
   }
 }
 
-/** One value may be stored in more than one encoding. */
+/**
+ * Whether two encoded values are equal. With balsa's codec, one value can have several encodings.
+ */
 export function areEqual(stored: Uint8Array, expected: Uint8Array, codec: Codec): boolean {
   if (codec === codecs.balsa) return isSameValue(stored, expected);
   return Buffer.compare(stored, expected) === 0;
 }
 
-/** Single keys cannot stand for a range: nobody knows which ones may appear. */
+/**
+ * The error for a range guard on a host that does not support one. Checks on single keys cannot
+ * replace it, because the keys that might be added are unknown.
+ */
 function noRanges(): RaftError {
   const message =
     'the process that runs the store has a release of balsa before 0.4.0, which cannot commit a ' +

@@ -1,11 +1,15 @@
-/** A call that changes keys, as data: its guards and operations, and what it comes to. */
+/**
+ * The internal representation of a `Store` call that changes keys, such as `set` or `cas`. A
+ * `Write` is a list of guards (preconditions) and operations, and an `Outcome` is its result.
+ * `key-writes.ts` creates writes from the methods' arguments.
+ */
 import type { Expiry } from '../call-options.js';
 import { anyKey, isOneKey, spanOf } from '../key-range.js';
 import type { KeySpan, Move, StoreOperation } from '../operation.js';
 import type { StoreEntry, WriteResult } from '../store.js';
 import { bytesOfWrite } from '../write-limits.js';
 
-/** Records of `once` store these names. */
+/** The method that made a write. Idempotency records (`once`) store these names. */
 export type WriteMethod =
   | 'set'
   | 'setMany'
@@ -19,22 +23,25 @@ export type WriteMethod =
 
 export interface Write {
   readonly method: WriteMethod;
-  /** Without the locks of its call. */
+  /** The guards and operations, excluding the guards for the call's `lock` option. */
   readonly operations: readonly StoreOperation[];
 }
 
-/** What a write has come to. It is plain data, which the record of `once` keeps. */
+/** The result of a write, as plain data that an idempotency record can store. */
 export interface Effect {
   readonly succeeded: boolean;
-  /** What is there, if a condition did not hold. */
+  /** The current entries, if a condition did not hold. */
   readonly entries?: readonly (StoreEntry | undefined)[];
-  /** Only of a failure that was found before the commit: the revision at which it was. */
+  /**
+   * The revision at which a condition was found to fail, if the client found that before the
+   * commit.
+   */
   readonly revision?: number;
-  /** Only of `delete` and `deleteMany`. */
+  /** The number of deleted keys, for `delete` and `deleteMany`. */
   readonly deleted?: number;
-  /** Only of `increment`: the new number. */
+  /** The new number, for `increment`. */
   readonly total?: number;
-  /** Only of an atomic write with a move. */
+  /** The moved entries, for an atomic write with a move. */
   readonly moved?: readonly StoreEntry[];
   readonly hasMore?: boolean;
 }
@@ -45,7 +52,10 @@ export function isDeletion(method: WriteMethod): boolean {
   return method === 'delete' || method === 'deleteMany';
 }
 
-/** Whether a failed guard uses up a key of `once`. The checks of an atomic write are made anew. */
+/**
+ * Whether a write whose guard failed still uses up its idempotency key. An atomic write does not,
+ * because its retry has new checks.
+ */
 export function recordsFailure(method: WriteMethod): boolean {
   return method !== 'atomic';
 }
@@ -59,7 +69,10 @@ export function checkOf(key: Uint8Array, revision: number | undefined): StoreOpe
   return revision === undefined ? [] : [{ kind: 'check', key, revision }];
 }
 
-/** What a write changes, and the bytes of its values: its place in the order of calls. */
+/**
+ * Returns the keys and range that a write changes, and the size of its values. `CallQueue` uses
+ * these to order the write.
+ */
 export function footprintOf({ operations }: Write): {
   keys: Uint8Array[];
   range: KeySpan | undefined;
@@ -78,7 +91,7 @@ export function footprintOf({ operations }: Write): {
   return { keys, range, bytes };
 }
 
-/** Both prefixes, and what lies between them. */
+/** Returns the smallest span that covers both prefixes of a move. */
 function spanAround({ from, to }: Move): KeySpan {
   const [start, last] = Buffer.compare(from, to) < 0 ? [from, to] : [to, from];
   return { start, end: spanOf({ prefix: last }, anyKey).end };
