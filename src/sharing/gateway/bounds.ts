@@ -1,24 +1,52 @@
-/** The internal bounds of a gateway. No option changes them, and the simulator makes them tiny. */
+/**
+ * Internal limits of the gateway, the actor that serves clients in other processes over a socket
+ * and relays their requests to the Raft nodes. No option changes them. The simulator sets tiny
+ * values to reach the code that handles each limit.
+ */
 import { clientBounds } from '../../client/bounds.js';
 
 export interface GatewayBounds {
-  /** Requests of all connections at the nodes. */
+  /** The maximum number of requests in flight to the nodes, across all connections. */
   readonly relayedMax: number;
-  /** Reads of one connection at the nodes. Each may bring 2 MiB that its client is slow to take. */
+  /**
+   * The maximum number of reads in flight to the nodes per connection. Each can return 2 MiB, which
+   * a slow client leaves in the gateway's buffers.
+   */
   readonly relayedReadsMax: number;
-  /** Calls of one connection that have no result yet. Its further notices wait. */
+  /**
+   * The maximum number of pending calls to the gateway itself per connection. At the limit, the
+   * connection's further messages wait.
+   */
   readonly openCallsMax: number;
-  /** While so many bytes of answers wait for a client, its requests are not read. */
+  /**
+   * The gateway stops reading a client's requests while more than this many response bytes are
+   * waiting to be sent to it.
+   */
   readonly unsentBytesWanted: number;
-  /** Bytes that wait in all connections. Beyond that, the one that holds most is closed. */
+  /**
+   * The limit on buffered bytes across all connections. Above it, the connections with the largest
+   * buffers are closed.
+   */
   readonly bufferedBytesMax: number;
-  /** After so many bytes of an answer from memory, the client has to ask again for the other keys. */
+  /**
+   * A response served from shared memory stops at this size, and the client must request the
+   * remaining keys again.
+   */
   readonly memoryBytesWanted: number;
-  /** A node answers a longer list, which would keep other clients waiting. */
+  /**
+   * The maximum number of keys in a read served from shared memory. A longer read would delay other
+   * clients, so it is relayed to a node.
+   */
   readonly memoryKeysMax: number;
-  /** So many ends are remembered, for commands that reach the log after the end of their owner. */
+  /**
+   * The number of dead or lost lease owners to remember, for commands that reach the log after
+   * their owner is gone.
+   */
   readonly ownerEndsMax: number;
-  /** Revisions that it holds for all its clients. A lower bound stands for all later ones. */
+  /**
+   * The maximum number of exact revisions that the gateway holds for all clients. Any later ones
+   * are covered by a single lower bound.
+   */
   readonly sharedRevisionsMax: number;
 }
 

@@ -1,4 +1,10 @@
-/** One connection to the gateway: its frames in both directions, and the back-pressure on it. */
+/**
+ * The gateway's end of a socket connection from a client in another process. `ClientConnection`
+ * parses incoming frames and passes them to the gateway, and buffers outgoing frames until `flush`.
+ *
+ * For backpressure, it pauses the socket while the gateway cannot accept the next frame, or while
+ * the client has too many unsent responses.
+ */
 
 import { packError } from '../../base/errors.js';
 import type { Connection } from '../../base/system/system.js';
@@ -6,33 +12,34 @@ import { type FrameHead, FrameReader, FrameWriter } from '../socket/frames.js';
 import { addNotice, type GatewayNotice, noticeBytesMax } from '../socket/notices.js';
 import type { GatewayBounds } from './bounds.js';
 
+/** The gateway, as a connection sees it. */
 export interface ConnectionOwner {
   readonly bounds: GatewayBounds;
   /**
-   * Handles the frame at which the reader stands. False if it has to wait. What it throws ends the
-   * connection.
+   * Handles the reader's current frame. Returns false if the frame must wait and be offered again.
+   * Throwing closes the connection.
    */
   readonly onFrame: (connection: ClientConnection, frame: FrameReader) => boolean;
-  /** It has read all that it can for now. */
+  /** Called when a connection has read all that it can for now. */
   readonly onRead: () => void;
-  /** It has frames for the next `flush`. */
+  /** Called when a connection has frames for the next `flush`. */
   readonly onOutput: (connection: ClientConnection) => void;
   readonly onClose: (connection: ClientConnection) => void;
 }
 
 export class ClientConnection {
-  /** No other connection of this gateway has had it. */
+  /** Identifies the connection. The gateway never reuses a number. */
   readonly number: number;
-  /** The name of its leases, once it was welcomed. */
+  /** The name under which the client owns its leases and locks. Set by the handshake. */
   owner: string | undefined;
-  /** Its reads at nodes that have no answer yet. */
+  /** The number of this connection's reads that are in flight to the nodes. */
   reads = 0;
-  /** Whether a node may have watches of it. */
+  /** Whether any node may have watches from this connection. */
   hasWatches = false;
-  /** Since when no frame of it has found room at a node. */
+  /** When a frame was first blocked by a lack of capacity. Cleared when a frame is relayed. */
   blockedSinceMs: number | undefined;
   readonly reader: FrameReader = new FrameReader(noticeBytesMax);
-  /** Its calls that have no result yet, by their ids. */
+  /** The pending calls to the gateway itself, by id. */
   readonly calls: Map<number, AbortController> = new Map();
   isClosed = false;
   readonly #socket: Connection;
@@ -53,18 +60,21 @@ export class ClientConnection {
     socket.on('error', () => this.close()).on('close', () => this.close());
   }
 
-  /** Aborts when it closes. */
+  /** A signal that is aborted when the connection closes. */
   get closed(): AbortSignal {
     this.#closing ??= new AbortController();
     return this.#closing.signal;
   }
 
-  /** The memory that it holds. */
+  /** The bytes buffered in both directions. */
   get bufferedBytes(): number {
     return this.reader.unreadBytes + this.#writer.unsentBytes;
   }
 
-  /** Hands out the frames that have come, until one has to wait. */
+  /**
+   * Passes the received frames to the gateway until one must wait, and pauses or resumes the socket
+   * accordingly.
+   */
   read(): void {
     const { reader } = this;
     const { unsentBytesWanted } = this.#gateway.bounds;
@@ -102,7 +112,7 @@ export class ClientConnection {
     this.#writer.flush();
   }
 
-  /** Says why, if the client still reads, and closes. */
+  /** Sends the client an error, on a best-effort basis, and closes the connection. */
   refuse(error: unknown): void {
     const { stack: _, ...record } = packError(error);
     this.tell({ kind: 'refused', error: record });

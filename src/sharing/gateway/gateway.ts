@@ -1,9 +1,22 @@
 /**
- * The gateway: the actor through which other processes reach the nodes. It has a thread of its own,
- * and needs nothing of the program's thread, which may be busy.
+ * The gateway: the actor through which other processes reach a cluster's Raft nodes. This is the
+ * entry point of `src/sharing/gateway/`. It runs in the host (the process with the nodes) on its
+ * own thread, so it keeps serving while the application's thread is busy.
  *
- *     client ── socket ──> gateway ── ring ──> node        writes, watches, ranges
- *     client ── socket ──> gateway ── look ──> memory      single keys
+ *     client ── socket ──> gateway ── ring buffer ──> node      writes, watches, ranges
+ *     client ── socket ──> gateway ── direct read ──> memory    single keys
+ *
+ * A client sends two kinds of frame: binary requests for a node, and notices, which are JSON
+ * messages for the gateway itself, such as the handshake. Each client is identified by its owner
+ * name, under which it holds leases and locks. To the nodes, the gateway is a single client. The
+ * work is divided as follows:
+ *
+ * - `ClientConnection` does the framing and backpressure for one socket.
+ * - `GatewayReception` checks the handshake and runs calls to the gateway itself.
+ * - `Relay` forwards requests to the nodes, and routes the responses back.
+ * - `MemoryAnswers` serves single-key reads from the leader's shared memory.
+ * - `GatewayHolds` merges the clients' requests to keep old revisions.
+ * - `Owners` tells the nodes whether the owner of a lease is still alive.
  */
 
 import { runActor } from '../../actor/actor.js';
@@ -50,22 +63,22 @@ import { clientsMax, GatewayReception } from './reception.js';
 import type { GatewayNodes, GatewayRecord } from './record.js';
 import { headOf, Relay } from './relay.js';
 
-/** A connection that has not said hello is closed after this time. */
+/** A connection that has not completed the handshake is closed after this time. */
 const helloMsMax = 10_000;
-/** While clients wait for nodes, the gateway looks at its limits at this interval. */
+/** The interval at which requests are checked for expiry while the nodes are slow to respond. */
 const passMs = 20;
-/** The sum is looked at after so many chunks and frames. */
+/** `#limitMemory` totals the buffered bytes on only one in this many calls. */
 const sumEvery = 16;
 
-/** Makes this thread the gateway. */
+/** Runs the gateway actor on the current thread. */
 export function runGateway(): void {
-  // The supervisor hears why it did not start.
+  // A startup error is ignored here because `runActor` reports it to the supervisor.
   const start = (context: ActorContext<GatewayRecord>): Promise<Behavior> =>
     startGateway(context, nodeSystem);
   runActor(start, { canBlock: false }).catch(() => undefined);
 }
 
-/** Resolves when it listens. */
+/** Creates the gateway, and resolves once it is listening on its socket. */
 export async function startGateway(
   context: ActorContext<GatewayRecord>,
   system: System,
@@ -77,7 +90,7 @@ export async function startGateway(
     await folder.listen(hostName, (socket) => gateway.accept(socket));
     guard?.publish();
   } catch (error) {
-    // A program that shares nothing also runs where there can be no socket.
+    // A store that is not shared must also work where a socket cannot be created.
     if (context.data.access !== 'private')
       throw storageFailure(error, 'making a socket', folder.path);
   }
@@ -99,22 +112,25 @@ class Gateway implements Behavior, ConnectionOwner {
   readonly #memory: MemoryAnswers;
   readonly #reception: GatewayReception;
   readonly #guard: PipeGuard | undefined;
-  /** By their numbers. */
+  /** All connections, by number. */
   readonly #connections = new Map<number, ClientConnection>();
-  /** Those that were welcomed, by their owners. */
+  /** The connections that have completed the handshake, by owner name. */
   readonly #clients = new Map<string, ClientConnection>();
   readonly #unflushed = new Set<ClientConnection>();
-  /** Those whose next frame waits for room. */
+  /** The connections whose next frame is waiting for capacity. */
   readonly #blocked = new Set<ClientConnection>();
-  /** What the clients know of the nodes. */
+  /** The state of the nodes, as last sent to the clients. */
   #state: NodesNotice;
-  /** The version of the table of members in `#state`. */
+  /** The version of the member table that `#state` reflects. */
   #membersVersion = 0;
-  /** The actors of all nodes that clients were told of. A client may not know of a removal yet. */
+  /**
+   * The actor ids of all nodes ever announced to clients. Removed nodes stay, because a client may
+   * not know of the removal yet.
+   */
   readonly #toldActors = new Set<ActorId>();
   #lastNumber = 0;
   #sinceSum = 0;
-  /** When the open requests are looked at next. 0: none is open. */
+  /** When to next check the in-flight requests, or 0 if there are none. */
   #passAtMs = 0;
 
   constructor(context: ActorContext<GatewayRecord>, folder: SocketFolder, guard?: PipeGuard) {
@@ -168,7 +184,8 @@ class Gateway implements Behavior, ConnectionOwner {
     const connection = new ClientConnection(socket, this.#lastNumber, this);
     this.#connections.set(connection.number, connection);
     const closeIfMute = (): unknown => connection.owner ?? connection.close();
-    // Beside the clients there is room for as many that say hello and hear why they are refused.
+    // Allow twice `clientsMax` connections, so that excess clients can still send a hello and learn
+    // why they are rejected.
     if (this.#connections.size > 2 * clientsMax) connection.close();
     else this.#clock.setTimer(helloMsMax, closeIfMute, { keepsAlive: false });
   }
@@ -193,7 +210,7 @@ class Gateway implements Behavior, ConnectionOwner {
     return this.#passAtMs || Number.POSITIVE_INFINITY;
   }
 
-  /** The clients look for the next host at once. */
+  /** Closes all connections, so that the clients immediately start looking for the next host. */
   close(): void {
     for (const connection of this.#connections.values()) connection.close();
   }
@@ -222,13 +239,14 @@ class Gateway implements Behavior, ConnectionOwner {
     this.#connections.delete(number);
     this.#blocked.delete(connection);
     const ended = { kind: gatewayFrame.watchesEnded, correlationId: number * topicsOfClient };
-    // In the lane of its watches, so that none of their frames comes later.
+    // Use the same lane as the watch frames, so that none of them can arrive after this one.
     if (hasWatches) this.#links.tellAll(`watches ${number}`, { lane: 'bulk', ...ended });
     if (owner === undefined || this.#clients.get(owner) !== connection) return;
     this.#clients.delete(owner);
     this.#owners.probe(owner);
   }
 
+  /** Handles a frame addressed to a node. Returns false if it must wait. */
   #pass(connection: ClientConnection, frame: FrameReader): boolean {
     const { kind, actor, incarnation, correlationId } = frame;
     const { owner } = connection;
@@ -251,12 +269,19 @@ class Gateway implements Behavior, ConnectionOwner {
     return this.#relay.forward(connection, frame);
   }
 
-  /** A process that exits gives its directory up while this thread may still run. */
+  /**
+   * Whether a read from shared memory is safe to return. An exiting process releases its data
+   * directory while this thread may still be running.
+   */
   get #mayTrustMemory(): boolean {
     const { space, id, incarnation } = this.#context;
     return space.incarnation(id) === incarnation && this.#routing.hasLivingMajority;
   }
 
+  /**
+   * Expires old requests, and marks the gateway as waiting if a request has been in flight for
+   * `quietMs`. Quiescent (idle) nodes resume their heartbeats while any actor is waiting.
+   */
   #reportWait(): void {
     const { space, id } = this.#context;
     this.#relay.expire(this.#clock.nowMs());
@@ -267,7 +292,7 @@ class Gateway implements Behavior, ConnectionOwner {
     space.setWaiting(id, isOpen && leftMs <= 0);
   }
 
-  /** If a request is open after `quietMs`, the nodes are told that somebody waits. */
+  /** Schedules `#reportWait` to run after `quietMs`, unless it is already scheduled. */
   #awaitNodes(): void {
     if (this.#passAtMs > 0) return;
     const context = this.#context;
@@ -275,6 +300,7 @@ class Gateway implements Behavior, ConnectionOwner {
     context.wake();
   }
 
+  /** Handles a notice from a client. Returns false if it must wait. */
   #hear(connection: ClientConnection, frame: FrameReader): boolean {
     if (frame.end - frame.start > noticeBytesMax) throw notUnderstood('a notice that is too long');
     const notice = readNotice<ClientNotice>(frame);
@@ -293,7 +319,7 @@ class Gateway implements Behavior, ConnectionOwner {
 
   #welcome(connection: ClientConnection, hello: ClientNotice): void {
     const reception: GatewayReception = this.#reception;
-    // Before any other refusal, which would tell a stranger of the store.
+    // Authenticate first, because any other error would reveal details of the store to a stranger.
     const secret = this.#guard?.admit(hello.kind === 'hello' ? hello.secret : undefined);
     reception.admit(hello, this.#clients.size);
     const { clusterId, settings, pid, machineVersions } = this.#context.data;
@@ -322,7 +348,10 @@ class Gateway implements Behavior, ConnectionOwner {
     this.#relay.hint(connection);
   }
 
-  /** A client whose connection is closed comes back, repeats its calls, and keeps its leases. */
+  /**
+   * Closes the connections with the largest buffers until the total is within `bufferedBytesMax`.
+   * Such a client reconnects, retries its calls and keeps its leases.
+   */
   #limitMemory(): void {
     this.#sinceSum += 1;
     if (this.#sinceSum < sumEvery) return;
@@ -364,7 +393,9 @@ class Gateway implements Behavior, ConnectionOwner {
     for (const client of this.#clients.values()) client.send(headOf(frame, 0), bytesIn(frame));
   }
 
-  /** Tells all clients if a node has started, died or failed, or if the members have changed. */
+  /**
+   * Notifies all clients if a node has started, died or failed, or if the membership has changed.
+   */
   #tellChanges(): void {
     const { space } = this.#context;
     const { nodes, failures } = this.#state;
@@ -378,7 +409,8 @@ class Gateway implements Behavior, ConnectionOwner {
 
   #stateOfNodes(): NodesNotice {
     const { space } = this.#context;
-    // If the table changes meanwhile, the next look finds another version.
+    // If the table changes during this read, the next check sees a different version and reads it
+    // again.
     const { version, all, configuration } = this.#members;
     this.#membersVersion = version;
     const nodes = all.map(({ id, actor, slot }) => {

@@ -1,6 +1,10 @@
 /**
- * The history that the clients of the gateway need. A node keeps one hold for each actor, so the
- * gateway sends the union of all (`replica/watches/history-holds.ts`).
+ * Merges the history holds of the gateway's clients. A hold asks the nodes not to compact the old
+ * revisions that a client still needs for its watches, scans and transactions.
+ *
+ * A node keeps one hold per actor (`replica/watches/history-holds.ts`), and the gateway is a single
+ * actor that represents all clients in other processes. It therefore sends the nodes the union of
+ * their holds. Clients are identified by their owner names.
  */
 import type { ActorId } from '../../actor/space.js';
 import { clientBounds } from '../../client/bounds.js';
@@ -18,9 +22,12 @@ const none = Number.POSITIVE_INFINITY;
 
 export class GatewayHolds {
   readonly #links: NodeLinks;
-  /** By owner. */
+  /** Each client's hold, by owner name. */
   readonly #holds = new Map<string, Hold>();
-  /** Owners that live, and have not said yet what they need. */
+  /**
+   * Clients that may be alive but have not reported their holds to this gateway yet. All history is
+   * kept while there are any.
+   */
   readonly #awaited = new Set<string>();
   #body: Buffer = Buffer.alloc(0);
   readonly #revisionsMax: number;
@@ -29,11 +36,14 @@ export class GatewayHolds {
   constructor(links: NodeLinks, incarnation: number, revisionsMax: number) {
     this.#revisionsMax = revisionsMax;
     this.#links = links;
-    // A node follows the highest serial, also across incarnations of the gateway.
+    // A node keeps the hold with the highest serial, so serials must also increase across gateway
+    // restarts.
     this.#serial = (incarnation % 2 ** 12) * 2 ** 40;
   }
 
-  /** Keeps all history for these owners, until `recordContact` or `forget`. */
+  /**
+   * Keeps all history until `recordContact` or `forget` has been called for each of these owners.
+   */
   expect(owners: readonly string[]): void {
     for (const owner of owners) this.#awaited.add(owner);
     this.#update();
@@ -43,7 +53,7 @@ export class GatewayHolds {
     if (this.#awaited.delete(owner)) this.#update();
   }
 
-  /** Reads a `hold` of a client. */
+  /** Handles a `hold` frame from a client, which replaces its previous hold. */
   receive(owner: string, { bytes, start, end }: ByteRange): void {
     if (end - start < holdHeaderBytes) return;
     const revisions: number[] = [];
@@ -64,7 +74,10 @@ export class GatewayHolds {
     this.#update();
   }
 
-  /** A node has started, and keeps all its history until it gets an answer. */
+  /**
+   * Sends the merged hold to a node that requested it. A node that has just started keeps all its
+   * history until it receives this.
+   */
   answer(node: ActorId): void {
     this.#links.tell(node, 'hold', this.#frame());
   }

@@ -1,6 +1,8 @@
 /**
- * Answers reads of single keys from the memory of the leader, as a client in this process reads
- * them (`state-machine/reader.ts`). So a `get` from another process wakes no node.
+ * The gateway's fast path for single-key reads from clients in other processes. It serves them
+ * directly from the leader's shared memory, as an in-process client does
+ * (`state-machine/reader.ts`), so that a `get` wakes no node. The response is encoded as if a node
+ * had sent it. Any read that cannot be served this way is relayed to a node.
  */
 import { AnswerWriter } from '../../protocol/answer.js';
 import { isOneBatch } from '../../protocol/batch-check.js';
@@ -26,8 +28,8 @@ export class MemoryAnswers {
   }
 
   /**
-   * The body of the `part-of-reply` to a `read`, good until the next call. `undefined` if a node
-   * has to answer.
+   * Returns the body of the `part-of-reply` frame for a `read` frame, or `undefined` if a node must
+   * handle the read. The bytes are valid until the next call.
    */
   answer({ bytes, start, end }: ByteRange): Uint8Array | undefined {
     const queries = this.#queries;
@@ -37,7 +39,7 @@ export class MemoryAnswers {
       return undefined;
     queries.reset(batch);
     queries.nextBatch();
-    // An empty batch asks for the index of the log, which only a node knows.
+    // An empty batch requests the log index, which only a node knows.
     if (queries.count === 0 || queries.count > this.#bounds.memoryKeysMax) return undefined;
     if (!this.#readAll()) return undefined;
     const answer = this.#answer.finish(0, this.#reader.present);
@@ -47,7 +49,10 @@ export class MemoryAnswers {
     return bytesIn({ bytes: answer.bytes, start: at, end: answer.end });
   }
 
-  /** All reads must be of one revision. */
+  /**
+   * Executes the batch's queries, which must all be for the same revision. Returns false if any of
+   * them cannot be served from memory.
+   */
   #readAll(): boolean {
     const queries = this.#queries;
     let first: number | undefined;
@@ -70,7 +75,8 @@ export class MemoryAnswers {
   }
 
   /**
-   * Whether a page is that of `entry`: its span ends before its first key with a zero behind it.
+   * Whether the current page query is for a single key, as sent by `store.entry`: its span ends at
+   * its start key followed by a zero byte.
    */
   #isOfOneKey(): boolean {
     const { bytes, flags, keyStart, keyEnd, valueEnd } = this.#queries;

@@ -1,4 +1,9 @@
-/** The links from the gateway to all nodes, for frames that must not be lost. */
+/**
+ * Sends the gateway's own notifications to the Raft nodes, such as history holds and the liveness
+ * of lease owners. These frames must not be lost, so if a node's ring buffer is full they are
+ * queued until `flush`. Each frame has a subject, and only the latest frame per subject stays
+ * queued.
+ */
 import type { ActorContext } from '../../actor/behavior.js';
 import type { Lane } from '../../actor/mailbox/link.js';
 import type { ActorId } from '../../actor/space.js';
@@ -16,7 +21,7 @@ const empty = new Uint8Array(0);
 export class NodeLinks {
   readonly #context: Pick<ActorContext, 'link'>;
   readonly #members: MemberTable;
-  /** Frames that found a full ring, by node and by what they are about. */
+  /** Frames that are waiting for space in a ring buffer, by node and subject. */
   readonly #waiting = new Map<ActorId, Map<string, NodeFrame>>();
 
   constructor(context: Pick<ActorContext, 'link'>, members: MemberTable) {
@@ -24,7 +29,7 @@ export class NodeLinks {
     this.#members = members;
   }
 
-  /** Tells all nodes. The frame takes the place of a waiting one with the same subject. */
+  /** Sends a frame to all nodes. It replaces any queued frame with the same subject. */
   tellAll(subject: string, frame: NodeFrame): void {
     for (const actor of this.#members.actors) this.tell(actor, subject, frame);
   }
@@ -35,12 +40,12 @@ export class NodeLinks {
     else if (!this.#send(actor, frame)) this.#waiting.set(actor, new Map([[subject, frame]]));
   }
 
-  /** The node was removed. Its actor may come back as another one. */
+  /** Drops the frames queued for a removed node, whose actor id may be reused for another node. */
   forget(actor: ActorId): void {
     this.#waiting.delete(actor);
   }
 
-  /** Sends what has room by now. */
+  /** Sends as many queued frames as now fit. */
   flush(): void {
     for (const [actor, waiting] of this.#waiting) {
       for (const [subject, frame] of waiting) {
@@ -51,7 +56,10 @@ export class NodeLinks {
     }
   }
 
-  /** A node that is down needs nothing: its next incarnation asks. */
+  /**
+   * Returns false only if the ring buffer is full. A frame for a node that is down can be dropped,
+   * because the node requests what it needs when it restarts.
+   */
   #send(actor: ActorId, { lane, kind, body = empty, correlationId }: NodeFrame): boolean {
     const link = this.#context.link(actor);
     return (

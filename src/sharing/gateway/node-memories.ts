@@ -1,4 +1,9 @@
-/** The shared memory of the nodes that exist, as the supervisor has last sent it. */
+/**
+ * The gateway's access to the shared memory of each Raft node: its keys and values, its status
+ * gauges, and its timeline of revisions. This lets the gateway serve reads and status queries from
+ * other processes without messaging the nodes. The supervisor sends a new set of buffers whenever a
+ * node is added or removed.
+ */
 
 import { collector } from '../../base/memory/collection.js';
 import type { NodeId } from '../../raft/index.js';
@@ -15,7 +20,7 @@ export interface NodeMemory {
 }
 
 export class NodeMemories {
-  /** Reads the store of the leader. */
+  /** Reads keys from the leader's memory. */
   readonly reader: StoreReader;
   #nodes = new Map<NodeId, NodeMemory>();
   #lastRun: EndedRun | undefined;
@@ -29,13 +34,18 @@ export class NodeMemories {
     return this.#nodes.values();
   }
 
-  /** The run before this one, once a node has applied all of it. */
+  /**
+   * Where the cluster's previous run (from start to stop) left the store. `undefined` until a node
+   * has applied that run's whole log.
+   */
   get lastRun(): EndedRun | undefined {
     for (const { timeline } of this.all) this.#lastRun ??= timeline.lastRun;
     return this.#lastRun;
   }
 
-  /** `undefined`: the node is gone, or it has not started yet. */
+  /**
+   * Returns a node's memory, or `undefined` if the node has been removed or has not started yet.
+   */
   of(id: NodeId): NodeMemory | undefined {
     return this.#nodes.get(id);
   }
@@ -57,7 +67,7 @@ export class NodeMemories {
       });
     }
     this.reader.open(stores);
-    // The keys of a removed node are freed only when every thread has let go of them.
+    // A removed node's memory is freed only after every thread has garbage collected its reference.
     if (freedBytes > 0) queueMicrotask(() => collector.atRest(freedBytes));
   }
 }

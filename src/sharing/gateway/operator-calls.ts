@@ -1,6 +1,11 @@
 /**
- * The calls of operators (`sharing/socket/operator-messages.ts`). They come from another
- * process, so each argument is checked.
+ * The gateway's implementation of operator calls, with which a tool in another process, such as the
+ * CLI, inspects or changes a running cluster. `sharing/socket/operator-messages.ts` defines the
+ * calls.
+ *
+ * Node status is read from shared memory. Logs, reports and exports are requested from a node.
+ * Metrics, faults and membership changes go to the supervisor, which runs on the application's
+ * thread. Arguments come from another process, so each one is validated.
  */
 
 import type { ActorContext } from '../../actor/behavior.js';
@@ -42,9 +47,12 @@ import type { NodeMemories } from './node-memories.js';
 import type { GatewayRecord } from './record.js';
 
 export interface CallSignals {
-  /** Aborts when nobody waits for the result any more. */
+  /** Aborted when the caller no longer waits for the result. */
   readonly signal: AbortSignal;
-  /** Aborts when the connection ends. It is the same for all calls of a connection. */
+  /**
+   * Aborted when the connection closes. All calls of a connection share this signal, so it also
+   * identifies the connection.
+   */
   readonly closed: AbortSignal;
 }
 
@@ -55,24 +63,30 @@ type Methods = {
   ) => ReturnType<OperatorMethods[Name]> | Promise<ReturnType<OperatorMethods[Name]>>;
 };
 
-/** What one connection has begun. */
+/** The state of one operator connection. */
 interface Caller {
-  /** Its name for the nodes and the supervisor. */
+  /** Identifies the connection to the nodes and the supervisor. */
   readonly id: string;
-  /** The node that makes its export. */
+  /** The node that is producing this connection's export, if any. */
   exporter: ActorRef<NodeHandlers> | undefined;
   hasSession: boolean;
-  /** The look that the supervisor has not answered yet, and an answer that was not fetched. */
+  /**
+   * The pending request to the supervisor for updates, and a response that the operator has not
+   * fetched yet.
+   */
   asking: Promise<void> | undefined;
   news: ClusterUpdates | undefined;
 }
 
 const supervisor = actorRef<OperatorHandlers>(supervisorId);
-/** The operator has its own time limits. This one ends what it has left behind. */
+/**
+ * The timeout for requests to other actors. The operator has its own timeouts, so this one only
+ * cleans up abandoned requests.
+ */
 const askMsMax = 86_400_000;
-/** A look waits so long for the thread of the program, and then does without it. */
+/** How long `look` waits for the application's thread before it responds without updates. */
 const updatesWaitMsMax = 250;
-/** An order that the thread of the program has not begun by then is dropped. */
+/** A fault order is dropped if the application's thread has not started it within this time. */
 const orderMsMax = 5_000;
 const logLength = 20;
 
@@ -113,7 +127,10 @@ export class OperatorCalls {
     this.#failures = new FailureBoard(context.data.failures, this.#members);
   }
 
-  /** The result is JSON. Rejects with `RAFT_INVALID_OPTION` for a call that it does not know. */
+  /**
+   * Runs a call and resolves to a JSON-serializable result. Rejects with `RAFT_INVALID_OPTION` for
+   * an unknown method.
+   */
   async call(method: string, args: unknown[], signals: CallSignals): Promise<unknown> {
     if (!Object.hasOwn(this.#methods, method)) {
       throw invalidValue('method', method, Object.keys(this.#methods).join(', '));
@@ -170,7 +187,7 @@ export class OperatorCalls {
     },
   };
 
-  /** Both parts are of one version of the table. */
+  /** Returns the nodes and the configuration, both from the same version of the member table. */
   #view(): MembersView {
     for (;;) {
       const { version, configuration } = this.#members;
@@ -220,7 +237,7 @@ export class OperatorCalls {
     signal: AbortSignal,
   ): Promise<ReturnType<OperatorMethods['readExport']>> {
     const { id, exporter } = caller;
-    // The operator may have come here from a process that has ended.
+    // The operator may have started the export on a previous host, which has since exited.
     if (exporter === undefined) throw new RaftError('RAFT_NODE_DOWN', 'this export has ended');
     const limit = { timeoutMs: askMsMax, signal };
     const part = await this.#ask(exporter, ['readExport', id], limit);
@@ -238,7 +255,8 @@ export class OperatorCalls {
   }
 
   async #look(caller: Caller, signal: AbortSignal): Promise<ReturnType<OperatorMethods['look']>> {
-    // One question at a time: the ring of a program that is blocked must not fill up.
+    // Send one request at a time, so that the supervisor's ring buffer does not fill up while the
+    // application's thread is blocked.
     if (caller.asking === undefined && caller.news === undefined) {
       caller.asking = this.#requestUpdates(caller, signal);
       await sleep(systemClock, updatesWaitMsMax, { until: caller.asking });
@@ -248,7 +266,10 @@ export class OperatorCalls {
     return { nowMs: systemClock.nowMs(), ...this.#view(), ...(updates && { news: updates }) };
   }
 
-  /** Without news, the operator still sees the nodes. */
+  /**
+   * Requests updates from the supervisor. A failure is ignored, because the operator still gets the
+   * node status.
+   */
   async #requestUpdates(caller: Caller, signal: AbortSignal): Promise<void> {
     caller.hasSession = true;
     const limit = { timeoutMs: askMsMax, signal };
@@ -278,7 +299,10 @@ export class OperatorCalls {
     return caller;
   }
 
-  /** If the message does not arrive, what it would have ended ends after its idle time. */
+  /**
+   * Sends a cleanup message on a best-effort basis. If it is lost, the export or session expires
+   * after its idle timeout.
+   */
   #tell(send: () => unknown): void {
     try {
       send();

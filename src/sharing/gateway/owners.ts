@@ -1,9 +1,16 @@
 /**
- * Whether the owners of leases live. The leader asks (`replica/leases/peer-owners.ts`).
+ * The gateway's failure detector for lease owners, which are clients of a shared store. The leader
+ * asks whether an owner is alive (`replica/leases/peer-owners.ts`), and revokes its leases and
+ * locks when it is not.
  *
- * An owner that is connected lives. Any other one has a sign of life: a socket on which it listens.
- * The system accepts a connection there even while the process is busy or frozen, and ends it when
- * the process does. So no timer decides, and no process has to send heartbeats.
+ * An owner that is connected to the gateway is alive. For any other, the gateway connects to the
+ * owner's liveness socket. The operating system accepts connections there even while the process is
+ * busy or frozen, and closes them when it exits, so no timeouts or heartbeats are needed:
+ *
+ * - alive: the socket accepts the connection.
+ * - dead: the socket refuses the connection, or the owner said `bye`.
+ * - lost: the socket file is missing, so the state is unknown, and the leases expire after their
+ *   TTL.
  */
 
 import type { Connection } from '../../base/system/system.js';
@@ -14,16 +21,16 @@ import type { NodeLinks } from './node-links.js';
 export interface OwnersParts {
   readonly folder: Pick<SocketFolder, 'connect' | 'remove' | 'system'>;
   readonly links: Pick<NodeLinks, 'tellAll'>;
-  /** Called when an owner is found dead or lost. */
+  /** Called when an owner is found to be dead or lost. */
   readonly onEnd: (owner: string) => void;
   /** See `GatewayBounds.ownerEndsMax`. */
   readonly endsMax: number;
 }
 
-/** After an error that proves nothing, such as too many open files, the sign is tried again. */
+/** The delay before probing again after an inconclusive error, such as too many open files. */
 const againMs = 100;
 
-/** The look at the sign of an owner that is not connected. */
+/** A connection, or an attempt at one, to the liveness socket of an owner that is not connected. */
 interface Probe {
   socket?: Connection;
 }
@@ -33,16 +40,19 @@ export class Owners {
   readonly #connected = new Set<string>();
   readonly #probes = new Map<string, Probe>();
   readonly #ends = new Map<string, OwnerState>();
-  /** Owners whose end the nodes wait for. */
+  /** Owners that a node has asked about, and whose death or loss must therefore be reported. */
   readonly #asked = new Set<string>();
-  /** Lost owners of which the nodes have heard. */
+  /** Owners that have been reported to the nodes as lost. */
   readonly #givenUp = new Set<string>();
 
   constructor(parts: OwnersParts) {
     this.#parts = parts;
   }
 
-  /** A node has asked. It is told as soon as that is known, and again when the owner has ended. */
+  /**
+   * Handles a node's query about an owner. The nodes are notified as soon as the state is known,
+   * and again when the owner dies or is lost.
+   */
   ask(owner: string): void {
     const end = this.#ends.get(owner);
     if (end !== undefined) {
@@ -55,7 +65,10 @@ export class Owners {
     else if (probe === undefined) this.probe(owner);
   }
 
-  /** Returns whether the nodes were told in the meantime that it is lost. */
+  /**
+   * Records that an owner has connected. Returns whether it had been reported to the nodes as lost
+   * in the meantime.
+   */
   connected(owner: string): boolean {
     this.#connected.add(owner);
     this.#probes.get(owner)?.socket?.destroy();
@@ -67,13 +80,13 @@ export class Owners {
     return wasGivenUp;
   }
 
-  /** It has closed its store. */
+  /** Records that an owner has closed its store. */
   left(owner: string): void {
     this.#connected.delete(owner);
     this.#end(owner, ownerState.dead);
   }
 
-  /** Follows an owner that has no connection, until it has one or has ended. */
+  /** Monitors an owner that is not connected, until it connects, dies or is lost. */
   probe(owner: string): void {
     const probe: Probe = {};
     const isCurrent = (): boolean => this.#probes.get(owner) === probe;

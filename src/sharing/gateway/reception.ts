@@ -1,4 +1,9 @@
-/** Who may connect to the gateway, and what it answers to the notices of those who have. */
+/**
+ * The part of the gateway that handles clients' JSON messages (notices), as opposed to their
+ * requests for the nodes. It checks the handshake of each client process, tracks the connected
+ * clients and the store's history of hosts, and runs calls to the gateway itself: operator calls,
+ * and `revisionAt` for starting a watch.
+ */
 
 import type { ActorContext } from '../../actor/behavior.js';
 import { packError, RaftError } from '../../base/errors.js';
@@ -26,11 +31,11 @@ import { OperatorCalls } from './operator-calls.js';
 import type { GatewayRecord } from './record.js';
 import { RevisionFinder } from './revision-finder.js';
 
-/** Clients that are connected at once. */
+/** The maximum number of concurrently connected clients. */
 export const clientsMax = 1_024;
 
 export class GatewayReception {
-  /** See `Presence.hosts`. */
+  /** The processes that have hosted the store; see `Presence.hosts`. */
   hosts: HostRun[] | undefined;
   readonly #clients = new Map<ClientConnection, ConnectedClient>();
   readonly #record: GatewayRecord;
@@ -56,7 +61,10 @@ export class GatewayReception {
     this.#onResult = () => context.wake();
   }
 
-  /** Throws unless this is the hello of a client that may come in beside so many others. */
+  /**
+   * Throws unless the notice is a valid hello from a client that is allowed to connect. `others` is
+   * the number of clients already connected.
+   */
   admit(notice: ClientNotice, others: number): asserts notice is Hello {
     const { access, clusterId, settings } = this.#record;
     if (notice.kind !== 'hello') throw notUnderstood('no hello');
@@ -71,7 +79,10 @@ export class GatewayReception {
     throw new RaftError('RAFT_OVERLOADED', message, { details: { outcome: 'rejected' } });
   }
 
-  /** Notes a client that has come in, until its connection closes. */
+  /**
+   * Records an admitted client until its connection closes, and merges in the hosts that it knows
+   * of.
+   */
   register(connection: ClientConnection, hello: Hello): void {
     const { owner, isOperator } = hello;
     const client = { owner, isOperator: isOperator === true, process: readRun(hello.process) };
@@ -80,19 +91,24 @@ export class GatewayReception {
     connection.closed.addEventListener('abort', () => this.#clients.delete(connection));
   }
 
-  /** The nodes of this host serve since then. */
+  /** Records the time at which this host's nodes became ready to serve. */
   noteReady(readyAt: number): void {
     if (this.hosts) this.#changeHosts(amendHosts(this.hosts, { readyAt }));
   }
 
-  /** Any of the clients may be the one that carries the list to the next host. */
+  /**
+   * Updates the list of hosts and sends it to all clients, since any of them may be the one that
+   * passes it to the next host.
+   */
   #changeHosts(hosts: HostRun[]): void {
     if (JSON.stringify(hosts) === JSON.stringify(this.hosts)) return;
     this.hosts = hosts;
     for (const connection of this.#clients.keys()) connection.tell({ kind: 'hosts', hosts });
   }
 
-  /** Begins a call. False if it has to wait. */
+  /**
+   * Starts a call. Returns false if it must wait because the connection has too many pending calls.
+   */
   call(
     connection: ClientConnection,
     { id, method, args }: ClientNotice & { kind: 'call' },

@@ -1,4 +1,7 @@
-/** What the gateway of a cluster is started with. Structured-cloneable. */
+/**
+ * The startup data of the gateway, the actor that serves a cluster to other processes over a
+ * socket. The data is sent to the gateway's thread, so it must be structured-cloneable.
+ */
 import type { MemberRow } from '../../base/memory/member-table.js';
 import type { EndedRun } from '../../state-machine/state.js';
 import type { Settings, Welcome } from '../socket/notices.js';
@@ -7,19 +10,20 @@ import type { SocketPlaces } from '../socket/socket-folder.js';
 import type { GatewayBounds } from './bounds.js';
 
 /**
- * Who may connect. Operators always may, and programs only if the store is `shared`. A `command`
- * has opened a closed directory, and gives it up to a program.
+ * Who may connect. Operators, such as CLI commands, always may. Applications may connect only if
+ * the store is `shared`. `command` means that a CLI command has opened a directory that was not in
+ * use, and will hand it over to an application on request.
  */
 export type Access = 'private' | 'shared' | 'command';
 
 export interface GatewayRecord {
-  /** Of its `SocketFolder`. */
+  /** The paths of the gateway's `SocketFolder`. */
   readonly places: SocketPlaces;
   readonly access: Access;
   readonly clusterId: string;
   readonly settings: Settings;
   readonly pid: number;
-  /** A simulated process has none. */
+  /** Describes the host process. Absent in a simulation. */
   readonly host?: HostRun;
   readonly machineVersions: Welcome['machineVersions'];
   /** The memory of the `MemberTable`. */
@@ -31,12 +35,17 @@ export interface GatewayRecord {
   readonly bounds?: GatewayBounds;
 }
 
-/** The gateway gets this again whenever a node is added or removed. */
+/**
+ * The nodes and their shared memory. Sent to the gateway again whenever a node is added or removed.
+ */
 export interface GatewayNodes {
   readonly all: readonly GatewayNode[];
-  /** The memory of the store of each slot, also of a free one (`cluster/store-memories.ts`). */
+  /** The store memory of each node slot, including unused slots (`cluster/store-memories.ts`). */
   readonly stores: readonly SharedArrayBuffer[];
-  /** What a removed node knew of the run before this one. A snapshot does not pass that on. */
+  /**
+   * Where the cluster's previous run left the store, as known to a removed node. Snapshots do not
+   * carry this information.
+   */
   readonly lastRun: EndedRun | undefined;
 }
 

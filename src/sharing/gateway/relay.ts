@@ -1,8 +1,10 @@
 /**
- * Carries the frames of clients to the nodes, and their answers back.
+ * The part of the gateway that forwards frames from clients in other processes to the Raft nodes,
+ * and routes the responses back.
  *
- * To a node the gateway is one client. So a request gets a new id here, and the channels of watches
- * get the topics of their connection. Sessions are in the bodies, which the relay does not touch.
+ * To a node, the gateway is a single client, so the relay multiplexes like a NAT. Each request gets
+ * a new correlation id, and each watch channel's topic is mapped into a range that belongs to its
+ * connection. Session ids are in the frame bodies, and pass through unchanged.
  */
 import type { ActorContext } from '../../actor/behavior.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
@@ -25,15 +27,20 @@ import type { ClientConnection } from './connection.js';
 
 interface Pending {
   readonly connection: ClientConnection;
-  /** The id that its client has given it. */
+  /** The correlation id that the client chose. */
   readonly requestId: number;
   readonly isRead: boolean;
   sinceMs: number;
 }
 
-/** A client has repeated its request long before this. */
+/**
+ * A request without a response is forgotten after this time. Its client has resent it long before.
+ */
 const pendingMsMax = 5_000;
-/** After so long without room, requests are refused, so that those for other nodes get through. */
+/**
+ * After a connection has been blocked for this long, its requests are rejected instead of waiting,
+ * so that those for other nodes can get through.
+ */
 const blockedMsMax = 250;
 const requestIdMax = 0x7fffffff;
 
@@ -41,7 +48,7 @@ export class Relay {
   readonly #context: Pick<ActorContext, 'link' | 'space'>;
   readonly #clock: Clock;
   readonly #bounds: GatewayBounds;
-  /** The oldest first. */
+  /** The in-flight requests by relayed id, oldest first. */
   readonly #pending = new Map<number, Pending>();
   /** The last `leader-hint` of each node. */
   readonly #hints = new Map<ActorId, { readonly incarnation: number; readonly body: Buffer }>();
@@ -53,17 +60,20 @@ export class Relay {
     this.#clock = clock;
   }
 
-  /** How long the oldest open request has had no answer. Absent if none is open. */
+  /** How long the oldest in-flight request has been waiting, or `undefined` if there is none. */
   get openMs(): number | undefined {
     const [oldest] = this.#pending.values();
     return oldest && this.#clock.nowMs() - oldest.sinceMs;
   }
 
-  /** Passes on a `write`, `read` or `watch`. False if it has to wait for room. */
+  /**
+   * Forwards a `write`, `read` or `watch` frame to its node. Returns false if the frame must wait
+   * for capacity.
+   */
   forward(connection: ClientConnection, frame: FrameReader): boolean {
     const { actor, incarnation, kind } = frame;
     const link = this.#context.link(actor);
-    // The client hears that this incarnation has ended.
+    // Drop the frame. The client is notified separately that this incarnation of the node is gone.
     if (link === undefined || incarnation === 0) return true;
     const isRequest = kind !== clientFrame.watch;
     const topic = isRequest ? 0 : topicOf(frame);
@@ -88,7 +98,10 @@ export class Relay {
     return true;
   }
 
-  /** Passes on a `write-reply`, `write-pending`, `part-of-reply` or `refusal`. */
+  /**
+   * Routes a node's `write-reply`, `write-pending`, `part-of-reply` or `refusal` frame to its
+   * client.
+   */
   answer(frame: Frame): void {
     const { kind, bytes, start, end, correlationId } = frame;
     const pending = this.#pending.get(correlationId);
@@ -102,7 +115,7 @@ export class Relay {
     else this.#forget(correlationId, pending);
   }
 
-  /** Passes on a `watch` of a node. */
+  /** Routes a node's `watch` frame to the connection that owns its topic. */
   report(frame: Frame, connections: ReadonlyMap<number, ClientConnection>): void {
     const topic = topicOf(frame) ?? 0;
     setTopic(frame.bytes, frame.start, topic % topicsOfClient);
@@ -110,7 +123,7 @@ export class Relay {
     connection?.send(headOf(frame, frame.correlationId), bytesIn(frame));
   }
 
-  /** Keeps a `leader-hint` for clients that come later. */
+  /** Saves a `leader-hint` for clients that connect later. */
   noteHint(frame: Frame): void {
     const body = Buffer.from(bytesIn(frame));
     this.#hints.set(frame.source, { incarnation: frame.sourceIncarnation, body });
@@ -120,7 +133,7 @@ export class Relay {
     this.#hints.delete(actor);
   }
 
-  /** Tells a client what the living nodes have said of the leader. */
+  /** Sends a client the latest leader hint from each running node. */
   hint(connection: ClientConnection): void {
     for (const [actor, { incarnation, body }] of this.#hints) {
       if (incarnation !== this.#context.space.incarnation(actor)) continue;
@@ -128,7 +141,7 @@ export class Relay {
     }
   }
 
-  /** Forgets requests that no node will answer. */
+  /** Forgets requests that have had no response for `pendingMsMax`. */
   expire(nowMs: number): void {
     for (const [id, pending] of this.#pending) {
       if (nowMs - pending.sinceMs < pendingMsMax) return;
@@ -149,7 +162,11 @@ export class Relay {
     if (isRead) connection.reads -= 1;
   }
 
-  /** True if the frame has waited long enough. The channel of a watch repeats what is dropped. */
+  /**
+   * Handles a frame for which there is no capacity. Returns false while it should wait. After
+   * `blockedMsMax` it returns true, having rejected a request as overloaded or dropped a watch
+   * frame, which the watch channel resends.
+   */
   #block(connection: ClientConnection, frame: FrameReader): boolean {
     const nowMs = this.#clock.nowMs();
     connection.blockedSinceMs ??= nowMs;

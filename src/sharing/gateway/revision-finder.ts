@@ -1,4 +1,11 @@
-/** Finds the revision at which a watch of another process begins (`RevisionTimeline`). */
+/**
+ * Finds the revision at which a watch from another process starts.
+ *
+ * A watch must include every change that starts after `watch` was called, but the gateway learns of
+ * the call only later. The client therefore sends the time of the call on the computer's monotonic
+ * clock, and this class looks it up in each node's `RevisionTimeline`. When in doubt, the result is
+ * too early rather than too late.
+ */
 import { type Clock, sleep } from '../../base/time/clock.js';
 import type { NodeMemories } from './node-memories.js';
 
@@ -8,7 +15,7 @@ export class RevisionFinder {
   readonly #nodes: NodeMemories;
   readonly #clock: Clock;
   readonly #tickMs: number;
-  /** The last run had ended by then. */
+  /** When the gateway started. The cluster's previous run had stopped by then. */
   readonly #startedAtMs: number;
   #caughtUp: Promise<void> | undefined;
 
@@ -19,12 +26,14 @@ export class RevisionFinder {
     this.#startedAtMs = clock.nowMs();
   }
 
-  /** The newest revision that surely has no change which began after `atMs`. */
+  /**
+   * Resolves to the newest revision that is certain to include no change that started after `atMs`.
+   */
   async revisionAt(atMs: number): Promise<number> {
     this.#caughtUp ??= this.#catchUp();
     await this.#caughtUp;
     const { all, lastRun } = this.#nodes;
-    // The time in a batch may be a tick behind.
+    // The timestamp in a batch can be up to one tick behind.
     const isLater =
       lastRun !== undefined && Math.min(lastRun.endMs + this.#tickMs, this.#startedAtMs) < atMs;
     let revision = isLater ? lastRun.revision : 0;
@@ -34,7 +43,10 @@ export class RevisionFinder {
     return revision;
   }
 
-  /** Nodes that still apply the log of the last run would name a revision of long ago. */
+  /**
+   * Waits until a node has replayed the log of the previous run. Until then, the nodes would report
+   * a revision that is far too old.
+   */
   async #catchUp(): Promise<void> {
     while (this.#nodes.lastRun === undefined) await sleep(this.#clock, lookEveryMs);
   }
