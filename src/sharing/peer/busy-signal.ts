@@ -1,18 +1,26 @@
 /**
- * Lets processes sleep while another one opens or closes the directory.
+ * Lets the processes that share a store wait, without polling, while one of them opens or closes
+ * the data directory.
  *
- * That one listens on the socket `busy` meanwhile, and keeps each connection until it has finished.
- * If it dies, the kernel closes them. Either way the others wake up at once, and need not poll.
+ * The busy process listens on a socket named `busy`, and keeps every connection open until it has
+ * finished. If it dies, the kernel closes the connections. Either way, the waiting processes wake
+ * up immediately.
  */
 import type { Connection } from '../../base/system/system.js';
 import { sleep } from '../../base/time/clock.js';
 import type { SocketFolder } from '../socket/socket-folder.js';
 
 export const busyName = 'busy';
-/** The thread of that process may be blocked while its gateway serves. */
+/**
+ * The longest wait. The busy process's thread may be blocked even though its gateway is already
+ * serving.
+ */
 const sleepMsMax = 2_000;
 
-/** Only the holder of the lock of the folder may call it. Without a socket, the others poll. */
+/**
+ * Marks this process as busy until the result is disposed. The caller must hold the lock on the
+ * socket directory. If the socket cannot be created, the other processes poll instead.
+ */
 export async function showBusy(folder: SocketFolder): Promise<Disposable> {
   const sleepers = new Set<Connection>();
   const keep = (socket: Connection): void => {
@@ -31,7 +39,10 @@ export async function showBusy(folder: SocketFolder): Promise<Disposable> {
   return { [Symbol.dispose]: end };
 }
 
-/** Resolves to false at once if no process is busy. Never rejects. */
+/**
+ * Waits while another process is busy, for at most `sleepMsMax`, and resolves to true. Resolves to
+ * false immediately if no process is busy. Never rejects.
+ */
 export async function sleepWhileBusy(folder: SocketFolder, signal?: AbortSignal): Promise<boolean> {
   const socket = await folder.connect(busyName).catch(() => undefined);
   if (socket === undefined) return false;

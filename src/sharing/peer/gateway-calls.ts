@@ -1,4 +1,11 @@
-/** Questions for the gateway itself, which no node answers. */
+/**
+ * The client side of remote calls to the gateway, the actor that serves a shared store's socket in
+ * the host process. These calls are handled by the gateway itself rather than relayed to a node:
+ * operator calls, and finding the revision at which a watch starts.
+ *
+ * Calls wait while there is no connection. If the host goes away, a pending call is either resent
+ * to the next host or rejected.
+ */
 
 import { stopped } from '../../api/refusal.js';
 import { RaftError, unpackError } from '../../base/errors.js';
@@ -11,7 +18,7 @@ import type { HostConnection } from './host-connection.js';
 
 interface OpenCall {
   readonly notice: ClientNotice;
-  /** Whether the next host is asked, if this one ends. */
+  /** Whether to resend the call to the next host if the connection is lost. */
   readonly isRepeated: boolean;
   readonly resolve: (value: unknown) => void;
   readonly reject: (reason: unknown) => void;
@@ -30,7 +37,7 @@ export class GatewayCalls {
     this.#clock = clock;
   }
 
-  /** See `PeerSetup.findRevision`. It has no time limit, because a watch has none. */
+  /** Implements `PeerSetup.findRevision`. There is no timeout, because a watch has none. */
   readonly findRevision = (onFound: (revision: number) => void): void => {
     const resolve = (revision: unknown): void => onFound(Number(revision));
     const call = { isRepeated: true, resolve, reject: () => onFound(0) };
@@ -40,8 +47,9 @@ export class GatewayCalls {
   };
 
   /**
-   * Waits for a host if there is none. Rejects with `RAFT_NODE_DOWN` if the host ends first and
-   * the call is not repeated, with `RAFT_TIMEOUT`, `RAFT_STOPPED`, and the reason of the signal.
+   * Calls a gateway method, first waiting for a host if there is none. Rejects with
+   * `RAFT_NODE_DOWN` if the connection is lost and `isRepeated` is false. Can also reject with
+   * `RAFT_TIMEOUT`, `RAFT_STOPPED` or the signal's reason.
    */
   async call(
     method: string,
@@ -80,6 +88,10 @@ export class GatewayCalls {
     else call?.reject(unpackError(error));
   }
 
+  /**
+   * Sends all pending calls over a new connection. With `undefined`, rejects those that are not to
+   * be resent.
+   */
   connect(connection: HostConnection | undefined): void {
     this.#connection = connection;
     for (const [id, { notice, isRepeated }] of this.#open) {

@@ -1,9 +1,10 @@
 /**
- * Starts the failed nodes of a shared store again, because no program has a `restart` for them.
+ * Automatically restarts the failed nodes of a shared store, with backoff. It runs in the host (the
+ * process with the nodes), because a shared store gives the application no `restart` method.
  *
- * If that does not bring a majority back, the cause may be in this process, such as a lack of file
- * descriptors or a lost claim on the directory. Then the host steps down, and another process gets
- * its turn.
+ * If restarts do not restore a majority, the cause may lie in this process, such as running out of
+ * file descriptors or losing its ownership claim on the directory. The host then steps down, so
+ * that another process can take over.
  */
 
 import { ExponentialBackoff } from '../../base/time/backoff.js';
@@ -13,15 +14,23 @@ import type { NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import type { Hosted } from './hosted.js';
 
-/** Files that are lost, corrupt or of another version are the same at the next start. */
+/**
+ * The failures that a restart may fix. Files that are lost, corrupt or of another version would
+ * fail in the same way again.
+ */
 const mayPass: readonly string[] = ['RAFT_STORAGE_FAILED', 'RAFT_NODE_DOWN', 'RAFT_MACHINE_FAILED'];
 
-/** The pause before a restart while the store serves. Each restart reads a whole log. */
+/**
+ * The delay before a restart while the store still has a majority. Each restart reads a whole log.
+ */
 const pauseMs = { min: 200, max: 30_000 } as const;
-/** The same without a majority. When it has reached its maximum, the host steps down. */
+/**
+ * The delay before a restart while there is no majority. When it reaches its maximum, the host
+ * steps down.
+ */
 const urgentPauseMs = { min: 50, max: 1_600 } as const;
 
-/** A backoff that starts over when it has not been needed for twice its longest pause. */
+/** An exponential backoff that resets after it has been unused for twice its maximum delay. */
 class Pauses {
   readonly #backoff: ExponentialBackoff;
   readonly #calmMs: number;
@@ -32,7 +41,10 @@ class Pauses {
     this.#calmMs = 2 * range.max;
   }
 
-  /** The restart after a pause has ended. It may have taken long. */
+  /**
+   * Records when a restart finished. The reset period counts from then, because a restart can be
+   * slow.
+   */
   note(nowMs: number): void {
     this.#lastMs = nowMs;
   }
@@ -50,7 +62,7 @@ export class Healer implements Disposable {
   readonly #listener: Disposable;
   readonly #usual = new Pauses(pauseMs);
   readonly #urgent = new Pauses(urgentPauseMs);
-  /** Nodes whose threads have ended with an error, and have not run since. */
+  /** Nodes whose threads have exited with an error and have not started again since. */
   readonly #dying = new Set<NodeId>();
   #due: { readonly pauses: Pauses; readonly timer: Timer } | undefined;
   #state: 'watching' | 'restarting' | 'ended' = 'watching';
@@ -64,7 +76,7 @@ export class Healer implements Disposable {
       if (event.kind === 'node-down' && event.reason === 'error') this.#dying.add(event.nodeId);
       if (['storage-failed', 'node-down', 'node-given-up'].includes(event.kind)) this.#plan();
     });
-    // A node may have failed while the cluster opened.
+    // A node may have failed while the cluster was opening.
     this.#plan();
   }
 
@@ -90,6 +102,10 @@ export class Healer implements Disposable {
     return this.#failed.filter(({ code }) => mayPass.includes(code));
   }
 
+  /**
+   * Schedules a restart of the failed nodes, or steps down if the majority is lost and restarts
+   * cannot restore it.
+   */
   #plan(): void {
     const failed = this.#failed;
     const isSound = (id: NodeId): boolean => !failed.some(({ nodeId }) => nodeId === id);

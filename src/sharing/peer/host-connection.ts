@@ -1,4 +1,9 @@
-/** A connection to the gateway of the process that runs the cluster. */
+/**
+ * A client's socket connection to the gateway in the host, the process that runs a shared store's
+ * nodes. `open` connects, and `greet` performs the handshake. After that, the connection carries
+ * binary frames to and from the nodes, and notices (JSON messages) to and from the gateway itself.
+ * Incoming frames are buffered until `drain`.
+ */
 
 import { isRaftError, unpackError } from '../../base/errors.js';
 import type { Connection } from '../../base/system/system.js';
@@ -16,16 +21,25 @@ import {
 } from '../socket/notices.js';
 import { hostName, type SocketFolder } from '../socket/socket-folder.js';
 
-/** The longest answer is a value of 8 MiB behind 1 MiB of others, or the result of a call. */
+/**
+ * The size limit of an incoming frame. The largest are a response with an 8 MiB value after 1 MiB
+ * of other values, and the result of a gateway call.
+ */
 const bodyBytesMax = 2 ** 25;
 
-/** Each chunk is copied at once, so all connections of a thread can share this. */
+/**
+ * The socket read buffer. Each chunk is copied out immediately, so all connections in a thread
+ * share it.
+ */
 let chunk: Buffer | undefined;
 
 export class HostConnection {
-  /** Resolves when it has ended: with the refusal of the gateway, if there was one. */
+  /**
+   * Resolves when the connection has closed. The value is the gateway's rejection or a protocol
+   * error, if there was one.
+   */
   readonly closed: Promise<Error | undefined>;
-  /** Called when frames have come, and when there is room again. */
+  /** Called when data has arrived, and when the socket can accept writes again. */
   onActivity: () => void = () => {};
   readonly #socket: Connection;
   readonly #reader: FrameReader;
@@ -40,7 +54,7 @@ export class HostConnection {
     this.closed = new Promise((resolve) => socket.once('close', () => resolve(this.#refusal)));
   }
 
-  /** Rejects with the error of the system if nobody listens. */
+  /** Connects to the gateway's socket. Rejects with the system error if nothing is listening. */
   static async open(folder: SocketFolder): Promise<HostConnection> {
     chunk ??= Buffer.allocUnsafeSlow(2 ** 16);
     const buffer = chunk;
@@ -55,14 +69,15 @@ export class HostConnection {
     return connection;
   }
 
-  /** What waits for the gateway. */
+  /** The number of bytes waiting to be sent to the gateway. */
   get unsentBytes(): number {
     return this.#writer.unsentBytes;
   }
 
   /**
-   * Resolves to the welcome, or to `undefined` if the connection ends first. Rejects with a
-   * refusal, of the gateway or of this side. What follows the welcome waits for `drain`.
+   * Performs the handshake. Resolves to the gateway's welcome, or to `undefined` if the connection
+   * closes first. Rejects if either side rejects the other. Frames that follow the welcome are kept
+   * for `drain`.
    */
   async greet(hello: Hello): Promise<Welcome | undefined> {
     const welcomed = new Promise<Welcome>((resolve) => {
@@ -84,7 +99,10 @@ export class HostConnection {
     return answer;
   }
 
-  /** Hands out what has come. Returns the number of frames. */
+  /**
+   * Passes all complete frames and notices received so far to the callbacks, and returns their
+   * number.
+   */
   drain(onFrame: (frame: FrameReader) => void, onNotice: (notice: GatewayNotice) => void): number {
     const reader = this.#reader;
     let count = 0;
@@ -98,7 +116,7 @@ export class HostConnection {
     return count;
   }
 
-  /** It leaves at once, because the thread may block before its tick ends. */
+  /** Sends a frame immediately, because the thread may block before the end of the current tick. */
   send(head: FrameHead, body: Uint8Array): void {
     this.#writer.add(head, body);
     this.#writer.flush();

@@ -1,12 +1,17 @@
 /**
- * Finds the process that runs the cluster of a directory, or becomes that process.
+ * Finds the host of a shared store (the process that runs the cluster in its data directory) and
+ * connects to its gateway. If there is no host, this process can become it by opening the cluster.
  *
- *     connect to the gateway ── nobody ──> is a process busy? ── no ──> lock the folder, and open
- *               ^                                 │ sleep until it is not          │
- *               └─────────────────────────────────┴────────────────────────────────┘
+ *     connect to the gateway ── none ──> is a process busy? ── no ──> take the lock, and open
+ *               ^                               │ yes: wait for it               │
+ *               └───────────────────────────────┴────────────────────────────────┘
  *
- * The lock of the folder only saves the others the cost of trying. That there are never two hosts
- * follows from the locks of the nodes' directories, which a frozen process keeps.
+ * A process is busy while it opens or closes the directory (`busy-signal.ts`). The lock in the
+ * diagram is on the socket directory, and only saves other processes the cost of trying. What
+ * prevents two hosts is the locks on the nodes' directories, which even a frozen process keeps.
+ *
+ * A CLI command (an operator) can host a directory that no application is using. It then listens on
+ * the `yield` socket, where an application asks it to hand the directory over.
  */
 
 import { dirname } from 'node:path';
@@ -30,21 +35,24 @@ import type { Hosted, SharedDirectory } from './hosted.js';
 
 export interface SearchPlan {
   readonly directory: SharedDirectory;
-  /** Opens the cluster here. Absent: it only joins. */
+  /** Opens the cluster in this process. If `undefined`, this process never becomes the host. */
   readonly host: (() => Promise<Hosted>) | undefined;
-  /** Without `host`: has another process open the cluster. */
+  /** Makes another process open the cluster. Used only if there is no `host`. */
   readonly delegate?: (() => Promise<void>) | undefined;
-  /** How long a process that has the directory may stay silent. */
+  /** How long to wait for a response from a process that holds the directory. */
   readonly silenceMsMax: number;
 }
 
 export interface SearchOptions {
   readonly hello: Hello;
-  /** Ends the search with its reason. */
+  /** Aborts the search, which then rejects with the signal's reason. */
   readonly signal: AbortSignal;
   /** How long another process may take to open the directory. */
   readonly timeoutMs: number;
-  /** How long it leaves a free directory to others. */
+  /**
+   * How long to wait before opening an unused directory, so that other processes get the first
+   * chance.
+   */
   readonly graceMs: number;
 }
 
@@ -53,22 +61,34 @@ export interface Found {
   readonly welcome: Welcome;
 }
 
-/** Between two attempts, when there is no event to wait for: another release has the directory. */
+/**
+ * The backoff between attempts when there is no event to wait for, as when an earlier release holds
+ * the directory.
+ */
 const pauseMs = { min: 2, max: 100 } as const;
-/** Time for a thread that was busy to read its sockets. */
+/**
+ * Extra time after the handshake times out, so that this thread can read its socket if it was
+ * blocked.
+ */
 const readingMs = 20;
 
 export class HostSearch {
   /** The cluster, while it runs in this process. */
   hosted: Hosted | undefined;
-  /** Called whenever a program wants the directory that an operator has opened here. */
+  /**
+   * Called whenever an application asks for the directory that this process has opened as an
+   * operator.
+   */
   onAsked: () => void = () => {};
   readonly #plan: SearchPlan;
   readonly #folder: SocketFolder;
   readonly #clock: Clock;
   #lock: Disposable | undefined;
   #yieldListener: Disposable | undefined;
-  /** Why the directory could not be had, and since when a process without a gateway has it. */
+  /**
+   * Set while a process without a gateway holds the directory: the error to report, and when that
+   * was first seen.
+   */
   #locked: { readonly error: RaftError; readonly sinceMs: number } | undefined;
 
   constructor(plan: SearchPlan) {
@@ -77,7 +97,10 @@ export class HostSearch {
     this.#clock = this.#folder.system.clock;
   }
 
-  /** Rejects with a refusal of the host, as opening the cluster does, and with `RAFT_TIMEOUT`. */
+  /**
+   * Connects to the host, opening the cluster first if necessary. Rejects if the host rejects this
+   * client, if opening the cluster fails, or with `RAFT_TIMEOUT`.
+   */
   async find({ hello, signal, timeoutMs, graceMs }: SearchOptions): Promise<Found> {
     const { silenceMsMax } = this.#plan;
     const [folder, clock] = [this.#folder, this.#clock];
@@ -98,14 +121,15 @@ export class HostSearch {
         }
       }
       this.#checkLocked();
-      // The gateway of this process has ended for good, or its socket is gone.
+      // If this process is the host, its gateway has failed permanently or its socket is gone, so
+      // use the limit for an unresponsive host.
       const limitMs = this.hosted === undefined ? timeoutMs : silenceMsMax;
       if (clock.nowMs() - sinceMs >= limitMs) throw silent(folder, limitMs);
       await sleep(clock, backoff.next(), { signal });
     }
   }
 
-  /** Closes the cluster, if it runs here. */
+  /** Closes the cluster if it runs in this process, and releases the lock. */
   async release(): Promise<void> {
     const { hosted } = this;
     if (hosted === undefined) return;
@@ -126,6 +150,10 @@ export class HostSearch {
     this.#lock = undefined;
   }
 
+  /**
+   * Tries to connect to the gateway and complete the handshake. Resolves to 'nobody' if nothing is
+   * listening, and to 'later' after a transient failure.
+   */
   async #join(hello: Hello, signal: AbortSignal): Promise<Found | 'nobody' | 'later'> {
     const { silenceMsMax } = this.#plan;
     const folder = this.#folder;
@@ -150,7 +178,7 @@ export class HostSearch {
       throw strangeHost(folder);
     } catch (error) {
       connection.close();
-      // The gateway had not written its key yet.
+      // The pipe key has changed, so the gateway had not written it yet when it was read.
       if (readPipeKey(folder)?.ofClient !== key?.ofClient) return 'later';
       if (!isRaftError(error) || error.details['isCommand'] !== true) throw error;
       await askToYield(folder);
@@ -158,7 +186,7 @@ export class HostSearch {
     }
   }
 
-  /** What a failed connection to the gateway means. */
+  /** Classifies an error from connecting to the gateway, or throws if it is fatal. */
   async #whyNot(error: NodeJS.ErrnoException): Promise<'nobody' | 'later'> {
     const folder = this.#folder;
     if (error.code === 'ENOENT' || error.code === 'ECONNREFUSED') return 'nobody';
@@ -166,22 +194,28 @@ export class HostSearch {
     if (error.code !== 'EACCES') {
       throw storageFailure(error, 'connecting to its host', dirname(folder.path));
     }
-    // A process that was killed may have left a socket that is read-only, or another user's.
+    // A killed process may have left a socket that is read-only or belongs to another user.
     if (!(await this.#plan.directory.isInUse())) return 'nobody';
     throw denied(folder, error);
   }
 
-  /** Whether the process behind a named pipe has the directory. Release 0.2.0 has no key. */
+  /**
+   * Whether the process behind a named pipe really holds the directory. Release 0.2.0 writes no
+   * key.
+   */
   async #isHost({ secret }: Welcome, key: PipeKey | undefined): Promise<boolean> {
     return key ? isSecret(secret, key.ofHost) : await this.#plan.directory.isInUse();
   }
 
-  /** True if the cluster runs now. Throws if nobody has the directory, and this peer only joins. */
+  /**
+   * Opens the cluster, here or through `delegate`, and resolves to true if that was done. Throws if
+   * no process holds the directory and this one can only join.
+   */
   async #take(hello: Hello, { mayOpen }: { readonly mayOpen: boolean }): Promise<boolean> {
     const { directory, host, delegate } = this.#plan;
     if (host !== undefined) return mayOpen && (await this.#open(host, hello));
     if (await directory.isInUse()) {
-      // Its gateway may not listen yet.
+      // The holder's gateway may not be listening yet.
       this.#locked ??= { error: withoutGateway(this.#folder), sinceMs: this.#clock.nowMs() };
       return false;
     }
@@ -191,7 +225,9 @@ export class HostSearch {
     return mayOpen;
   }
 
-  /** False if another process has the directory. */
+  /**
+   * Opens the cluster in this process. Resolves to false if another process holds the directory.
+   */
   async #open(host: () => Promise<Hosted>, { isOperator, clusterId }: Hello): Promise<boolean> {
     const { directory } = this.#plan;
     const folder = this.#folder;
@@ -212,9 +248,10 @@ export class HostSearch {
     try {
       using _busy = await showBusy(folder);
       checkCluster();
-      // That of a command that was killed.
+      // Remove the socket that a killed CLI command may have left.
       folder.removeWithDrafts(yieldName);
-      // It listens for as long as it has a lock, so that no program is refused in between.
+      // An operator listens for as long as it holds any lock, so that there is no moment in which
+      // an application would be rejected.
       if (isOperator)
         this.#yieldListener = await folder.listen(yieldName, this.#handleProgramConnection);
       this.hosted = await host();
@@ -233,8 +270,9 @@ export class HostSearch {
   };
 
   /**
-   * A process that is not shared may be starting or closing. One of an earlier release never
-   * answers.
+   * Throws once a process without a gateway has held the directory for `silenceMsMax`. The wait
+   * allows for a non-shared process that is starting or closing. A process of an earlier release
+   * never responds.
    */
   #checkLocked(): void {
     const locked = this.#locked;

@@ -1,4 +1,8 @@
-/** What a peer needs of a cluster that runs in its own process, and of the directory. */
+/**
+ * The interfaces through which a peer (a process's client of a shared store) uses the data
+ * directory, and the cluster while it runs in the peer's own process. `src/cluster/` and the
+ * simulator implement them, so `src/sharing/` does not depend on either.
+ */
 
 import type { MemberTable } from '../../base/memory/member-table.js';
 import type { Refable } from '../../base/runtime/keep-alive.js';
@@ -9,32 +13,33 @@ import type { Memories } from '../../state-machine/reader.js';
 import type { ClusterEvent } from '../../status/event.js';
 import type { SocketFolder } from '../socket/socket-folder.js';
 
+/** A cluster that runs in this process. */
 export interface Hosted {
   readonly members: MemberTable;
   readonly failures: Pick<FailureBoard, 'failureOf'>;
-  /** What keeps the process alive for the nodes. */
+  /** Controls whether the nodes keep the process alive. */
   readonly keepAlive?: Refable;
-  /** Links this thread to the nodes, until the result is closed. */
+  /** Connects a client in this thread directly to the nodes, until the result is closed. */
   enter(client: LocalClient): Promise<{ close(): Promise<void> }>;
-  /** Rejects if the node cannot serve. */
+  /** Restarts a node. Rejects if the node cannot serve. */
   restart(node: NodeId): Promise<unknown>;
   onAny(listener: (event: ClusterEvent) => void): Disposable;
   close(): Promise<void>;
 }
 
-/** The client in the process of the nodes. It needs no socket. */
+/** A client in the same process as the nodes, which reaches them without the socket. */
 export interface LocalClient {
-  /** Called once, before the others. */
+  /** Called once, before the other methods. */
   begin(actor: ClientActor, stores: Memories): void;
   turn(): void;
   peerDown(): void;
 }
 
-/** The data directory, as far as a search for its host needs it. */
+/** What the search for a host needs to know about the data directory. */
 export interface SharedDirectory {
   readonly folder: SocketFolder;
-  /** Whether a process has locked the directory of a node. */
+  /** Whether any process has locked a node's directory. */
   isInUse(): Promise<boolean>;
-  /** False if no node of this cluster is there. */
+  /** Returns false if the directory contains no node of this cluster. */
   mayHold(clusterId: string): boolean;
 }

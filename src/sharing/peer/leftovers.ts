@@ -1,8 +1,10 @@
 /**
- * Removes what processes that were killed have left in the folder of sockets.
+ * Cleans up what killed processes have left in a shared store's socket directory: dead sockets,
+ * lock files, and drafts (sockets that still have their temporary name).
  *
- * The gateway's socket and the signs of life are left to the gateway. It must see a dead sign, or
- * the leases of its owner would last for their whole time.
+ * The gateway's socket and the clients' liveness sockets are left for the gateway to remove. The
+ * gateway must see that a liveness socket is dead in order to revoke its owner's leases
+ * immediately. If the socket were simply missing, the leases would last for their full TTL.
  */
 import { basename, dirname, join } from 'node:path';
 import { orNothing } from '../../base/errors.js';
@@ -13,8 +15,10 @@ import { SocketFolder, yieldName } from '../socket/socket-folder.js';
 import { busyName } from './busy-signal.js';
 
 /**
- * Only its owner can use the folder. So that of another user must go, when no process has a node
- * and none answers there. If it cannot be emptied, it is moved aside. Never rejects.
+ * Removes a socket directory that belongs to another user, since only its owner can use it. This is
+ * done only if no process holds a node's directory and no socket in it accepts connections. If the
+ * directory cannot be emptied, it is renamed instead. Dead liveness sockets are recreated as empty
+ * files. Never rejects.
  */
 export async function reclaimFolder(
   { places, system }: SocketFolder,
@@ -24,10 +28,11 @@ export async function reclaimFolder(
   for (const place of places) {
     if (!files.isOfOtherUser?.(place) || (await isInUse().catch(() => true))) continue;
     const answers = await answersIn(system, place);
-    // Another process may have done the same meanwhile.
+    // Check the owner again, because another process may have replaced the directory in the
+    // meantime.
     if (isAnyAlive(answers) || !files.isOfOtherUser(place)) continue;
     if (!remove(system, place, answers)) {
-      // Two that come at once use the same name, so only the first one can move a folder there.
+      // Concurrent processes choose the same new name, so only the first rename can succeed.
       orNothing(() => files.rename(place, `${place}~${files.idOf(place).replace(/\D/g, '')}`));
     }
     for (const [name, answer] of answers) {
@@ -40,7 +45,9 @@ export async function reclaimFolder(
   }
 }
 
-/** Call it with the locks of the nodes. Never rejects. */
+/**
+ * Removes all leftovers. The caller must hold the locks on the nodes' directories. Never rejects.
+ */
 export async function sweepFolder(folder: SocketFolder): Promise<void> {
   const { places, system } = folder;
   await reclaimFolder(folder, async () => false);
@@ -60,16 +67,21 @@ async function sweepPlace(system: System, place: string): Promise<void> {
   for (const name of namesIn(system, place)) {
     const [owner = '', ending] = name.split('.');
     if (ending === undefined || !isPeerOwner(owner)) continue;
-    // The draft of a sign. A peer that has not listened yet makes another one.
+    // This is the draft of a liveness socket. If its peer is alive but not listening yet, it
+    // creates another.
     const isDead = (await ask(system, join(place, name))) === 'dead';
     if (isDead && (await ask(system, join(place, owner))) === 'dead') folder.remove(name);
   }
-  // Taking the lock removes dead claims. If another process has it, the rest is that one's.
+  // Taking the lock removes dead ownership claims. If another process holds the lock, the remaining
+  // sockets belong to that process.
   using lock = await lockDirectory(place, system).catch(() => undefined);
   if (lock !== undefined) for (const name of [busyName, yieldName]) folder.removeWithDrafts(name);
 }
 
-/** `closed`: this user may not ask. Nor could the process behind it work with this one. */
+/**
+ * The state of a socket. `closed` means that this user may not connect, in which case the process
+ * behind the socket could not work with this one anyway.
+ */
 type Answer = 'alive' | 'dead' | 'closed';
 type Answers = ReadonlyMap<string, Answer>;
 
@@ -96,7 +108,10 @@ function isAnyAlive(answers: Answers): boolean {
   return [...answers.values()].includes('alive');
 }
 
-/** Removes these files, and the folder. False if it stays. */
+/**
+ * Removes the listed files and then the directory. Returns false if another user's directory
+ * remains.
+ */
 function remove({ files }: System, folder: string, answers: Answers): boolean {
   for (const name of answers.keys()) orNothing(() => files.remove(join(folder, name)));
   orNothing(() => files.removeFolder(folder));

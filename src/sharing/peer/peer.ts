@@ -1,6 +1,18 @@
 /**
- * A peer: one client of a directory, from its opening to its close, whichever process runs the
- * cluster in that time. When it loses its host, it looks for the next one, and may become that.
+ * A peer: one process's client of a store that several processes share through a data directory.
+ * This is the entry point of `src/sharing/`.
+ *
+ * One process, the host, runs the Raft nodes. The others reach them through a socket (`socket/`)
+ * that is served by the host's gateway actor (`gateway/`). When a peer loses its host, it searches
+ * for the next one, and may become the host itself. The application keeps the same store object
+ * throughout. `Peer` ties these parts together:
+ *
+ * - `HostSearch` connects to the host, or opens the cluster in this process.
+ * - `RoamingActor` routes the ordinary client's frames over the socket, or directly to the nodes if
+ *   they are local.
+ * - `Sign` is the liveness socket, which keeps the peer's leases alive across host failovers.
+ * - `GatewayCalls` makes calls to the gateway itself.
+ * - `Healer` restarts failed nodes while this peer is the host.
  */
 
 import type { CodecName } from '../../api/codec.js';
@@ -42,40 +54,59 @@ import { RoamingActor } from './roaming-actor.js';
 import { type Sign, showSign } from './sign.js';
 
 export interface PeerOptions<Store> extends Omit<SearchPlan, 'silenceMsMax'> {
-  /** An operator may also join a cluster that is not shared. It does not restart failed nodes. */
+  /**
+   * Whether this is an operator, such as a CLI command. An operator may also join a cluster that is
+   * not shared, and does not restart failed nodes.
+   */
   readonly isOperator: boolean;
-  /** What operators see of it. */
+  /** Describes this process to operators. */
   readonly process?: ProcessRun;
   /**
-   * What it expects of the first host. All later ones must have the founders and the codec of that.
+   * The settings that the first host must have. Later hosts must also have the first host's initial
+   * members and codec.
    */
   readonly settings: Partial<Settings>;
-  /** Called if the first host is another process. It rejects if this one could not follow that. */
+  /**
+   * Called if the first host is another process. Rejects if this process would not be able to take
+   * over from that host.
+   */
   readonly checkFit?: (welcome: Welcome) => Promise<void>;
-  /** Its own limits. `codec` is the one by which it reads values. Default: that of the store. */
+  /**
+   * The client's own limits. `codec` is the codec used to read values. Default: the store's codec.
+   */
   readonly options: ClientOptions;
   readonly budget?: ClientSetup['budget'];
   readonly bounds?: ClientSetup['bounds'];
-  /** Adds the clocks, and makes the client. */
+  /** Creates the client from `setup`, adding the clocks. */
   readonly createStore: (setup: ClientSetup, peer: PeerView) => Store;
   readonly requestTimeoutMs: number;
   readonly startTimeoutMs: number;
-  /** How long it leaves the directory to others when its host has ended. */
+  /**
+   * After losing its host, how long this peer waits before opening the directory itself, so that
+   * other processes get the first chance.
+   */
   readonly graceMs: number;
 }
 
-/** What a store may show of its peer. */
+/** The parts of a peer that its store may expose. */
 export type PeerView = Pick<Peer<EmbeddedClient>, 'calls' | 'events' | 'hostPid' | 'isHost'>;
 
 type PeerPlan<Store> = PeerOptions<Store> & SearchPlan;
 
-/** A host gets at least so long for its welcome, however short the time limit of calls is. */
+/**
+ * The minimum time that a host gets to complete the handshake, however short the call timeout is.
+ */
 const silenceMsMin = 2_000;
-/** After an attempt has failed, the next one waits for so long, and then longer. */
+/** The backoff after a failed search for a host. */
 const retryMs = { min: 50, max: 1_000 } as const;
-/** A peer that only joins sleeps until a gateway starts. It also looks after so long. */
+/**
+ * A peer that can only join waits for a new gateway to contact it, but also checks after this long.
+ */
 const withoutHostMs = 30_000;
-/** A host that has stepped down leaves the directory to the others for so long. */
+/**
+ * After stepping down, a host waits this long before reopening the directory, so that another
+ * process can take over.
+ */
 const steppedDownMs = 500;
 
 export class Peer<Store extends EmbeddedClient> {
@@ -84,11 +115,14 @@ export class Peer<Store extends EmbeddedClient> {
   readonly codec: CodecName;
   readonly calls: GatewayCalls;
   readonly events: EventHub<SharedEvent> = new EventHub(sharedEventKinds);
-  /** Of the last host. One of an earlier release does not say it. */
+  /** The process id of the latest host. A host that runs an earlier release does not report it. */
   hostPid: number | undefined;
   readonly #plan: PeerPlan<Store>;
   readonly #clock: Clock;
-  /** It also runs while the process is frozen, so its times compare with those of the host. */
+  /**
+   * A clock that keeps running while the process is frozen, so its times are comparable with the
+   * host's.
+   */
   readonly #steady: Clock;
   readonly #sign: Sign;
   readonly #search: HostSearch;
@@ -102,7 +136,10 @@ export class Peer<Store extends EmbeddedClient> {
   #connection: HostConnection | undefined;
   #guest: { close(): Promise<void> } | undefined;
   #healer: Healer | undefined;
-  /** Of the last host. It never falls: an earlier release does not open data of a later one. */
+  /**
+   * The data format version of the latest host. It never decreases, because an earlier release
+   * cannot open the data of a later one.
+   */
   #hostFormat: number;
   #haveNodesChanged = false;
   #following: Promise<void> = Promise.resolve();
@@ -149,11 +186,15 @@ export class Peer<Store extends EmbeddedClient> {
       { ...setup, budget: plan.budget, bounds: plan.bounds, keepAlive: sign.keepAlive },
       this,
     );
-    // The gateway, or the next one, ends its leases and removes the file.
+    // On exit, mark the liveness socket as dead. This gateway or the next one then revokes the
+    // peer's leases and removes the file.
     this.#exit = system.atExit('last', () => plan.directory.folder.markEnded(owner));
   }
 
-  /** Rejects as `HostSearch.find` and `checkFit` do. Then nothing of it is left in the directory. */
+  /**
+   * Creates a peer and connects it to the host, which may be this process. Rejects as
+   * `HostSearch.find` and `checkFit` do, and then leaves nothing behind in the directory.
+   */
   static async open<Store extends EmbeddedClient>(
     options: PeerOptions<Store>,
     signal: AbortSignal = new AbortController().signal,
@@ -168,7 +209,7 @@ export class Peer<Store extends EmbeddedClient> {
     try {
       const timeoutMs = plan.startTimeoutMs;
       found = await search.find({ hello: helloOf(plan, sign), signal, timeoutMs, graceMs: 0 });
-      // The host may have made the folder only now.
+      // The host may have only just created the socket directory.
       if (isVisitor) await sign.renew();
       if (search.hosted === undefined) await plan.checkFit?.(found.welcome);
       peer = new Peer(plan, sign, search, found.welcome);
@@ -188,7 +229,7 @@ export class Peer<Store extends EmbeddedClient> {
     return this.#actor.isLocal;
   }
 
-  /** See `Presence.hosts`. The last one may have ended. */
+  /** The hosts that this peer knows of; see `Presence.hosts`. The last one may have exited. */
   get hosts(): readonly HostRun[] {
     return this.#hello.hosts ?? [];
   }
@@ -197,13 +238,18 @@ export class Peer<Store extends EmbeddedClient> {
     return this.#sign.isShown();
   }
 
-  /** Closes the cluster if it runs here, and goes on as a client of the next host. */
+  /**
+   * Closes the cluster if it runs in this process. The peer continues as a client of the next host.
+   */
   #yield(): void {
     if (this.#guest === undefined) return;
     this.#yielding ??= this.#moveOut().catch(() => undefined);
   }
 
-  /** Never rejects. It ends with the close. */
+  /**
+   * The reconnect loop: whenever the connection is lost, finds the next host. Runs until the peer
+   * is closed, and never rejects.
+   */
   async #follow(attached: Promise<void>, first: HostConnection): Promise<void> {
     const { signal } = this.#closing;
     await attached.catch(() => first.close());
@@ -212,13 +258,15 @@ export class Peer<Store extends EmbeddedClient> {
       this.#noteOfHost({ lostAt: wallClockMs() });
       this.#detach();
       if (!signal.aborted) this.events.emit({ kind: 'host-lost', at: this.#steady.nowMs() });
-      // A gateway that ends each connection must not be asked without a pause.
+      // Pause, to avoid a busy loop with a gateway that rejects every connection.
       if (refusal !== undefined) await sleep(this.#clock, retryMs.min, { signal });
       connection = await this.#findNext();
     }
   }
 
-  /** `undefined` once it closes. */
+  /**
+   * Searches until it has attached to a host. Resolves to `undefined` if the peer is closed first.
+   */
   async #findNext(): Promise<HostConnection | undefined> {
     const { signal } = this.#closing;
     const { startTimeoutMs: timeoutMs, silenceMsMax, host, delegate } = this.#plan;
@@ -227,7 +275,7 @@ export class Peer<Store extends EmbeddedClient> {
       const graceMs = Math.max(this.#plan.graceMs, this.#yielding ? steppedDownMs : 0);
       await this.#yielding;
       this.#yielding = undefined;
-      // Each gateway that starts looks at all signs.
+      // A new gateway connects to every liveness socket, so a visit signals that there is a host.
       const visit = this.#sign.nextVisit();
       let found: Found | undefined;
       try {
@@ -240,10 +288,11 @@ export class Peer<Store extends EmbeddedClient> {
         found?.connection.close();
         this.#detach();
         if (signal.aborted) break;
-        // Nobody can reach the nodes of a host that cannot reach its own gateway.
+        // If this host cannot reach its own gateway, no other process can reach its nodes, so step
+        // down.
         if (this.#search.hosted) this.#yielding ??= this.#moveOut().catch(() => undefined);
         this.#tellOf('takeover-failed', packError(error));
-        // Another process may still succeed. If none does, calls say why.
+        // Another process may still succeed. If none does in time, make calls fail with this error.
         if (this.#clock.nowMs() - beganMs >= silenceMsMax) this.#report(error);
         const isAway = !host && !delegate && isRaftError(error, 'RAFT_NODE_DOWN');
         const canOnlyWait = isAway && this.hasSign;
@@ -283,7 +332,10 @@ export class Peer<Store extends EmbeddedClient> {
     this.store.peerDown();
   }
 
-  /** The cluster runs here, so the client takes its rings and reads its memory. */
+  /**
+   * Switches the client to the cluster in this process, so that it uses the nodes' ring buffers and
+   * reads their memory directly.
+   */
   async #moveIn(hosted: Hosted): Promise<void> {
     this.#guest = await hosted.enter({
       begin: (context, stores) => {
@@ -302,6 +354,7 @@ export class Peer<Store extends EmbeddedClient> {
     });
   }
 
+  /** Detaches the client from the cluster in this process, if any, and closes that cluster. */
   async #moveOut(): Promise<void> {
     const guest = this.#guest;
     this.#guest = undefined;
@@ -317,7 +370,7 @@ export class Peer<Store extends EmbeddedClient> {
     }
   }
 
-  /** The next host hears it in the hello. */
+  /** Records facts about the latest host, to be passed to the next host in the hello. */
   #noteOfHost(facts: Partial<HostRun>): void {
     if (this.#hello.hosts) this.#hello = { ...this.#hello, hosts: amendHosts(this.hosts, facts) };
   }
@@ -332,7 +385,8 @@ export class Peer<Store extends EmbeddedClient> {
   readonly #turn = (): void => {
     this.#actor.followTable();
     this.store.turn();
-    // The client looks at the table before it reads its mail, and a notice is part of the mail.
+    // The client checks the member table before it drains its mailbox, but changes to the nodes
+    // arrive through the mailbox. Run it again so that it sees them.
     while (this.#haveNodesChanged) {
       this.#haveNodesChanged = false;
       this.store.turn();
@@ -350,7 +404,10 @@ export class Peer<Store extends EmbeddedClient> {
     this.#haveNodesChanged = true;
   }
 
-  /** A listener may call the store, which is reading its mail now. */
+  /**
+   * Emits an event in a microtask, because a listener may call the store, which is currently
+   * draining its mailbox.
+   */
   #passOn(event: SharedEvent): void {
     void inMicrotask(() => this.events.emit(event));
   }
@@ -360,7 +417,10 @@ export class Peer<Store extends EmbeddedClient> {
     for (const failure of failures) this.#failures.set(failure);
   }
 
-  /** A host that is frozen or absent may come back. Any other error makes calls fail at once. */
+  /**
+   * Makes calls fail immediately with the error from a failed search, by marking all nodes as
+   * failed. A frozen or absent host may come back, so those errors are ignored.
+   */
   #report(error: unknown): void {
     if (this.#actor.isLocal || !isRaftError(error)) return;
     const { code } = error;

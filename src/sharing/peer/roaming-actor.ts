@@ -1,12 +1,15 @@
 /**
- * The actor of a client whose cluster moves from process to process.
+ * The transport under the client of a shared store, whose cluster can move from one process to
+ * another. It implements the same `ClientActor` interface as an in-process actor, so the ordinary
+ * client works unchanged. Frames go over the socket to the host process, or through the nodes' ring
+ * buffers if the cluster runs in this process.
  *
- * Its frames take the socket, or the rings if the cluster is in this process. To the client a move
- * looks like a restart of all nodes: they die, and come back in new incarnations. So it repeats its
- * writes in their sessions and resumes its watches, as it does after any crash.
+ * To the client, a host failover looks like a restart of all nodes: they go down, and come back
+ * with higher incarnation numbers. The client therefore resends its writes within their sessions
+ * and resumes its watches, as after any crash.
  *
- * The client has one table of members for all hosts. It is a copy of what the gateway has last
- * said, or of the real table if the cluster is in this process.
+ * The client keeps one member table across all hosts. It is a copy of what the gateway last sent,
+ * or of the real table if the cluster is in this process.
  */
 import type { Lane, Refusal } from '../../actor/mailbox/link.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
@@ -25,9 +28,12 @@ import type { FrameReader } from '../socket/frames.js';
 import type { GatewayNotice, NodesNotice } from '../socket/notices.js';
 import type { HostConnection } from './host-connection.js';
 
-/** The incarnations of one connection are below those of the next one. */
+/**
+ * The amount added to `#epoch` at each change of connection, so that incarnation numbers always
+ * increase from one connection to the next.
+ */
 const incarnationsOfEpoch = 2 ** 24;
-/** Room for the longest names of all nodes that later hosts may have. */
+/** Spare space in the member table, enough for the longest node names that later hosts may have. */
 const spareBytes = 2 ** 15;
 const empty = Buffer.alloc(0);
 
@@ -36,18 +42,24 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 export class RoamingActor implements ClientActor {
   readonly id: ActorId;
   readonly members: MemberTable;
-  /** Hears the notices that come while the mailbox is drained. */
+  /**
+   * Called for each notice (a JSON message from the gateway) that is found while draining the
+   * mailbox.
+   */
   onNotice: (notice: GatewayNotice) => void = () => {};
   readonly #unsentBytesMax: number;
   #connection: HostConnection | undefined;
   #local: ClientActor | undefined;
-  /** The table of the cluster in this process, and the version that was copied. */
+  /** The member table of the cluster in this process, and the version that was last copied. */
   #original: { readonly table: MemberTable; version: number } | undefined;
   #epoch = 0;
-  /** By actor: what the gateway has said. */
+  /** Each node's incarnation as reported by the gateway, indexed by actor id. */
   #incarnations: number[] = [];
   readonly #links = new Map<ActorId, ClientLink>();
-  /** The nodes of a new run have to hear which history the client needs. */
+  /**
+   * Whether the client must resend its history holds (the old revisions that it still needs),
+   * because the nodes or the gateway are new.
+   */
   #areHoldsDue = false;
   #isWaiting = false;
   readonly #frame: Mutable<Frame> = {
@@ -62,7 +74,7 @@ export class RoamingActor implements ClientActor {
     end: 0,
   };
 
-  /** `id` only makes its back-off differ from that of other clients. */
+  /** `id` is used only to make this client's backoff differ from that of other clients. */
   constructor(id: ActorId, nodes: readonly Member[], bounds: ClientBounds = clientBounds) {
     this.id = id;
     this.#unsentBytesMax = bounds.unsentBytesMax;
@@ -89,7 +101,7 @@ export class RoamingActor implements ClientActor {
     drain: (handler) => {
       if (this.#areHoldsDue) this.#askForHolds(handler);
       const onFrame = (frame: FrameReader): void => {
-        // In the process of the nodes, only the news of locks comes this way.
+        // If the nodes are local, only lock notifications are taken from the socket.
         if (!this.#local || frame.kind === clientFrame.lockNews) handler(this.#frameOf(frame));
       };
       const count = this.#connection?.drain(onFrame, this.onNotice) ?? 0;
@@ -108,7 +120,9 @@ export class RoamingActor implements ClientActor {
     return link;
   }
 
-  /** Uses this connection from now on. Without one, all nodes of another process count as dead. */
+  /**
+   * Switches to a new connection. Without a connection, all nodes in another process count as dead.
+   */
   connect(connection: HostConnection | undefined, state?: NodesNotice): void {
     this.#connection = connection;
     if (this.#local === undefined) this.#begin({ hasNodes: state !== undefined });
@@ -116,7 +130,10 @@ export class RoamingActor implements ClientActor {
     if (state !== undefined) this.noteNodes(state);
   }
 
-  /** Uses the rings of a cluster in this process from now on, or none any more. */
+  /**
+   * Switches to the ring buffers of a cluster in this process or, without an argument, stops using
+   * them.
+   */
   moveIn(cluster?: { readonly context: ClientActor; readonly members: MemberTable }): void {
     this.#local = cluster?.context;
     this.#original = cluster && { table: cluster.members, version: 0 };
@@ -125,7 +142,7 @@ export class RoamingActor implements ClientActor {
     if (this.#isWaiting) this.space.setWaiting(this.id, true);
   }
 
-  /** Copies the table of the cluster in this process, if that has changed. */
+  /** Copies the member table of the cluster in this process if it has changed. */
   followTable(): void {
     const original = this.#original;
     if (original === undefined || original.table.version === original.version) return;
@@ -156,6 +173,7 @@ export class RoamingActor implements ClientActor {
     publishMembership(this.members.memory, { members: rows, configuration });
   }
 
+  /** Fakes a `hold` request from each node, which makes the client resend its history holds. */
   #askForHolds(handler: (frame: Frame) => void): void {
     this.#areHoldsDue = false;
     const question = { ...this.#frame, kind: clientFrame.hold, bytes: empty, start: 0, end: 0 };
@@ -181,8 +199,9 @@ export class RoamingActor implements ClientActor {
       send: (lane: Lane, kind: number, body: Uint8Array, correlationId: number): boolean => {
         const ring = this.#local?.link(actor);
         if (ring !== undefined) {
-          // The gateway has kept the history for this process, and hears of its holds before
-          // `ready`. So the nodes have no gap, in whichever order they read the two rings.
+          // Also send holds to the gateway, which has been keeping the history for this process and
+          // receives them before `ready`. The history is then held without a gap, in whichever
+          // order a node reads the two ring buffers.
           if (kind === clientFrame.hold) {
             this.#connection?.send({ kind, actor, correlationId, incarnation: 0 }, body);
           }

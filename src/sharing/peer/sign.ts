@@ -1,4 +1,11 @@
-/** The sign of life of a peer: a socket that listens as long as its leases shall last. */
+/**
+ * The liveness socket (`Sign`) of a peer, which is one process's client of a shared store.
+ *
+ * The peer listens on a socket named after the owner of its leases and locks. While the peer is not
+ * connected to the host's gateway, the gateway connects to this socket to learn whether the process
+ * is still alive (`gateway/owners.ts`). No data is exchanged. The leases last as long as the socket
+ * accepts connections.
+ */
 
 import { dirname } from 'node:path';
 import { orNothing } from '../../base/errors.js';
@@ -8,26 +15,33 @@ import { storageFailure } from '../../storage/storage-error.js';
 import { newOwner, type SocketFolder } from '../socket/socket-folder.js';
 
 export interface Sign {
-  /** Its name, and that of the owner of leases (`isPeerOwner`). */
+  /** The name of the socket, which is also the owner name of the peer's leases (`isPeerOwner`). */
   readonly owner: string;
-  /** The sign keeps its process alive as long as this group does. */
+  /** The socket keeps the process alive whenever this group does. */
   readonly keepAlive: KeepAlive;
-  /** False for a visitor who may not make it. Then no gateway comes by. */
+  /**
+   * Whether the socket was created. False for a visitor that could not create it, which a new
+   * gateway therefore cannot contact.
+   */
   isShown(): boolean;
-  /** Shows it again, if somebody has removed it. */
+  /** Recreates the socket if its file has been removed. */
   renew(): Promise<void>;
-  /** Resolves when somebody connects. Only the promise of the last call does. */
+  /**
+   * Resolves when the next connection arrives. Only the promise from the most recent call resolves.
+   */
   nextVisit(): Promise<void>;
   remove(): void;
-  /** The same after a start that was refused. Directories that it has made go, too. */
+  /** Like `remove`, for a failed start. Also removes the directories that `showSign` created. */
   withdraw(): void;
 }
 
 /**
- * It keeps the process alive, as a cluster does. Rejects with `RAFT_STORAGE_FAILED`.
+ * Creates a liveness socket under a new random owner name. Like a cluster, it keeps the process
+ * alive. Rejects with `RAFT_STORAGE_FAILED`.
  *
- * A visitor never hosts, and does without a sign if need be: the directory may be read-only. Nor
- * does it make the folder, which would lock out a program of another user.
+ * A visitor is a peer that never becomes the host. It runs without the socket if necessary, because
+ * the data directory may be read-only. A visitor also never creates the socket directory, which
+ * would lock out an application run by another user.
  */
 export async function showSign(
   folder: SocketFolder,
@@ -74,7 +88,7 @@ export async function showSign(
   const sign = { owner, keepAlive, isShown, renew, nextVisit, remove, withdraw };
   if (isVisitor) return await renew().then(() => sign);
   try {
-    // Another place may do.
+    // Ignore a failure if the socket directory has other possible locations.
     if (folder.places.length > 1) orNothing(() => files.makeFolders(directory));
     else files.makeFolders(directory);
     listener = await folder.listen(owner, keep, { group: keepAlive });

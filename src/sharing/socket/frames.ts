@@ -1,14 +1,16 @@
 /**
- * Frames on the socket between a client in another process and the gateway of a cluster. They are
- * the frames of `protocol/frames.ts`, and the notices of `notices.ts`. All numbers are little
- * endian.
+ * The framing on the socket between a client process and a cluster's gateway. `FrameReader` splits
+ * the byte stream into frames, and `FrameWriter` batches frames into socket writes. A body is
+ * either a client-node frame (`protocol/frames.ts`) or a JSON notice (`notices.ts`). All numbers
+ * are little endian.
  *
  *     0            4      6       8                12            16
  *     | body bytes | kind | actor | correlation id | incarnation | body …
  *     | u32        | u16  | u16   | i32            | u32         |
  *
- * Actor and incarnation are those of the node that the frame is for, or comes from. This header is
- * the same in all versions of the protocol, so that a version can refuse another one.
+ * `actor` and `incarnation` identify the node that the frame is addressed to or comes from; the
+ * incarnation changes with each restart. The header is the same in all protocol versions, so that
+ * one version can reject another cleanly.
  */
 
 import { RaftError } from '../../base/errors.js';
@@ -24,21 +26,26 @@ export interface FrameHead {
   readonly incarnation: number;
 }
 
-/** A buffer begins with this length, and goes back to it after a long frame. */
+/**
+ * The initial size of a buffer. A buffer that has grown beyond `keptBytesMax` is reset to this size
+ * once it is empty.
+ */
 const smallBytes = 2 ** 12;
 const keptBytesMax = 2 ** 18;
 
-/** Cuts a stream into frames. Its fields describe the frame that `peek` has found. */
+/**
+ * Splits a byte stream into frames. The public fields describe the frame that `peek` last found.
+ */
 export class FrameReader implements FrameHead, ByteRange {
   kind = 0;
   actor = 0;
   correlationId = 0;
   incarnation = 0;
-  /** The body is `bytes[start…end)`. It is valid until the next `push`. */
+  /** The body is `bytes[start…end)`, and is valid until the next `push`. */
   bytes: Buffer = Buffer.allocUnsafeSlow(smallBytes);
   start = 0;
   end = 0;
-  /** A longer body is refused as soon as its header is there. */
+  /** The size limit of a body. A larger frame is rejected as soon as its header arrives. */
   bodyBytesMax: number;
   #at = 0;
   #filled = 0;
@@ -47,12 +54,12 @@ export class FrameReader implements FrameHead, ByteRange {
     this.bodyBytesMax = bodyBytesMax;
   }
 
-  /** Bytes that have come, and that `skip` has not passed. */
+  /** The number of bytes received and not yet consumed by `skip`. */
   get unreadBytes(): number {
     return this.#filled - this.#at;
   }
 
-  /** Copies the first bytes of a chunk. */
+  /** Appends a copy of the first `byteLength` bytes of a chunk. */
   push(chunk: Buffer, byteLength: number = chunk.length): void {
     if (this.#filled + byteLength > this.bytes.length) {
       const needed = this.unreadBytes + byteLength;
@@ -64,7 +71,10 @@ export class FrameReader implements FrameHead, ByteRange {
     this.#filled += chunk.copy(this.bytes, this.#filled, 0, byteLength);
   }
 
-  /** Whether the next frame is whole. Throws `RAFT_VALUE_TOO_LARGE` if it is too long. */
+  /**
+   * Returns whether the next frame is complete, and if so sets the public fields. Throws
+   * `RAFT_VALUE_TOO_LARGE` if its body exceeds `bodyBytesMax`.
+   */
   peek(): boolean {
     const { bytes } = this;
     const at = this.#at;
@@ -84,7 +94,7 @@ export class FrameReader implements FrameHead, ByteRange {
     return true;
   }
 
-  /** Passes the frame that `peek` has found. Its body is not valid any more. */
+  /** Consumes the frame that `peek` found. Its body is no longer valid afterwards. */
   skip(): void {
     this.#at = this.end;
     if (this.#at < this.#filled) return;
@@ -94,7 +104,10 @@ export class FrameReader implements FrameHead, ByteRange {
   }
 }
 
-/** Gathers frames, and writes them together. While the socket is busy, they wait here. */
+/**
+ * Buffers frames and writes them to the socket together. Frames stay buffered while an earlier
+ * write is still pending.
+ */
 export class FrameWriter {
   readonly #socket: Pick<Connection, 'write' | 'writableLength' | 'destroyed'>;
   readonly #onCapacity: () => void;
@@ -102,7 +115,7 @@ export class FrameWriter {
   #filled = 0;
   #isBehind = false;
 
-  /** `onCapacity` is called when the system has taken bytes for which it had no room at first. */
+  /** `onCapacity` is called when a write that could not complete immediately has finished. */
   constructor(
     socket: Pick<Connection, 'write' | 'writableLength' | 'destroyed'>,
     onCapacity: () => void,
@@ -111,12 +124,12 @@ export class FrameWriter {
     this.#onCapacity = onCapacity;
   }
 
-  /** Bytes that the system has not taken yet. */
+  /** The number of bytes that the operating system has not accepted yet. */
   get unsentBytes(): number {
     return this.#filled + this.#socket.writableLength;
   }
 
-  /** Copies a frame for the next `flush`. */
+  /** Copies a frame into the buffer for the next `flush`. */
   add(head: FrameHead, body: Uint8Array): void {
     const at = this.#filled;
     const end = at + headerBytes + body.length;
@@ -140,7 +153,8 @@ export class FrameWriter {
     if (this.#filled === 0 || socket.writableLength > 0) return;
     if (!socket.destroyed) socket.write(this.#bytes.subarray(0, this.#filled), this.#written);
     this.#filled = 0;
-    // The socket keeps the memory of bytes that it could not write at once.
+    // If the write did not complete immediately, the socket still references the buffer, so it
+    // cannot be reused.
     const isLent = socket.writableLength > 0;
     this.#isBehind ||= isLent;
     if (isLent || this.#bytes.length > keptBytesMax)

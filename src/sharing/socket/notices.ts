@@ -1,10 +1,17 @@
 /**
- * What a client in another process and the gateway say to each other, beside the frames for nodes.
- * Each notice is one frame with JSON.
+ * The control protocol between a client process and the gateway, the actor that serves a cluster's
+ * socket in the host process. Its messages are called notices. Each is one frame with a JSON body,
+ * and they share the socket with the binary frames for the nodes. This file defines the notices,
+ * and the version and settings checks of the handshake.
  *
- *     client ── hello ──> gateway          call ──>  <── result        <── nodes, hosts, event
- *            <── welcome, or refused
- *            ── ready ──>                  bye ──>
+ *     client                       gateway
+ *       ── hello ──────────────────>        handshake
+ *       <────── welcome or refused ──
+ *       ── ready ──────────────────>
+ *       ── call, cancel ───────────>        calls to the gateway itself
+ *       <────────────────── result ──
+ *       <───── nodes, hosts, event ──       updates, at any time
+ *       ── bye ────────────────────>
  */
 
 import type { CodecName } from '../../api/codec.js';
@@ -19,18 +26,22 @@ import type { FrameHead, FrameWriter } from './frames.js';
 import type { HostRun, ProcessRun } from './presence.js';
 
 /**
- * Raise it with every change of a notice, a frame, a command or an answer that the last release
- * would misread. A client ignores notices and fields of the gateway that it does not know.
+ * The newest protocol version. Increase it for any change to a notice, frame, command or response
+ * that the previous release would misread. Clients ignore unknown notices and fields from the
+ * gateway.
  */
 export const protocolVersion = 4;
-/** That of releases 0.2.0 and 0.3.0. Their nodes decide no `once`, and know one commit in a batch. */
+/**
+ * The protocol version of releases 0.2.0 and 0.3.0. Their nodes do not evaluate `once`, and support
+ * only one commit per batch.
+ */
 export const oldestProtocol = 1;
 
 export const noticeKind = 256;
-/** The longest notice of a client. */
+/** The maximum size of a notice from a client, in bytes. */
 export const noticeBytesMax: number = 2 ** 14;
 
-/** The options in which all processes of a store must agree. */
+/** The options on which all processes that share a store must agree. */
 export interface Settings {
   readonly nodes: readonly string[];
   readonly codec: CodecName;
@@ -45,30 +56,41 @@ export interface Settings {
 
 export interface Hello {
   readonly kind: 'hello';
-  /** The oldest version that it speaks. A gateway of version 1 refuses any other. */
+  /**
+   * The oldest protocol version that the client supports. A version 1 gateway rejects any value but
+   * 1.
+   */
   readonly protocol: number;
-  /** Default: it speaks only that one. */
+  /** The newest version that the client supports. Default: the same as `protocol`. */
   readonly newestProtocol?: number;
-  /** Its leases and locks have this name, and so has its sign of life. */
+  /**
+   * The name under which the client owns leases and locks. Its liveness socket has the same name.
+   */
   readonly owner: string;
-  /** An operator may also reach a cluster that is not shared. */
+  /**
+   * Whether the client is an operator, such as a CLI command, which may also connect to a cluster
+   * that is not shared.
+   */
   readonly isOperator: boolean;
   /**
-   * The cluster that it has used so far. Its sessions and revisions mean nothing in another one.
+   * The cluster that the client has used so far. Its sessions and revisions would be meaningless in
+   * a different cluster.
    */
   readonly clusterId?: string;
-  /** What it expects of the cluster. */
+  /** The settings that the client expects the cluster to have. */
   readonly settings: Partial<Settings>;
-  /** For operators: who it is, and the hosts that it has heard of. */
+  /**
+   * The client's process and, in `hosts`, the hosts that it knows of. Both are shown to operators.
+   */
   readonly process?: ProcessRun | undefined;
   readonly hosts?: readonly HostRun[] | undefined;
-  /** Only on a named pipe (`pipe-key.ts`). */
+  /** Authenticates the client on a named pipe (`pipe-key.ts`). Absent on other sockets. */
   readonly secret?: string | undefined;
 }
 
 export type ClientNotice =
   | Hello
-  /** It has said again which history it needs. */
+  /** The client has resent its history holds: the old revisions that it still needs. */
   | { readonly kind: 'ready' }
   | {
       readonly kind: 'call';
@@ -76,47 +98,52 @@ export type ClientNotice =
       readonly method: string;
       readonly args: unknown[];
     }
-  /** Nobody waits for the result of this call. */
+  /** The client no longer waits for the result of this call. */
   | { readonly kind: 'cancel'; readonly id: number }
-  /** It closes for good. */
+  /** The client is closing permanently. */
   | { readonly kind: 'bye' };
 
-/** Which nodes exist, which of them vote or live, and which have failed for good. */
+/**
+ * The cluster's nodes: which exist, which vote, which are running, and which have failed
+ * permanently.
+ */
 export interface NodesNotice {
   readonly kind: 'nodes';
   readonly nodes: readonly (MemberRow & { readonly incarnation: number })[];
   readonly configuration: Configuration;
-  /** Empty unless they leave no majority. */
+  /** The permanent failures. Empty unless they leave the cluster without a majority. */
   readonly failures: readonly NodeFailure[];
 }
 
 export interface Welcome {
   readonly kind: 'welcome';
-  /** The newest version that both speak. */
+  /** The newest protocol version that both sides support. */
   readonly protocol: number;
   readonly clusterId: string;
   readonly settings: Settings;
   readonly state: NodesNotice;
-  /** Its sign of life was missing, so its leases were given a deadline. */
+  /**
+   * Whether the client's liveness socket was found missing, so that its leases were set to expire.
+   */
   readonly wasGivenUp: boolean;
-  /** Of the host. Release 0.2.0 does not say it. */
+  /** The host's process id. Release 0.2.0 does not send it. */
   readonly pid?: number;
-  /** See `Presence.hosts`. Releases up to 0.3.0 do not say it. */
+  /** See `Presence.hosts`. Releases up to 0.3.0 do not send it. */
   readonly hosts?: readonly HostRun[] | undefined;
-  /** The version of each custom machine of a shared store that has one. */
+  /** The version of each versioned custom state machine in a shared store. */
   readonly machineVersions?: Readonly<Record<string, string>> | undefined;
-  /** Only on a named pipe (`pipe-key.ts`). */
+  /** Authenticates the gateway on a named pipe (`pipe-key.ts`). Absent on other sockets. */
   readonly secret?: string | undefined;
 }
 
 export type GatewayNotice =
   | Welcome
   | NodesNotice
-  /** The `hosts` of the welcome have changed. */
+  /** An update to the `hosts` list from the welcome. */
   | { readonly kind: 'hosts'; readonly hosts: readonly HostRun[] }
-  /** Only a shared store sends it. */
+  /** A cluster event. Only a shared store sends these. */
   | { readonly kind: 'event'; readonly event: ClusterEvent }
-  /** The gateway closes the connection. */
+  /** The reason why the gateway is closing the connection. */
   | { readonly kind: 'refused'; readonly error: ErrorRecord }
   | {
       readonly kind: 'result';
@@ -131,13 +158,13 @@ export function addNotice(writer: FrameWriter, notice: ClientNotice | GatewayNot
   writer.add(noticeHead, Buffer.from(JSON.stringify(notice)));
 }
 
-/** Throws `RAFT_WRONG_SERVER` unless the bytes are an object with a `kind`. */
+/** Parses a notice. Throws `RAFT_WRONG_SERVER` unless the bytes are a JSON object with a `kind`. */
 export function readNotice<Notice>({ bytes, start, end }: ByteRange): Notice {
   try {
     const notice = JSON.parse(bytes.toString('utf8', start, end));
     if (typeof notice.kind === 'string') return notice;
   } catch {
-    // The error below says more than that of the parser.
+    // The error below is more helpful than the parser's.
   }
   throw notUnderstood('a notice that cannot be read');
 }
@@ -151,12 +178,15 @@ export function storeReplaced(): RaftError {
   return new RaftError('RAFT_STORAGE_LOST', message);
 }
 
-/** The version in which a gateway answers. */
+/** Returns the protocol version that a gateway uses with the client that sent this hello. */
 export function protocolFor({ protocol, newestProtocol = protocol }: Hello): number {
   return Math.max(oldestProtocol, Math.min(newestProtocol, protocolVersion));
 }
 
-/** The data format of the release that a host runs. It says which commands the host knows. */
+/**
+ * Returns the data format version of the host's release, which determines the commands that the
+ * host supports.
+ */
 export function formatOfHost({ protocol, pid }: Welcome): number {
   if (protocol === oldestProtocol) return pid === undefined ? 3 : 4;
   if (protocol === 2) return 5;
@@ -164,8 +194,9 @@ export function formatOfHost({ protocol, pid }: Welcome): number {
 }
 
 /**
- * Throws `RAFT_WRONG_SERVER` for another version, `RAFT_STORAGE_LOST` for another cluster, and
- * `RAFT_INVALID_OPTION` for other settings.
+ * Checks that a host and a client are compatible. Throws `RAFT_WRONG_SERVER` if the protocol
+ * versions do not match, `RAFT_STORAGE_LOST` if the cluster ids differ, and `RAFT_INVALID_OPTION`
+ * if the settings differ.
  */
 export function checkAgreement(
   host: Pick<Welcome, 'protocol' | 'clusterId' | 'settings'>,

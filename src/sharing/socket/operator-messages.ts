@@ -1,11 +1,14 @@
 /**
- * What an operator in another process can learn of a cluster, and do to it. All of it is JSON.
+ * The calls with which an operator (a tool in another process, such as the CLI) inspects and
+ * changes a running cluster. They go to the gateway, the actor that serves the cluster's socket.
+ * All arguments and results are JSON.
  *
- *     operator ── socket ──> gateway ──> shared memory   the state of the nodes
+ *     operator ── socket ──> gateway ──> shared memory   node status
  *                                    ──> a node          its log, a report, an export
- *                                    ──> the supervisor  the network, faults, changes of members
+ *                                    ──> the supervisor  network state, faults, membership changes
  *
- * Only the last of these needs the thread of the program.
+ * Only calls to the supervisor need the application's thread, so the others work while it is
+ * blocked.
  */
 import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions } from '../../network/rule.js';
@@ -25,27 +28,38 @@ import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { SnapshotName } from '../../storage/storage.js';
 import type { Presence } from './presence.js';
 
-/** The calls on the socket. What a connection has begun ends with it, except for a `change`. */
+/**
+ * The calls available on the socket. Anything that a connection has started is cancelled or undone
+ * when it closes, except for a `change`.
+ */
 export interface OperatorMethods {
-  /** Each node, as shared memory shows it. */
+  /** Returns the status of each node, read from shared memory. */
   nodes(): readonly NodeStatus[];
-  /** The same with the configuration. */
+  /** Like `nodes`, but also returns the configuration. */
   members(): MembersView;
   metrics(): ClusterMetrics;
-  /** Rejects with the reason if the node cannot serve. */
+  /** Checks that a node can serve, and rejects with the reason if it cannot. */
   ping(node: NodeId, timeoutMs: number): void;
   log(node: NodeId, timeoutMs: number): LogTail;
-  /** Releases up to 0.3.0 have neither of these two. */
+  /**
+   * Returns one of a node's reports. Releases up to 0.3.0 support neither this call nor `presence`.
+   */
   report(node: NodeId, name: keyof Reports, query: ReportQuery): Reports[keyof Reports];
   presence(): Presence;
   beginExport(node: NodeId, minIndex: number): MachineNames;
-  /** A connection has one export at a time. */
+  /** Returns the next part of the export. A connection can have one export at a time. */
   readExport(): { name: SnapshotName; base64: string; isLast: boolean };
-  /** `news` is absent while the thread of the program is busy. */
+  /**
+   * Polls the cluster's status and the updates since the last poll. `news` is absent while the
+   * application's thread is busy.
+   */
   look(): MembersView & { nowMs: number; news?: ClusterUpdates };
-  /** Its fault is taken back when the connection ends. */
+  /** Injects or removes a fault. Injected faults are undone when the connection closes. */
   order(order: FaultOrder): OrderOutcome;
-  /** Rejects as the method of `Cluster` does. Use `changeMembers`, which waits long enough. */
+  /**
+   * Changes the membership, and rejects as the corresponding `Cluster` method does. Call it through
+   * `changeMembers`, which waits long enough.
+   */
   change(order: ChangeOrder, timeoutMs: number): ChangeOutcome;
 }
 
@@ -55,13 +69,13 @@ export interface MembersView {
   readonly configuration: Configuration;
 }
 
-/** What is said of a new node. Its `dataDir` is an absolute path. */
+/** The options of a new node. `dataDir` must be an absolute path. */
 interface NodeWish {
   readonly name?: NodeId | undefined;
   readonly dataDir?: string | undefined;
 }
 
-/** `addNode`, `promoteNode`, `removeNode` or `replaceNode` of `Cluster`. */
+/** A request to call `addNode`, `promoteNode`, `removeNode` or `replaceNode` on the `Cluster`. */
 export type ChangeOrder =
   | ({ readonly kind: 'add'; readonly learner?: boolean } & NodeWish)
   | { readonly kind: 'promote'; readonly node: NodeId }
@@ -71,11 +85,11 @@ export type ChangeOrder =
 export interface ChangeOutcome {
   readonly added: readonly NodeId[];
   readonly removed: readonly NodeId[];
-  /** The one that the change has led to. */
+  /** The configuration after the change. */
   readonly configuration: Configuration;
 }
 
-/** Each of them is a method of `Cluster`. */
+/** A request to inject or remove a fault. Each kind corresponds to a method of `Cluster`. */
 export type FaultOrder =
   | { readonly kind: 'pause' | 'resume' | 'crash' | 'restart' | 'isolate'; readonly node: NodeId }
   | { readonly kind: 'lead'; readonly node: NodeId; readonly timeoutMs: number }
@@ -87,7 +101,7 @@ export type FaultOrder =
   | { readonly kind: 'pace'; readonly hopMs: number };
 
 export interface OrderOutcome {
-  /** The fault of the network that the order has installed. */
+  /** The network fault that the order installed, if any. */
   readonly fault: NumberedFault | undefined;
   readonly condition: FaultCondition;
 }
@@ -98,9 +112,11 @@ export interface NumberedFault {
   readonly effect: FaultEffect;
 }
 
-/** What only the supervisor knows. */
+/**
+ * The faults currently in effect and the nodes that are starting, which only the supervisor knows.
+ */
 export interface FaultCondition {
-  /** When it was so, on the clock of the cluster's process. */
+  /** When this state was captured, on the clock of the cluster's process. */
   readonly atMs: number;
   readonly hopMs: number;
   readonly faults: readonly NumberedFault[];
@@ -108,26 +124,34 @@ export interface FaultCondition {
   readonly disks: readonly (readonly [NodeId, DiskFaults])[];
 }
 
-/** The condition now, and what has happened since the last look. */
+/** The current faults, and what has happened since the last `look` call. */
 export interface ClusterUpdates {
   readonly condition: FaultCondition;
   readonly traffic: readonly (readonly [source: NodeId, destination: NodeId, messages: number])[];
   readonly events: readonly ClusterEvent[];
-  /** Their fields are short texts. A long message has no `record`. */
+  /**
+   * The observed messages, with their fields as short strings. `record` is omitted for a long
+   * message.
+   */
   readonly messages: readonly (Omit<SeenMessage, 'record'> & Partial<SeenMessage>)[];
 }
 
-/** What the gateway asks the supervisor. An `id` stands for a connection. */
+/**
+ * The messages that the gateway sends to the supervisor. `id` identifies the operator's connection.
+ */
 export type OperatorHandlers = {
   readonly 'operator-metrics': (message: object) => ClusterMetrics;
   readonly 'operator-look': (message: { readonly id: string }) => ClusterUpdates;
-  /** After `untilMs` nobody waits for the order, and it is not carried out. */
+  /**
+   * An order that is received after `untilMs` is dropped, because nobody is waiting for it any
+   * more.
+   */
   readonly 'operator-order': (message: {
     readonly id: string;
     readonly order: FaultOrder;
     readonly untilMs: number;
   }) => OrderOutcome;
-  /** `untilMs` is the end of the time limit, counted from when the gateway has heard the order. */
+  /** `untilMs` is when the timeout expires, counted from when the gateway received the order. */
   readonly 'operator-change': (message: {
     readonly order: ChangeOrder;
     readonly timeoutMs: number;
@@ -136,7 +160,7 @@ export type OperatorHandlers = {
   readonly 'operator-leave': (message: { readonly id: string }) => void;
 };
 
-/** One end of the socket, as far as these calls need it. */
+/** The part of the client's connection that these calls need. */
 export interface OperatorLine {
   call(
     method: string,
@@ -145,7 +169,7 @@ export interface OperatorLine {
   ): Promise<unknown>;
 }
 
-/** `call`, with the types of `OperatorMethods`. */
+/** A wrapper around `line.call` that is typed by `OperatorMethods`. */
 export async function callGateway<Method extends keyof OperatorMethods>(
   line: OperatorLine,
   [method, ...args]: [Method, ...Parameters<OperatorMethods[Method]>],
@@ -154,10 +178,13 @@ export async function callGateway<Method extends keyof OperatorMethods>(
   return (await line.call(method, args, options)) as ReturnType<OperatorMethods[Method]>;
 }
 
-/** The program gets so long beyond the time limit of a change, to say how it has ended. */
+/**
+ * How long the operator waits beyond a change's timeout, so that the application can report the
+ * result.
+ */
 const reportMsMax = 5_000;
 
-/** Orders a change. A `signal` ends the wait, but not the change. */
+/** Requests a membership change. Aborting `signal` stops the wait, but not the change. */
 export function changeMembers(
   line: OperatorLine,
   order: ChangeOrder,

@@ -1,19 +1,25 @@
 /**
- * Keeps out those who may not read the directory, where sockets are named pipes.
+ * Mutual authentication between a client and a store's gateway on Windows, where sockets are named
+ * pipes. It admits only processes that can read the data directory.
  *
- * No folder guards a pipe. Every user can list its name, connect to it, or take the name while it
- * is free. So the gateway puts two secrets into a file of the folder. A client says one in its
- * hello, and the gateway the other in its welcome.
+ * Directory permissions do not protect a named pipe: any user can list its name, connect to it, or
+ * take the name while it is free. The gateway therefore writes two secrets to a key file in the
+ * socket directory. The client sends one in its hello, and the gateway sends the other in its
+ * welcome.
  *
- * Each gateway makes new secrets, and only after it has the pipe. A client reads them only after it
- * has connected. So what it tells to a stranger's pipe is the secret of a gateway that has ended.
+ * Each gateway generates new secrets, and writes them only after it owns the pipe. A client reads
+ * them only after it has connected. A client that connects to an impostor's pipe therefore reveals
+ * only the secret of a gateway that has already exited.
  */
 import { dirname, join } from 'node:path';
 import { orNothing, RaftError } from '../../base/errors.js';
 import { nodeCrypto } from '../../base/runtime/builtins.js';
 import { hostName, type SocketFolder } from './socket-folder.js';
 
-/** It goes with the drafts of the gateway's socket. */
+/**
+ * The name of the key file. Because of its prefix, `removeWithDrafts` removes it along with the
+ * gateway's socket.
+ */
 const keyName = `${hostName}.key`;
 const secretBytes = 16;
 
@@ -22,7 +28,10 @@ export interface PipeKey {
   readonly ofHost: string;
 }
 
-/** `undefined` where sockets are files, and if this process finds no key that it may read. */
+/**
+ * Reads the key file. Returns `undefined` on systems where sockets are files, or if there is no key
+ * that this process can read.
+ */
 export function readPipeKey({ system, places }: SocketFolder): PipeKey | undefined {
   for (const place of system.hasSocketFiles ? [] : places) {
     const text = orNothing(() => system.files.read(join(place, keyName)));
@@ -32,7 +41,7 @@ export function readPipeKey({ system, places }: SocketFolder): PipeKey | undefin
   return undefined;
 }
 
-/** The side of the gateway. */
+/** The gateway's side of the authentication. */
 export class PipeGuard {
   readonly #folder: SocketFolder;
   readonly #key: PipeKey;
@@ -43,7 +52,7 @@ export class PipeGuard {
     this.#key = { ofClient: system.randomHex(secretBytes), ofHost: system.randomHex(secretBytes) };
   }
 
-  /** Writes the key, unless it is there. Call it when the gateway has the pipe. */
+  /** Writes the key file unless it is up to date. Call this only once the gateway owns the pipe. */
   publish(): void {
     const folder = this.#folder;
     const { files } = folder.system;
@@ -53,10 +62,14 @@ export class PipeGuard {
     files.create(join(folder.path, keyName), `${this.#key.ofClient} ${this.#key.ofHost}`);
   }
 
-  /** Returns the secret for the welcome. Throws `RAFT_ACCESS_DENIED`. */
+  /**
+   * Checks a client's secret, and returns the gateway's secret for the welcome. Throws
+   * `RAFT_ACCESS_DENIED`.
+   */
   admit(secret: unknown): string {
     if (isSecret(secret, this.#key.ofClient)) return this.#key.ofHost;
-    // A cleaner may have removed the file. The client then finds it, and comes again.
+    // A cleanup job may have removed the file. Write it again, so that the client finds it and
+    // retries.
     orNothing(() => this.publish());
     throw denied(
       'the process that runs the store admits only those who have read the key in its folder ' +
@@ -70,7 +83,10 @@ export function isSecret(said: unknown, secret: string): boolean {
   return one.length === other.length && nodeCrypto().timingSafeEqual(one, other);
 }
 
-/** The error of a client whose host has not shown that it can read the directory. */
+/**
+ * The error that a client reports if the pipe's owner has not proven that it can read the
+ * directory.
+ */
 export function strangeHost({ path }: SocketFolder): RaftError {
   return denied(
     `the named pipe of ${dirname(path)} belongs to a process that does not have that directory; ` +

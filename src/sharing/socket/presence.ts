@@ -1,51 +1,61 @@
 /**
- * Which processes use a store, and which have hosted it. Nothing of this is stored. Each peer
- * carries the list of hosts to the next one, so the list lasts as long as one of them does.
+ * Tracks which processes are using a shared store, and which have been its host (the process that
+ * runs the nodes), so that operators can see clients and host failovers.
+ *
+ * None of this is stored on disk. Each client process passes its list of hosts to the next host,
+ * which merges the lists, so the history survives as long as any of those processes does.
+ * Timestamps are in ms since the Unix epoch.
  */
 
-/** A process, and since when it has had its role, in ms since 1970. */
+/** A process, and the time at which it became a client or host, in ms since the Unix epoch. */
 export interface ProcessRun {
   readonly pid: number;
-  /** Its title, or the name of its script. */
+  /** The process title, or the name of its script. */
   readonly name: string;
   readonly since: number;
 }
 
 /** A process that has hosted the store. Releases up to 0.4.0 know only the fields of `ProcessRun`. */
 export interface HostRun extends ProcessRun {
-  /** Whether the host before it was killed, or has exited with an error. */
+  /** Whether the previous host was killed or exited with an error. */
   readonly followsCrash?: boolean | undefined;
-  /** When its nodes had their data and a leader. */
+  /** When this host's nodes had loaded their data and elected a leader. */
   readonly readyAt?: number | undefined;
-  /** When the first peer lost it. */
+  /** When a client first lost its connection to this host. */
   readonly lostAt?: number | undefined;
-  /** It has given the store up, because its nodes had failed. */
+  /** Set if this host gave up the store because its nodes had failed. */
   readonly hasSteppedDown?: true | undefined;
-  /** It has only run the directory while no program did. That is no takeover. */
+  /**
+   * Set for a CLI command that hosted the directory only while no application did. This does not
+   * count as a failover.
+   */
   readonly isCommand?: true | undefined;
 }
 
-/** A change of the host, as operators see it. */
+/** A host failover, as shown to operators. */
 export interface Takeover {
   readonly host: ProcessRun;
-  /** Absent if no process is left that has known it. */
+  /** The previous host. Absent if no remaining process knew it. */
   readonly before?: ProcessRun | undefined;
-  /** Absent if the new host is of release 0.4.0 or earlier. */
+  /** Why the host changed. Absent if the new host runs release 0.4.0 or earlier. */
   readonly cause?: 'deployment' | 'crash' | 'step-down' | undefined;
-  /** For how long the store did not serve. Absent if nobody has seen both ends of that time. */
+  /**
+   * How long the store was unavailable. Absent unless both the start and the end of the outage were
+   * observed.
+   */
   readonly downtimeMs?: number | undefined;
 }
 
 export interface ConnectedClient {
-  /** The name of its leases. */
+  /** The name under which the client owns its leases. */
   readonly owner: string;
   readonly isOperator: boolean;
-  /** Releases up to 0.3.0 do not say it. */
+  /** The client's process. Releases up to 0.3.0 do not send it. */
   readonly process?: ProcessRun | undefined;
 }
 
 export interface Presence {
-  /** The oldest first. The last one is the present host. */
+  /** The hosts, oldest first. The last one is the current host. */
   readonly hosts: readonly HostRun[];
   readonly clients: readonly ConnectedClient[];
 }
@@ -53,7 +63,10 @@ export interface Presence {
 const hostsMax = 20;
 export const processNameMax = 80;
 
-/** The earlier hosts of both lists, before the last one of `own`. `other` may be anything. */
+/**
+ * Merges a client's list of hosts into `own`, whose last element is the current host and stays
+ * last. `other` comes from another process, and is validated.
+ */
 export function mergeHosts(own: readonly HostRun[], other: unknown): HostRun[] {
   const keyOf = ({ pid, since }: HostRun): string => `${pid} ${since}`;
   const present = own.slice(-1);
@@ -61,7 +74,7 @@ export function mergeHosts(own: readonly HostRun[], other: unknown): HostRun[] {
   const earlier = new Map<string, HostRun>();
   for (const host of [...own, ...given]) {
     const known = earlier.get(keyOf(host));
-    // A peer that was busy has noticed the loss late.
+    // Keep the earliest `lostAt`, because a busy client notices the loss late.
     const isSooner = known?.lostAt !== undefined && known.lostAt < (host.lostAt ?? Infinity);
     earlier.set(keyOf(host), { ...known, ...host, ...(isSooner && { lostAt: known.lostAt }) });
   }
@@ -69,12 +82,15 @@ export function mergeHosts(own: readonly HostRun[], other: unknown): HostRun[] {
   return [...[...earlier.values()].sort((a, b) => a.since - b.since), ...present].slice(-hostsMax);
 }
 
-/** The list, with more facts about its last host. */
+/** Returns a copy of the list with `facts` added to its last host. */
 export function amendHosts(hosts: readonly HostRun[], facts: Partial<HostRun>): HostRun[] {
   return hosts.map((host, at) => (at === hosts.length - 1 ? { ...host, ...facts } : host));
 }
 
-/** The newest first. The first host has taken over only if it has found the traces of a crash. */
+/**
+ * Derives the failovers from a list of hosts, newest first. The first host counts as a failover
+ * only if it found evidence of a crash.
+ */
 export function takeoversOf(all: readonly HostRun[]): Takeover[] {
   const hosts = all.filter(({ isCommand }) => !isCommand);
   const runOf = ({ pid, name, since }: HostRun): ProcessRun => ({ pid, name, since });
@@ -108,7 +124,7 @@ function readHost(given: unknown): HostRun | undefined {
   );
 }
 
-/** What another process has sent, if it is a `ProcessRun`. */
+/** Validates a `ProcessRun` from another process. Returns `undefined` if it is malformed. */
 export function readRun(given: unknown): ProcessRun | undefined {
   const { pid, name, since } = Object(given) as ProcessRun;
   if (!Number.isInteger(pid) || !Number.isFinite(since) || typeof name !== 'string') return;

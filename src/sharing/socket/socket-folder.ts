@@ -1,18 +1,20 @@
 /**
- * The folder of sockets in a data directory. Only its owner can enter it, and it is there only
- * while somebody uses the directory.
+ * The socket directory (`.sockets`) inside a data directory, where the processes that use a store
+ * find each other. Only its owner can access it, and it exists only while the data directory is in
+ * use.
  *
- *     host          the gateway of the running cluster
- *     host.crashed  an empty file in its place, after an exit with an error
- *     @0123…cdef    the sign of life of each client that may hold leases
- *     busy          a process that opens or closes the directory; the others sleep there
- *     yield         a command that has the directory gives it up when somebody connects here
+ *     host          the gateway of the running cluster, to which clients connect
+ *     host.crashed  an empty file that replaces `host` after an exit with an error
+ *     @0123…cdef    the liveness socket of each client that may hold leases
+ *     busy          a process that is opening or closing the store; others wait on it
+ *     yield         a CLI command that holds the store, and gives it up when a process connects
  *
- * If each node has a path of its own, the folder has a place in the directory of each founder. A
- * socket is in the first place that works, and moves on if that disk is lost. Readers look in all.
+ * If each node has its own path, the socket directory has one location (a "place") in the directory
+ * of each initial member. A socket is created in the first place that works, and moves to another
+ * if that disk is lost. Lookups try all places.
  *
- * Windows has no sockets in folders. There they are named pipes, whose names follow from the path,
- * and an empty file stands for each. `pipe-key.ts` says who may use that of the gateway.
+ * Windows has no socket files. There, each socket is a named pipe whose name is derived from the
+ * path, and is represented by an empty file. `pipe-key.ts` controls access to the gateway's pipe.
  */
 import { dirname, join } from 'node:path';
 import { orNothing } from '../../base/errors.js';
@@ -32,12 +34,21 @@ export type SocketPlaces = readonly [string, ...string[]];
 export const hostName = 'host';
 const crashedName = `${hostName}.crashed`;
 export const yieldName = 'yield';
-/** Every user can connect to a named pipe. So a program that asks there also makes this file. */
+/**
+ * Any user can connect to a named pipe, so an application that requests a yield also creates this
+ * file, as proof that it has access to the directory.
+ */
 const askedName = `${yieldName}.asked`;
 
-/** Somebody who leaves may remove the folder between its making and its first socket. */
+/**
+ * The number of attempts to listen. An exiting process may remove the empty directory between its
+ * creation and the creation of the socket.
+ */
 const triesMax = 20;
-/** What a failed connection says, the weakest first. Any other error leaves open who listens. */
+/**
+ * The connection errors that suggest that nothing is listening in a place, from least to most
+ * conclusive. Any other error leaves that open.
+ */
 const absences: readonly unknown[] = [
   'EIO',
   'ESTALE',
@@ -48,8 +59,9 @@ const absences: readonly unknown[] = [
 ];
 
 /**
- * The places of the folder for the founders with these directories: beside them if they are the
- * folders of one `dataDir`, else in each. Release 0.2.0 knows only the first.
+ * Returns the places of the socket directory, given the initial members' directories by node id. If
+ * these are all subdirectories of one `dataDir`, there is one place next to them. Otherwise there
+ * is one inside each. Release 0.2.0 uses only the first place.
  */
 export function socketPlacesOf(directories: Readonly<Record<string, string>>): SocketPlaces {
   const [first = '', ...others] = Object.keys(directories).sort();
@@ -61,7 +73,7 @@ export function socketPlacesOf(directories: Readonly<Record<string, string>>): S
   return [join(parent, first === 'n1' ? '.sockets' : `.sockets-${first}`)];
 }
 
-/** A name for a peer and its sign. No other one has had it. */
+/** Returns a unique random name for a client and its liveness socket. */
 export function newOwner(system: System = nodeSystem): string {
   return `@${system.randomHex(8)}`;
 }
@@ -69,7 +81,7 @@ export function newOwner(system: System = nodeSystem): string {
 export class SocketFolder {
   readonly places: SocketPlaces;
   readonly system: System;
-  /** The place in which this process has last made a socket. */
+  /** The place in which this process most recently created a socket. */
   path: string;
 
   constructor(places: SocketPlaces, system: System = nodeSystem) {
@@ -78,18 +90,21 @@ export class SocketFolder {
     [this.path] = places;
   }
 
-  /** The names of the signs of life. Their processes may have died. */
+  /** The names of the liveness sockets. Their processes may have died. */
   get signs(): string[] {
     return this.#names.filter(isPeerOwner);
   }
 
-  /** Whether the folder is there, and this user's. */
+  /** Whether the directory exists and belongs to the current user. */
   get isOwn(): boolean {
     const { files } = this.system;
     return this.places.some((place) => files.exists(place) && !files.isOfOtherUser?.(place));
   }
 
-  /** As `System.listen`. It makes the folder. If either is removed, it makes them again. */
+  /**
+   * Like `System.listen`, but creates the directory first. Recreates the socket and the directory
+   * if either is removed.
+   */
   async listen(
     name: string,
     onConnection: (socket: Connection) => void,
@@ -99,7 +114,7 @@ export class SocketFolder {
     const homeOf = (place: string): string | undefined =>
       orNothing(() => system.files.idOf(dirname(place)));
     const homes = places.map(homeOf);
-    // Another directory at one of these paths has another store.
+    // If a parent directory has been replaced, it belongs to a different store, so skip that place.
     const own = (): string[] =>
       places.filter((place, at) => {
         const home = homeOf(place);
@@ -133,7 +148,7 @@ export class SocketFolder {
       try {
         system.files.makePrivateFolder(dirname(path));
         const listener = await system.listen(path, onConnection, options);
-        // The next host finds the signs by their files.
+        // The next host finds the liveness sockets by listing files, so a named pipe needs one too.
         if (!system.hasSocketFiles) orNothing(() => system.files.create(path));
         return listener;
       } catch (error) {
@@ -142,7 +157,7 @@ export class SocketFolder {
     }
   }
 
-  /** As `System.connect`. */
+  /** Like `System.connect`, but tries each place. If all fail, throws the most conclusive error. */
   async connect(name: string, reading?: Reading): Promise<Connection> {
     const weightOf = (error: unknown): number => absences.indexOf(codeOf(error));
     let failure: unknown;
@@ -161,7 +176,10 @@ export class SocketFolder {
     return !this.system.hasSocketFiles || this.#pathsOf(name).some(this.system.files.exists);
   }
 
-  /** Puts an empty file in the place of a socket. It refuses connections, and can be copied. */
+  /**
+   * Replaces a socket with an empty file, which refuses connections like a dead socket but can be
+   * copied.
+   */
   markEnded(name: string): void {
     const { files } = this.system;
     const path = this.#pathsOf(name).find(files.exists) ?? join(this.path, name);
@@ -173,17 +191,23 @@ export class SocketFolder {
     for (const path of this.#pathsOf(name)) orNothing(() => this.system.files.remove(path));
   }
 
-  /** Whether a host has left its socket behind, or the file that stands for it. */
+  /** Whether a previous host has left its socket or the `host.crashed` file behind. */
   get showsCrash(): boolean {
     return this.#names.some((name) => name === hostName || name === crashedName);
   }
 
-  /** For a host that exits with an error. Any release removes the file as a draft of the socket. */
+  /**
+   * Records that the host is exiting with an error. Every release cleans up this file, because its
+   * name looks like a draft of the `host` socket.
+   */
   markCrash(): void {
     orNothing(() => this.system.files.create(join(this.path, crashedName)));
   }
 
-  /** Removes what a listener of this name has left, also one that was ended while it began. */
+  /**
+   * Removes a socket and all files named `name.*`. These include drafts: sockets left under their
+   * temporary name by a process that was killed while it started listening.
+   */
   removeWithDrafts(name: string): void {
     for (const found of this.#names) if (found.split('.')[0] === name) this.remove(found);
   }
@@ -203,7 +227,10 @@ export class SocketFolder {
   }
 }
 
-/** Asks a command that has the directory to give it up. False if no command has it. */
+/**
+ * Asks the CLI command that holds the data directory to give it up. Resolves to false if no command
+ * holds it.
+ */
 export async function askToYield(folder: SocketFolder): Promise<boolean> {
   const socket = await folder.connect(yieldName).catch(() => undefined);
   if (socket === undefined) return false;
@@ -215,7 +242,10 @@ export async function askToYield(folder: SocketFolder): Promise<boolean> {
   return true;
 }
 
-/** The side of the command. It calls back if the connection is that of `askToYield`. */
+/**
+ * Handles a connection to the `yield` socket in the CLI command. Calls `onAsked` if the connection
+ * came from `askToYield`.
+ */
 export function handleHostRequest(
   folder: SocketFolder,
   socket: Connection,
