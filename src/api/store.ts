@@ -262,9 +262,7 @@ export interface Store<V = Value> extends AsyncDisposable {
    * its revision is compacted.
    *
    * @example
-   * ```
-   * PLACEHOLDER
-   * ```
+   * for await (const { key, value } of store.entries({ prefix: 'user/' })) console.log(key, value);
    */
   entries<T = V>(range?: ReadRange, options?: RangeOptions): AsyncIterableIterator<StoreEntry<T>>;
 
