@@ -1,28 +1,31 @@
-/** One run of one script in a thread of its own, with everything that it printed. */
+/**
+ * The unit of work of `balsa chi batch`: runs one chistributed (`.chi`) script on a new cluster,
+ * and captures everything that it prints. Each task runs in its own worker thread.
+ */
 import type { ConfigurationSource } from './configuration.js';
 import type { ChiOutput } from './printer.js';
 import { type RunScriptResult, runScript } from './run-script.js';
 import { Simulated } from './simulated.js';
 import { Threads } from './threads.js';
 
-/** What to run. Structured-cloneable. */
+/** Describes one run. Must be structured-cloneable, because it is sent to a worker thread. */
 export interface BatchTask {
   readonly script: string;
-  /** Default: the nodes that the script starts. */
+  /** The source of the node names. Default: the nodes that the script starts. */
   readonly configuration?: ConfigurationSource | undefined;
   readonly seed?: number | undefined;
   readonly virtualTime: boolean;
-  /** The run is ended after this long, in ms > 0. */
+  /** The run is interrupted after this many milliseconds. Must be greater than 0. */
   readonly limitMs: number;
 }
 
-/** What came of it. Structured-cloneable. */
+/** The result of a run, with its captured output. Structured-cloneable. */
 export interface BatchRun extends RunScriptResult {
   readonly stdout: string;
   readonly stderr: string;
 }
 
-/** Runs the script to its end. One that takes too long ends as an interrupted one. */
+/** Runs the script to completion. A run that exceeds `limitMs` is reported as interrupted. */
 export async function runBatchTask({
   virtualTime,
   limitMs,

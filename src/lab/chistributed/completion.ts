@@ -1,25 +1,28 @@
-/** What a person who types a line may mean: commands, options, nodes, partitions and files. */
+/**
+ * Tab completion for the interactive shell of `balsa chi`, which runs chistributed commands. It
+ * completes command names, options, node names, partition names and script paths.
+ */
 import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { commands } from './commands/commands.js';
 import type { OptionSpec } from './commands/options.js';
 
-/** The names that a line may have. A `Run` has them. */
+/** The names that are available for completion. `Run` satisfies this interface. */
 export interface Vocabulary {
   readonly nodes: ReadonlyMap<string, unknown>;
   readonly partitions: ReadonlyMap<string | null, unknown>;
-  /** `isStrict`: only the commands of the tool are known. */
+  /** With `isStrict`, only the commands of the original chistributed are offered. */
   readonly options: { readonly isStrict?: boolean };
 }
 
-/** What the last word of a line may become. */
+/** The possible completions of the last word of a line. */
 export interface Completion {
-  /** The end of the line that the candidates stand for. */
+  /** The end of the line, which a candidate would replace. */
   readonly fragment: string;
   readonly candidates: readonly string[];
 }
 
-/** Completes the last word of a line, up to where the cursor stands. */
+/** Completes the last word of `line`, which is the text up to the cursor. */
 export function completeLine(line: string, vocabulary: Vocabulary): Completion {
   const text = line.trimStart();
   if (text.startsWith('@')) {
@@ -59,7 +62,7 @@ function completeValue(
       return matching(fragment, nodes);
     case '--partition':
     case '--partition2': {
-      // A list with commas: the last name of it is the one that is being typed.
+      // The value is a comma-separated list, so complete its last name.
       const listed = fragment.split(',');
       const rest = nodes.filter((node) => !listed.slice(0, -1).includes(node));
       return matching(listed.at(-1) ?? '', rest);
@@ -79,7 +82,10 @@ function matching(fragment: string, all: readonly string[]): Completion {
   return { fragment, candidates: all.filter((one) => one.startsWith(fragment)) };
 }
 
-/** Folders and scripts that begin like this; none where nothing can be read. */
+/**
+ * Returns the directories and `.chi` files that start with `fragment`, or nothing if the directory
+ * cannot be read.
+ */
 function paths(fragment: string): string[] {
   const folder = fragment.endsWith('/') ? fragment : dirname(fragment);
   const prefix = fragment === '' || folder === '.' ? '' : join(folder, '/');

@@ -1,4 +1,8 @@
-/** The configuration of chistributed: which nodes there are. */
+/**
+ * Reads the list of nodes for a `.chi` script from a YAML configuration file and from `NAME=VALUE`
+ * overrides. The format and the error messages follow chistributed, the Python simulator whose
+ * scripts balsa runs.
+ */
 import { readFile, stat } from 'node:fs/promises';
 import { parse, YAMLParseError } from 'yaml';
 import { RaftError } from '../../base/errors.js';
@@ -7,18 +11,27 @@ import { lookalikeIn } from '../text/typography.js';
 
 /** Where a configuration comes from. */
 export interface ConfigurationSource {
-  /** A YAML mapping with an entry `nodes`. Default: none, so `overrides` must have it. */
+  /**
+   * The path of a YAML mapping with a `nodes` entry. Default: none, in which case `overrides` must
+   * supply `nodes`.
+   */
   readonly file?: string | undefined;
-  /** `NAME=VALUE`, exactly one `=`, neither side empty; a later one wins. Default: none. */
+  /**
+   * Settings of the form `NAME=VALUE`, with exactly one `=` and neither side empty. Later ones take
+   * precedence. Default: none.
+   */
   readonly overrides?: readonly string[] | undefined;
 }
 
 /**
- * The names of the nodes, in order, each once.
+ * Returns the distinct node names, in order.
  *
- * With `isStrict` they must be one string, as in the tool. Otherwise they may be a list, too.
- * `node-executable` is accepted and ignored: nodes are hosted here. Rejects with
- * `RAFT_INVALID_OPTION` and a message that is the tool's text after `ERROR: `.
+ * With `isStrict`, `nodes` must be a single string, as in the original chistributed. Otherwise it
+ * may also be a list. `node-executable` is accepted but ignored, because balsa runs the nodes
+ * itself.
+ *
+ * Rejects with `RAFT_INVALID_OPTION`. The message is the text that the original prints after
+ * `ERROR: `.
  */
 export async function readNodes(
   source: ConfigurationSource,
@@ -43,8 +56,8 @@ export async function readNodes(
 }
 
 /**
- * `a b c`, `a, b, c` and `a,b,c` are three names. Other commas belong to a name: some projects
- * call a node `100:R1,R2`.
+ * Splits a list of node names. `a b c`, `a, b, c` and `a,b,c` each give three names. Any other
+ * comma is part of a name, because some projects use node names such as `100:R1,R2`.
  */
 function namesIn(text: string): string[] {
   const words = text
@@ -68,7 +81,7 @@ async function readEntries(
   const text = await readText(file);
   let mapping: unknown;
   try {
-    // The tool reads YAML 1.1, where `yes` is a boolean.
+    // The original chistributed reads YAML 1.1, where `yes` is a boolean.
     mapping = parse(withoutTabs(text), { version: '1.1', logLevel: 'error' });
   } catch (error) {
     throw invalid(`${file} is not valid YAML: ${faultOf(error, text)}`, error);
@@ -80,7 +93,7 @@ async function readEntries(
   return Object.entries(mapping);
 }
 
-/** YAML forbids tabs before a line, but editors put them there. */
+/** Replaces tabs in indentation with spaces. YAML forbids such tabs, but editors insert them. */
 function withoutTabs(text: string): string {
   return text.replace(/^[ \t]+/gm, (indent) => indent.replaceAll('\t', '    '));
 }
@@ -95,7 +108,7 @@ function faultOf(error: unknown, text: string): string {
 
 async function readText(file: string): Promise<string> {
   try {
-    // A FIFO that nobody writes to would hold its reader for ever.
+    // Reading a FIFO that has no writer would block forever.
     if (!(await stat(file)).isFile()) throw new Error(`${file} is not a file`);
     return decodeText(await readFile(file));
   } catch (error) {

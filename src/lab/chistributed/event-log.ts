@@ -1,4 +1,7 @@
-/** What `--verbose` and `--debug` say about a cluster. */
+/**
+ * Turns cluster events, such as node starts, elections and partitions, into the log lines that
+ * `balsa chi` prints with `--verbose` (info level) and `--debug` (debug level).
+ */
 import type { ClusterEvent } from '../../status/event.js';
 import type { Printer } from './printer.js';
 

@@ -1,6 +1,7 @@
 /**
- * Executes a line: finds the command, reads its options, acts, and reports what fails. A line that
- * fails never ends the run.
+ * Executes one line of a `.chi` script: looks up the command, parses its options, runs it, and
+ * prints any error. As in the original chistributed simulator, whose scripts and output balsa
+ * reproduces, a failed line does not stop the run.
  */
 import { isRaftError } from '../../base/errors.js';
 import { lookalikeIn } from '../text/typography.js';
@@ -11,7 +12,7 @@ import { PythonError } from './python.js';
 import type { Run } from './run.js';
 import type { ScriptLine } from './script.js';
 
-/** Never rejects for anything that a line can do wrong. */
+/** Executes one line. Errors caused by the line are printed, and do not reject the promise. */
 export async function execute(run: Run, { text: raw, where }: ScriptLine): Promise<void> {
   const { printer, options } = run;
   printer.where = where;
@@ -50,7 +51,8 @@ async function act(run: Run, name: string, command: Command, text: string): Prom
     printer.refusal(options.refused);
     printer.lines(usage);
   } else if (stray !== undefined && !command.isOfTool) {
-    // `drop a` must not drop the messages of all nodes.
+    // balsa's own commands reject stray words, so that `drop a` does not drop the messages of all
+    // nodes.
     printer.error(`${name} has the word ${stray}, which belongs to no option; it was not run`);
   } else if (options.helpAsked === 0) {
     noteLookalikes(run, text, stray);
@@ -59,16 +61,25 @@ async function act(run: Run, name: string, command: Command, text: string): Prom
   }
 }
 
-/** Other commands may have such a word in a value, or pass it on to a node. */
+/**
+ * The commands that are checked for stray node names. In other commands, such a word may be part of
+ * a value or an argument for a node.
+ */
 const faultCommands: readonly string[] = ['fail_node', 'recover_node', 'create_partition'];
 
-/** `fail_node -n a b` leaves b alone. */
+/**
+ * Records a mistake if a node name belongs to no option. For example, `fail_node -n a b` does not
+ * affect b.
+ */
 function noteStrayNode({ nodes, printer }: Run, words: readonly string[]): void {
   const id = words.find((word) => nodes.has(word));
   if (id !== undefined) printer.shortfall(`the node ${id} belongs to no option, and is ignored`);
 }
 
-/** The tool knows only straight quotes, so `-v “two words”` stores `“two`. */
+/**
+ * Reports curly quotes and similar lookalike characters. The original recognizes only straight
+ * quotes, so `-v “two words”` stores `“two`.
+ */
 function noteLookalikes({ printer }: Run, text: string, stray: string | undefined): void {
   const unquoted = splitWords(text).filter((word) => withoutQuotes(word) === word);
   const lookalike = lookalikeIn(unquoted.join(' '));

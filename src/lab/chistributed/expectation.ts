@@ -1,50 +1,59 @@
 /**
- * What a script should print: a file beside it, compared line by line, letter by letter.
+ * Compares the output of a `.chi` script with its expectation file (`NAME.expected`), for
+ * `balsa chi batch`. Lines must match exactly.
  *
- * A file is a transcript as it stands, but for lines that begin with `%%`:
+ * The file is a literal transcript, except for directives that begin with `%%`:
  *
- *     %% any order      the lines up to %% end come in any order, each as often as it is written
- *     %% either         one of several sequences comes: those that %% or divides, up to %% end
- *     %% line TEXT      the line TEXT, for one that itself begins with %%
+ *     %% any order      the lines up to %% end appear in any order, each as often as listed
+ *     %% either         one of the sequences separated by %% or appears, up to %% end
+ *     %% line TEXT      the literal line TEXT, for output that itself begins with %%
  *
- * Sequences of `either` may hold further blocks; a block of any order holds lines only.
+ * The sequences of `either` may contain nested blocks, but `any order` may contain only lines. The
+ * file is compiled to a nondeterministic automaton, and matching tracks all possible states.
  */
 import { RaftError } from '../../base/errors.js';
 
 /**
- * What may come next; `undefined` is the end. A plain line is a block of one line in any order.
+ * A state of the automaton: a block of lines that may come in any order, a choice between states,
+ * or `undefined` for the end of the output. A plain line is a block with one line.
  */
 type State =
   | undefined
   | { readonly lines: readonly string[]; readonly next: State }
   | { readonly choices: readonly State[] };
 
-/** A part of a file: gives what it expects before `next`. */
+/**
+ * A parsed part of the file. Returns the state that matches this part and then continues with
+ * `next`.
+ */
 type Item = (next: State) => State;
 
-/** Where a transcript departs from what was expected. */
+/** The first place where a transcript differs from the expectation. */
 export interface Departure {
-  /** From 1. */
+  /** The line number, starting at 1. */
   readonly line: number;
-  /** What could have stood there; empty where the transcript should have ended. */
+  /** The lines that would have matched. Empty if the transcript should have ended. */
   readonly expected: readonly string[];
-  /** What stands there; `undefined` where the transcript has ended. */
+  /** The actual line, or `undefined` if the transcript has ended. */
   readonly found: string | undefined;
 }
 
-/** An expectation that was read. */
+/** A parsed expectation file. */
 export class Expectation {
   readonly #start: State;
 
   /**
-   * Reads the text of a file. Throws `RAFT_INVALID_SCRIPT` with the number of the line for a
-   * directive that is not one, and for a block that is not closed.
+   * Parses the text of an expectation file. Throws `RAFT_INVALID_SCRIPT`, with the line number, for
+   * an unknown directive or an unclosed block.
    */
   constructor(text: string, path: string = 'the expectation') {
     this.#start = new Reading(linesIn(text), path).whole()(undefined);
   }
 
-  /** The first departure of a transcript, on the reading that gets furthest; none if it fits. */
+  /**
+   * Returns the first mismatch on the alternative that matches furthest, or `undefined` if the
+   * transcript matches.
+   */
   departure(transcript: string): Departure | undefined {
     let states: Iterable<State> = [this.#start];
     const lines = linesIn(transcript);
@@ -67,14 +76,19 @@ export class Expectation {
   }
 }
 
-/** Editors add and remove empty lines at the end of a file, so these do not count. */
+/**
+ * Splits text into lines. Trailing blank lines are dropped, because editors add and remove them.
+ */
 function linesIn(text: string): string[] {
   const lines = text.split('\n');
   while (lines.at(-1)?.trim() === '') lines.pop();
   return lines;
 }
 
-/** The blocks that may come first. Empty choices lead to one state in many ways: it counts once. */
+/**
+ * Expands choices into the blocks that can match next. Empty alternatives can reach the same state
+ * in many ways, so `seen` ensures that each is visited once.
+ */
 function withoutChoices(
   state: State,
   seen: Set<State>,
@@ -86,6 +100,7 @@ function withoutChoices(
   return state.lines.length === 0 ? withoutChoices(state.next, seen) : [state];
 }
 
+/** A recursive-descent parser for expectation files. */
 class Reading {
   readonly #lines: readonly string[];
   readonly #path: string;
@@ -102,7 +117,7 @@ class Reading {
     return item;
   }
 
-  /** Up to the directive that closes it, or the end of the file. */
+  /** Parses items up to a closing directive (`or` or `end`) or the end of the file. */
   #sequence(): { readonly item: Item; readonly closedBy: string | undefined } {
     const items: Item[] = [];
     const item: Item = (next) => items.reduceRight((state, one) => one(state), next);
@@ -154,7 +169,7 @@ class Reading {
 
 const literal = '%% line ';
 
-/** What a line asks for; `undefined` for a line that stands for itself. */
+/** Returns the directive on a line, or `undefined` for a literal line. */
 function directiveOf(line: string): string | undefined {
   return line.startsWith('%%') && !line.startsWith(literal) ? line.slice(2).trim() : undefined;
 }

@@ -1,34 +1,39 @@
 /**
- * One line of a script, up to the command and the text of its arguments.
+ * Splits one line of a `.chi` script into a command name and its argument text, following the
+ * syntax of the original chistributed simulator's shell.
  *
- * Outside quotes: `#` and an unclosed comment end the line, a closed comment vanishes, `;` ends
- * the command. A pipe or a redirection is refused: the tool would run a program or write a file.
+ * Outside quotes, `#` starts a comment and `;` ends the command. A C-style block comment is
+ * removed, and an unclosed one extends to the end of the line. Pipes and redirections are rejected,
+ * because they would run a program or write a file.
  */
 
 import { PythonError } from './python.js';
 
-/** What a line turned out to be. An empty one, or one of comments only, is `undefined`. */
+/** A parsed line: a command, or syntax that balsa rejects. */
 export type Line =
   | {
       readonly kind: 'command';
       readonly name: string;
-      /** The rest after the name, without white space at either end, quotes untouched. */
+      /** The text after the name, trimmed, with its quotes intact. */
       readonly argumentText: string;
     }
   | {
       readonly kind: 'refused';
-      /** What stands there that balsa does not do. */
+      /** A description of the unsupported syntax. */
       readonly reason: string;
     };
 
-/** Beginnings that the tool rewrites into a command before it reads on. The longest goes first. */
+/** Prefixes that the original expands to a command name. Longer prefixes must come first. */
 const shortcuts: readonly (readonly [beginning: string, name: string])[] = [
   ['@@', '_relative_load'],
   ['@', 'load'],
   ['!', 'shell'],
 ];
 
-/** Reads one line, given without its line end. */
+/**
+ * Parses one line, given without its line ending. Returns `undefined` if it is empty or has only
+ * comments.
+ */
 export function readLine(raw: string): Line | undefined {
   const bare = bareText(raw.trim());
   if (bare.refused !== undefined) return { kind: 'refused', reason: bare.refused };
@@ -48,7 +53,7 @@ export function readLine(raw: string): Line | undefined {
 }
 
 interface BareText {
-  /** The line up to its end or `;`, comments taken out. */
+  /** The line up to its end or the first `;`, with comments removed. */
   readonly text: string;
   readonly refused?: string;
 }
@@ -62,7 +67,7 @@ function bareText(line: string): BareText {
     switch (match[0]) {
       case '"':
       case "'": {
-        // A quote that is never closed is an ordinary character here: `-v it's # so`.
+        // An unclosed quote is an ordinary character here, as in `-v it's # so`.
         const close = line.indexOf(match[0], at + 1);
         if (close !== -1) special.lastIndex = close + 1;
         break;
@@ -91,10 +96,11 @@ function bareText(line: string): BareText {
 const spaces = ' \t\r\n';
 
 /**
- * Splits at white space. A word that begins with a quote runs to the next same quote and ends
- * there; a quote within a word is an ordinary character; nothing escapes. The quotes stay.
+ * Splits text into words at whitespace. A word that begins with a quote ends at the next matching
+ * quote, and keeps both quotes. A quote inside a word is an ordinary character, and there are no
+ * escapes.
  *
- * Throws the tool's ValueError when a quoted word is never closed.
+ * Throws a Python `ValueError`, as the original does, if a quoted word is not closed.
  */
 export function splitWords(text: string): string[] {
   const words: string[] = [];
@@ -112,7 +118,7 @@ export function splitWords(text: string): string[] {
   return words;
 }
 
-/** The text without its outer quotes, if it has a matching pair. */
+/** Removes the outer quotes of a word, if they are a matching pair. */
 export function withoutQuotes(word: string): string {
   const first = word[0];
   const isQuoted = word.length > 1 && (first === '"' || first === "'") && word.endsWith(first);

@@ -1,4 +1,8 @@
-/** A simulated cluster with the events and the logs that one on threads gives a script. */
+/**
+ * The simulated cluster on which `.chi` scripts run under `--virtual-time`. It extends the
+ * simulator's cluster with two things that scripts get from a real cluster on threads: cluster
+ * events (for the verbose log) and access to each node's Raft log (for the `logs` command).
+ */
 import type { Installed, PartitionOptions } from '../../network/installed.js';
 import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions } from '../../network/rule.js';
@@ -10,7 +14,7 @@ import type { SimNode } from '../sim/node.js';
 
 export class ObservedCluster extends SimulatedCluster {
   onEvent: (event: ClusterEvent) => void = () => {};
-  /** After the last turn of each running node. */
+  /** Each running node's role and term after its last loop iteration, used to detect changes. */
   readonly #roles = new Map<string, { readonly role: Role; readonly term: number }>();
 
   async log(id: string, { entriesMax }: { readonly entriesMax: number }): Promise<LogTail> {

@@ -1,15 +1,21 @@
-/** Where the lines of a run go. Colours on a terminal only. */
+/**
+ * Writes the output of a `.chi` script run to standard output and standard error, in the format of
+ * the original chistributed simulator. Colors are used only on a terminal.
+ *
+ * The methods that report a problem also record the current script line as a `Mistake`, so that the
+ * caller can fail a run that the original would let pass.
+ */
 import type { Clock } from '../../base/time/clock.js';
 import { type Mistake, mistakesMax } from './mistake.js';
 
-/** A place for text. `process.stdout` is one. */
+/** An output stream, such as `process.stdout`. */
 export interface ChiOutput {
   write(text: string): unknown;
-  /** Whether colours are understood. Default: false. */
+  /** Whether the stream supports colors. Default: false. */
   readonly isTTY?: boolean;
 }
 
-/** How much a run tells about itself. Each level includes those before it. */
+/** How much a run logs about itself. Each level includes the ones before it. */
 export type LogLevel = 'warning' | 'info' | 'debug';
 
 const levels: readonly LogLevel[] = ['warning', 'info', 'debug'];
@@ -28,9 +34,9 @@ const reset = '\u001b[0m';
 type Colour = keyof typeof colours;
 
 export class Printer {
-  /** The first lines that did not do what they say. */
+  /** The first script lines that did not do what they say. */
   readonly mistakes: Mistake[] = [];
-  /** The place of the line that is being run. */
+  /** The location of the script line that is being executed. */
   where: string | undefined;
   readonly #options: PrinterOptions;
   readonly #beganMs: number;
@@ -40,7 +46,7 @@ export class Printer {
     this.#beganMs = options.clock.nowMs();
   }
 
-  /** A line of ordinary output. */
+  /** Prints a line on standard output. */
   line(text: string): void {
     this.#options.stdout.write(`${text}\n`);
   }
@@ -49,45 +55,59 @@ export class Printer {
     for (const text of texts) this.line(text);
   }
 
-  /** Why a line was not run. The tool prints that on standard output. */
+  /**
+   * Reports why a line was not run, and records a mistake. The original prints this on standard
+   * output.
+   */
   refusal(text: string): void {
     this.#note(text, { isInOutput: true });
     this.line(text);
   }
 
-  /** A line that was run as the tool runs it, but hardly as its author meant it. */
+  /**
+   * Warns about a line that ran as it would in the original, but probably not as its author
+   * intended, and records a mistake.
+   */
   misreading(text: string): void {
     this.#note(text, { isInOutput: false });
     this.warning(`${this.where}: ${text}`);
   }
 
-  /** A fault that does less than it names. The tool says nothing, so only a verdict shows it. */
+  /**
+   * Records a fault command that affected less than it names. The original prints nothing in this
+   * case, so it shows only in the run's verdict.
+   */
   shortfall(text: string): void {
     this.#note(text, { isInOutput: false });
   }
 
-  /** The line is no mistake, whatever it reports: what it asks for is the case already. */
+  /**
+   * Stops recording mistakes for the current line, because what it requests is already the case.
+   */
   excuse(): void {
     this.where = undefined;
   }
 
-  /** An answer of a node, or a warning about one: standard output too. */
+  /** Prints a node's response, or a warning about one, on standard output. */
   answer(colour: Colour, text: string): void {
     this.line(painted(this.#options.stdout, bright + colours[colour], text));
   }
 
-  /** `ERROR: TEXT` on standard error. */
+  /** Prints `ERROR: TEXT` on standard error, and records a mistake. */
   error(text: string): void {
     this.#note(text, { isInOutput: false });
     this.#complain('red', `ERROR: ${text}`);
   }
 
-  /** Something that the run says about itself, on standard error. */
+  /** Prints `WARNING: TEXT` on standard error. */
   warning(text: string): void {
     this.#complain('yellow', `WARNING: ${text}`);
   }
 
-  /** Reports a failed line in the tool's own two lines, with its wrong advice. */
+  /**
+   * Reports a failed line with the original's two-line exception message, including its incorrect
+   * advice.
+   */
   exception(type: string, text: string): void {
     this.#note(text, { isInOutput: false });
     this.#complain('red', `EXCEPTION of type '${type}' occurred with message: '${text}'`);
@@ -97,14 +117,14 @@ export class Printer {
     );
   }
 
-  /** Text for standard error as it is. */
+  /** Prints text unchanged on standard error. */
   trace(text: string): void {
     this.#options.stderr.write(`${text}\n`);
   }
 
   /**
-   * Tells what happens to the cluster, if the log level asks for it. The number is in seconds since
-   * the run began: `   0.123 [chistributed] INFO: a connected`.
+   * Logs a cluster event if the log level includes it. The line starts with the seconds since the
+   * run began: `   0.123 [chistributed] INFO: a connected`.
    */
   log(level: 'info' | 'debug', text: string): void {
     const { logLevel, clock } = this.#options;

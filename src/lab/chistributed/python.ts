@@ -1,9 +1,10 @@
 /**
- * How chistributed, which is written in Python, prints values, reads numbers and names exceptions.
- * The output of scripts is compared with that of the tool letter by letter.
+ * Imitates how Python formats values, parses floats and names exceptions. balsa runs the scripts of
+ * chistributed, a simulator written in Python, and its output must match the original's character
+ * for character.
  */
 
-/** A value as JSON carries it. `undefined` counts as null: it is how an absent value arrives. */
+/** A JSON value. `undefined`, which stands for an absent value, is treated as null. */
 export type JsonValue =
   | null
   | undefined
@@ -14,9 +15,10 @@ export type JsonValue =
   | { readonly [key: string]: JsonValue };
 
 /**
- * A line that failed the way a Python exception fails a handler of the tool.
+ * The equivalent of a Python exception raised by a command handler of the original chistributed.
  *
- * `type` is the exception's class. A `ValueError` is reported in the short form.
+ * `type` is the name of the exception class. A `ValueError` is reported in a shorter form than the
+ * others.
  */
 export class PythonError extends Error {
   readonly type: string;
@@ -28,17 +30,17 @@ export class PythonError extends Error {
   }
 }
 
-/** The exception that the tool itself raises when it refuses. */
+/** Creates the exception that the original raises when it rejects a command. */
 export function chistributedException(message: string): PythonError {
   return new PythonError('ChistributedException', message);
 }
 
-/** `str(value)`: strings raw, everything else as a literal. */
+/** Python's `str(value)`: a string is returned as is, and anything else as a literal. */
 export function pythonText(value: JsonValue): string {
   return typeof value === 'string' ? value : pythonLiteral(value);
 }
 
-/** `repr(value)`. */
+/** Python's `repr(value)`. */
 export function pythonLiteral(value: JsonValue): string {
   if (value === null || value === undefined) return 'None';
   if (typeof value === 'string') return stringLiteral(value);
@@ -55,7 +57,7 @@ const floatSyntax =
   /^[+-]?(?:\d+(?:_\d+)*(?:\.(?:\d+(?:_\d+)*)?)?|\.\d+(?:_\d+)*)(?:e[+-]?\d+(?:_\d+)*)?$/i;
 const infinitySyntax = /^([+-]?)inf(?:inity)?$/i;
 
-/** `float(text)`; `undefined` where Python raises a ValueError. */
+/** Python's `float(text)`. Returns `undefined` where Python raises a `ValueError`. */
 export function pythonFloat(text: string): number | undefined {
   const trimmed = text.trim();
   if (floatSyntax.test(trimmed)) return Number(trimmed.replaceAll('_', ''));
@@ -72,7 +74,7 @@ function isList(value: object): value is readonly JsonValue[] {
 function numberLiteral(value: number): string {
   if (Number.isNaN(value)) return 'nan';
   if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
-  // Python turns to the exponent form below 0.0001, and writes exponents with two digits.
+  // Python switches to exponent notation below 0.0001, and pads exponents to two digits.
   const text = value !== 0 && Math.abs(value) < 1e-4 ? value.toExponential() : String(value);
   return text.replace(/e([+-])(\d)$/, 'e$10$2');
 }
@@ -94,7 +96,7 @@ function stringLiteral(text: string): string {
   return literal + quote;
 }
 
-/** Characters that Python does not print: separators except for the space, and controls. */
+/** The characters that Python escapes: control characters, and separators other than the space. */
 const unprintable = /[\p{C}\p{Z}]/u;
 
 function printable(character: string): string {

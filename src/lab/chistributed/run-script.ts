@@ -1,4 +1,19 @@
-/** The front door: runs a `.chi` script on a cluster of its own. */
+/**
+ * The entry point for running chistributed scripts (`.chi` files) on a balsa cluster.
+ *
+ * chistributed is a Python simulator from a University of Chicago course on distributed systems.
+ * Its scripts start nodes, partition the network, and send `get` and `set` requests. This module
+ * runs the same scripts and prints the same text as that original. It backs `balsa chi` and
+ * `balsa run`.
+ *
+ * `runScript` reads the script (`script.ts`) and the node names (`configuration.ts`), and creates a
+ * `Run`, which holds the state that commands share. `execution.ts` parses each line and dispatches
+ * it to a handler in `commands/`. The handlers act on a cluster provided by a `Runtime`, either on
+ * real threads (`threads.ts`) or under virtual time (`simulated.ts`), and print through a
+ * `Printer`.
+ *
+ * `broker/` is separate: it lets a balsa node run as a process under the original simulator.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { isRaftError } from '../../base/errors.js';
 import { checkOption, decimal, invalidOption } from '../../base/options/options.js';
@@ -13,85 +28,96 @@ import { readScript, type Script } from './script.js';
 import { nodesStarted } from './started-nodes.js';
 import { Threads } from './threads.js';
 
-/** What a run needs, and how it behaves. */
+/** Options for `runScript`. */
 export interface RunScriptOptions {
-  /** The script's path. Default: none, then `input` has all the lines. */
+  /** The path of the script. Default: none, in which case all lines come from `input`. */
   readonly script?: string | undefined;
   /**
-   * Lines to run after the script, such as those of standard input. Its end prints an empty line,
-   * as the tool does. With it, a script that cannot be read is reported and the run goes on.
-   * A function is called once, when the nodes are known. Default: none, so the run ends with the
-   * script.
+   * Lines to run after the script, such as those from standard input. When they end, an empty line
+   * is printed, as in the original. If this is set, an unreadable script is reported and the run
+   * continues. A function is called once, after the nodes are known. Default: none, so the run ends
+   * with the script.
    */
   readonly input?: AsyncIterable<string> | ((complete: Complete) => AsyncIterable<string>);
   /**
-   * Which nodes there are. Default: the nodes that the script's `start` commands name, in order of
-   * first mention, those of the scripts that it loads included.
+   * The source of the node names. Default: the nodes in the `start` commands of the script and of
+   * the scripts that it loads, in order of first mention.
    */
   readonly configuration?: ConfigurationSource | undefined;
-  /** Where the nodes live. Default: on threads. */
+  /** Where the nodes run. Default: on threads. */
   readonly runtime?: Runtime;
-  /** Fixes the draws of the cluster. Default: a random one. */
+  /**
+   * The seed for the cluster's randomness. Default: random on threads, and 0 under virtual time.
+   */
   readonly seed?: number | undefined;
-  /** Whether to know the commands of the tool only, as the tool does. Default: false. */
+  /** Whether to accept only the commands of the original chistributed. Default: false. */
   readonly isStrict?: boolean;
-  /** Default: those of the process. Colours are used where `isTTY` is true. */
+  /** The output streams. Default: those of the process. Colors are used where `isTTY` is true. */
   readonly stdout?: ChiOutput;
   readonly stderr?: ChiOutput;
-  /** Ends the run when aborted: prints `SIGINT received`. Default: never. */
+  /** Aborting this signal stops the run and prints `SIGINT received`. Default: none. */
   readonly signal?: AbortSignal;
   /**
-   * The longest wait of `--wait`, and of the end of a script for the answers still pending, in
-   * ms > 0. Default: 30,000.
+   * The timeout for `--wait`, and for the responses still pending at the end of a script, in ms >
+   * 0. Default: 30,000.
    */
   readonly waitLimitMs?: number;
   /**
    * How long `start` waits for a node before it counts as failed, in ms > 0. Default: 30,000. The
-   * tool waits 4,500 for a process. A late thread only means that the machine is busy, and scripts
-   * must end in the same way there.
+   * original waits 4,500 for a process, but a late thread only means that the machine is busy, and
+   * scripts must give the same result on a busy machine.
    */
   readonly startLimitMs?: number;
-  /** Whether lines that fail show a stack trace. Default: false. */
+  /** Whether to print a stack trace for lines that fail. Default: false. */
   readonly debug?: boolean;
-  /** How much the run tells about itself on standard error. Default: 'warning', so nothing. */
+  /** How much the run logs on standard error. Default: 'warning', which logs nothing. */
   readonly logLevel?: LogLevel;
 }
 
-/** What the last word of a line may become, for a person who types it. */
+/** Returns the tab completions for the last word of a line. */
 export type Complete = (line: string) => Completion;
 
 /** How a run ended. */
 export interface RunScriptResult {
   /**
-   * 0: to the end, or `quit`, or a node crashed while it started, as in the tool. 1: an invariant
-   * of the simulated cluster broke. 2: the script cannot be read. 130: interrupted. 255: the
-   * configuration is wrong.
+   * The exit code:
+   *
+   * - 0: the script ran to its end or to `quit`, or a node crashed on startup (as in the original).
+   * - 1: an invariant of the simulated cluster was violated.
+   * - 2: the script cannot be read.
+   * - 130: the run was interrupted.
+   * - 255: the configuration is invalid.
    */
   readonly exitCode: 0 | 1 | 2 | 130 | 255;
   readonly ended: 'end' | 'quit' | 'node-crashed' | 'interrupted' | 'refused';
-  /** Elections won. */
+  /** The number of elections won. */
   readonly elections: number;
-  /** The first lines that did not do what they say. They change no exit code, as in the tool. */
+  /**
+   * The first lines that did not do what they say. As in the original, they do not affect the exit
+   * code.
+   */
   readonly mistakes: readonly Mistake[];
-  /** What repeats the draws of the run. Absent where there was no cluster. */
+  /** The seed that reproduces the run's randomness. Undefined if no cluster was created. */
   readonly seed?: number | undefined;
 }
 
 const limit = decimal({ min: Number.MIN_VALUE, max: Number.MAX_VALUE, default: 30_000 });
 
-/** After this many lines the event loop turns, so that answers arrive in a script without waits. */
+/**
+ * Yield to the event loop after this many lines, so that responses arrive even in a script that
+ * never waits.
+ */
 const linesPerTurn = 64;
 
 /**
- * Runs a script to its end or to `quit`, with the texts of chistributed 0.2.0.
+ * Runs a script to its end or to `quit`, printing the same text as chistributed 0.2.0.
  *
- * Answers are printed when they come. At the end of a script without `quit` the run waits for the
- * answers that are still pending, `waitLimitMs` at most; `quit` does not wait. What goes wrong in
- * a line is printed and the run goes on; a script or a configuration that cannot be used is one
- * line and the exit code.
+ * Responses are printed as they arrive. At the end of a script, the run waits up to `waitLimitMs`
+ * for pending responses, but `quit` does not wait. An error in a line is printed and the run
+ * continues. An unusable script or configuration is reported in one line and through the exit code.
  *
- * Rejects with `RAFT_INVALID_OPTION` for a limit out of range, for neither script nor input, and
- * for nodes that no cluster can have.
+ * Rejects with `RAFT_INVALID_OPTION` if a limit is out of range, if neither `script` nor `input` is
+ * given, or if the node names are not valid for a cluster.
  *
  * @example
  * const { exitCode } = await runScript({ script: 'basic.chi' });
@@ -133,7 +159,10 @@ function noCommand(script: Script | undefined): Mistake {
   return { where: script?.path ?? 'input', text: 'there is no command to run', isInOutput: false };
 }
 
-/** Runs the lines of the script, then those of the input, each followed by what it loads. */
+/**
+ * Runs the script's lines and then the input's. A loaded script runs right after the line that
+ * loads it.
+ */
 async function runLines(run: Run, { input }: RunScriptOptions): Promise<void> {
   const { signal } = run.options;
   const isOver = (): boolean => run.ended !== undefined || signal.aborted;
@@ -154,7 +183,7 @@ async function runLines(run: Run, { input }: RunScriptOptions): Promise<void> {
       await runScripted(run, isOver);
     }
   } finally {
-    // Not awaited: an input that waits for a person would only end when the person types.
+    // Don't await this: an interactive input would finish only when the user next types.
     void iterator.return?.().catch(() => undefined);
   }
 }
@@ -168,7 +197,7 @@ async function runScripted(run: Run, isOver: () => boolean): Promise<void> {
   }
 }
 
-/** What the promise resolves to, or `undefined` once the signal aborts. */
+/** Resolves like `promise`, or to `undefined` as soon as the signal aborts. */
 function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
   return new Promise((resolve, reject) => {
     const interrupt = (): void => resolve(undefined);
@@ -192,7 +221,10 @@ async function readOrReport(
   }
 }
 
-/** A configuration that is wrong goes to standard output, as in the tool. */
+/**
+ * Returns the node names. An invalid configuration is reported on standard output, as in the
+ * original.
+ */
 async function nodesOrReport(
   { configuration, isStrict = false }: RunScriptOptions,
   script: Script | undefined,

@@ -1,4 +1,11 @@
-/** One run of a script: the nodes as the script knows them, and what its commands share. */
+/**
+ * The state of one run of a `.chi` script, which all command handlers share: the nodes, the
+ * partitions and link faults, the pending requests, the remaining lines, and the cluster, which is
+ * created on first use.
+ *
+ * The scripts come from the chistributed simulator ("the original"), whose behavior balsa
+ * reproduces.
+ */
 
 import { RaftError } from '../../base/errors.js';
 import { sleep } from '../../base/time/clock.js';
@@ -11,24 +18,24 @@ import type { OpenCluster, Runtime, ScriptCluster } from './runtime.js';
 import { ScriptLines } from './script.js';
 
 /**
- * A node, and the state that the broker of the tool believes it to be in (6.1).
+ * A node, with the state that the original's message broker would believe it to be in (6.1).
  *
  *     initial ─start─► starting ─ready─► running ◄─recover_node─┐
  *                         │  │              └────fail_node────► partitioned
  *                         │  └─not ready in time─► failed (a node ready later is running)
  *                         └─died─► crashed
  *
- * A node that dies later is not noticed: it stays running, as in the tool. The state matters to
- * start, fail_node and recover_node only, never to the delivery of messages.
+ * As in the original, a node that dies later goes unnoticed and stays `running`. The state affects
+ * only `start`, `fail_node` and `recover_node`, never the delivery of messages.
  */
 export interface ChiNode {
   readonly id: string;
   state: 'initial' | 'starting' | 'running' | 'partitioned' | 'failed' | 'crashed';
-  /** The start that is under way; resolves, never rejects, once the node is up or dead. */
+  /** The start in progress. Resolves once the node is up or has died, and never rejects. */
   starting?: Promise<void> | undefined;
 }
 
-/** A partition that the script has made. */
+/** A partition that the script created. */
 export interface NamedPartition {
   readonly side1: readonly string[];
   readonly side2: readonly string[];
@@ -36,21 +43,26 @@ export interface NamedPartition {
 }
 
 export interface RunOptions {
-  /** The configured names, in order. */
+  /** The configured node names, in order. */
   readonly nodes: readonly string[];
   readonly runtime: Runtime;
-  /** Default: a random one. */
+  /** The seed for the cluster's randomness. Default: chosen by the runtime. */
   readonly seed?: number | undefined;
   readonly printer: Printer;
-  /** The longest wait of `--wait`, and of the end of a script for what is pending, in ms. */
+  /**
+   * The timeout in milliseconds for `--wait`, and for the responses pending at the end of a script.
+   */
   readonly waitLimitMs: number;
-  /** A node not up by then counts as failed. One that is up later runs all the same (7.5). */
+  /**
+   * A node that is not up after this many milliseconds counts as failed. If it comes up later, it
+   * runs anyway (7.5).
+   */
   readonly startLimitMs: number;
-  /** Ends every wait. */
+  /** Aborting this signal interrupts every wait. */
   readonly signal: AbortSignal;
-  /** Whether only the commands of the tool are known. Default: false. */
+  /** Whether only the original's commands are accepted. Default: false. */
   readonly isStrict?: boolean;
-  /** Whether a stack trace precedes the report of a line that failed. Default: false. */
+  /** Whether to print a stack trace before the error of a failed line. Default: false. */
   readonly debug?: boolean;
 }
 
@@ -60,14 +72,17 @@ export class Run implements AsyncDisposable {
   /** The lines that are still to run. */
   readonly script: ScriptLines = new ScriptLines();
   readonly nodes: ReadonlyMap<string, ChiNode>;
-  /** In order of creation. The name is null where the script gives none, as in the tool. */
+  /**
+   * The partitions by name, in order of creation. As in the original, the name is null if the
+   * script gives none.
+   */
   readonly partitions: Map<string | null, NamedPartition> = new Map();
-  /** What `delay` and `drop` have installed, by what they act on. */
+  /** The faults that `delay` and `drop` have installed, by effect and target node. */
   readonly linkFaults: Map<string, InForce> = new Map();
   readonly requests: ScriptRequests;
-  /** Why no further line is run. */
+  /** The reason why the run stopped early, if it did. */
   ended: 'quit' | 'node-crashed' | undefined;
-  /** How many commands were read, without `quit`. */
+  /** The number of commands read so far, not counting `quit`. */
   commandCount = 0;
   #seed: number | undefined;
   readonly #open: OpenCluster;
@@ -84,12 +99,12 @@ export class Run implements AsyncDisposable {
     this.#open = nodes.length === 0 ? openNothing : runtime.prepare(nodes, printer);
   }
 
-  /** The cluster, if anything was asked of it so far. */
+  /** The cluster, or `undefined` if no command has needed it yet. */
   get cluster(): ScriptCluster | undefined {
     return this.#cluster;
   }
 
-  /** Makes the cluster when something is first asked of it. */
+  /** Returns the cluster, creating it on first use. */
   open(): Promise<ScriptCluster> {
     this.#opening ??= this.#open(this.#seed).then((cluster) => {
       this.#cluster = cluster;
@@ -98,14 +113,16 @@ export class Run implements AsyncDisposable {
     return this.#opening;
   }
 
-  /** Changes the seed of the cluster. False once there is one. */
+  /**
+   * Sets the cluster's seed. Returns false if it is too late, because the cluster already exists.
+   */
   reseed(seed: number): boolean {
     if (this.#opening !== undefined) return false;
     this.#seed = seed;
     return true;
   }
 
-  /** Stops the nodes. Nothing is printed from here on but the log. */
+  /** Stops the nodes. After this, only log lines are printed. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.requests.close();
     const cluster = await this.#opening?.catch(() => undefined);
@@ -122,7 +139,10 @@ export class Run implements AsyncDisposable {
     return state === 'running' || state === 'paused';
   }
 
-  /** The node that `-n` names; prints the refusal when there is none. */
+  /**
+   * Returns the node that the `-n` option names. Prints an error and returns `undefined` if there
+   * is none.
+   */
   nodeOf({ texts }: ParsedOptions): ChiNode | undefined {
     const id = texts.get('node_id') ?? null;
     const node = id === null ? undefined : this.nodes.get(id);
@@ -131,8 +151,8 @@ export class Run implements AsyncDisposable {
   }
 
   /**
-   * Lets time pass. Resolves, never rejects, to whether `until` came before the limit and before
-   * the end of the run. `until` must not reject.
+   * Waits on the runtime's clock for `limitMs`, or until `until` resolves or the run is aborted.
+   * Resolves to whether `until` came first, and never rejects. `until` must not reject.
    */
   pause(limitMs: number, until?: Promise<unknown>): Promise<boolean> {
     const { runtime, signal } = this.options;

@@ -1,4 +1,8 @@
-/** Where the nodes of a script live: on threads, or simulated under virtual time. */
+/**
+ * The interfaces between the `.chi` script runner and the cluster that a script drives. A `Runtime`
+ * supplies the clock and creates the cluster. There are two implementations: `Threads` runs real
+ * nodes on worker threads, and `Simulated` runs them under virtual time.
+ */
 
 import type { Clock } from '../../base/time/clock.js';
 import type { LogTail } from '../../status/status.js';
@@ -7,28 +11,34 @@ import type { Printer } from './printer.js';
 import type { JsonValue } from './python.js';
 
 export interface Runtime {
-  /** Whatever a script waits for, it waits by this clock. */
+  /** The clock for all of a script's waits. */
   readonly clock: Clock;
-  /** Elections won so far. */
+  /** The number of elections won so far. */
   readonly elections: number;
-  /** An invariant that broke, in a sentence. */
+  /** A description of the invariant that was violated, if any. */
   readonly violation?: string | undefined;
-  /** Throws `RAFT_INVALID_OPTION` for nodes that no cluster can have. */
+  /**
+   * Returns a factory for a cluster with these nodes. Throws `RAFT_INVALID_OPTION` if they are not
+   * valid for a cluster.
+   */
   prepare(nodes: readonly string[], printer: Printer): OpenCluster;
 }
 
-/** Makes the cluster. None of its nodes runs before it is started. Without a seed one is drawn. */
+/**
+ * Creates the cluster, with no node running yet. The default seed is random on threads, and 0 under
+ * virtual time.
+ */
 export type OpenCluster = (seed: number | undefined) => Promise<ScriptCluster>;
 
-/** What a script does to a cluster. A simulated one has these methods, too. */
+/** The cluster operations that scripts use. Both real and simulated clusters provide them. */
 export interface ScriptCluster extends ClusterMethods {
   readonly options: { readonly seed: number };
   get(key: string, options: { readonly node: string }): Promise<unknown>;
   set(key: string, value: unknown, options: { readonly node: string }): Promise<unknown>;
   log(node: string, options: { readonly entriesMax: number }): Promise<LogTail>;
-  /** What partitions hold back, oldest first. */
+  /** Returns the messages that partitions are holding back, oldest first. */
   held(): readonly QueuedMessage[];
-  /** Hands a message to a node directly. Absent under virtual time. */
+  /** Delivers a message directly to a node. Not available under virtual time. */
   inject?(message: ScriptMessage): unknown;
   close(): Promise<void>;
 }
@@ -36,7 +46,10 @@ export interface ScriptCluster extends ClusterMethods {
 export interface QueuedMessage {
   readonly source: string;
   readonly destination: string;
-  /** The type is a name of the course project, as `appendEntries`. */
+  /**
+   * The message. Its `type` is the name used in chistributed's course project, such as
+   * `appendEntries`.
+   */
   readonly record: { readonly type: string; readonly fields: object };
 }
 

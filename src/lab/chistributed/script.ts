@@ -1,4 +1,7 @@
-/** Script files: reading them, and the lines still to run. */
+/**
+ * Reads chistributed script (`.chi`) files, and keeps track of the lines that remain to be run. A
+ * script can `load` other scripts, so `ScriptLines` holds a stack of them.
+ */
 import { readFile, stat } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, resolve } from 'node:path';
@@ -6,30 +9,30 @@ import { RaftError } from '../../base/errors.js';
 import { decodeText, TextError } from '../text/line-reader.js';
 import { splitWords, withoutQuotes } from './line.js';
 
-/** A script that was read. */
+/** A script that has been read into memory. */
 export interface Script {
-  /** Absolute. */
+  /** The absolute path. */
   readonly path: string;
   readonly lines: readonly string[];
 }
 
 export interface ScriptLine {
   readonly text: string;
-  /** Its file and its number, for messages. */
+  /** The file and line number, for error messages. */
   readonly where: string;
 }
 
-/** A script is at most this long. */
+/** The maximum size of a script. */
 const scriptBytesMax = 64 * 1024 * 1024;
 
-/** Scripts load this many files at most, so that a script that loads itself ends. */
+/** The maximum number of loads, which stops a script that loads itself. */
 const loadsMax = 1_000;
 
 /**
- * Reads a script, whole.
+ * Reads a whole script. A leading `~` in the path means the home directory.
  *
- * `~` is the home directory. Rejects with `RAFT_INVALID_SCRIPT` and the tool's text for what is
- * missing, not a file (a directory, a pipe), empty, binary, too long or not readable.
+ * Rejects with `RAFT_INVALID_SCRIPT`, using the original chistributed's message, if the file is
+ * missing, not a regular file (a directory, a pipe), empty, binary, too large or unreadable.
  */
 export async function readScript(file: string, directory: string = '.'): Promise<Script> {
   const path = resolve(directory, file.replace(/^~(?=\/|$)/, homedir()));
@@ -40,12 +43,15 @@ export async function readScript(file: string, directory: string = '.'): Promise
   return { path, lines };
 }
 
-/** The lines that are still to run. A script that is loaded goes before the rest. */
+/**
+ * The lines that remain to be run. A loaded script runs before the rest of the script that loaded
+ * it.
+ */
 export class ScriptLines {
   readonly #frames: { readonly script: Script; next: number }[] = [];
   #loads = 0;
 
-  /** The next line; `undefined` when all scripts are at their end. */
+  /** Returns the next line, or `undefined` when all scripts have finished. */
   next(): ScriptLine | undefined {
     for (let frame = this.#frames.at(-1); frame !== undefined; frame = this.#frames.at(-1)) {
       const line = frame.script.lines[frame.next];
@@ -56,14 +62,15 @@ export class ScriptLines {
     return undefined;
   }
 
-  /** Puts a script before the lines that are left. */
+  /** Inserts a script before the remaining lines. */
   insert(script: Script): void {
     this.#frames.push({ script, next: 0 });
   }
 
   /**
-   * Loads what the arguments of `load` name: relative to the working directory, or to the
-   * directory of the script that is running. Rejects with `RAFT_INVALID_SCRIPT`.
+   * Loads the script named by the arguments of a `load` command. The path is relative to the
+   * working directory or, with `isRelative`, to the directory of the running script. Rejects with
+   * `RAFT_INVALID_SCRIPT`.
    */
   async load(argumentText: string, options: { readonly isRelative: boolean }): Promise<void> {
     const file = loadedFile(argumentText);
@@ -79,7 +86,7 @@ export class ScriptLines {
   }
 }
 
-/** The file that the arguments of `load` name. */
+/** Returns the file name in the arguments of a `load` command. */
 export function loadedFile(argumentText: string): string | undefined {
   const [word] = splitWords(argumentText);
   return word === undefined ? undefined : withoutQuotes(word);

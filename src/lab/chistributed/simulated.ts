@@ -1,10 +1,12 @@
 /**
- * Scripts under virtual time. Time passes only while the script waits, and then as fast as the
+ * The runtime that runs `.chi` scripts on a simulated cluster under virtual time
+ * (`--virtual-time`). Time advances only while the script is waiting, and then as fast as the
  * machine can simulate.
  *
- * The runner of scripts is ordinary code with promises. Whenever something happens that it may have
- * waited for, it gets a turn of the event loop before the cluster goes on. So the output depends on
- * the script and the seed only.
+ * The script runner is ordinary promise-based code. Whenever something happens that it may be
+ * waiting for (a timer fires or a response arrives), the simulation pauses for one event-loop
+ * iteration so that the runner can react. The output therefore depends only on the script and the
+ * seed.
  */
 import type { Clock, Timer } from '../../base/time/clock.js';
 import { VirtualTime } from '../sim/virtual-time.js';
@@ -20,9 +22,13 @@ export class Simulated implements Runtime {
   };
   readonly #time = new VirtualTime();
   #cluster: ObservedCluster | undefined;
-  /** Timers that the runner has set. Time passes while there are any. */
+  /** The script runner's pending timers. Virtual time advances while there are any. */
   readonly #waits = new Set<Timer>();
   #isPumping = false;
+  /**
+   * Whether a timer has fired or a response has arrived, so that the runner must get a chance to
+   * react.
+   */
   #hasTold = false;
 
   get elections(): number {
@@ -68,12 +74,12 @@ export class Simulated implements Runtime {
     setImmediate(() => void this.#pump());
   }
 
-  /** Lets time pass until the runner is told something. */
+  /** Advances the simulation until the runner has something to react to. */
   async #pump(): Promise<void> {
     this.#hasTold = false;
     while (this.#waits.size > 0 && !this.#hasTold) {
       const isDone = (await this.#cluster?.step()) === true;
-      // After a violation the cluster stands still. The waits of the script still end.
+      // The cluster stops after an invariant violation, but the script's timers must still fire.
       if (!isDone && !this.#time.runNext()) break;
     }
     this.#isPumping = false;
@@ -83,7 +89,7 @@ export class Simulated implements Runtime {
 
 const tickMs = 10;
 
-/** Similar to those of a script's cluster on threads. */
+/** The simulated cluster's settings, similar to those that scripts use on threads. */
 const options = {
   tickMs,
   heartbeatTicks: 50 / tickMs,

@@ -1,4 +1,7 @@
-/** Finds the nodes of a script that has no configuration. */
+/**
+ * Infers the node names for a `.chi` script that is run without a configuration, by scanning it for
+ * `start` commands.
+ */
 import { dirname } from 'node:path';
 import { RaftError } from '../../base/errors.js';
 import { commands } from './commands/commands.js';
@@ -8,15 +11,15 @@ import { PythonError } from './python.js';
 import { loadedFile, readScript, type Script } from './script.js';
 
 /**
- * The nodes that the `start` commands of a script name, in order of first mention.
+ * Returns the nodes that a script's `start` commands name, in order of first mention.
  *
- * Scripts that it loads are read too, those that cannot be read are passed over; what follows
- * `quit` does not count.
+ * Loaded scripts are scanned too, and unreadable ones are skipped. Anything after `quit` is
+ * ignored.
  */
 export async function nodesStarted(script: Script): Promise<string[]> {
   const names = new Set<string>();
   const seen = new Set<string>([script.path]);
-  /** Resolves to whether the script quits. */
+  /** Collects the names in one script. Resolves to whether it reached `quit`. */
   const collect = async ({ path, lines }: Script): Promise<boolean> => {
     for (const raw of lines) {
       const line = readLine(raw);
@@ -32,7 +35,7 @@ export async function nodesStarted(script: Script): Promise<string[]> {
         seen.add(loaded.path);
         if (await collect(loaded)) return true;
       } catch (error) {
-        // The line reports its own fault when it is run.
+        // Ignore errors in the line here. They are reported when it is run.
         if (!(error instanceof PythonError || error instanceof RaftError)) throw error;
       }
     }

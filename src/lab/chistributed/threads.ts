@@ -1,4 +1,7 @@
-/** Scripts on threads: a cluster in this process, by the clock of the machine. */
+/**
+ * The default runtime for `.chi` scripts: a real balsa cluster in this process, with one worker
+ * thread per node, running in real time.
+ */
 
 import { systemClock } from '../../base/time/clock.js';
 import { createCluster } from '../../cluster/create-cluster.js';
@@ -7,12 +10,12 @@ import { logEvent } from './event-log.js';
 import type { Printer } from './printer.js';
 import type { OpenCluster, Runtime } from './runtime.js';
 
-/** Scripts wait 2 to 5 s for an answer, so one that takes longer would never be printed. */
+/** Scripts wait 2 to 5 s for a response, so a slower one would never be printed. */
 const requestTimeoutMs = 2_500;
 
 /**
- * The heartbeat is 50 ms. On a machine that is busy with other scripts a thread may not run for
- * hundreds of ms, and its node should not campaign because of that.
+ * Long compared with the 50 ms heartbeat. On a machine that is busy with other scripts, a thread
+ * may not be scheduled for hundreds of milliseconds, and that should not trigger an election.
  */
 const electionTimeout = { minMs: 500, maxMs: 1_000 };
 
