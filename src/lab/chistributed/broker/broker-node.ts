@@ -1,14 +1,17 @@
 /**
- * A node as the broker of chistributed sees it: it says hello, answers get and set, and talks to
- * its peers through the broker. Inside are the replica and the client that also run on threads.
+ * A balsa node that runs under the original chistributed simulator, as used by `balsa-node`.
  *
- *     connected ──hello, or a second of silence──> helloResponse ──ack──> the replica begins
+ * chistributed starts each node as a process, and relays all JSON messages between nodes through a
+ * central broker, which also sends them `get` and `set` requests. `BrokerNode` speaks that
+ * protocol. Inside it are the same replica and client that balsa otherwise runs on threads.
+ *
+ *     connected ──hello, or a second of silence──> helloResponse ──ack──> the replica starts
  *
  *     get, set ──> client ──> replica ──> peers, through the broker
- *     answer   <── client <── replica
+ *     response <── client <── replica
  *
- * Before that ack nothing else is sent: a broker freezes when it does not know the sender of a
- * message. Nothing here knows of sockets or of the machine's time.
+ * Nothing else is sent before that ack, because the broker freezes on a message from a sender that
+ * it does not know. The sockets and the clock are supplied by the caller.
  */
 
 import type { ActorId } from '../../../actor/space.js';
@@ -34,31 +37,33 @@ export interface BrokerNodeOptions {
   readonly peers: readonly string[];
   readonly clock: Clock;
   readonly storage: Storage;
-  /** Fixes the election timeouts; different for each node. */
+  /** The seed for the election timeouts. Must differ between nodes. */
   readonly seed: string;
-  /** Which incarnation of this node it is, 1 to 1,000,000: two incarnations in a row differ. */
+  /**
+   * Identifies this run of the node's process, from 1 to 1,000,000. Consecutive runs must differ.
+   */
   readonly incarnation: number;
-  /** Sends a message to the broker; messages stay in order. */
+  /** Sends a message to the broker. Messages are delivered in order. */
   readonly send: (message: RecordFields) => void;
-  /** Whether there is room for messages to peers. */
+  /** Whether the send queue has space for messages to peers. */
   readonly hasSpace: () => boolean;
-  /** Told what goes on, a line at a time, for `--debug`. */
+  /** Receives diagnostic lines, for `--debug`. */
   readonly log: (line: string) => void;
 }
 
 /**
- * Times of a node under the broker, in ms. Every message makes the broker look at all that it
- * holds back, so heartbeats are slower here than on threads.
+ * The timing of a node under the broker, in milliseconds. Heartbeats are less frequent than on
+ * threads, because every message makes the broker scan all the messages that it is holding back.
  */
 export const timing = {
   tickMs: 5,
   heartbeatMs: 75,
   electionTimeout: { minMs: 400, maxMs: 800 },
-  /** Without a hello for this long, the node says hello unasked. */
+  /** If no `hello` arrives for this long, the node sends `helloResponse` unprompted. */
   announceMs: 1_000,
 } as const;
 
-/** Answers that wait for the broker to know the node; it may never do so. */
+/** The most responses buffered until the broker acknowledges the node, which may never happen. */
 const earlyMax = 10_000;
 
 export const entryBytesMax: number = 2 ** 20;
@@ -69,11 +74,11 @@ export class BrokerNode implements Disposable {
   readonly #members: MemberTable;
   readonly #clientActor: ActorId;
   readonly #link: PeerLink;
-  /** What the replica writes to: its peers and its client. */
+  /** The replica's outgoing channels, to its peers and to its client. */
   readonly #channels = new Map<ActorId, FrameChannel>();
   readonly #client: NodeClient;
   readonly #ticks: TickCounter;
-  /** Answers that wait for the broker to know this node. */
+  /** Responses that are buffered until the broker acknowledges this node. */
   #early: RecordFields[] = [];
   #replica: Replica | undefined;
   #announcing: Timer | undefined;
@@ -104,13 +109,13 @@ export class BrokerNode implements Disposable {
     this.#ticks = new TickCounter(timing.tickMs, clock.nowMs());
   }
 
-  /** The subscription is up: hellos can be heard from now on. */
+  /** Call this once the subscription is established, so that a `hello` can be received. */
   connected(): void {
     this.#options.log('connected to the broker');
     this.#announceLater();
   }
 
-  /** Takes a message of the broker. What is not understood is passed over. */
+  /** Handles a message from the broker. Unrecognized messages are ignored. */
   receive(message: RecordFields): void {
     switch (message['type']) {
       case 'hello':
@@ -129,14 +134,17 @@ export class BrokerNode implements Disposable {
     }
   }
 
-  /** Does what has become due. The caller of `receive` calls it once for all that had arrived. */
+  /**
+   * Runs one loop iteration: advances the replica's clock and flushes its output. Call it once
+   * after passing a batch of messages to `receive`.
+   */
   turn(): void {
     const replica = this.#replica;
     if (replica === undefined) return;
     this.#tick(replica);
     do {
       while (replica.flush());
-      // An answer may let the client send more.
+      // A response may allow the client to send more requests.
     } while (this.#client.turn());
   }
 
@@ -153,7 +161,10 @@ export class BrokerNode implements Disposable {
     if (this.#replica === undefined) this.#announceLater();
   }
 
-  /** To a name that it has heard before, a broker never says hello again. */
+  /**
+   * Schedules an unprompted `helloResponse`, because the broker never sends `hello` to a name that
+   * it already knows.
+   */
   #announceLater(): void {
     this.#announcing?.[Symbol.dispose]();
     this.#announcing = this.#options.clock.setTimer(timing.announceMs, () => this.#announce());
@@ -171,7 +182,7 @@ export class BrokerNode implements Disposable {
     this.#tickLater();
   }
 
-  /** Called before each message is handled. */
+  /** Advances the replica by the ticks that have elapsed. Called before each message is handled. */
   #tick(replica: Replica): void {
     const elapsedTicks = this.#ticks.take(this.#options.clock.nowMs());
     if (elapsedTicks > 0) replica.tick(elapsedTicks);
@@ -208,7 +219,7 @@ export class BrokerNode implements Disposable {
     return replica;
   }
 
-  /** A frame of the replica: for a peer, or for the client. */
+  /** Routes a frame (binary message) from the replica to the local client or to a peer. */
   #deliver(frame: SentFrame): void {
     if (frame.destination === this.#clientActor) {
       this.#client.receive(frame);
@@ -218,7 +229,10 @@ export class BrokerNode implements Disposable {
     if (message) this.#options.send(message);
   }
 
-  /** Answers a request of the broker once. The tool freezes at an id that is no whole number. */
+  /**
+   * Executes a `get` or `set` and sends exactly one response. A request whose id is not an integer
+   * is ignored, because the broker would freeze on the response.
+   */
   async #answer(request: RecordFields): Promise<void> {
     const { type = null, id } = request;
     if (typeof id !== 'number' || !Number.isSafeInteger(id)) return;
@@ -229,7 +243,7 @@ export class BrokerNode implements Disposable {
   }
 
   #receiveFromPeer(message: RecordFields): void {
-    // A message from before this incarnation began is lost: Raft does not mind.
+    // Drop messages that arrive before the replica has started. Raft tolerates the loss.
     if (this.#replica === undefined) return;
     try {
       const frame = this.#link.frameOf(message);

@@ -1,8 +1,11 @@
 /**
- * The two sockets of a node: SUB for what the broker says, DEALER for what it is told.
+ * The ZeroMQ connection from `balsa-node` to the message broker of the original chistributed
+ * simulator. It uses a SUB socket for the messages that the broker publishes, and a DEALER socket
+ * for sending to the broker. Messages are JSON objects.
  *
- * The subscription matches by prefix, so `node-1` also hears what is for `node-10`. A DEALER sends
- * an empty frame before the JSON, as a REQ would, but does not wait for an answer to each message.
+ * Subscriptions match by prefix, so `node-1` also receives messages for `node-10` and must filter
+ * them out. The DEALER sends an empty frame before the JSON, as a REQ socket would, but does not
+ * wait for a reply to each message.
  */
 import type { Dealer, Subscriber } from 'zeromq';
 import { RaftError } from '../../../base/errors.js';
@@ -14,22 +17,24 @@ export interface BrokerSocketsOptions {
   readonly pubEndpoint: string;
   readonly routerEndpoint: string;
   readonly clock: Clock;
-  /** Both connections stand. */
+  /** Called when both sockets are connected. */
   readonly onConnected: () => void;
-  /** A message of the broker to this node. */
+  /** Called with each message from the broker to this node. */
   readonly onMessage: (message: RecordFields) => void;
-  /** The broker cannot be reached, or has gone; called once. */
+  /** Called at most once, if the broker cannot be reached or disconnects. */
   readonly onLost: (error: RaftError) => void;
 }
 
 type Zeromq = typeof import('zeromq');
 
-/** A broker listens before it starts a node. */
+/** The broker is already listening when it starts a node, so this timeout can be short. */
 const connectTimeoutMs = 5_000;
-/** Messages that may wait to be sent; those to peers that find no room are lost. */
+/** The length of the send queue at which messages to peers are dropped. */
 const queueMax = 10_000;
 
-/** Loads the package `zeromq`. Rejects with `RAFT_ZEROMQ_MISSING` where it is not installed. */
+/**
+ * Loads the optional package `zeromq`. Rejects with `RAFT_ZEROMQ_MISSING` if it is not installed.
+ */
 export async function loadZeromq(load: () => Promise<Zeromq> = importZeromq): Promise<Zeromq> {
   try {
     return await load();
@@ -57,7 +62,7 @@ export class BrokerSockets implements Disposable {
   #isSending = false;
   #isClosed = false;
 
-  /** Throws `RAFT_INVALID_OPTION` for an endpoint that cannot be one. */
+  /** Connects both sockets. Throws `RAFT_INVALID_OPTION` for a malformed endpoint. */
   constructor(zeromq: Zeromq, options: BrokerSocketsOptions) {
     this.#options = options;
     this.#subscriber = new zeromq.Subscriber({ linger: 0 });
@@ -91,7 +96,8 @@ export class BrokerSockets implements Disposable {
 
   #connect(option: string, socket: Subscriber | Dealer, endpoint: string): void {
     socket.events.on('handshake', () => this.#countConnection());
-    // The broker is the parent of its nodes: whoever listens there later is another one.
+    // Don't reconnect. The broker is this node's parent process, so any later listener is a
+    // different broker.
     socket.events.on('disconnect', () => this.#lose('the broker went away'));
     try {
       socket.connect(endpoint);
@@ -134,7 +140,7 @@ export class BrokerSockets implements Disposable {
         await this.#dealer.send(['', json]);
       }
     } catch (error) {
-      // A socket that was closed meanwhile refuses what was still queued.
+      // Sending fails if the socket was closed in the meantime, which is expected.
       if (!this.#isClosed) throw error;
     } finally {
       this.#isSending = false;
@@ -151,19 +157,19 @@ export class BrokerSockets implements Disposable {
 }
 
 /**
- * Whether a message is for this node. If it says so itself, that counts. A get or a set does not:
- * then one of the frames before it has to be the name.
+ * Whether a message is addressed to this node. Its `destination` field decides if it has one. A
+ * `get` or `set` has none, so one of the preceding frames must be the node's name.
  *
- * Usually that is the first of three. But the tool publishes from two threads at once, and the
- * frames of two messages may come mixed: `node-1`, empty, `node-2`, empty, a set. Nobody else hears
- * such a request, so whoever does answers it.
+ * Normally the name is the first of three frames. However, the broker publishes from two threads
+ * concurrently, so the frames of two messages can interleave: `node-1`, empty, `node-2`, empty, a
+ * `set`. No other node receives such a request, so the one that does responds to it.
  */
 function isFor(name: Buffer, frames: readonly Buffer[], { destination }: RecordFields): boolean {
   if (destination !== undefined) return String(destination) === name.toString();
   return frames.some((frame) => frame.equals(name));
 }
 
-/** A JSON object; `undefined` for anything else, which no broker sends. */
+/** Parses a JSON object. Returns `undefined` for anything else, which the broker never sends. */
 function parse(json: Buffer | undefined): RecordFields | undefined {
   try {
     const value: unknown = JSON.parse(json?.toString() ?? '');

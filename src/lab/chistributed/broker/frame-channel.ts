@@ -1,18 +1,23 @@
-/** A channel into memory: whoever is at its end gets each frame as soon as it is finished. */
+/**
+ * A `Channel` that passes each frame (binary message) to a callback as soon as the replica has
+ * written it. On threads, a replica writes frames to ring buffers in shared memory. `BrokerNode`
+ * uses this class instead, so that it can forward them through the chistributed broker or to its
+ * local client.
+ */
 import type { Lane, Refusal } from '../../../actor/mailbox/link.js';
 import type { Frame } from '../../../actor/mailbox/mailbox.js';
 import type { Channel } from '../../../replica/channel.js';
 
 export interface SentFrame extends Frame {
-  /** The incarnation that the frame is for; 0 for any. */
+  /** The incarnation (process lifetime) of the receiver that the frame is for, or 0 for any. */
   readonly destinationIncarnation: number;
 }
 
 export interface FrameChannelOptions
   extends Pick<SentFrame, 'source' | 'sourceIncarnation' | 'destination'> {
-  /** A frame that finds no room is refused: a lost message. */
+  /** If this returns false, the frame is rejected and the message is lost. */
   readonly hasSpace: () => boolean;
-  /** Called when a frame ends, which then belongs to the receiver. */
+  /** Called with each completed frame. The receiver takes ownership of its bytes. */
   readonly deliver: (frame: SentFrame) => void;
 }
 

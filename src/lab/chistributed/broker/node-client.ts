@@ -1,6 +1,8 @@
 /**
- * The client of the store that answers the gets and sets of the broker. It asks one node only, in
- * the same process: so the answer comes from the node that the broker asked.
+ * Executes the `get` and `set` requests that the chistributed broker sends to a `balsa-node`
+ * process. It wraps balsa's ordinary `EmbeddedClient`, wired directly to the replica in the same
+ * process and to no other node. The response therefore comes from the node that the broker
+ * addressed.
  */
 
 import type { Frame } from '../../../actor/mailbox/mailbox.js';
@@ -16,25 +18,31 @@ import type { Replica } from '../../../replica/replica.js';
 export interface NodeClientOptions {
   readonly actor: ActorId;
   readonly node: Member;
-  /** The incarnation of the node. */
+  /** The node's incarnation, which identifies this run of its process. */
   readonly incarnation: number;
-  /** What runs in the node; `undefined` until it begins. Until then requests wait. */
+  /** Returns the node's replica, or `undefined` before it has started. Requests wait until then. */
   readonly replica: () => Replica | undefined;
   readonly clock: Clock;
-  /** Called when the replica was asked something: it wants its turn. */
+  /**
+   * Called after requests were passed to the replica, which then needs a loop iteration to process
+   * them.
+   */
   readonly onAsked: () => void;
 }
 
-/** Scripts look for an answer after 2.5 s at the earliest, and it has a way to go. */
+/** Scripts check for a response after 2.5 s at the earliest, and it needs time to reach them. */
 const requestTimeoutMs = 2_000;
 
-/** Texts for people who read a transcript. The first is that of the course project. */
+/**
+ * Error texts that appear in transcripts. The first is the one that chistributed's course project
+ * uses.
+ */
 const noQuorumText = 'request timed out: no quorum or no leader';
 const inDoubtText = 'the leader was lost before it answered: the set may have been done or not';
 
 export class NodeClient {
   readonly #store: EmbeddedClient;
-  /** From the replica, not read yet. */
+  /** Frames from the replica that have not been read yet. */
   #frames: Frame[] = [];
 
   constructor({ actor, node, incarnation, replica, clock, onAsked }: NodeClientOptions) {
@@ -60,7 +68,7 @@ export class NodeClient {
         mailbox: { drain: (handler) => this.#drain(handler), release: () => {} },
         link: () => link,
       },
-      // This client can reach no node but its own.
+      // The member table has only the local node, so the client cannot reach any other.
       members: createMemberTable([node]),
       options: { requestTimeoutMs },
       clock,
@@ -73,19 +81,22 @@ export class NodeClient {
     });
   }
 
-  /** Takes a frame of the replica, for the next turn. */
+  /** Queues a frame from the replica for the next `turn`. */
   receive(frame: Frame): void {
     this.#frames.push(frame);
   }
 
-  /** Reads what the replica has answered; true if that was something. */
+  /** Processes the replica's responses. Returns true if there were any. */
   turn(): boolean {
     return this.#store.turn();
   }
 
-  /** Resolves to what an answer to this `get` or `set` says: a key and its value, or an error. */
+  /**
+   * Executes a `get` or `set`. Resolves to the fields of its response: a key and value, or an
+   * error.
+   */
   async ask({ type, key = null, value = null }: RecordFields): Promise<RecordFields> {
-    // The client refuses a key that is no string.
+    // The client itself rejects a key that is not a string.
     const name = key as string;
     try {
       if (type === 'set') {

@@ -1,11 +1,13 @@
 /**
- * Frames between nodes as messages of the broker, and back.
+ * Converts between the binary frames that balsa's replicas exchange and the JSON messages that the
+ * chistributed broker relays between nodes.
  *
  *     {"type": "preVote", "destination": "node-2", "source": "node-1", "term": 3, …, "frame": "…"}
  *
- * People read the fields, which are those of `replica/records/message-record.ts`. Nodes read the
- * frame: it also holds what the fields leave out, such as the session of a client. A message
- * without a frame was written by hand, and its fields count.
+ * The named fields, defined in `replica/records/message-record.ts`, are for people to read. Nodes
+ * read `frame`, the base64-encoded original, which also contains what the fields omit, such as a
+ * client's session. A message without `frame` was written by hand, and is built from its fields
+ * instead.
  */
 
 import { envelopeBytes, readEnvelope, writeEnvelope } from '../../../actor/mailbox/envelope.js';
@@ -17,7 +19,7 @@ import type { SentFrame } from './frame-channel.js';
 export interface PeerLinkOptions {
   readonly self: Member;
   readonly members: MemberTable;
-  /** The incarnation of this node. */
+  /** This node's incarnation, which identifies this run of its process. */
   readonly incarnation: number;
 }
 
@@ -28,7 +30,7 @@ export class PeerLink {
     this.#options = options;
   }
 
-  /** What to send for a frame; `undefined` for one that is not for a peer. */
+  /** Returns the broker message for a frame, or `undefined` if the frame is not for a peer. */
   messageOf(frame: SentFrame): RecordFields | undefined {
     const { self, members } = this.#options;
     const destination = members.withActor(frame.destination)?.id;
@@ -39,8 +41,9 @@ export class PeerLink {
   }
 
   /**
-   * The frame that a message stands for; `undefined` for one of an unknown type or sender, or that
-   * answers another incarnation. Throws `RAFT_INVALID_OPTION` for a field that is missing or wrong.
+   * Returns the frame for a broker message. Returns `undefined` if the type or sender is unknown,
+   * or if the message is for another incarnation of this node. Throws `RAFT_INVALID_OPTION` if a
+   * field is missing or invalid.
    */
   frameOf({ type, source, frame, ...fields }: RecordFields): SentFrame | undefined {
     const { self, members, incarnation } = this.#options;
@@ -67,7 +70,7 @@ export class PeerLink {
   }
 }
 
-/** A frame as it would lie in a ring between two threads, in base64. */
+/** Encodes a frame in base64, with the same layout as in a ring buffer between two threads. */
 function packed(frame: SentFrame): string {
   const bytes = Buffer.alloc(envelopeBytes + frame.end - frame.start);
   const words = new Int32Array(bytes.buffer, bytes.byteOffset, envelopeBytes / 4);

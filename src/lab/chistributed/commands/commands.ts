@@ -1,4 +1,8 @@
-/** The commands of a script: who knows each of them, its options, and what it does. */
+/**
+ * The table of commands in `.chi` scripts, with each command's options and handler. Some commands
+ * come from the original chistributed simulator (`both`, `onText`), and the others are balsa's
+ * extensions (`ours`). The handlers for `get`, `set`, `wait`, `seed` and `quit` are also here.
+ */
 
 import { PythonError } from '../python.js';
 import type { Run } from '../run.js';
@@ -21,11 +25,14 @@ type Act = (run: Run, options: ParsedOptions) => unknown;
 type ActOnText = (run: Run, text: string) => unknown;
 
 export type Command = {
-  /** False for those of `balsa chi` alone. Scripts that are meant for both do without them. */
+  /**
+   * Whether the original chistributed has this command. Scripts meant for both tools must avoid the
+   * others.
+   */
   readonly isOfTool: boolean;
 } & (
   | { readonly options: readonly OptionSpec[]; readonly act: Act }
-  /** It takes the rest of the line as it is. */
+  /** A command without options receives the rest of the line unparsed. */
   | { readonly options?: undefined; readonly act: ActOnText }
 );
 
@@ -71,7 +78,7 @@ export const commands: ReadonlyMap<string, Command> = new Map([
   ['quit', onText(quit)],
 ]);
 
-/** Commands of the tool that would run foreign programs. They are refused by name. */
+/** Commands of the original that would run external programs. balsa recognizes and rejects them. */
 export const refusedCommands: ReadonlySet<string> = new Set(['shell', 'edit', 'py', 'pyscript']);
 
 function both(options: readonly OptionSpec[], act: Act): Command {
@@ -97,7 +104,7 @@ async function request(run: Run, kind: 'get' | 'set', options: ParsedOptions): P
   await run.requests.send(node, { kind, key, value }, { wait: options.flags.has('wait') });
 }
 
-/** The longest sleep that Python takes, in s; above it is an OverflowError. */
+/** The longest sleep that Python accepts, in seconds. A longer one raises an `OverflowError`. */
 const sleepSecondsMax = 2 ** 63 / 1e9;
 
 async function sleep(run: Run, { numbers }: ParsedOptions): Promise<void> {
@@ -118,7 +125,7 @@ async function sleep(run: Run, { numbers }: ParsedOptions): Promise<void> {
 
 const seedMax = 2 ** 32 - 1;
 
-/** Prints the seed, or sets it. */
+/** Handles `seed`: prints the cluster's seed, or sets it if `-s` is given. */
 async function showSeed(run: Run, { numbers }: ParsedOptions): Promise<void> {
   const wanted = numbers.get('seed');
   if (wanted === undefined) {

@@ -1,4 +1,7 @@
-/** The command `logs`. */
+/**
+ * The `logs` command of `.chi` scripts. It prints the last entries of the Raft log of one node, or
+ * of every node, and marks those that the node has not committed.
+ */
 import { printable } from '../../../base/runtime/printable.js';
 import type { Run } from '../run.js';
 import type { ParsedOptions } from './options.js';
@@ -13,7 +16,7 @@ export async function showLogs(run: Run, options: ParsedOptions): Promise<void> 
 
 async function linesOf({ cluster }: Run, id: string): Promise<string[]> {
   const node = cluster?.status().nodes.find((one) => one.id === id);
-  // The thread of a paused node cannot answer.
+  // Only a running node can be queried. A paused node's thread cannot respond.
   if (cluster === undefined || node?.state !== 'running')
     return [`${id}: ${node?.state ?? 'down'}`];
   const { first, entries } = await cluster.log(id, { entriesMax });

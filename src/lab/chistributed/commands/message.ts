@@ -1,4 +1,9 @@
-/** `send_msg`: a message that a person wrote, straight to the node that it names. */
+/**
+ * The `send_msg` command of `.chi` scripts, which delivers a hand-written JSON message directly to
+ * the node in its `destination` field. A `get` or `set` is executed as a client request. Any other
+ * type is injected as a Raft message from another node. Error messages follow the original
+ * chistributed simulator.
+ */
 import { isRaftError } from '../../../base/errors.js';
 import { mapOutsideStrings } from '../../text/scanning.js';
 import {
@@ -26,13 +31,16 @@ export async function sendMessage(run: Run, text: string): Promise<void> {
   const id = numberOf(message);
   if (node === undefined) return;
   const { key, value } = message;
-  // No request is pending for it, so its answer is printed as an unexpected one.
+  // This id is not registered as pending, so the response is printed as unexpected.
   void answerOf(run, node, { kind: type, key, value }).then((answer) => {
     if (answer !== undefined) run.requests.answer(id, type, answer);
   });
 }
 
-/** A node hears nothing but what another node says, in words that it knows. */
+/**
+ * Injects a message between nodes. It is ignored unless it has a known type and names another node
+ * as its source.
+ */
 async function inject(run: Run, node: ChiNode | undefined, message: Message): Promise<void> {
   const cluster = await run.open();
   const { type, source = message['leaderId'] ?? message['candidateId'] } = message;
@@ -45,7 +53,7 @@ async function inject(run: Run, node: ChiNode | undefined, message: Message): Pr
   try {
     cluster.inject({ type, source, destination: node.id, fields: message });
   } catch (error) {
-    // The node would have thrown it away: the run goes on, and the person learns why.
+    // The node would have discarded the message, so continue the run but tell the user why.
     if (!isRaftError(error, 'RAFT_INVALID_OPTION')) throw error;
     run.printer.warning(`${node.id} cannot read this ${type}: ${error.message}`);
   }
@@ -69,14 +77,14 @@ function readMessage(text: string): Message {
   throw chistributedException(found);
 }
 
-/** Stands for NaN, which no number of JSON is. */
+/** A placeholder for NaN, which JSON cannot represent. */
 const notANumber = '\0NaN';
 
-/** Reads JSON as the tool does, to which NaN and Infinity are numbers. */
+/** Parses JSON as Python does, accepting `NaN` and `Infinity` as numbers. */
 function readJson(text: string): JsonValue {
   const words: Readonly<Record<string, string>> = {
     NaN: JSON.stringify(notANumber),
-    // Too large for a double.
+    // This overflows a double, so it parses as Infinity.
     Infinity: '1e999',
   };
   const standard = mapOutsideStrings(text, (piece) =>
@@ -89,7 +97,7 @@ function readJson(text: string): JsonValue {
   }
 }
 
-/** Answers are matched by number, so another kind of id could never be answered. */
+/** Returns the message's id. Responses are matched by integer id, so any other kind is an error. */
 function numberOf({ id }: Message): number {
   if (typeof id === 'number' && Number.isSafeInteger(id)) return id;
   throw new PythonError('TypeError', `id must be a number, not ${pythonLiteral(id)}`);

@@ -1,4 +1,12 @@
-/** The commands that cut the network, and look at what is held back. */
+/**
+ * The `.chi` script commands that inject network faults (`fail_node`, `recover_node`,
+ * `create_partition`, `remove_partition`, `delay`, `drop`) and inspect them (`show_partitions`,
+ * `show_queue`).
+ *
+ * As in the original chistributed simulator, a partition holds messages back until it is removed,
+ * and a failed node is simply a partition named `#fail-NODE#`. Error messages match the original's,
+ * including its Python exceptions.
+ */
 import { symmetric } from '../../../network/partition.js';
 import { chistributedException, PythonError, pythonLiteral, pythonText } from '../python.js';
 import type { Run } from '../run.js';
@@ -6,7 +14,7 @@ import type { ParsedOptions } from './options.js';
 
 const failurePrefix = '#fail-';
 
-/** Cuts a node off from all others. */
+/** Handles `fail_node`: partitions a node from all the others. */
 export async function failNode(run: Run, options: ParsedOptions): Promise<void> {
   const node = run.nodeOf(options);
   if (node === undefined) return;
@@ -26,7 +34,7 @@ export async function failNode(run: Run, options: ParsedOptions): Promise<void> 
   node.state = 'partitioned';
 }
 
-/** Ends what `fail_node` did. */
+/** Handles `recover_node`: removes the partition that `fail_node` created. */
 export async function recoverNode(run: Run, options: ParsedOptions): Promise<void> {
   const node = run.nodeOf(options);
   if (node === undefined) return;
@@ -81,7 +89,7 @@ export function showPartitions(run: Run, { flags }: ParsedOptions): void {
   }
 }
 
-/** The newest message first. */
+/** Handles `show_queue`: prints the messages that partitions are holding back, newest first. */
 export function showQueue(run: Run, { flags }: ParsedOptions): void {
   const held = run.cluster?.held() ?? [];
   if (held.length === 0) run.printer.line('No messages in message queue.');
@@ -94,7 +102,7 @@ export function showQueue(run: Run, { flags }: ParsedOptions): void {
   }
 }
 
-/** Messages take so much longer from now on. */
+/** Handles `delay`: adds latency to all later messages. */
 export async function delay(run: Run, options: ParsedOptions): Promise<void> {
   const seconds = options.numbers.get('time') ?? Number.NaN;
   if (seconds >= 0 && seconds <= delaySecondsMax) {
@@ -104,19 +112,19 @@ export async function delay(run: Run, options: ParsedOptions): Promise<void> {
   }
 }
 
-/** This share of the messages is lost from now on. */
+/** Handles `drop`: loses a fraction of all later messages. */
 export async function drop(run: Run, options: ParsedOptions): Promise<void> {
   const rate = options.numbers.get('rate') ?? 1;
   if (rate >= 0 && rate <= 1) await changeLinks(run, options, 'lossRate', rate);
   else run.printer.error('drop needs -r RATE from 0 to 1; 0 ends it');
 }
 
-/** A day: a message that takes longer never comes. */
+/** One day. A message with a longer delay would never arrive in practice. */
 const delaySecondsMax = 86_400;
 
 /**
- * Changes the links between all nodes, or those of one. It replaces what the same command did to
- * them before; 0 ends it.
+ * Applies a delay or loss rate to the links between all nodes, or to those of the node given with
+ * `-n`. It replaces the previous setting of the same command for the same target, and 0 removes it.
  */
 async function changeLinks(
   run: Run,
@@ -135,7 +143,7 @@ async function changeLinks(
   run.linkFaults.set(where, cluster.link({ [effect]: value, between }));
 }
 
-/** The name must be free. A node that a side names twice counts once. */
+/** Creates a partition, whose name must be unused. Duplicate nodes on a side count once. */
 async function cut(
   run: Run,
   name: string | null,
@@ -145,7 +153,7 @@ async function cut(
   const [side1, side2] = [[...new Set(nodes1)], [...new Set(nodes2)]];
   const shape = { kind: 'symmetric', groups: [side1, side2] } as const;
   const cluster = await run.open();
-  // The tool accepts a partition that separates nothing. A cluster refuses it.
+  // The original accepts a partition that separates nothing, but a balsa cluster would reject it.
   const inForce =
     symmetric(shape.groups).length === 0
       ? { release: () => {} }
@@ -154,8 +162,8 @@ async function cut(
 }
 
 /**
- * Of the messages held, each one that this partition separates is delivered or dropped, whatever
- * other partitions say of it (6.2). False for a name that no partition has.
+ * Removes a partition. Every held message that it separates is delivered (with `--deliver`) or
+ * dropped, regardless of other partitions (6.2). Returns false if no partition has this name.
  */
 function heal(run: Run, name: string | null, { flags }: ParsedOptions): boolean {
   const named = run.partitions.get(name);

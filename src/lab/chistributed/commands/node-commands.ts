@@ -1,4 +1,8 @@
-/** The commands that start and end nodes. */
+/**
+ * The `.chi` script commands that control a node's lifecycle (`start`, `restart`, `crash`, `pause`,
+ * `resume`) and report on the nodes (`leader`, `status`). `start` behaves as in the original
+ * chistributed simulator, and the others are balsa's extensions.
+ */
 import type { NodeReport } from '../../faults/nemesis.js';
 import type { ChiNode, Run } from '../run.js';
 import type { ScriptCluster } from '../runtime.js';
@@ -17,7 +21,10 @@ export async function start(run: Run, options: ParsedOptions): Promise<void> {
   else await awaitUp(run, node, up);
 }
 
-/** Ends the node if it runs, and starts it. One that is cut off stays so. */
+/**
+ * Handles `restart`: stops the node if it is running, then starts it. A partitioned node stays
+ * partitioned.
+ */
 export async function restart(run: Run, options: ParsedOptions): Promise<void> {
   const node = run.nodeOf(options);
   if (node === undefined) return;
@@ -27,7 +34,7 @@ export async function restart(run: Run, options: ParsedOptions): Promise<void> {
   if (isCutOff && node.state === 'running') node.state = 'partitioned';
 }
 
-/** Ends the node. One that is cut off stays so. */
+/** Handles `crash`: kills the node. A partitioned node stays partitioned. */
 export async function crash(run: Run, options: ParsedOptions): Promise<void> {
   const node = await toRunning(run, options, (cluster, ids) => {
     return cluster.crash(ids, { restart: false });
@@ -43,7 +50,10 @@ export async function resume(run: Run, options: ParsedOptions): Promise<void> {
   await toRunning(run, options, (cluster, ids) => cluster.resume(ids));
 }
 
-/** Does something to the node that `-n` names, and resolves to it; prints why if it cannot. */
+/**
+ * Applies `act` to the running node that `-n` names, and resolves to that node. Prints an error if
+ * there is no such running node.
+ */
 async function toRunning(
   run: Run,
   options: ParsedOptions,
@@ -59,7 +69,10 @@ async function toRunning(
   return node;
 }
 
-/** `-n leader` names the node that leads, unless a node has that name. */
+/**
+ * Returns the node that `-n` names. `-n leader` means the current leader, unless a node has that
+ * name.
+ */
 function nodeOrLeader(run: Run, options: ParsedOptions): ChiNode | undefined {
   const name = options.texts.get('node_id');
   if (name !== 'leader' || run.nodes.has(name)) return run.nodeOf(options);
@@ -68,7 +81,9 @@ function nodeOrLeader(run: Run, options: ParsedOptions): ChiNode | undefined {
   return leader && run.nodes.get(leader.id);
 }
 
-/** Sets the states of a start. Resolves, never rejects, when the node is up or dead. */
+/**
+ * Starts a node and updates its state. Resolves when the node is up or has died, and never rejects.
+ */
 function bringUp(run: Run, node: ChiNode): Promise<void> {
   const startIt = async (): Promise<void> => {
     try {
@@ -86,7 +101,7 @@ function bringUp(run: Run, node: ChiNode): Promise<void> {
   return node.starting;
 }
 
-/** A node that dies while it starts ends the run. */
+/** Waits for a node to start. If it dies during startup, the run stops. */
 async function awaitUp(run: Run, node: ChiNode, up: Promise<void>): Promise<void> {
   await noteIfLate(run, node, up);
   const { printer } = run;
@@ -103,7 +118,7 @@ async function noteIfLate(run: Run, node: ChiNode, up: Promise<void>): Promise<v
   run.printer.warning(`Node ${node.id} was not up within ${startLimitMs / 1_000} s`);
 }
 
-/** How often a wait for a leader looks, in ms. */
+/** How often `leader --wait` polls for a leader, in milliseconds. */
 const lookEveryMs = 10;
 
 export async function showLeader(run: Run, { flags }: ParsedOptions): Promise<void> {

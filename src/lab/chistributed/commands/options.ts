@@ -1,7 +1,9 @@
 /**
- * The options of a command, as Python's optparse reads them: that is what scripts were written
- * against. `-nX`, `-n X`, `--long X`, `--long=X`, clusters of short ones, long names cut to an
- * unambiguous beginning, `--` as the end of options, free words anywhere.
+ * Parses the options of a command in a `.chi` script, and formats its usage text. It imitates
+ * Python's optparse, which the original chistributed simulator uses and scripts rely on.
+ *
+ * The accepted forms are `-nX`, `-n X`, `--long X`, `--long=X`, grouped short options, unambiguous
+ * prefixes of long names, `--` to end the options, and positional words anywhere.
  */
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { splitWords, withoutQuotes } from '../line.js';
@@ -9,32 +11,32 @@ import { pythonFloat, pythonLiteral } from '../python.js';
 
 /** One option of a command. */
 export interface OptionSpec {
-  /** With its dash, `-n`. */
+  /** The short form with its dash, such as `-n`. */
   readonly short?: string;
-  /** With its dashes, `--node_id`. */
+  /** The long form with its dashes, such as `--node_id`. */
   readonly long: string;
-  /** What follows it. A number is a Python float. */
+  /** The kind of value that the option takes. A number is parsed as a Python float. */
   readonly takes: 'nothing' | 'text' | 'number';
 }
 
-/** What the arguments of one line came to. */
+/** The parsed arguments of one line. */
 export interface ParsedOptions {
-  /** By long name without the dashes; absent where the option was not given. */
+  /** The options that were given, by long name without the dashes. */
   readonly texts: ReadonlyMap<string, string>;
   readonly numbers: ReadonlyMap<string, number>;
   readonly flags: ReadonlySet<string>;
-  /** What belongs to no option, outer quotes removed. */
+  /** The positional words, with their outer quotes removed. */
   readonly words: readonly string[];
-  /** How often `-h` or `--help` was given; each prints the usage. */
+  /** How many times `-h` or `--help` was given. The usage is printed once for each. */
   readonly helpAsked: number;
-  /** The first thing wrong, if any: the command is not run. */
+  /** The first parse error, if any. The command is not run in that case. */
   readonly refused?: string;
 }
 
 const help: OptionSpec = { short: '-h', long: '--help', takes: 'nothing' };
 const helpText = 'show this help message and exit';
 
-/** Reads the argument text of a command. Throws the tool's ValueError for an unclosed quote. */
+/** Parses a command's argument text. Throws a Python `ValueError` for an unclosed quote. */
 export function parseOptions(specs: readonly OptionSpec[], argumentText: string): ParsedOptions {
   const all = [help, ...specs];
   const args = splitWords(argumentText);
@@ -57,7 +59,7 @@ interface Read {
   helpAsked: number;
 }
 
-/** Notes an option that was given, or returns what is wrong with it. */
+/** Records one option in `read`, or returns an error message if it is invalid. */
 function take(
   read: Read,
   [spec, ...others]: readonly OptionSpec[],
@@ -81,7 +83,7 @@ function take(
     read.texts.set(name, withoutQuotes(value));
     return undefined;
   }
-  // Quotes are removed only after a number was read, so "5" in quotes is not one.
+  // Quotes are not removed before a number is parsed, so a quoted "5" is not a number.
   const number = pythonFloat(value);
   if (number === undefined) {
     return `option ${written}: invalid floating-point value: ${pythonLiteral(value)}`;
@@ -90,14 +92,19 @@ function take(
   return undefined;
 }
 
-/** The option that is written like this, or all whose long names begin like this. */
+/**
+ * Returns the option that matches `written` exactly, or else all whose long names start with it.
+ */
 function matching(specs: readonly OptionSpec[], written: string): readonly OptionSpec[] {
   const exact = specs.filter(({ short, long }) => short === written || long === written);
   if (exact.length > 0 || !written.startsWith('--')) return exact;
   return specs.filter(({ long }) => long.startsWith(written));
 }
 
-/** Every form that an option may have, for `parseArgs`, which does not know shortened names. */
+/**
+ * Lists every accepted spelling of each option for `parseArgs`, which does not support
+ * abbreviations.
+ */
 function formsOf(specs: readonly OptionSpec[]): NonNullable<ParseArgsConfig['options']> {
   const forms: NonNullable<ParseArgsConfig['options']> = {};
   for (const spec of specs) {
@@ -111,10 +118,11 @@ function formsOf(specs: readonly OptionSpec[]): NonNullable<ParseArgsConfig['opt
   return forms;
 }
 
-/** The usage text of a command, as the tool's `--help` prints it, in lines. */
+/** Returns the lines of a command's usage text, as the original's `--help` prints them. */
 export function usageLines(name: string, specs: readonly OptionSpec[]): string[] {
   const rows = [help, ...specs].map((spec): readonly [OptionSpec, string] => [spec, forms(spec)]);
-  // The column follows the longest option, up to 24 places: only show_queue is narrower.
+  // The help column follows the longest option, up to 24 characters. Of the original's commands,
+  // only `show_queue` has a narrower one.
   const column = Math.min(24, Math.max(...rows.map(([, text]) => text.length)) + 4);
   const lines = [`Usage: ${name} [options] arg`, '', 'Options:'];
   for (const [spec, text] of rows) {

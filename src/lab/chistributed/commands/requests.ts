@@ -1,6 +1,9 @@
 /**
- * The virtual client: requests to a node of the script's choice, past every partition. One counter
- * numbers get and set; answers are matched by number alone, and printed the moment they come.
+ * The client behind the `get` and `set` commands of `.chi` scripts. It sends each request to the
+ * node that the script names, unaffected by partitions.
+ *
+ * As in the original chistributed simulator, both kinds of request are numbered from one counter,
+ * and responses are matched by number alone and printed as soon as they arrive.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isRaftError } from '../../../base/errors.js';
@@ -8,7 +11,7 @@ import type { Printer } from '../printer.js';
 import { type JsonValue, pythonText } from '../python.js';
 import type { ScriptCluster } from '../runtime.js';
 
-/** What requests need of the run of a script. */
+/** The part of a script's `Run` that requests need. */
 interface RequestHost {
   readonly options: { readonly waitLimitMs: number; readonly signal: AbortSignal };
   readonly printer: Printer;
@@ -30,27 +33,36 @@ interface ScriptRequest {
   readonly value: JsonValue;
 }
 
-/** What a node says: an error, or the key and value it dealt with. */
+/** A node's response: an error, or the key and value that it read or wrote. */
 type Answer = { readonly error: string } | { readonly key: JsonValue; readonly value: JsonValue };
 
-/** An answer without a majority, in the words of the course project. */
+/** The error when there is no majority, worded as in chistributed's course project. */
 const noQuorumText = 'request timed out: no quorum or no leader';
 
 /**
- * How many requests may be without an answer before the script has to wait for one. A script of
- * 100,000 lines without `--wait` would otherwise put all of them into the cluster at once.
+ * The most requests that may be outstanding before the script has to wait for a response. Without a
+ * limit, a script of 100,000 lines without `--wait` would submit them all to the cluster at the
+ * same time.
  */
 export const outstandingMax = 4_096;
 
 export class ScriptRequests {
   readonly #run: RequestHost;
-  /** Requests without an answer. `done` tells whoever waits for it. */
+  /**
+   * The requests that have no response yet, by id. `done` wakes a command that is waiting for one.
+   */
   readonly #pending: Map<number, { readonly request: ScriptRequest; readonly done: () => void }> =
     new Map();
-  /** The ids that an answer may still come for. The tool keeps the others for ever, too. */
+  /**
+   * The ids that may still get a response. Requests that never will remain in `#pending` forever,
+   * as in the original.
+   */
   readonly #outstanding: Set<number> = new Set();
   #nextId = 1;
-  /** Checks whether enough was answered. Lines run one by one, so only one of them waits. */
+  /**
+   * Called when a request settles, to wake a waiting line. Lines run one at a time, so at most one
+   * is waiting.
+   */
   #onSettled: () => void = () => {};
   #isClosed = false;
 
@@ -58,7 +70,7 @@ export class ScriptRequests {
     this.#run = run;
   }
 
-  /** Sends a request under the next number. Its answer is printed when it comes. */
+  /** Sends a request with the next id. Its response is printed when it arrives. */
   async send(
     node: AskedNode,
     request: ScriptRequest,
@@ -82,7 +94,10 @@ export class ScriptRequests {
     this.#warnOfLimit(`${nameOf(request.kind, id)} was`);
   }
 
-  /** Prints an answer, and completes the request if it is the pending one of its number. */
+  /**
+   * Prints a response, and completes the pending request with that id. Prints a warning instead if
+   * there is no such request of that kind.
+   */
   answer(id: number, kind: ScriptRequest['kind'], answer: Answer): void {
     if (this.#isClosed) return;
     const pending = this.#pending.get(id);
@@ -97,14 +112,14 @@ export class ScriptRequests {
     pending.done();
   }
 
-  /** Waits until nothing is pending that an answer can come for. */
+  /** Waits, for up to `waitLimitMs`, until no request can still get a response. */
   async drain(): Promise<void> {
     if (await this.#run.pause(this.#run.options.waitLimitMs, this.#drainedTo(0))) return;
     const count = this.#outstanding.size;
     this.#warnOfLimit(`${count} request${count === 1 ? ' was' : 's were'}`);
   }
 
-  /** Nothing is printed from here on. */
+  /** Stops printing responses. */
   close(): void {
     this.#isClosed = true;
   }
@@ -141,26 +156,29 @@ export class ScriptRequests {
       return;
     }
     const { key, value } = answer;
-    // A get does not know the value: the tool prints the one that came on both sides.
+    // A get has no expected value, so the original uses the received one on both sides.
     const expected = isGet ? value : request.value;
     if (isDeepStrictEqual([key, value], [request.key, expected])) {
       printer.answer('green', `${name} OK: ${pythonText(key)} = ${pythonText(value)}`);
       return;
     }
     const what = `response has unexpected ${isGet ? 'key' : 'values'}`;
-    // The parenthesis that is not closed is not closed in the tool.
+    // The missing closing parenthesis reproduces the original's output.
     const difference = `(got ${pair(key, value)}, expected ${pair(request.key, expected)}`;
     printer.answer('yellow', `WARNING: ${name} ${what} ${difference}`);
   }
 }
 
-/** What a node answers. Never rejects; `undefined` when nobody answers. */
+/**
+ * Executes a request at a node. Resolves to its response, or to `undefined` if the node is down and
+ * gives none. Never rejects.
+ */
 export async function answerOf(
   run: RequestHost,
   node: AskedNode,
   { kind, key, value }: ScriptRequest,
 ): Promise<Answer | undefined> {
-  // A request to a node that is starting is not lost here. It waits until the node is up.
+  // A request to a node that is still starting waits until the node is up, instead of being lost.
   if (node.starting !== undefined) await node.starting;
   if (!run.isAlive(node.id)) return undefined;
   if (typeof key !== 'string') return { error: 'a key must be a string' };
