@@ -1,4 +1,15 @@
-/** Checks the calls of any object against any model. It knows no rules but those of the model. */
+/**
+ * A general-purpose linearizability checker, exported from `balsa/chaos`. It checks the concurrent
+ * calls of any object against a sequential `Model` that the user supplies.
+ *
+ * Calls are linearizable if they can be put in one order that respects real time and in which the
+ * model produces every observed output. A call with the outcome `ok` must appear in that order, one
+ * with `info` (outcome unknown) may appear, and one with `fail` is ignored.
+ *
+ * This checker runs the plain backtracking search of `search.ts` on the calling thread. For
+ * histories of a key-value store, `checkHistory` also applies store-specific rules that prune the
+ * search.
+ */
 
 import { RaftError } from '../../base/errors.js';
 import {
@@ -17,17 +28,20 @@ import type { Call, Model } from './model.js';
 import { compare } from './operation.js';
 import { type Exhausted, type SearchSpace, search, type Verdict } from './search.js';
 
-/** When a check gives up. */
+/** Limits on the time and memory that a check may use. */
 export interface CheckOptions {
-  /** Gives up after this long, with the verdict `unknown`. ms > 0, default 60,000. */
+  /** How long to search before giving up with the verdict `unknown`. ms > 0, default 60,000. */
   readonly timeoutMs?: number;
-  /** The size of the cache of search states, of about 100 bytes each. >= 0, default 4,000,000. */
+  /**
+   * The maximum number of search states to cache, at about 100 bytes each. When the cache is full,
+   * the verdict is `unknown`. >= 0, default 4,000,000.
+   */
   readonly cacheMax?: number;
-  /** Tells the time for `timeoutMs`. Default: the clock of the machine. */
+  /** The clock that measures `timeoutMs`. Default: the clock of the machine. */
   readonly clock?: Pick<Clock, 'nowMs'> & Partial<Clock>;
 }
 
-/** The limits of every check. */
+/** The limits shared by `checkCalls` and `checkHistory`, with defaults filled in. */
 export type CheckLimits = Required<Omit<CheckOptions, 'clock'>>;
 
 export const bounds: OptionTable<CheckLimits> = {
@@ -41,27 +55,31 @@ const clockOption: Option<Pick<Clock, 'nowMs'>> = {
   accept: (clock) => (typeof Object(clock).nowMs === 'function' ? (clock as Clock) : undefined),
 };
 
-/** The result of a check. Calls are given as indexes into the input. */
+/** The result of `checkCalls`. Calls are identified by their index in the input. */
 export interface CallsResult {
   /** Whether the calls are linearizable. */
   readonly verdict: Verdict;
   /**
-   * Which limit was met if the verdict is unknown. It is absent if the reason is that no call is
-   * `ok`.
+   * The limit that was reached, if the verdict is `unknown`. Absent if the verdict is `unknown`
+   * because no call is `ok`.
    */
   readonly exhausted: Exhausted | undefined;
   /** A linearization, or the longest partial one that was found. */
   readonly order: readonly number[];
-  /** Calls that could not follow. The first one had to return before the others. */
+  /**
+   * The calls that could not be appended to `order`. The first one is the call that returned
+   * earliest.
+   */
   readonly stuck: readonly number[];
 }
 
 /**
- * Whether calls of one object are linearizable. If no call is `ok`, there is nothing to check, and
- * the verdict is `unknown`.
+ * Checks whether the calls of one object are linearizable with respect to a model.
  *
- * Throws `RAFT_INVALID_HISTORY` for a call without an outcome or a time, and for one that returned
- * before it was invoked; `RAFT_INVALID_OPTION` for an option out of its range.
+ * If no call is `ok`, there is nothing to check, and the verdict is `unknown`.
+ *
+ * Throws `RAFT_INVALID_HISTORY` if a call lacks an outcome or a time, or returned before it was
+ * invoked. Throws `RAFT_INVALID_OPTION` if an option is out of range.
  *
  * @example
  * const { verdict } = checkCalls(appendModel, [
@@ -101,7 +119,7 @@ export function checkCalls<State, Input, Output>(
   return { verdict, exhausted, order: Array.from(order, numberOf), stuck: stuck.map(numberOf) };
 }
 
-/** Throws for an incomplete call. If it were ignored, a wrong history could seem right. */
+/** Throws if a call is malformed. Ignoring such a call could make an incorrect history pass. */
 function checkCall(call: Partial<Call<unknown, unknown>>, at: number): void {
   const { outcome, invokedAt, completedAt } = call;
   const invalid = (problem: string): RaftError =>
@@ -119,6 +137,10 @@ function isTime(time: unknown): time is Nanoseconds {
   return typeof time === 'bigint' || Number.isFinite(time);
 }
 
+/**
+ * Adapts a user's model to the search. Each distinct model state gets a number, and every call that
+ * real-time order allows is a candidate move.
+ */
 class ModelSpace<State, Input, Output> implements SearchSpace {
   readonly count: number;
   readonly required: number;

@@ -1,8 +1,10 @@
 /**
- * The threads that check the hard parts of a history.
+ * The linearizability checker's thread pool. `checkHistory` splits a history into independent
+ * parts, usually one per key, and sends those that need a long search here to be checked in
+ * parallel. The threads exist only for the duration of one call.
  *
- * It does not use Piscina, which needs files of its own and a native addon. A bundled program with
- * the dashboard has neither.
+ * The pool does not use Piscina, which needs its own files on disk and a native addon. Neither is
+ * available when an application bundles the dashboard, which includes the checker.
  */
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
@@ -14,7 +16,7 @@ import { builtFile, embeddedText } from '../../built-file.js';
 import type { CheckTask } from './check-task.js';
 import type { PartResult } from './part.js';
 
-/** The build of the package defines it (`build/embedded.js`). */
+/** The worker's embedded source code. Defined by the package build (`build/embedded.js`). */
 declare const CHECK_THREAD: string | undefined;
 
 export interface PoolOptions {
@@ -22,7 +24,10 @@ export interface PoolOptions {
   readonly signal: AbortSignal | undefined;
 }
 
-/** Each result has the `at` of its task. All threads have ended when it settles. */
+/**
+ * Runs the tasks on worker threads. Results are in completion order, and each carries the `at`
+ * (index) of its task. All threads have exited by the time the promise settles.
+ */
 export async function checkInThreads(
   tasks: readonly (CheckTask & { readonly at: number })[],
   { threads = Math.floor(1.5 * availableParallelism()), signal }: PoolOptions,
@@ -30,11 +35,11 @@ export async function checkInThreads(
   if (tasks.length === 0) return [];
   const results: { at: number; result: PartResult }[] = [];
   const workers: Worker[] = [];
-  // All threads take their next task from this one iterator.
+  // All threads take their next task from this shared iterator.
   const waiting = tasks.values();
   const work = async (): Promise<void> => {
     const worker = newThread(threadUrl(), { execArgv: [] });
-    // A thread may fail when nobody waits for it any more.
+    // The no-op listener absorbs errors that a thread emits after we stop waiting for it.
     workers.push(worker.on('error', () => {}));
     for (const { at, ...task } of waiting) {
       worker.postMessage(task);

@@ -1,21 +1,27 @@
 /**
- * The invocations and returns of operations in their order, as a linked list. A placed operation is
- * taken out of the list (Lowe, "Testing for linearizability", 2017).
+ * Tracks which operations the linearizability search may place next without violating real-time
+ * order. To *place* an operation is to append it to the candidate linearization.
+ *
+ * All invocations and returns are kept in time order in a doubly linked list. Placing an operation
+ * unlinks its two entries, and backtracking links them again (Lowe, "Testing for linearizability",
+ * 2017). The candidates are the operations invoked before the first remaining return:
  *
  *     call 0   call 1   return 0   call 2   return 1   return 2
  *     `-------------'
  *      these may be placed next: none of them begins after the return of another
+ *
+ * Operations are identified by their index, from 0.
  */
 import type { Nanoseconds } from './event.js';
 import { compare } from './operation.js';
 
-/** When an operation began and ended. Without an end it is open for ever. */
+/** When an operation was invoked and returned. Without a return, it stays open forever. */
 export interface Span {
   readonly invokedAt: Nanoseconds;
   readonly returnedAt: Nanoseconds | undefined;
 }
 
-/** Where each operation begins and ends in the order of all events. */
+/** By operation, the position of its invocation and its return in the time order of all events. */
 export interface Positions {
   readonly calls: Int32Array;
   /** `never` for an operation that never returns. */
@@ -24,7 +30,10 @@ export interface Positions {
 
 export const never: number = 2 ** 31 - 1;
 
-/** Orders events by time. At equal times calls come first: such operations are concurrent. */
+/**
+ * Sorts all events by time and returns their positions. At equal times invocations come before
+ * returns, so such operations count as concurrent.
+ */
 export function positionsOf(spans: readonly Span[]): Positions {
   const times: Nanoseconds[] = [];
   // The invocation of operation n is event 2n, its return is event 2n + 1.
@@ -46,19 +55,19 @@ export function positionsOf(spans: readonly Span[]): Positions {
   return { calls, returns };
 }
 
-/** The list of the first `count` operations. */
+/** The linked list of the invocations and returns of the first `count` operations. */
 export class EntryList {
-  /** The operations that may be placed next, by invocation; `gather` fills it. */
+  /** The operations that may be placed next, in invocation order. Filled by `gather`. */
   readonly open: number[] = [];
   readonly #calls: Int32Array;
   readonly #returns: Int32Array;
   readonly #count: number;
-  // An entry is a position plus one. Entry 0 is before the first and after the last one.
+  // An entry is a position plus one. Entry 0 is the sentinel of the circular list.
   readonly #next: Int32Array;
   readonly #previous: Int32Array;
   readonly #operations: Int32Array;
 
-  /** Positions need not be dense. */
+  /** The positions may have gaps. */
   constructor({ calls, returns }: Positions, count: number) {
     this.#calls = calls;
     this.#returns = returns;
@@ -71,8 +80,8 @@ export class EntryList {
   }
 
   /**
-   * Fills `open` and returns the position of the first return. Whatever begins later has to wait
-   * for it. `never` if nothing has to return.
+   * Fills `open` and returns the position of the first remaining return, or `never` if there is
+   * none. Operations invoked after that position cannot be placed yet.
    */
   gather(): number {
     this.open.length = 0;
@@ -84,18 +93,19 @@ export class EntryList {
     return never;
   }
 
-  /** The operation that returns at a position. */
+  /** Returns the operation whose invocation or return is at this position. */
   operationAt(position: number): number {
     return this.#operations[position + 1] as number;
   }
 
+  /** Removes an operation from the list because it has been placed. */
   lift(operation: number): void {
     this.#unlink((this.#calls[operation] as number) + 1);
     const end = this.#returns[operation] as number;
     if (end !== never) this.#unlink(end + 1);
   }
 
-  /** Undoes a `lift`. The last one has to be undone first. */
+  /** Undoes a `lift`. Lifts must be undone in reverse order. */
   unlift(operation: number): void {
     const end = this.#returns[operation] as number;
     if (end !== never) this.#link(end + 1);
@@ -137,8 +147,9 @@ export class EntryList {
 }
 
 /**
- * The required operations that may follow these, from the start. The first one of them has to
- * return before anything else can begin.
+ * Finds where a search got stuck. Returns the required operations (those numbered below `required`)
+ * that real-time order allows after the partial linearization `order`. The one that returns
+ * earliest comes first, because it blocks everything invoked later.
  */
 export function stuckAfter(
   positions: Positions,

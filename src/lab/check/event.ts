@@ -1,11 +1,19 @@
 /**
- * The events of a history, and their form on disk: JSON lines, one event a line.
+ * Defines, validates and parses the events of a history, the input of the linearizability checker.
+ *
+ * A history records what clients asked of a store and what they observed. As in Jepsen, each
+ * operation has an `invoke` event and usually a completion event. On disk it is JSON Lines, one
+ * event per line:
  *
  *     {"process":0,"type":"invoke","op":"set","key":"x","value":1,"time":1000}
  *     {"process":0,"type":"ok","op":"set","key":"x","time":2000}
  *
- * `ok`: it took effect. `fail`: it certainly had no effect. A cas that did not match fails with the
- * error `precondition`. `info`, or no completion: it may take effect at any later time, or never.
+ * The completion gives the outcome:
+ *
+ * - `ok`: the operation took effect.
+ * - `fail`: it certainly had no effect. A cas (compare-and-set) that did not match fails with the
+ *   error `precondition`.
+ * - `info`, or no completion: it may take effect at any later time, or never.
  */
 
 import { orNothing, RaftError } from '../../base/errors.js';
@@ -18,8 +26,10 @@ import { formatJson, type Json, parseJson } from './json.js';
 
 export const eventTypes = ['invoke', 'ok', 'fail', 'info'] as const;
 /**
- * An operation begins with `invoke`. It ends with `ok` if it was done, with `fail` if it was not,
- * and with `info` if that is unknown.
+ * The type of an event: the start of an operation, or one of three outcomes.
+ *
+ * An operation starts with `invoke`. It completes with `ok` if it took effect, with `fail` if it
+ * did not, and with `info` if the outcome is unknown.
  */
 export type EventType = (typeof eventTypes)[number];
 
@@ -40,53 +50,53 @@ export const operationNames = [
   'persist',
   'ttl',
 ] as const;
-/** The operations that a history can have. */
+/** The operations that a history can contain. */
 export type OperationName = (typeof operationNames)[number];
 
-/** The operations that treat a key as a register. A history may have no others. */
+/** The operations that treat a key as a plain register. Some histories contain only these. */
 export type RegisterName = 'get' | 'set' | 'cas' | 'delete';
 
-/** Whole nanoseconds from any zero. A `bigint` if a number would not be exact. */
+/** A time in integer nanoseconds from any origin. A `bigint` if a number would not be exact. */
 export type Nanoseconds = number | bigint;
 
 /** The error of an operation that did nothing because its condition did not hold. */
 export const precondition = 'precondition';
 
-/** The error of a write that was refused because another write has used its `onceKey`. */
+/** The error of a write that was rejected because a different write used its `onceKey`. */
 export const keyUsed = 'key used';
 
-/** One line of a history. A field described as "For …" belongs to the invocation. */
+/** One event (line) of a history. Fields described as "For …" belong in the invocation. */
 export interface HistoryEvent extends StoreFields {
-  /** The logical process, a safe integer. It has at most one open operation. */
+  /** The logical process, a safe integer. A process has at most one operation in progress. */
   readonly process: number;
   /**
-   * For any call: who makes it. A client continues as another process after a call of unknown
-   * outcome. Default: `process N`.
+   * For any call: the client that makes it. After a call of unknown outcome, a client continues
+   * under a new process number. Default: `process N`.
    */
   readonly client?: string;
-  /** Whether the operation begins, or how it ends. */
+  /** Whether this is the invocation, or else the outcome. */
   readonly type: EventType;
   /** The operation. */
   readonly op: OperationName;
   /** The key, lease or lock; empty for an operation that has none. */
   readonly key: string;
   /**
-   * The argument or result. It is in the invocation of set (not null), cas and increment, and in
-   * the ok of get (null = absent), increment, count, lock and ttl (null = absent, -1 = it has no
+   * The argument or result. An `invoke` has it for set (not null), cas and increment. An `ok` has
+   * it for get (null = absent), increment, count, lock and ttl (null = absent, -1 = the key has no
    * TTL).
    */
   readonly value?: Json;
   /** For cas: the expected value; null = absent. */
   readonly expected?: Json;
-  /** Why it ended in fail or info. */
+  /** The reason for the outcome `fail` or `info`. */
   readonly error?: string;
-  /** When it happened. */
+  /** When the event happened. */
   readonly time: Nanoseconds;
 }
 
 /**
- * Checks that an event has the fields that its kind needs. `line` is its number from 1, for the
- * error. Throws `RAFT_INVALID_HISTORY`.
+ * Validates an event, including the fields that its type and operation require. Throws
+ * `RAFT_INVALID_HISTORY`, citing `line`, which counts from 1.
  */
 export function checkedEvent(event: Json, line: number): HistoryEvent {
   if (typeof event !== 'object' || event === null || Array.isArray(event)) {
@@ -118,20 +128,20 @@ export function checkedEvent(event: Json, line: number): HistoryEvent {
   return fields as unknown as HistoryEvent;
 }
 
-/** The line of an event, without the newline. */
+/** Formats an event as one line of JSON, without the newline. */
 export function formatEvent(event: HistoryEvent): string {
   return formatJson(event as unknown as Json);
 }
 
-/** The error for a history that cannot be read; `line` counts from 1. */
+/** Creates the error for a malformed history. `line` counts from 1. */
 export function invalidHistory(line: number, problem: string): RaftError {
   return new RaftError('RAFT_INVALID_HISTORY', `line ${line} ${problem}`, { details: { line } });
 }
 
-/** A value as text for a message, cut if it is long. */
+/** Formats a value for a message, truncated if it is long. */
 export function shown(value: Json | undefined): string {
   if (value === undefined) return 'missing';
-  // No JSON has a text for a symbol, a function or a cycle.
+  // Symbols, functions and cyclic values have no JSON form.
   const json = orNothing(() => jsonText(value, { lengthMax: shownMax, hasBigInts: true }));
   const text = json ?? describe(value);
   return text.length <= shownMax ? text : `${text.slice(0, shownMax - 1)}…`;
@@ -139,7 +149,7 @@ export function shown(value: Json | undefined): string {
 
 const shownMax = 60;
 
-/** Reads the JSON of an event. `line` counts from 1. Throws `RAFT_INVALID_HISTORY`. */
+/** Parses the JSON of one event. `line` counts from 1. Throws `RAFT_INVALID_HISTORY`. */
 export function parseLine(text: string, line: number): Json {
   try {
     return parseLargeTime(text) ?? parseJson(text);
@@ -153,8 +163,8 @@ export function parseLine(text: string, line: number): Json {
 const largeTime = /"time":\s?(-?\d{16,})(?=[,}])/;
 
 /**
- * A fast way for lines whose only large number is a time in nanoseconds since 1970, which many
- * histories have. `undefined` for other lines.
+ * A fast path for the common case of a line whose only large number is its time, in nanoseconds
+ * since 1970. Returns `undefined` for any other line.
  */
 function parseLargeTime(text: string): Json | undefined {
   const found = largeTime.exec(text);
@@ -162,12 +172,13 @@ function parseLargeTime(text: string): Json | undefined {
   const rest = `${text.slice(0, found.index)}"time":0${text.slice(found.index + found[0].length)}`;
   if (/\d{16}|\d[eE]/.test(rest)) return undefined;
   const event = JSON.parse(rest) as { time?: Json };
-  // The name may also stand inside a value.
+  // The match may have been inside a nested value rather than the event's own `time`.
   if (event.time !== 0) return undefined;
   event.time = BigInt(found[1] as string);
   return event as Json;
 }
 
+/** The extra fields that an event requires, keyed by its operation and type. */
 const neededFields: { readonly [event: string]: readonly string[] } = {
   'entries invoke': ['range'],
   'entries ok': ['entries'],
@@ -178,7 +189,7 @@ const neededFields: { readonly [event: string]: readonly string[] } = {
   'watch ok': ['revision', 'entries'],
 };
 
-/** Throws if a value is missing that this kind of event needs. */
+/** Throws if `value` or `expected` is missing or has the wrong type for this kind of event. */
 function checkValues(fields: { readonly [name: string]: Json }, line: number): void {
   const { type, op, value, expected } = fields;
   if (type === 'invoke') {

@@ -1,11 +1,16 @@
 /**
- * A write with `fencedBy` takes effect while its lock is held, or never.
+ * The linearizability checker's rules for fenced writes. A write with `fencedBy` names a lock and
+ * its fencing token, and must take effect while that token holds the lock, or never.
+ *
+ * The lock is certainly lost once an unlock of its token has returned, or a lock call has returned
+ * a later token. Before the search, the write's interval is cut off at that moment:
  *
  *     the write          |----------- ok -----------|
  *     the next holder           |--- lock ---|
  *     for the search     |-------------------|
  *
- * A lock is certainly gone when an unlock of its token has returned, or a lock with a later token.
+ * A successful write that was invoked after that moment is a violation, which `findLateWrite`
+ * detects without a search.
  */
 import type { Nanoseconds } from './event.js';
 import { groupBy } from './groups.js';
@@ -13,7 +18,11 @@ import { fullLabelOf, whereIs } from './label.js';
 import { compare, type Operation } from './operation.js';
 import { byCompletion, type Contradiction, type Searched } from './repeats.js';
 
-/** Ends each fenced write with its lock, and leaves one unlock for each lock that was broken. */
+/**
+ * Rewrites the operations for the search. A fenced write is dropped if it was invoked after its
+ * lock was lost, and a successful one is cut off at that moment. If a lock was broken by force, all
+ * unlocks of that token are merged into one operation.
+ */
 export function withFences(searched: Searched): Searched {
   const all = new Map(searched);
   const endOf = lockEnds([...searched.keys()]);
@@ -39,7 +48,7 @@ export function withFences(searched: Searched): Searched {
   return all;
 }
 
-/** A write that has begun after the end of its lock, and was done. */
+/** Finds a successful fenced write that was invoked after its lock had been lost. */
 export function findLateWrite(operations: readonly Operation[]): Contradiction | undefined {
   const endOf = lockEnds(operations);
   for (const call of operations) {
@@ -50,12 +59,15 @@ export function findLateWrite(operations: readonly Operation[]): Contradiction |
   return undefined;
 }
 
-/** Finds the first answer which tells that the lock of a write is gone. */
+/**
+ * Returns a function that finds, for a fenced write, the earliest completed lock or unlock which
+ * proves that the write's lock was lost.
+ */
 function lockEnds(operations: readonly Operation[]): (write: Operation) => Operation | undefined {
   const answers = operations.filter(({ op, outcome }) => /lock$/.test(op) && outcome === 'ok');
   const byName = groupBy(answers.sort(byCompletion), ({ key }) => key);
   return ({ invocation: { fencedBy, onceKey, writeName }, completion }) => {
-    // A repeat may tell of a write that had another lock.
+    // A retry may return the result of an earlier attempt that was fenced by a different lock.
     const mayRepeat = (onceKey ?? writeName) != null && completion?.isRepeat !== false;
     if (!fencedBy || mayRepeat) return undefined;
     return byName.get(fencedBy.name)?.find(({ op, value, result }) => {

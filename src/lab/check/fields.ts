@@ -1,42 +1,49 @@
 /**
- * The fields of an event that only some operations have. They have the names that the interface of
- * the store gives them. A null means that the field is missing.
+ * Types and validation for the store-specific fields of a history event: revisions, ranges, TTLs,
+ * leases, transaction steps, idempotency keys and so on. A history is the log of client operations
+ * that the linearizability checker reads (see `event.ts`).
+ *
+ * The fields are named as in the `Store` API. The `Seen…` types describe data as a client sent or
+ * observed it. A field that is null counts as missing.
  */
 import type { Json } from './json.js';
 
-/** Keys that begin with a prefix, that lie within bounds, or both; `{}` stands for all keys. */
+/** A key range: a prefix, bounds, or both. `{}` matches all keys. */
 export interface SeenRange {
-  /** Keys that begin with this. */
+  /** Keys that start with this prefix. */
   readonly prefix?: string;
-  /** Keys after this one. */
+  /** Keys greater than this one. */
   readonly gt?: string;
-  /** Keys from this one on. */
+  /** Keys greater than or equal to this one. */
   readonly gte?: string;
-  /** Keys before this one. */
+  /** Keys less than this one. */
   readonly lt?: string;
-  /** Keys up to this one. */
+  /** Keys less than or equal to this one. */
   readonly lte?: string;
 }
 
-/** A key as an answer shows it. What the answer does not tell is left out. */
+/** An entry as reported in a response. Fields that were not reported are omitted. */
 export interface SeenEntry {
   /** The key. */
   readonly key: string;
-  /** `null`: the key is absent, or was deleted. */
+  /** The value, or `null` if the key is absent or was deleted. */
   readonly value?: Json;
-  /** How often the key was set since it was created. */
+  /** How many times the key has been set since it was created. */
   readonly version?: number;
   /** The revision that created the key. */
   readonly createRevision?: number;
   /** The revision of the last change. */
   readonly revision?: number;
-  /** `null`: none. */
+  /** The key's lease, or `null` if it has none. */
   readonly leaseId?: string | null;
 }
 
-/** A part of a transaction. All checks are made first. The others see what was done before them. */
+/**
+ * One step of a transaction. All checks are evaluated first. Each other step sees the effects of
+ * the steps before it.
+ */
 export type SeenStep =
-  /** The key has to have this revision; 0 stands for a key that is absent. */
+  /** Requires the key to have this revision. 0 means that the key must be absent. */
   | { readonly op: 'check'; readonly key: string; readonly revision: number }
   | { readonly op: 'get'; readonly key: string }
   | {
@@ -57,27 +64,27 @@ export type SeenStep =
   | { readonly op: 'delete'; readonly range: SeenRange }
   | { readonly op: 'increment'; readonly key: string; readonly value: number };
 
-/** Whether a step returns what it finds, and changes nothing. */
+/** Whether a step is a read: it returns data and changes nothing. */
 export function isRead({ op }: SeenStep): boolean {
   return op === 'get' || op === 'entries' || op === 'keys' || op === 'count';
 }
 
-/** The fields of an event beside those that every operation may have. */
+/** The fields of an event that apply only to certain operations. */
 export interface StoreFields {
   /**
-   * A revision. Invocation: the one to read at. Answer: that of the store after the operation, or
-   * for a watch that of the changes.
+   * A revision of the store. In an invocation, the revision to read at. In a completion, the
+   * store's revision after the operation, or for a watch the revision of the changes.
    */
   readonly revision?: number;
-  /** For set and delete: the revision that the key has to have; 0 = absent. */
+  /** For set and delete: the revision that the key must have; 0 = absent. */
   readonly ifRevision?: number;
-  /** For set: the key is deleted when this lease ends. */
+  /** For set: the key is deleted when this lease expires or is revoked. */
   readonly leaseId?: string | null;
   /** For set, cas and expire: the key may be deleted after this time. */
   readonly ttlMs?: number;
   /** For set and cas: the key keeps its TTL or lease. */
   readonly keepTtl?: boolean;
-  /** For set: the key has to exist. */
+  /** For set: the key must already exist. */
   readonly ifPresent?: boolean;
   /** For entries, count and watch: the range. */
   readonly range?: SeenRange;
@@ -85,34 +92,34 @@ export interface StoreFields {
   readonly limit?: number;
   /** For a range read: in descending key order. */
   readonly reverse?: boolean;
-  /** For watch: the changes after this revision. Without it: from now on. */
+  /** For watch: reports changes after this revision. If omitted, the watch starts now. */
   readonly since?: number;
   /** For transaction: its steps. */
   readonly steps?: readonly SeenStep[];
-  /** For transaction: all its writes of one key are one change. */
+  /** For transaction: whether all its writes to one key count as a single change. */
   readonly isInteractive?: boolean;
-  /** In the ok of transaction: what each step returned, or null. */
+  /** In the `ok` of a transaction: what each step returned, or null. */
   readonly results?: readonly Json[];
   /**
-   * In the ok of entries: all of them. In the ok of watch: the changes. After a failed
-   * precondition: what is there instead.
+   * The entries in a response. In the `ok` of entries, all that were read. In the `ok` of watch,
+   * the changes. After a failed precondition, the entries that were found instead.
    */
   readonly entries?: readonly SeenEntry[];
-  /** For get: it reads shared memory, without a promise. */
+  /** For get: whether it was a synchronous read from shared memory. */
   readonly peek?: boolean;
-  /** For a write: all calls with this name are one write, and its repeats. */
+  /** For a write: calls with the same name are one write and its retries. */
   readonly writeName?: string;
-  /** For a write: its idempotency key. Only one write under it takes effect. */
+  /** For a write: its idempotency key. At most one write with this key takes effect. */
   readonly onceKey?: string;
-  /** With `onceKey`: a call with another fingerprint is another write. */
+  /** With `onceKey`: calls with different fingerprints are different writes. */
   readonly onceFingerprint?: string;
-  /** In the answer to a call with `onceKey`: whether the store reported a repeat. */
+  /** In the completion of a call with `onceKey`: whether the store reported a duplicate. */
   readonly isRepeat?: boolean;
-  /** For a write: it takes effect only while this lock has this token. */
+  /** For a write: it takes effect only while this token holds this lock. */
   readonly fencedBy?: { readonly name: string; readonly token: number };
-  /** For unlock: it breaks the lock, which its holder may also release. */
+  /** For unlock: whether it breaks the lock by force. The holder may also release it. */
   readonly isForced?: boolean;
-  /** In ok and fail: the outcome of the call was unknown, and this is what `settle()` said. */
+  /** In `ok` and `fail`: the outcome was unknown at first, and `settle()` determined it. */
   readonly isSettled?: boolean;
 }
 
@@ -182,7 +189,7 @@ const fields: { readonly [name in keyof StoreFields]-?: Field } = {
 
 const fieldList = Object.entries(fields);
 
-/** The first field that is wrong, or that is missing in `needed`. */
+/** Returns the first field that is invalid, or that is listed in `needed` but missing. */
 export function wrongField(
   event: { readonly [name: string]: Json },
   needed: readonly string[],

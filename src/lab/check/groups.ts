@@ -1,4 +1,6 @@
-/** Groups items by key, as `Map.groupBy` does in later versions of Node.js. */
+/**
+ * Groups items by key, preserving their order. Stands in for `Map.groupBy`, which Node.js 20 lacks.
+ */
 export function groupBy<T, K>(items: Iterable<T>, keyOf: (item: T) => K): Map<K, T[]> {
   const groups = new Map<K, T[]>();
   for (const item of items) {

@@ -1,4 +1,21 @@
-/** Checks a whole history, part by part, and the hard parts in parallel. */
+/**
+ * The main entry of the linearizability checker for key-value histories, used by `balsa/chaos`, the
+ * CLI and the dashboard.
+ *
+ * A history is the list of operations that concurrent clients ran against a store, with their start
+ * times, end times and results. It is linearizable if the operations can be put in one order that
+ * respects real time and explains every result. Data flows through the module as follows:
+ *
+ * 1. `history.ts` parses a file into events (`event.ts`), which `operation.ts` pairs into
+ *    operations.
+ * 2. `part.ts` splits the operations into independent parts: one per key if all keys are plain
+ *    registers, otherwise a single part for the whole store.
+ * 3. `register/` or `store/` encodes each part and runs the backtracking search of `search.ts`.
+ * 4. `page/` can render the `HistoryResult` as HTML.
+ *
+ * `checkHistory` performs steps 2 and 3. It tries each part on the calling thread with a small step
+ * budget, and checks the parts that exceed it in parallel on worker threads (`check-pool.ts`).
+ */
 import {
   abortSignal,
   anyList,
@@ -16,11 +33,14 @@ import { hasKnownOutcome, type Operation } from './operation.js';
 import { checkPart, type Part, type PartResult, partsOf, problemOf } from './part.js';
 import type { Exhausted, Verdict } from './search.js';
 
-/** How to check a history. */
+/** Options for `checkHistory`. */
 export interface HistoryCheckOptions extends Partial<CheckLimits> {
-  /** The most worker threads for slow parts. A whole number from 1; default: 1.5 for each core. */
+  /**
+   * The maximum number of worker threads for slow parts. An integer from 1; default: 1.5 for each
+   * core.
+   */
   readonly threads?: number;
-  /** Rejects with the signal's reason. */
+  /** Aborts the check, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
 }
 
@@ -32,47 +52,56 @@ export const historyCheckOptions: OptionTable<CheckLimits & PoolOptions> = {
 
 /** The result for one key, or for the whole store. */
 export interface KeyResult {
-  /** `undefined`: the whole store, because its keys cannot be judged one by one. */
+  /** The key, or `undefined` if the whole store had to be checked as one unit. */
   readonly key: string | undefined;
-  /** Whether its operations are linearizable. */
+  /** Whether these operations are linearizable. */
   readonly verdict: Verdict;
-  /** Which limit was met if the verdict is unknown. */
+  /** The limit that was reached, if the verdict is `unknown`. */
   readonly exhausted: Exhausted | undefined;
-  /** All of its operations, by invocation, also those that failed. */
+  /** All operations that were checked, including failed ones, in invocation order. */
   readonly operations: readonly Operation[];
   /**
-   * A linearization. For an illegal key: that of its longest linearizable prefix. If unknown: the
-   * longest partial one that the search has found.
+   * A linearization of the operations, or of a prefix of them. For an illegal key, it covers the
+   * longest linearizable prefix. If the verdict is `unknown`, it is the longest partial one that
+   * the search found.
    */
   readonly linearization: readonly Operation[];
   /**
-   * Operations that cannot follow; empty if linearizable. The history goes wrong with the first
-   * one: everything could be explained until it returned.
+   * The operations that cannot be appended to `linearization`; empty if linearizable. The first one
+   * is where the history goes wrong: everything could be explained until it returned.
    */
   readonly stuck: readonly Operation[];
-  /** Why the first one cannot follow, if that is known. */
+  /** Why the first operation in `stuck` is impossible, if known. */
   readonly reason: string | undefined;
 }
 
-/** The result for a history. */
+/** The result of `checkHistory`. */
 export interface HistoryResult {
-  /** `illegal` if any key is; else `unknown` if any key is, or if there was nothing to check. */
+  /**
+   * The overall verdict. It is `illegal` if any key is illegal. Otherwise it is `unknown` if any
+   * key is unknown, or if there was nothing to check.
+   */
   readonly verdict: Verdict;
-  /** In the order of their first invocations. */
+  /** The result for each key, in the order of the keys' first invocations. */
   readonly keys: readonly KeyResult[];
-  /** Present if there was nothing to check: no operation is known to have had an effect. */
+  /** Present if there was nothing to check, because no operation is known to have had an effect. */
   readonly reason?: string;
 }
 
-/** Most keys need far fewer steps. A part that needs more is checked on a thread of a pool. */
+/**
+ * The step budget on the calling thread. Most keys need far fewer steps. A part that needs more is
+ * checked on a worker thread.
+ */
 const stepsHereMax = 20_000;
 
 /**
- * Checks the history of a store that is empty at first. Without revisions, each key that has only
- * get, set, cas and delete is judged by itself.
+ * Checks whether the history of an initially empty store is linearizable.
  *
- * Rejects with `RAFT_INVALID_HISTORY` for a value that is nested too deeply, with
- * `RAFT_INVALID_OPTION` for an option out of its range.
+ * If the history uses only plain get, set, cas and delete, without revisions, each key is checked
+ * independently.
+ *
+ * Rejects with `RAFT_INVALID_HISTORY` if a value is nested too deeply, and with
+ * `RAFT_INVALID_OPTION` if an option is out of range.
  */
 export async function checkHistory(
   operations: readonly Operation[],
@@ -89,7 +118,7 @@ export async function checkHistory(
     const { length } = part.operations;
     const problem = problemOf(part);
     const stepsMax = part.key === undefined ? stepsHereMax : stepsHereMax + 2 * length;
-    // Each operation needs a step at least.
+    // Each operation takes at least one step, so a longer part goes straight to the pool.
     const result =
       length > stepsMax
         ? undefined
@@ -108,7 +137,7 @@ export async function checkHistory(
   return { verdict: 'unknown', keys: results, reason: `nothing to check: ${why}` };
 }
 
-/** `illegal` if any is, else `unknown` if any is. */
+/** Combines verdicts: `illegal` takes precedence over `unknown`, and that over `linearizable`. */
 export function worst(verdicts: readonly Verdict[]): Verdict {
   if (verdicts.includes('illegal')) return 'illegal';
   return verdicts.includes('unknown') ? 'unknown' : 'linearizable';

@@ -1,4 +1,8 @@
-/** Reads a history from chunks of bytes. */
+/**
+ * Reads a history file for the linearizability checker. A history is a log of the invocations and
+ * completions of client operations. The bytes are decoded into lines, parsed into events in an
+ * automatically detected format, and paired into operations.
+ */
 import { invalidValue } from '../../base/options/options.js';
 import { LineReader, TextError } from '../text/line-reader.js';
 import { invalidHistory } from './event.js';
@@ -6,12 +10,12 @@ import { EventReader } from './formats/event-reader.js';
 import { type Operation, pairEvents } from './operation.js';
 
 /**
- * Reads a history and resolves to the operations, by invocation.
+ * Reads a history and resolves to its operations, in invocation order.
  *
- * It has events in JSON, one on each line or all in an array. Or it is Jepsen's history of a
- * register, in EDN, in JSON or as a log. The text is UTF-8, UTF-16 or Windows-1252.
+ * The input is either JSON events, one per line or all in an array, or a Jepsen register history in
+ * EDN, JSON or log form. The encoding can be UTF-8, UTF-16 or Windows-1252.
  *
- * Rejects with `RAFT_INVALID_HISTORY`, with `RAFT_INVALID_OPTION`, and with whatever `chunks`
+ * Rejects with `RAFT_INVALID_HISTORY`, with `RAFT_INVALID_OPTION`, or with whatever `chunks`
  * throws.
  */
 export async function readHistory(

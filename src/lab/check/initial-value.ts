@@ -1,11 +1,15 @@
-/** A history whose keys do not begin absent. */
+/**
+ * Implements `balsa check --initial`. The linearizability checker assumes that every key starts out
+ * absent. To check a history whose keys start with a value, synthetic writes of that value are
+ * inserted before the first real operation.
+ */
 
 import type { Json } from './json.js';
 import { compare, hasKnownOutcome, type Operation, pairEvents } from './operation.js';
 
-/** The operations, after a set of each of their keys to `value`. These sets have the line 0. */
+/** Prepends a successful set of `value` for each key. The synthetic sets have line number 0. */
 export function withInitialValue(operations: readonly Operation[], value: Json): Operation[] {
-  // The sets must not make a history pass that has nothing to check.
+  // The synthetic sets must not turn a history with nothing to check into one that passes.
   if (value === null || !operations.some(hasKnownOutcome)) return [...operations];
   const first = operations.map(({ invokedAt }) => invokedAt).reduce(earlier);
   const time = typeof first === 'bigint' ? first - 1n : first - 1;

@@ -1,13 +1,14 @@
 /**
- * JSON values of a history, read without loss and compared by meaning.
+ * Lossless JSON parsing, formatting and comparison for the values in a history, the log of
+ * operations that the linearizability checker reads.
  *
- * `JSON.parse` rounds whole numbers above 2^53. Different values would become equal, and times in
- * nanoseconds since 1970 wrong. Such numbers become a `bigint` here. A number with an exponent or a
- * fraction that is too large for a double would become infinite, so it is refused.
+ * `JSON.parse` rounds integers above 2^53, which would make distinct values equal and corrupt
+ * timestamps in nanoseconds since 1970. Such integers are parsed as `bigint` here. A number with an
+ * exponent or a fraction that is too large for a double would become infinite, so it is rejected.
  */
 import { mapOutsideStrings, withoutStrings } from '../text/scanning.js';
 
-/** Any JSON value; a whole number that a double cannot hold is a `bigint`. */
+/** Any JSON value. An integer that a double cannot hold exactly is a `bigint`. */
 export type Json =
   | null
   | boolean
@@ -17,14 +18,17 @@ export type Json =
   | readonly Json[]
   | { readonly [name: string]: Json };
 
-/** Whole numbers of fewer digits are always safe. */
+/** Integers with fewer than 16 digits are always safe. */
 const mayBeUnsafe = /\d{16}/;
 const anyNumber = /-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
 const wholeNumber = /^-?\d+$/;
 /** Numbers with a shorter exponent and fewer digits are always finite. */
 const mayBeInfinite = /\d[eE]\+?\d{3}|\d{300}/;
 
-/** Reads one JSON text. Throws a `SyntaxError` as `JSON.parse` does, and for infinite numbers. */
+/**
+ * Parses JSON, keeping large integers exact. Throws a `SyntaxError` for invalid JSON and for
+ * numbers that would be infinite.
+ */
 export function parseJson(text: string): Json {
   const plain = JSON.parse(text) as Json;
   if (mayBeInfinite.test(text)) refuseInfinite(text);
@@ -38,7 +42,10 @@ export function parseJson(text: string): Json {
   ) as Json;
 }
 
-/** No string of the text begins with it, so it can mark a number. Each number gets one: it is short. */
+/**
+ * Returns a prefix that no string in the JSON text starts with, so that it can mark large integers
+ * that are temporarily quoted as strings. It is kept short because every such integer gets a copy.
+ */
 function unusedMark(text: string): string {
   const used = new Set<string | undefined>();
   JSON.parse(text, (_name, value: unknown) => {
@@ -58,7 +65,7 @@ function refuseInfinite(text: string): void {
   }
 }
 
-/** Writes one JSON text on one line; the inverse of `parseJson`. */
+/** Formats a value as JSON on one line. The inverse of `parseJson`. */
 export function formatJson(value: Json): string {
   if (typeof value === 'bigint') return value.toString();
   if (typeof value !== 'object' || value === null) return JSON.stringify(value);
@@ -70,8 +77,9 @@ export function formatJson(value: Json): string {
 }
 
 /**
- * Equal values have equal texts, and others have not. Numbers are equal by value (1 is 1.0, -0 is
- * 0), and objects whatever the order of their fields.
+ * Returns a canonical string: two values have the same string if and only if they are equal.
+ * Numbers are compared by value (1 equals 1.0, -0 equals 0), and the order of an object's fields is
+ * ignored.
  */
 export function canonicalJson(value: Json): string {
   if (typeof value === 'string') return JSON.stringify(value);
@@ -83,7 +91,7 @@ export function canonicalJson(value: Json): string {
   return `{${fields.join(',')}}`;
 }
 
-/** `1e300` and the same number written out in digits are equal. */
+/** Writes large integers out in digits, so that `1e300` equals the same number as a `bigint`. */
 function canonicalNumber(value: null | boolean | number | bigint): string {
   const isLarge =
     typeof value === 'number' && Number.isInteger(value) && Math.abs(value) >= 2 ** 53;

@@ -1,24 +1,27 @@
-/** Operations in words. */
+/**
+ * Formats the operations of a history as short human-readable labels, such as `get "x" = 1`. The
+ * linearizability checker uses them in its explanations and in its HTML view.
+ */
 import { shown } from './event.js';
 import { isRead, type SeenStep } from './fields.js';
 import type { Operation } from './operation.js';
 
-/** An operation among others of its key: `cas 1 → 2`, `get = "a"`. */
+/** Labels an operation without its key, for a view of one key: `cas 1 → 2`, `get = "a"`. */
 export function labelOf(operation: Operation): string {
   return wordsOf(operation, '');
 }
 
-/** An operation with its key: `cas "x": 1 → 2`, `get "x" = "a"`. */
+/** Labels an operation including its key: `cas "x": 1 → 2`, `get "x" = "a"`. */
 export function fullLabelOf(operation: Operation): string {
   return wordsOf(operation, operation.key === '' ? '' : ` ${shown(operation.key)}`);
 }
 
-/** Who has made the call. */
+/** Returns the name of the client that made the call. */
 export function clientOf({ process, invocation }: Operation): string {
   return invocation.client ?? `process ${process}`;
 }
 
-/** Where to find an operation in its history. */
+/** Describes where an operation is in the history: `of process 3 (line 17)`. */
 export function whereIs({ process, line }: Operation): string {
   return `of process ${process} (line ${line})`;
 }

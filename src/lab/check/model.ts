@@ -1,44 +1,51 @@
 /**
- * What a correct object does, as a record of pure functions. These are some models; a program can
- * bring its own.
+ * The `Model` interface of the linearizability checker, and four ready-made models: a key-value
+ * register, a compare-and-set register, an append-only list and a bank. Users can pass these or
+ * their own to `checkCalls`.
  *
- * A model never sees times or processes. It only says which state follows when an operation with
- * this input gives this output.
+ * A model is the sequential specification of an object, written as pure functions. It never sees
+ * times or processes. It only says which state follows when an operation with a given input
+ * produces a given output, or that this output is impossible.
  */
 
 import type { Nanoseconds, RegisterName } from './event.js';
 import { canonicalJson, type Json } from './json.js';
 
-/** A sequential object. The functions are pure: states are never changed in place. */
+/**
+ * The sequential specification of an object. Its functions must be pure and must not mutate states.
+ */
 export interface Model<State, Input, Output> {
-  /** What it is called, such as `register`. */
+  /** The model's name, such as `register`. */
   readonly name: string;
   /** The state before the first call. */
   readonly initial: State;
   /**
-   * The state after an operation, or `undefined` if it cannot give this output in this state. If
-   * the output is `undefined`, it is not known, and the operation took effect.
+   * Returns the state after an operation, or `undefined` if the output is impossible. An `output`
+   * of `undefined` means that the operation took effect but its output is unknown.
    */
   readonly step: (state: State, input: Input, output: Output | undefined) => State | undefined;
-  /** A string that is equal for two states only if they are equal. */
+  /** Returns a string that identifies a state. Different states must have different strings. */
   readonly keyOf: (state: State) => string;
 }
 
 /** One call of an object, for `checkCalls`. */
 export interface Call<Input, Output> {
-  /** What was asked for. */
+  /** The operation and its arguments. */
   readonly input: Input;
-  /** The result; `undefined` if it is not known. */
+  /** The result, or `undefined` if it is unknown. */
   readonly output?: Output;
-  /** As in a history. A call that failed had no effect and is ignored. */
+  /**
+   * Whether the call succeeded, failed, or has an unknown outcome (`info`). A failed call had no
+   * effect and is ignored.
+   */
   readonly outcome: 'ok' | 'fail' | 'info';
-  /** When it began. */
+  /** When the call was invoked. */
   readonly invokedAt: Nanoseconds;
-  /** A call with the outcome info needs none. */
+  /** When the call returned. Optional unless the outcome is `ok`. */
   readonly completedAt?: Nanoseconds | undefined;
 }
 
-/** The input of a register: the operations of a history. */
+/** The input of `registerModel`, with the same operations as in a history. */
 export interface RegisterInput {
   /** The operation. */
   readonly op: RegisterName;
@@ -49,12 +56,14 @@ export interface RegisterInput {
 }
 
 /**
- * The output of a register. get: the value, or null if absent. delete: whether there was one, or
- * null if that is not known. cas: whether it matched. set: anything.
+ * The output of `registerModel`.
+ *
+ * For get, it is the value, or null if absent. For delete, it is whether the key existed, or null
+ * if that is unknown. For cas, it is whether the value matched. For set, it is ignored.
  */
 export type RegisterOutput = Json;
 
-/** One key of the store: get, set, cas, delete; null = absent. */
+/** Models one key of the store, with get, set, cas and delete. Null means absent. */
 export const registerModel: Model<Json, RegisterInput, RegisterOutput> = {
   name: 'register',
   initial: null,
@@ -76,7 +85,7 @@ export const registerModel: Model<Json, RegisterInput, RegisterOutput> = {
   keyOf: canonicalJson,
 };
 
-/** The input of a compare-and-set register. It always has a value, at first 0. */
+/** The input of `casModel`, a register that always has a value, initially 0. */
 export type CasInput =
   | { readonly kind: 'read' }
   | { readonly kind: 'write'; readonly value: Json }
@@ -85,8 +94,8 @@ export type CasInput =
 const casOperations = { read: 'get', write: 'set', cas: 'cas' } as const;
 
 /**
- * A compare-and-set register. `read` outputs the value, `cas` whether it matched, and `write`
- * anything.
+ * Models a compare-and-set register. `read` outputs the value, and `cas` whether it matched. The
+ * output of `write` is ignored.
  */
 export const casModel: Model<Json, CasInput, Json> = {
   name: 'cas',
@@ -97,12 +106,12 @@ export const casModel: Model<Json, CasInput, Json> = {
   keyOf: canonicalJson,
 };
 
-/** The input of a list that only grows. */
+/** The input of `appendModel`, an append-only list. */
 export type AppendInput =
   | { readonly kind: 'append'; readonly value: Json }
   | { readonly kind: 'read' };
 
-/** An append-only list. `read` outputs the whole list, and `append` anything. */
+/** Models an append-only list. `read` outputs the whole list. The output of `append` is ignored. */
 export const appendModel: Model<readonly Json[], AppendInput, Json> = {
   name: 'append',
   initial: [],
@@ -113,10 +122,10 @@ export const appendModel: Model<readonly Json[], AppendInput, Json> = {
   keyOf: canonicalJson,
 };
 
-/** Accounts by name; an account that is not named has 0. */
+/** Balances by account name. An account that is not listed has a balance of 0. */
 export type Accounts = Readonly<Record<string, number>>;
 
-/** The input of a bank. */
+/** The input of `bankModel`. */
 export type BankInput =
   | {
       readonly kind: 'transfer';
@@ -127,8 +136,8 @@ export type BankInput =
   | { readonly kind: 'read' };
 
 /**
- * A bank in which no account may fall below 0. `transfer` outputs whether it was made, and `read`
- * all accounts.
+ * Models a bank in which no balance may fall below 0. `transfer` outputs whether it succeeded, and
+ * `read` outputs all balances.
  */
 export function bankModel(initial: Accounts): Model<Accounts, BankInput, boolean | Accounts> {
   return {

@@ -1,9 +1,13 @@
 /**
- * Calls with the same `onceKey`. The first write that the store judges takes the key. The same write
- * gets the first answer from then on, and another one is refused.
+ * The linearizability checker's rules for writes with an idempotency key (`onceKey`).
  *
- * Unlike with a `writeName`, a call that was not done leaves the key to the next one. So does a
- * transaction whose check fails.
+ * The first write that the store evaluates consumes the key. From then on, a retry of the same
+ * write must get the original response, and a different write must be rejected with `key used`.
+ * `findKeyMisuse` checks these rules directly. `joinKeyed` then merges the attempts into one
+ * operation for the search.
+ *
+ * Unlike with a `writeName` (see `repeats.ts`), a call that was not applied leaves the key free for
+ * the next call. So does a transaction whose check fails.
  */
 import { keyUsed, precondition } from './event.js';
 import { groupBy } from './groups.js';
@@ -19,7 +23,11 @@ import {
   type Searched,
 } from './repeats.js';
 
-/** Leaves one operation for each key. So a second effect is a change that nothing explains. */
+/**
+ * Merges the calls that share an idempotency key into one operation, so that a write that was
+ * applied twice shows up as a change that no operation explains. If no call got a response, one
+ * operation of unknown outcome remains for each distinct write.
+ */
 export function joinKeyed(searched: Searched): Searched {
   const all = new Map(searched);
   for (const calls of byKey(searched.keys())) {
@@ -38,6 +46,7 @@ export function joinKeyed(searched: Searched): Searched {
   return all;
 }
 
+/** Finds a call whose response breaks the rules for idempotency keys. */
 export function findKeyMisuse(operations: readonly Operation[]): Contradiction | undefined {
   for (const calls of byKey(operations)) {
     const answers = calls.filter((call) => hasAnswer(call) && !leavesKey(call)).sort(byCompletion);
@@ -49,7 +58,11 @@ export function findKeyMisuse(operations: readonly Operation[]): Contradiction |
   return undefined;
 }
 
-/** `answers`: those of `calls` that tell of the write that has taken the key. */
+/**
+ * Returns why `call` is inconsistent with the other `calls` that share its key, or `undefined`.
+ * `answers` are the calls that returned the result of the write that consumed the key, in
+ * completion order.
+ */
 function whyWrong(
   call: Operation,
   calls: readonly Operation[],
@@ -87,17 +100,21 @@ function byKey(operations: Iterable<Operation>): Iterable<Operation[]> {
   return groupBy(keyed, ({ invocation }) => invocation.onceKey).values();
 }
 
-/** What makes two calls the same write. */
+/** Returns a string that is equal for two calls exactly if they are the same write. */
 function writeOf({ op, key, value, expected, invocation }: Operation): string {
   const parts = [op, key, value, expected, invocation.steps, invocation.onceFingerprint];
   return canonicalJson(parts.map((part) => part ?? null) as Json);
 }
 
+/** Whether a call is a transaction whose check failed, which does not consume the key. */
 function leavesKey({ op, error }: Operation): boolean {
   return op === 'transaction' && error === precondition;
 }
 
-/** Whether an answer may be the result of a call. One that failed may have found a false condition. */
+/**
+ * Whether `call` may be the original attempt whose result `answer` reports. A failed call qualifies
+ * only if `answer` failed too, since it may have found its condition false.
+ */
 function mayHaveLed(call: Operation, answer: Operation): boolean {
   if (writeOf(call) !== writeOf(answer) || call.completion?.isRepeat) return false;
   return call.outcome !== 'fail' || answer.outcome === 'fail';

@@ -1,8 +1,10 @@
 /**
- * Joins events to operations: each invocation with its completion.
+ * Pairs the events of a history into operations, which are the input of the linearizability
+ * checker. Each `invoke` event is matched with the next completion (`ok`, `fail` or `info`) of the
+ * same process, a logical client that runs one operation at a time.
  *
- * Times decide the order of events. Only events with equal times keep the order of their lines. So
- * the lines of several recorders may be put together in any order.
+ * Events are ordered by their timestamps, and line order only breaks ties. The files of several
+ * recorders can therefore be concatenated in any order.
  */
 import { anyList, checkOption } from '../../base/options/options.js';
 import { firstDifference } from '../text/typography.js';
@@ -17,11 +19,11 @@ import {
 } from './event.js';
 import type { Json } from './json.js';
 
-/** One operation, from its invocation to its completion, if it has one. */
+/** One operation of a history: an invocation and its completion, if any. */
 export interface Operation {
-  /** The process that invoked it. */
+  /** The process that invoked the operation. */
   readonly process: number;
-  /** What was asked for. */
+  /** The kind of operation. */
   readonly op: OperationName;
   /** The key, lease or lock; empty for an operation that has none. */
   readonly key: string;
@@ -29,44 +31,50 @@ export interface Operation {
   readonly value: Json | undefined;
   /** The expected value of cas; null = absent. */
   readonly expected: Json | undefined;
-  /** `info` also if there is no completion. */
+  /** The type of the completion, or `info` if there is no completion. */
   readonly outcome: 'ok' | 'fail' | 'info';
-  /** The result if it ended ok, such as what get read, or whether delete found the key. */
+  /**
+   * The result if the outcome is `ok`, such as the value that get read. For delete, it is whether
+   * the key existed.
+   */
   readonly result: Json | undefined;
-  /** Why it ended in fail or info. */
+  /** The reason for the outcome `fail` or `info`. */
   readonly error: string | undefined;
-  /** The event that began it, with the fields of this operation. */
+  /** The `invoke` event, which has the operation's other arguments. */
   readonly invocation: HistoryEvent;
-  /** The event that ended it, if there is one. */
+  /** The completion event, if there is one. */
   readonly completion: HistoryEvent | undefined;
-  /** When it began. */
+  /** When the operation was invoked. */
   readonly invokedAt: Nanoseconds;
-  /** When it ended, also with info; `undefined` if it never did. */
+  /** When the operation completed, even with `info`; `undefined` if it never did. */
   readonly completedAt: Nanoseconds | undefined;
-  /** The line of the invocation, from 1. */
+  /** The line number of the invocation, from 1. */
   readonly line: number;
 }
 
-/** Whether it tells anything about the store. A history without one proves nothing. */
+/**
+ * Whether an operation reveals something about the store: it succeeded, or found its condition
+ * false. A history without such an operation proves nothing.
+ */
 export function hasKnownOutcome({ outcome, error }: Operation): boolean {
   return outcome === 'ok' || (outcome === 'fail' && error === precondition);
 }
 
-/** An event and the line that it stood on, from 1. */
+/** An event and its line number, from 1. */
 export interface NumberedEvent {
   readonly event: HistoryEvent;
   readonly line: number;
 }
 
 /**
- * Pairs events, in any order, to operations in the order of their invocations.
+ * Pairs events, given in any order, into operations, which are returned in invocation order.
  *
- * Throws `RAFT_INVALID_HISTORY` for a process with two open operations, a completion without an
- * invocation, and one that does not repeat the op and key of its invocation.
+ * Throws `RAFT_INVALID_HISTORY` if a process has two operations in progress, if a completion has no
+ * invocation, or if a completion's `op` or `key` differs from that of its invocation.
  */
 export function pairEvents(events: readonly NumberedEvent[]): Operation[] {
   const operations: (Operation | NumberedEvent)[] = [];
-  /** By process: the index of its open operation in `operations`. */
+  /** For each process, the index in `operations` of its operation in progress. */
   const open = new Map<number, number>();
   for (const numbered of inOrder(events)) {
     const { event, line } = numbered;
@@ -90,10 +98,11 @@ export function pairEvents(events: readonly NumberedEvent[]): Operation[] {
 }
 
 /**
- * Pairs events as they come, numbered as lines from 1.
+ * Validates events and pairs them into operations. The events are given line numbers from 1, in
+ * input order.
  *
- * Throws `RAFT_INVALID_HISTORY` for an event that is not of the format, or that does not fit the
- * open operation of its process.
+ * Throws `RAFT_INVALID_HISTORY` if an event is malformed, or does not match the operation that its
+ * process has in progress.
  */
 export function operationsOf(events: Iterable<HistoryEvent>): Operation[] {
   return pairEvents(
@@ -104,7 +113,7 @@ export function operationsOf(events: Iterable<HistoryEvent>): Operation[] {
   );
 }
 
-/** Sorts by time. Most histories are sorted already. */
+/** Sorts events by time, skipping the sort in the common case that they are already in order. */
 function inOrder(events: readonly NumberedEvent[]): readonly NumberedEvent[] {
   const isSorted = events.every(
     ({ event }, at) => at === 0 || (events[at - 1] as NumberedEvent).event.time <= event.time,
@@ -112,7 +121,7 @@ function inOrder(events: readonly NumberedEvent[]): readonly NumberedEvent[] {
   return isSorted ? events : events.toSorted((a, b) => compare(a.event.time, b.event.time));
 }
 
-/** The order of two times, for a sort. */
+/** Compares two times, for sorting. Numbers and bigints can be mixed. */
 export function compare(a: Nanoseconds, b: Nanoseconds): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }

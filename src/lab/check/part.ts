@@ -1,9 +1,12 @@
 /**
- * The parts of a history that can be checked one by one.
+ * Splits a history of store operations into parts that the linearizability checker can check
+ * independently, and dispatches each part to the matching checker.
  *
  * A history is linearizable if and only if the history of each key is (Herlihy and Wing,
- * "Linearizability", 1990, theorem 1). That helps as long as operations are about one key and do
- * not tell their place among all others. Otherwise the whole store is one part.
+ * "Linearizability", 1990, theorem 1). This split applies only while every operation is a plain
+ * register operation on one key and reports no revision, which would order it relative to other
+ * keys. Each key then goes to `checkRegister`. Otherwise the whole store is a single part, which
+ * goes to `checkStore`.
  */
 import { groupBy } from './groups.js';
 import type { Operation } from './operation.js';
@@ -13,32 +16,38 @@ import type { Exhausted, SearchLimits, Verdict } from './search.js';
 import { checkStore } from './store/store-check.js';
 
 export interface Part {
-  /** `undefined` stands for the whole store. */
+  /** The key, or `undefined` if the part is the whole store. */
   readonly key: string | undefined;
-  /** By invocation. */
+  /** In invocation order. */
   readonly operations: readonly Operation[];
 }
 
-/** The result for a part. Operations are indexes into its list. Structured-cloneable. */
+/**
+ * The result for one part, which can be sent between threads. Operations are identified by their
+ * index in `Part.operations`.
+ */
 export interface PartResult {
   readonly verdict: Verdict;
-  /** Which limit was met if the verdict is unknown. */
+  /** The limit that was reached, if the verdict is `unknown`. */
   readonly exhausted: Exhausted | undefined;
   /**
-   * A linearization. For an illegal key: one of its longest linearizable beginning. Otherwise
-   * the longest beginning of one that the search has found.
+   * A linearization. For an illegal key, it covers the longest linearizable prefix. In the other
+   * cases where there is no complete one, it is the longest partial one that the search found.
    */
   readonly order: ArrayLike<number>;
   /**
-   * Operations that cannot follow. An illegal history goes wrong with the first one: everything
-   * could be explained until it returned.
+   * The operations that cannot be appended to `order`. In an illegal history, the first one is
+   * where it goes wrong: everything could be explained until that operation returned.
    */
   readonly stuck: readonly number[];
-  /** Why the first one cannot follow, if that is known. */
+  /** Why the first operation in `stuck` is impossible, if known. */
   readonly reason?: string | undefined;
 }
 
-/** What is sent to a thread. A key is cheaper to send in numbers. */
+/**
+ * The input of `checkPart`, which may be sent to a worker thread. A single key is encoded as typed
+ * arrays, which are cheaper to send.
+ */
 export type PartProblem = RegisterProblem | readonly Operation[];
 
 export function partsOf(operations: readonly Operation[]): Part[] {
@@ -66,7 +75,10 @@ const storeFields = [
   'fencedBy',
 ] as const;
 
-/** Whether an operation is more than one of a register, or tells its revision. */
+/**
+ * Whether an operation forces a whole-store check, because it is not a plain register operation or
+ * because it reports a revision.
+ */
 function isOfStore({ op, invocation, completion }: Operation): boolean {
   const fields = [...storeFields.map((name) => invocation[name]), completion?.revision];
   return !['get', 'set', 'cas', 'delete'].includes(op) || fields.some((field) => field != null);

@@ -1,13 +1,18 @@
 /**
- * Calls with the same `writeName` are one write, which is done at most once.
+ * The linearizability checker's rules for retried writes. Calls with the same `writeName` are
+ * attempts of one idempotent write, which must take effect at most once.
  *
  *     first call    |--- info ---
- *     repeat                |--- ok, revision 7 ---|
- *     repeat                                          |--- ok, revision 7 ---|
+ *     retry                 |--- ok, revision 7 ---|
+ *     retry                                           |--- ok, revision 7 ---|
  *     the write     |------------------------------|
  *
- * All answers have to agree. The search then gets one operation, so a second effect is a change
- * that nothing explains.
+ * `findWrongRepeat` checks that all responses agree. `joinRepeats` then merges the attempts into
+ * one operation for the search, so a write that was applied twice shows up as a change that no
+ * operation explains.
+ *
+ * `info` means that a call's outcome is unknown. A client can resolve it later with `settle()`,
+ * whose result is then recorded as the outcome, marked `isSettled`.
  */
 import { precondition } from './event.js';
 import { groupBy } from './groups.js';
@@ -15,23 +20,31 @@ import { canonicalJson } from './json.js';
 import { fullLabelOf, whereIs } from './label.js';
 import { compare, type Operation } from './operation.js';
 
-/** A call that contradicts another call of the same write. */
+/** A violation found without a search: a call that contradicts another call, and why. */
 export interface Contradiction {
   readonly call: Operation;
   readonly reason: string;
 }
 
-/** The operations for the search, each with the call of the history that stands for it. */
+/**
+ * The operations to search, some of them merged or shortened. Each maps to the original call that
+ * represents it in the result.
+ */
 export type Searched = ReadonlyMap<Operation, Operation>;
 
+/**
+ * Merges the attempts of each write into one operation, or drops them if the write is known not to
+ * have been applied. Operations without a `writeName` are kept as they are.
+ */
 export function joinRepeats(operations: readonly Operation[]): Searched {
   const writes = writesOf(operations);
   return new Map(
     operations.flatMap((operation): [Operation, Operation][] => {
       const calls = writes.get(operation.invocation.writeName);
       if (calls === undefined) return [[operation, operation]];
-      // The write begins with the first call that the store may have judged. A call is also settled
-      // as not done if its condition was false, and then a repeat gets that answer.
+      // The write starts with the first attempt that the store may have evaluated. That includes
+      // one settled as not applied: its condition may have been false, and a retry then gets that
+      // response.
       const first = calls.find(
         (call) => call.outcome !== 'fail' || hasAnswer(call) || isDenied(call),
       );
@@ -43,6 +56,7 @@ export function joinRepeats(operations: readonly Operation[]): Searched {
   );
 }
 
+/** Finds an attempt whose outcome contradicts the response to another attempt of the same write. */
 export function findWrongRepeat(operations: readonly Operation[]): Contradiction | undefined {
   for (const calls of writesOf(operations).values()) {
     const answers = calls.filter(hasAnswer).sort(byCompletion);
@@ -64,7 +78,7 @@ function writesOf(operations: readonly Operation[]): Map<string | undefined, Ope
   return groupBy(named, ({ invocation }) => invocation.writeName);
 }
 
-/** Whether the store has carried the write out, or has found its condition false. */
+/** Whether the store evaluated the write: it either applied it or found its condition false. */
 export function hasAnswer({ outcome, error }: Operation): boolean {
   return outcome === 'ok' || (outcome === 'fail' && error === precondition);
 }
@@ -73,12 +87,15 @@ export function byCompletion(one: Operation, other: Operation): number {
   return compare(one.completedAt ?? 0, other.completedAt ?? 0);
 }
 
-/** `settle()` has said that the write is not done and never will be, under this name. */
+/** Whether `settle()` reported that the write with this name was not applied and never will be. */
 function isDenied({ outcome, completion }: Operation): boolean {
   return outcome === 'fail' && completion?.isSettled === true;
 }
 
-/** Whether a call ended in a way that an answer rules out. Of two answers the later one does. */
+/**
+ * Whether the outcome of `call` is ruled out by `answer`, another attempt of the same write. If two
+ * responses disagree, the later one is blamed.
+ */
 export function contradicts(call: Operation, answer: Operation): boolean {
   if (!hasAnswer(call)) return isDenied(call) && answer.outcome === 'ok';
   if (byCompletion(answer, call) > 0) return false;
@@ -89,7 +106,10 @@ export function contradicts(call: Operation, answer: Operation): boolean {
   });
 }
 
-/** From the first invocation to the first answer, with all that any answer tells. */
+/**
+ * Builds one operation that spans from the invocation of `first` to the earliest response, and that
+ * combines the details of all responses. `answers` must be in completion order.
+ */
 export function joined(first: Operation, answers: readonly Operation[]): Operation {
   const [earliest] = answers;
   if (earliest?.completion === undefined) return first;

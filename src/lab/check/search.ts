@@ -1,51 +1,64 @@
 /**
- * The search for a linearization: Wing and Gong's, with Lowe's cache, as Porcupine has it.
+ * The core of the linearizability checker: a depth-first search for an order of operations that
+ * explains all their results. It is Wing and Gong's algorithm with Lowe's cache, as in Porcupine.
  *
- * Operations are placed one after the other. When none can be placed, the last one is taken back.
- * A configuration is the placed operations and the state after them. The search leaves a dead end,
- * and does not enter it again. The space says which operations may be placed next.
+ * The search *places* operations one at a time at the end of a candidate order, and backtracks when
+ * none can be placed. It succeeds once all required operations are placed. A *configuration* is the
+ * set of placed operations plus the state after them. Configurations that turned out to be dead
+ * ends are cached and never explored again.
+ *
+ * The search itself sees only numbers. A `SearchSpace` supplies the semantics: which operations may
+ * be placed next, and which state each one leads to.
  */
 import type { Clock } from '../../base/time/clock.js';
 
-/** What is searched. Operations are numbers from 0: first the required ones, by invocation. */
+/**
+ * The problem to search. Operations are numbered from 0, starting with the required ones in
+ * invocation order.
+ */
 export interface SearchSpace {
   readonly count: number;
-  /** The others may be left out. */
+  /** How many operations must be placed. The rest have an unknown outcome and may be left out. */
   readonly required: number;
-  /** States are whole numbers from 0. */
+  /** The initial state. States are non-negative integers. */
   readonly initial: number;
-  /** The operations to try next, the best one first. An empty list is a dead end. */
+  /** Returns the operations to try next, most promising first. */
   moves(state: number): readonly number[];
-  /** Operations to try when none of `moves` has led to the end. Absent: there are none. */
+  /** Returns fallback operations, which are tried only after all of `moves` have failed. */
   lastMoves?(state: number): readonly number[];
-  /** The state after an operation; -1 if the operation is impossible in this state. */
+  /** Returns the state after an operation, or -1 if the operation is impossible in this state. */
   step(state: number, operation: number): number;
-  /** Whether the present state shows that there is no linearization at all. Absent: never. */
+  /**
+   * Called at a dead end. Returns true if it proves that no linearization exists at all, which
+   * stops the search without backtracking.
+   */
   isHopeless?(state: number): boolean;
-  /** An operation has been placed. */
+  /** Called when an operation has been placed. */
   lift(operation: number): void;
-  /** The operation that was placed last is taken back. */
+  /** Called when backtracking removes the most recently placed operation. */
   unlift(operation: number): void;
 }
 
-/** When a search gives up. */
+/** The limits at which a search gives up with the verdict `unknown`. */
 export interface SearchLimits {
   readonly clock: Pick<Clock, 'nowMs'>;
-  /** On `clock`, in ms. */
+  /** The time on `clock` at which to give up, in ms. */
   readonly deadlineMs: number;
-  /** Configurations that are remembered, of about 100 bytes each. */
+  /** The maximum number of cached dead ends, which take about 100 bytes each. */
   readonly cacheMax: number;
-  /** Operations that are placed. Those that were taken back count, too. */
+  /** The maximum number of placements, including those undone by backtracking. */
   readonly stepsMax: number;
 }
 
 /**
- * `illegal`: no order of the operations explains their results. `unknown`: the check met a limit,
- * or there was nothing to check.
+ * The outcome of a linearizability check.
+ *
+ * `illegal` means that no order of the operations explains their results. `unknown` means that the
+ * check reached a limit, or that there was nothing to check.
  */
 export type Verdict = 'linearizable' | 'illegal' | 'unknown';
 
-/** Why a verdict is unknown. */
+/** The limit that made a check give up with the verdict `unknown`. */
 export type Exhausted = 'time' | 'memory' | 'steps';
 
 export interface SearchResult {
@@ -59,7 +72,7 @@ export function search(space: SearchSpace, limits: SearchLimits): SearchResult {
   return new Search(space, limits).run();
 }
 
-/** Steps between two looks at the clock. */
+/** The number of steps between two checks of the deadline. */
 const stepsPerLook = 512;
 
 class Search {
@@ -67,16 +80,18 @@ class Search {
   readonly #limits: SearchLimits;
   readonly #placed: PlacedSet;
   readonly #deadEnds: Set<string> = new Set();
-  // The stack, in columns: operations, states after them, moves from there, the next move to try.
+  // The search stack as parallel arrays. Each level has the placed operation, the state after it,
+  // the candidate moves from that state, and the index of the next move to try.
   readonly #order: number[] = [];
   readonly #states: number[] = [];
   readonly #moves: (readonly number[])[] = [];
   readonly #nexts: number[] = [];
-  /** Whether the last moves are still to come. */
+  /** For each level, whether `lastMoves` has yet to be consulted. */
   readonly #hasMore: boolean[] = [];
-  /** Levels of the stack where another operation is left to try. */
+  /** The number of stack levels that still have an untried move. */
   #alternatives = 0;
   #requiredLeft: number;
+  /** The lowest `#requiredLeft` so far, which marks the best partial linearization. */
   #leastLeft: number;
   #isBestOnStack = true;
   #best: Int32Array = new Int32Array(0);
@@ -102,7 +117,7 @@ class Search {
     return this.#end('linearizable');
   }
 
-  /** Tries the next operation of the top of the stack; false if there is none left. */
+  /** Tries the next move at the top of the stack. Returns false if no move is left. */
   #advance(): boolean {
     const top = this.#states.length - 1;
     let moves = this.#moves[top] as readonly number[];
@@ -137,7 +152,7 @@ class Search {
     return true;
   }
 
-  /** Takes the last operation back; false if there is none. */
+  /** Backtracks by removing the last placed operation. Returns false if there is none. */
   #retreat(): boolean {
     this.#keepBest();
     const state = this.#states.pop() as number;
@@ -146,7 +161,7 @@ class Search {
     this.#hasMore.pop();
     const operation = this.#order.pop();
     if (operation === undefined) return false;
-    // A configuration can only come again while there are alternatives.
+    // Cache the dead end only if untried moves remain, since otherwise it cannot be reached again.
     if (this.#alternatives > 0 || this.#space.lastMoves)
       this.#deadEnds.add(this.#placed.keyWith(state));
     this.#space.unlift(operation);
@@ -183,15 +198,17 @@ class Search {
 
 const full = 0xffffffff;
 
-/** The operations that are placed, as bits: the required ones, then the others. */
+/**
+ * The set of placed operations as a bitset: first the required operations, then the optional ones.
+ */
 class PlacedSet {
   readonly #words: Uint32Array;
   readonly #required: number;
-  /** The first word of the others. */
+  /** The index of the first word that holds optional operations. */
   readonly #optionalWord: number;
-  /** All words before it are full. */
+  /** Every word before this index is full. */
   #low = 0;
-  /** All words of required operations after it are empty. */
+  /** Every word of required operations after this index is empty. */
   #high = 0;
 
   constructor(count: number, required: number) {
@@ -212,7 +229,11 @@ class PlacedSet {
     if (operation < this.#required && bit >> 5 < this.#low) this.#low = bit >> 5;
   }
 
-  /** Equal sets with equal states have equal texts. The length depends on the concurrency only. */
+  /**
+   * Returns the cache key of this set combined with a state. The key skips the full words at the
+   * start and the empty ones at the end, so its length depends only on how many operations are
+   * concurrent, not on the length of the history.
+   */
   keyWith(state: number): string {
     const words = this.#words;
     while (this.#low < this.#high && words[this.#low] === full) this.#low += 1;

@@ -1,8 +1,11 @@
-/** Numbers for the values of a history. Equal values have equal numbers. */
+/**
+ * Interns the JSON values of a history for the linearizability checker. Each distinct value gets a
+ * small integer, so that the search can compare numbers instead of JSON.
+ */
 import { invalidHistory } from './event.js';
 import { canonicalJson, type Json } from './json.js';
 
-/** The number of a value that is not there. */
+/** The number that represents a missing value (null or undefined). */
 export const absent = 0;
 
 export class Values {
@@ -14,9 +17,10 @@ export class Values {
     return this.#list.length;
   }
 
+  /** Returns the number of a value, assigning the next free one if the value is new. */
   of(value: Json | undefined): number {
     if (value === undefined || value === null) return absent;
-    // Most values are short texts and small numbers: those need no canonical form.
+    // Fast path: most values are short strings or small integers, which need no canonical form.
     if (typeof value !== 'string' && !Number.isSafeInteger(value)) return this.#numberOf(value);
     const known = this.#simple.get(value as string | number);
     if (known !== undefined) return known;
@@ -25,12 +29,15 @@ export class Values {
     return number;
   }
 
-  /** The value that has a number. */
+  /** Returns the value that a number represents. */
   at(number: number): Json {
     return this.#list[number] ?? null;
   }
 
-  /** Does what gives numbers to the values of a line. Throws `RAFT_INVALID_HISTORY`. */
+  /**
+   * Runs `translate`, which interns the values on one line of the history. Converts a stack
+   * overflow from a deeply nested value into `RAFT_INVALID_HISTORY`.
+   */
   numbering<T>(line: number, translate: () => T): T {
     try {
       return translate();

@@ -1,11 +1,13 @@
 /**
- * Reads one value of EDN, the notation of Clojure, as JSON.
+ * Parses EDN, Clojure's data notation, into JSON values, so that the linearizability checker can
+ * read Jepsen's histories.
  *
- * A keyword becomes a string that begins with its colon; as the key of a map it loses the colon.
- * Lists and vectors become arrays, and a record becomes its map. Whole numbers stay exact.
+ * A keyword becomes a string that starts with its colon, except that map keys lose the colon. Lists
+ * and vectors become arrays, and a record becomes its map. Sets and symbols become objects with the
+ * single field `#set` or `#symbol`. Integers stay exact.
  *
- * The packages for EDN round large numbers and accept text that is cut off. Either could change a
- * verdict.
+ * The existing EDN packages round large numbers and accept truncated input. Either could change the
+ * checker's verdict.
  */
 
 import { skipAll, stringEnd } from '../../text/scanning.js';
@@ -17,10 +19,15 @@ const token = /#[{_]|[()[\]{}"]|\\.\w*|[^\s,;"()[\]{}]+|$/y;
 const closers: Readonly<Record<string, string>> = { '(': ')', '[': ']', '{': '}', '#{': '}' };
 const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', b: '\b', f: '\f' };
 const depthMax = 500;
-/** Of the texts for the members of sets and the keys of maps. Each level doubles their escapes. */
+/**
+ * The size budget for set members and non-keyword map keys, which are converted to JSON strings.
+ * Each level of nesting doubles their escapes, so without a limit they grow exponentially.
+ */
 const quoted = { lengthMin: 2 ** 16, lengthPerCharacter: 64 };
 
-/** The first value of a text, and what follows it. Throws a `SyntaxError`. */
+/**
+ * Parses the first value in `text`, and returns it with the remaining text. Throws a `SyntaxError`.
+ */
 export function parseEdn(text: string): { readonly value: Json; readonly rest: string } {
   const reader = new EdnReader(text);
   const value = reader.value(reader.next(), 0);
@@ -37,7 +44,7 @@ class EdnReader {
     this.#quotedLeft = quoted.lengthMin + quoted.lengthPerCharacter * text.length;
   }
 
-  /** The next token; empty at the end. */
+  /** Returns the next token, or an empty string at the end of the input. */
   next(): string {
     const text = this.#text;
     const start = skipAll(gap, text, this.at);
@@ -105,7 +112,7 @@ function atomOf(word: string): Json {
   if (/^[+-]?\d+(?:\.\d*)?(?:[eE][+-]?\d{1,2})?$/.test(word)) return Number(word);
   const lookalike = lookalikeIn(word);
   if (lookalike !== undefined) throw new SyntaxError(`it has ${lookalike}`);
-  // Symbols, characters, ratios and exact decimals are equal if they are written alike.
+  // Symbols, characters, ratios and exact decimals are compared by their spelling.
   return word.startsWith(':') ? word : { '#symbol': word };
 }
 

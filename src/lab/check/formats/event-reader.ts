@@ -1,4 +1,11 @@
-/** Reads the events of a history from its lines. The first line shows which format it has. */
+/**
+ * Parses the lines of a history file into events for the linearizability checker, detecting the
+ * format automatically.
+ *
+ * The first non-blank line determines the layout: JSON Lines, JSON or EDN maps that may span lines,
+ * or a Jepsen log. The first map then determines whether the entries are balsa's own events or
+ * Jepsen's, which are converted once all have been read.
+ */
 import { checkedEvent, invalidHistory, parseLine, shown } from '../event.js';
 import type { Json } from '../json.js';
 import type { NumberedEvent } from '../operation.js';
@@ -14,14 +21,16 @@ export class EventReader {
   readonly #entries: JepsenEntry[] = [];
   readonly #cutter = new MapCutter((text, line) => this.#addMap(parseMap(text, line), line));
   #layout: Layout | undefined;
-  /** Known after the first map. */
+  /** Whether the entries are in Jepsen's format. Undefined until the first map is read. */
   #isJepsen: boolean | undefined;
-  /** The first line of a log that is no operation. */
+  /** In the log layout, the first line that is not an operation. */
   #stray: { readonly text: string; readonly line: number } | undefined;
-  /** Only the output of a logger has other lines between its operations. */
+  /**
+   * Whether the operations have a logger prefix. Unrelated lines are tolerated only in that case.
+   */
   #hasLogger = false;
 
-  /** Throws `RAFT_INVALID_HISTORY`. */
+  /** Processes the next line. Throws `RAFT_INVALID_HISTORY` if it is malformed. */
   add(text: string, line: number): void {
     if (!/\S/.test(text) && this.#layout !== 'maps') return;
     this.#layout ??= layoutOf(text);
@@ -30,7 +39,7 @@ export class EventReader {
     else this.#addLogLine(text, line);
   }
 
-  /** Throws `RAFT_INVALID_HISTORY`. */
+  /** Returns all events. Throws `RAFT_INVALID_HISTORY` if the input is truncated or malformed. */
   end(): NumberedEvent[] {
     this.#cutter.end();
     if (this.#stray !== undefined && !this.#hasLogger) {

@@ -1,5 +1,6 @@
 /**
- * The operations that Jepsen prints, one on each line: process, type, function, value and error.
+ * Parses the text logs that Jepsen prints, so that the linearizability checker can read them as a
+ * history. Each operation line has a process, a type, a function, a value and an optional error:
  *
  *     3   :fail   :cas   [1 4]                         history.txt
  *     INFO  jepsen.util - 3   :fail   :cas   [1 4]     a log, and the test data of Porcupine
@@ -12,7 +13,10 @@ const beginning = /(?:^|\bjepsen\.(?:util|print)\b(?:\s*[-:])?)\s*(\d+|:?nemesis
 const fields = /^\s+(:\S+)\s+(:\S+)\s+(\S.*)$/;
 const ofPorcupine = /^INFO\s+jepsen\.util\s+-\s/;
 
-/** The operation as a map, or `undefined` for another line. Throws `RAFT_INVALID_HISTORY`. */
+/**
+ * Parses one line into a map with Jepsen's fields. Returns `undefined` if the line is not an
+ * operation, and throws `RAFT_INVALID_HISTORY` if it is a malformed one.
+ */
 export function parseLogLine(text: string, line: number): Json | undefined {
   const begun = beginning.exec(text);
   if (begun === null) return undefined;
@@ -24,7 +28,7 @@ export function parseLogLine(text: string, line: number): Json | undefined {
   }
   try {
     const { value, rest } = parseEdn(tail);
-    // Porcupine takes such a line as proof that the register had another value.
+    // Porcupine treats such a failed cas as proof that the register held a different value.
     const isMismatch = type === ':fail' && f === ':cas' && Array.isArray(value);
     const error = rest || (isMismatch && ofPorcupine.test(text) ? precondition : null);
     return { process: Number(process), type, f, value, error };

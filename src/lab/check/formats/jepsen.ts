@@ -1,10 +1,13 @@
 /**
- * Turns Jepsen's history of a register into events.
+ * Converts the entries of a Jepsen register history (read, write and cas) into the events that
+ * balsa's linearizability checker uses. Two forms are supported:
  *
  *     {:process 0, :type :invoke, :f :cas, :value [1 2]}        one register
  *     {:process 0, :type :invoke, :f :cas, :value ["x" [1 2]]}  independent keys
  *
- * Its order is that of its entries. Their times can go back, because each thread notes its own.
+ * In Jepsen, the order of the entries is authoritative. Timestamps can go backwards, because each
+ * thread records its own, so they are adjusted to increase strictly. Entries of the nemesis,
+ * Jepsen's fault injector, are skipped.
  */
 import { checkedEvent, invalidHistory, type Nanoseconds, shown } from '../event.js';
 import { canonicalJson, formatJson, type Json } from '../json.js';
@@ -12,7 +15,7 @@ import type { NumberedEvent } from '../operation.js';
 
 type Fields = { readonly [name: string]: Json | undefined };
 
-/** An entry of a client. */
+/** One entry of a client process, with the leading colons removed from its keywords. */
 export interface JepsenEntry {
   readonly process: Json | undefined;
   readonly type: Json | undefined;
@@ -24,19 +27,21 @@ export interface JepsenEntry {
   readonly line: number;
 }
 
-/** The key of a history that has only one register. */
+/** The key that is used if the history has only one register. */
 const onlyKey = 'register';
 
-/** How far apart entries without a time are. */
+/** The synthetic interval between entries that have no timestamp. */
 const stepNanoseconds = 1_000_000n;
 
-/** Whether a map has Jepsen's fields, and not those of an event. */
+/** Whether a map has Jepsen's fields rather than those of a balsa event. */
 export function isOfJepsen(map: Json): boolean {
   const { f, op, process } = Object(map) as Fields;
   return op === undefined && (f !== undefined || nameOf(process) === 'nemesis');
 }
 
-/** `undefined` for an entry of the nemesis. Throws `RAFT_INVALID_HISTORY`. */
+/**
+ * Validates one Jepsen map. Returns `undefined` for a nemesis entry. Throws `RAFT_INVALID_HISTORY`.
+ */
 export function jepsenEntryOf(map: Json, line: number): JepsenEntry | undefined {
   const { process, type, f: given, key, value, error, time } = Object(map) as Fields;
   if (nameOf(process) === 'nemesis') return undefined;
@@ -45,7 +50,8 @@ export function jepsenEntryOf(map: Json, line: number): JepsenEntry | undefined 
     const found = given === undefined ? 'no f' : `f ${shown(given)}`;
     throw invalidHistory(line, `has ${found}; expected read, write or cas of a register`);
   }
-  // With a misspelt field, every write would be a delete and every read would be right.
+  // If the value field were misspelled, every write would look like a delete and every read would
+  // pass.
   if (f === 'write' && nameOf(type) === 'invoke' && value === undefined) {
     throw invalidHistory(line, 'has a write without a value; expected one, or nil for a delete');
   }
@@ -61,16 +67,16 @@ export function jepsenEntryOf(map: Json, line: number): JepsenEntry | undefined 
   };
 }
 
-/** Throws `RAFT_INVALID_HISTORY`. */
+/** Converts all entries of a history into events. Throws `RAFT_INVALID_HISTORY`. */
 export function eventsOfJepsen(entries: readonly JepsenEntry[]): NumberedEvent[] {
   const hasTuples = hasIndependentKeys(entries);
-  /** By process: the key of its last invocation, and its operation. */
+  /** For each process, the key and operation of its latest invocation. */
   const open = new Map<Json | undefined, { key: string; op: string; f: string }>();
   let time = -stepNanoseconds;
   return entries.map((entry) => {
     const { process, type, f, error, line } = entry;
     const invoked = type === 'invoke' ? undefined : open.get(process);
-    // Other completions often have an error in the place of the value.
+    // Other completions often carry an error in place of the value.
     const hasValue = type === 'invoke' || (type === 'ok' && f === 'read');
     const [named, value] =
       hasTuples && hasValue ? pairOf(entry, entry.value, '[key value]') : [entry.key, entry.value];
@@ -87,7 +93,10 @@ export function eventsOfJepsen(entries: readonly JepsenEntry[]): NumberedEvent[]
   });
 }
 
-/** A read is invoked without a value, so a pair there is a key. So is a pair around a cas. */
+/**
+ * Detects whether values are `[key value]` tuples. A read is invoked without a value, so a pair
+ * there must contain a key. The same holds for a pair that wraps the `[old new]` of a cas.
+ */
 function hasIndependentKeys(entries: readonly JepsenEntry[]): boolean {
   const invocations = entries.filter(({ type }) => type === 'invoke');
   const isTuple = ({ f, value }: JepsenEntry): boolean =>
@@ -121,12 +130,12 @@ function isPair(value: Json): value is readonly [Json, Json] {
   return Array.isArray(value) && value.length === 2;
 }
 
-/** The key 1 and the key "1" stay apart. */
+/** Converts a Jepsen key to a string, keeping the keys 1 and "1" distinct. */
 function keyOf(key: Json): string {
   return typeof key === 'string' && /^[:\p{L}]/u.test(key) ? key : canonicalJson(key);
 }
 
-/** A keyword without its colon. Converters to JSON keep it or leave it out. */
+/** Strips the colon from a keyword. Some EDN-to-JSON converters keep it and others drop it. */
 function nameOf(value: Json | undefined): Json | undefined {
   return typeof value === 'string' && value.startsWith(':') ? value.slice(1) : value;
 }

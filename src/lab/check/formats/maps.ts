@@ -1,23 +1,32 @@
 /**
- * Cuts lines of JSON or EDN into their outermost maps, wherever the line ends are. The maps may
- * stand in a list, and may have commas between them.
+ * Splits a JSON or EDN history file into its top-level maps (`{…}`), each of which is one event for
+ * the linearizability checker. Input arrives line by line, but a map may span lines or share a line
+ * with others. The maps may be wrapped in a list and separated by commas.
+ *
+ * `MapCutter` only tracks braces, strings and comments. It passes the text and first line number of
+ * each complete map to a callback, which parses it.
  */
 
 import { skipAll } from '../../text/scanning.js';
 import { invalidHistory, shown } from '../event.js';
 
-/** The longest map, in UTF-16 code units. One that is never closed must not fill the memory. */
+/**
+ * The maximum length of a map, in UTF-16 code units, so that an unclosed one cannot exhaust memory.
+ */
 const mapLengthMax = 2 ** 26;
 
-/** What may stand between two maps: also the tag of a record, as in `#jepsen.history.Op{…}`. */
+/**
+ * What may appear between two maps: whitespace, commas, comments, and the tag of a record, as in
+ * `#jepsen.history.Op{…}`.
+ */
 const between = /[\s,]+|#[a-z][\w./-]*|;.*/y;
 const special = /\\.?|["{};]/g;
 
 export class MapCutter {
   readonly #onMap: (text: string, line: number) => void;
-  /** The list around the maps, while it is open. */
+  /** The list that encloses the maps, until it is closed. */
   #list: { readonly closer: string; readonly line: number } | undefined;
-  /** The earlier lines of the open map. */
+  /** The text of the current map so far. */
   #text = '';
   #firstLine = 0;
   #depth = 0;
@@ -27,7 +36,7 @@ export class MapCutter {
     this.#onMap = onMap;
   }
 
-  /** Throws `RAFT_INVALID_HISTORY`. */
+  /** Processes the next line. Throws `RAFT_INVALID_HISTORY` if it is malformed. */
   add(text: string, line: number): void {
     for (let at = 0; at < text.length; ) {
       at = this.#depth > 0 ? this.#readMap(text, at) : this.#readBetween(text, at, line);
@@ -40,7 +49,7 @@ export class MapCutter {
     );
   }
 
-  /** Throws `RAFT_INVALID_HISTORY` if the text is cut off. */
+  /** Signals the end of the input. Throws `RAFT_INVALID_HISTORY` if a map or list is still open. */
   end(): void {
     if (this.#depth > 0) {
       const lacking = this.#isInString ? 'a closing quote' : 'its closing }';

@@ -1,9 +1,11 @@
 /**
- * A page of histories, similar to Porcupine's: one file that needs no network.
+ * Renders the results of the linearizability checker as a self-contained HTML page, similar to
+ * Porcupine's visualization. This file prepares the data, and the script in `web/history/` draws
+ * it.
  *
- * Operations are bars, in one row for each client. A dot on a bar shows when the operation takes
- * effect in the linearization. An operation that has no place is red. Above them stand the leaders
- * of the cluster and its faults.
+ * Operations appear as bars on a time axis, one row per client. A dot on a bar marks where the
+ * operation takes effect in the linearization, and an operation that cannot be linearized is red.
+ * The cluster's leaders and faults are drawn above the bars.
  */
 
 import { checkOption, listOf, type Option } from '../../../base/options/options.js';
@@ -15,33 +17,33 @@ import { compare, type Operation } from '../operation.js';
 import type { PageKey } from './page-key.js';
 import { webPage } from './web-page.js';
 
-/** A fault, or anything else that happened meanwhile. */
+/** A labelled period on the time axis, such as a fault. */
 export interface Band {
-  /** Its label on the page. */
+  /** The label to show. */
   readonly name: string;
-  /** When it began. */
+  /** When the period began. */
   readonly at: Nanoseconds;
-  /** `undefined`: to the end. */
+  /** When the period ended, or `undefined` if it lasts to the end of the history. */
   readonly until?: Nanoseconds | undefined;
 }
 
-/** Who led the cluster in a term. */
+/** The period during which one node was the leader. */
 export interface PageLeader {
   /** The name of the node. */
   readonly leader: string;
   /** The term in which it led. */
   readonly term: number;
-  /** When it began to lead. */
+  /** When the node became leader. */
   readonly at: Nanoseconds;
-  /** `undefined`: to the end. */
+  /** When its leadership ended, or `undefined` if it lasts to the end of the history. */
   readonly until?: Nanoseconds | undefined;
 }
 
 /** One history on the page. */
 export interface PageHistory {
-  /** The name on the page, such as the file. */
+  /** The name to show, such as the file name. */
   readonly name: string;
-  /** What `checkHistory` resolved to. */
+  /** The result of `checkHistory`. */
   readonly result: HistoryResult;
   /** Faults to draw along the time axis. */
   readonly bands?: readonly Band[];
@@ -57,7 +59,10 @@ const historyOption: Option<PageHistory> = {
   },
 };
 
-/** The whole page as HTML. Throws `RAFT_INVALID_OPTION`. */
+/**
+ * Renders checked histories as a self-contained HTML page. Throws `RAFT_INVALID_OPTION` if
+ * `histories` is invalid.
+ */
 export function historyPage(histories: readonly PageHistory[]): string {
   const list = checkOption(listOf(historyOption, 'histories'), 'histories', histories);
   const keys = list.flatMap((history) => history.result.keys.map((key) => keyOf(history, key)));
@@ -114,6 +119,7 @@ function firstTime(
   return times.sort(compare)[0] ?? 0;
 }
 
+/** Returns the key's value after the operation as text, or null if it is unchanged. */
 function leftBy({ op, value, outcome }: Operation): string | null {
   if (op === 'get' || outcome === 'fail') return null;
   return op === 'delete' ? 'absent' : value === null ? 'absent' : shown(value);

@@ -1,20 +1,26 @@
-/** What the page of a history (`web/history/`) is given: JSON, with times in µs from the first. */
+/**
+ * The JSON data that the linearizability checker embeds in its HTML view of a history.
+ * `history-page.ts` produces it, and the browser script in `web/history/` draws it. Times are in
+ * microseconds since the earliest event shown for the key.
+ */
 
-/** A row, not an object with names: a page may hold hundreds of thousands of them. */
+/** One operation. It is a tuple, not an object, because a page may hold hundreds of thousands. */
 export type PageOperation = readonly [
   client: string,
   invoked: number,
-  /** `null`: never completed. */
+  /** The completion time, or `null` if the operation never completed. */
   done: number | null,
   outcome: 'ok' | 'fail' | 'info',
   label: string,
   line: number,
   error: string | null,
-  /** The value of the key once the operation has taken effect; `null`: as it was. */
+  /** The key's value after the operation takes effect, or `null` if it is unchanged. */
   left: string | null,
 ];
 
+/** A labelled period, such as a fault. An `until` of `null` means to the end of the history. */
 export type PageBand = readonly [name: string, begun: number, until: number | null];
+/** The period during which one node was the leader. */
 export type PageReign = readonly [
   leader: string,
   term: number,
@@ -22,17 +28,20 @@ export type PageReign = readonly [
   until: number | null,
 ];
 
-/** One key, or the whole store. Operations are named by their index in the list. */
+/**
+ * The check result for one key, or for the whole store. `linearization` and `stuck` hold indexes
+ * into `operations`.
+ */
 export interface PageKey {
   readonly history: string;
-  /** `null`: the whole store. */
+  /** The key, or `null` for the whole store. */
   readonly key: string | null;
   readonly verdict: 'linearizable' | 'illegal' | 'unknown';
   readonly exhausted: string | null;
   readonly operations: readonly PageOperation[];
   readonly linearization: readonly number[];
   readonly stuck: readonly number[];
-  /** Why the first of these has no place. */
+  /** Why the first operation in `stuck` cannot be linearized, if known. */
   readonly reason: string | null;
   readonly bands: readonly PageBand[];
   readonly reigns: readonly PageReign[];

@@ -1,23 +1,27 @@
-/** A page of `web/` as one file that needs no network. */
+/**
+ * Builds a self-contained HTML document from one of the browser pages in `web/`, such as the
+ * history view or the dashboard. The page's stylesheet, script and JSON data are inlined, so the
+ * result needs no other files and no network access.
+ */
 import { readFileSync } from 'node:fs';
 import { builtFile, embeddedText } from '../../../built-file.js';
 import { formatJson, type Json } from '../json.js';
 
-/** The build of the package defines it (`build/embedded.js`). */
+/** The embedded files of `web/`. Defined by the package build (`build/embedded.js`). */
 declare const WEB_FILES: string | undefined;
 
 let webFiles: Readonly<Record<string, string>> | undefined;
 
 export interface PageContent {
   readonly title: string;
-  /** What the script of the page finds in the element `data`. */
+  /** The JSON that the page's script reads from the element with the id `data`. */
   readonly data: Json;
 }
 
-/** Puts the style, the script and the data of a page into its HTML. */
+/** Returns the HTML of the page `web/<name>/`, with its style, script and data inlined. */
 export function webPage(name: string, { title, data }: PageContent): string {
   const read = (file: string): string => webFile(`${name}/${file}`);
-  // Nothing in the data may end its element.
+  // Escape `<` so that nothing in the data can close its script element.
   const json = formatJson(data).replace(/</g, '\\u003c');
   return read('page.html')
     .replace(/<title>.*<\/title>/, () => `<title>${escapeHtml(title)}</title>`)
@@ -26,7 +30,10 @@ export function webPage(name: string, { title, data }: PageContent): string {
     .replace('<script src="page.js">', () => `<script>${read('page.js')}`);
 }
 
-/** The text of a built file of `web/`. The package has them in its code, so a bundle has, too. */
+/**
+ * Returns the text of a built file of `web/`. The published package embeds these files in its code,
+ * so that they survive bundling.
+ */
 export function webFile(path: string): string {
   if (typeof WEB_FILES === 'undefined') return readFileSync(builtFile(`web/${path}`), 'utf8');
   webFiles ??= JSON.parse(embeddedText(WEB_FILES));

@@ -1,4 +1,11 @@
-/** Checks one key: from its problem in numbers to a verdict in numbers. */
+/**
+ * Checks whether the history of a single key (a register with get, set, cas and delete) is
+ * linearizable. The input is the numeric encoding from `register-problem.ts`.
+ *
+ * A cheap test first catches reads of a value that nobody had started to write. Otherwise the
+ * search runs with the pruning rules of `register-space.ts`. If the history is illegal, a bisection
+ * over its prefixes finds the operation at which it first goes wrong.
+ */
 import { never, stuckAfter } from '../entry-list.js';
 import { type SearchLimits, type SearchResult, search } from '../search.js';
 import { absent } from '../values.js';
@@ -6,21 +13,24 @@ import { knownAt, none, type RegisterProblem } from './register-problem.js';
 import { RegisterSpace } from './register-space.js';
 
 /**
- * The result for one key. Operations are numbers in the history of the key, as in
- * `RegisterProblem.sources`; see `PartResult`.
+ * The result for one key (see `PartResult`). `stuck` lists the operations that cannot be appended
+ * to `order`.
  */
 interface RegisterResult extends SearchResult {
   readonly stuck: readonly number[];
 }
 
-/** Checks one key within limits. */
+/**
+ * Checks one key. Operations in the result are indexes into the key's history, as in
+ * `RegisterProblem.sources`.
+ */
 export function checkRegister(problem: RegisterProblem, limits: SearchLimits): RegisterResult {
   const { verdict, exhausted, order, stuck } = numbersOf(problem, limits);
   const sourceOf = (operation: number): number => problem.sources[operation] as number;
   return { verdict, exhausted, order: order.map(sourceOf), stuck: stuck.map(sourceOf) };
 }
 
-/** The same, with the numbers that operations have in the problem. */
+/** Like `checkRegister`, but identifies operations by their index in the encoded problem. */
 function numbersOf(problem: RegisterProblem, limits: SearchLimits): RegisterResult {
   const found = searchOrSee(problem, limits);
   if (found.verdict === 'linearizable') return { ...found, stuck: [] };
@@ -31,12 +41,12 @@ function numbersOf(problem: RegisterProblem, limits: SearchLimits): RegisterResu
   return { ...found, stuck: stuckAfter(problem, problem.required, found.order) };
 }
 
-/** Time to find out where an illegal history went wrong. */
+/** The time limit for locating where an illegal history went wrong. */
 const explainMs = 5_000;
 
 /**
- * Finds the return at which a history became illegal, by bisection, and a linearization of
- * everything before it. `undefined` if that takes too long.
+ * Uses bisection to find the operation whose return first made the history illegal, and a
+ * linearization of everything before it. Returns `undefined` if a limit is reached first.
  */
 function explain(
   problem: RegisterProblem,
@@ -50,7 +60,7 @@ function explain(
   );
   const numbers = new Map(Array.from(sources, (source, operation) => [source, operation]));
   let order = new Int32Array(0);
-  // The history is linearizable up to return number `legal`, and illegal from number `illegal` on.
+  // Invariant: the prefix with `legal` returns is linearizable, and that with `illegal` is not.
   let legal = 0;
   let illegal = required;
   while (illegal - legal > 1) {
@@ -75,8 +85,8 @@ function searchOrSee(problem: RegisterProblem, limits: SearchLimits): SearchResu
 }
 
 /**
- * Whether an operation returned before anybody began to write the value that it needs. Then the
- * history is illegal, and no search is needed.
+ * Whether some operation returned before any write of the value that it observed was invoked. Such
+ * a history is illegal, so no search is needed.
  */
 function isAnyTooEarly(problem: RegisterProblem): boolean {
   const { calls, returns, required, values, needs, writes } = problem;

@@ -1,7 +1,10 @@
 /**
- * The history of one key in numbers: the value that each operation needs, the value that it must
- * not find, and the value that it writes. A search needs no more. Numbers are cheap to send to
- * another thread.
+ * Encodes the history of one key as typed arrays for the linearizability search. The encoding is
+ * all that the search needs, and it is cheap to send to a worker thread.
+ *
+ * Each distinct value gets a number. Each operation is reduced to the value that the register must
+ * hold (*needs*), the value that it must not hold (*avoids*), and the value that it leaves behind
+ * (*writes*):
  *
  *                            needs       avoids      writes
  *     get that read v        v
@@ -11,6 +14,9 @@
  *     delete                                         absent
  *     delete that found one              absent      absent
  *     delete that found none absent
+ *
+ * An operation with a known outcome is *required* to appear in the linearization. One with an
+ * unknown outcome is *optional*. Operations that cannot affect the verdict are dropped.
  */
 import { never, type Positions, positionsOf } from '../entry-list.js';
 import { precondition } from '../event.js';
@@ -18,22 +24,23 @@ import { groupBy } from '../groups.js';
 import type { Operation } from '../operation.js';
 import { absent, Values } from '../values.js';
 
-/** The operations of one key that matter; columns are indexed by operation. */
+/** The encoded operations of one key. Each array is indexed by operation. */
 export interface RegisterProblem extends Positions {
-  /** This many operations have to be placed. The others have an unknown outcome and may be. */
+  /** The first this many operations are required. The rest are optional. */
   readonly required: number;
-  /** All values are below this number; 0 is absent. */
+  /** An exclusive upper bound on the value numbers. 0 means absent. */
   readonly values: number;
-  /** `none` if the operation has no such value. */
+  /** In `needs`, `avoids` and `writes`, `none` means that the column does not apply. */
   readonly needs: Int32Array;
   readonly avoids: Int32Array;
   readonly writes: Int32Array;
-  /** The number of the operation in the history. */
+  /** The index of each operation in the key's original history. */
   readonly sources: Int32Array;
 }
 
 export const none = -1;
 
+/** One encoded operation: a row of `RegisterProblem`. */
 interface Act {
   readonly needs: number;
   readonly avoids: number;
@@ -42,7 +49,7 @@ interface Act {
   readonly source: number;
 }
 
-/** Translates the operations of one key. They are in the order of their invocations. */
+/** Encodes the operations of one key, which must be in invocation order. */
 export function registerProblem(operations: readonly Operation[]): RegisterProblem {
   const values = new Values();
   const acts: Act[] = [];
@@ -74,8 +81,9 @@ export function registerProblem(operations: readonly Operation[]): RegisterProbl
 }
 
 /**
- * The problem as it was at a moment. Operations that had returned are required; those that were
- * open may have taken effect. Every beginning of a linearizable history is linearizable.
+ * Returns the prefix of a problem up to an event position. Operations that had returned by then are
+ * required, and writes still in progress are optional. Every prefix of a linearizable history is
+ * linearizable.
  */
 export function knownAt(problem: RegisterProblem, position: number): RegisterProblem {
   const { calls, returns, required, writes } = problem;
@@ -106,7 +114,7 @@ export function knownAt(problem: RegisterProblem, position: number): RegisterPro
   };
 }
 
-/** `undefined` for an operation that tells nothing and changes nothing. */
+/** Encodes one operation. Returns `undefined` if it neither reveals nor changes anything. */
 function actOf(operation: Operation, source: number, values: Values): Act | undefined {
   const { op, outcome, result, error } = operation;
   const act = (parts: Partial<Act>): Act => {
@@ -137,16 +145,16 @@ function actOf(operation: Operation, source: number, values: Values): Act | unde
 }
 
 /**
- * The operations of unknown outcome that may be needed: those that write a value which another one
- * needs. Any other write can be left out, because nobody saw it. But if some operation saw that a
- * value was gone, any write may be the reason.
+ * Selects the optional operations that a linearization might need: those that write a value which
+ * another operation needs. Other optional writes can be dropped, because nobody observed them.
+ * However, if a required operation avoids a value, any write could explain that, so all are kept.
  */
 function usefulOf(optional: readonly Act[], required: readonly Act[]): Act[] {
   if (required.some(({ avoids }) => avoids !== none)) return [...optional];
   const writers = groupBy(optional, ({ writes }) => writes);
   const needed = new Set(required.map(({ needs }) => needs));
   const useful = new Set<Act>();
-  // The loop also visits the values that are added meanwhile.
+  // Iterating a `Set` also visits the values that are added during the loop.
   for (const value of needed) {
     for (const act of writers.get(value) ?? []) {
       useful.add(act);
@@ -156,7 +164,10 @@ function usefulOf(optional: readonly Act[], required: readonly Act[]): Act[] {
   return optional.filter((act) => useful.has(act));
 }
 
-/** Values that nobody needs or avoids cannot be told apart, so they become one. */
+/**
+ * Replaces every value that no operation needs or avoids with the single number `unseen`, since the
+ * search cannot distinguish such values.
+ */
 function joinUnseen(acts: readonly Act[], unseen: number): void {
   const seen = new Set([absent, ...acts.map(({ needs }) => needs)]);
   for (const { avoids } of acts) seen.add(avoids);

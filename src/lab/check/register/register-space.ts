@@ -1,21 +1,28 @@
 /**
- * Which operations may be placed next in the history of a register.
+ * The pruning rules for the linearizability search on a single register (one key). Given the
+ * current value, `RegisterSpace.moves` returns the operations worth placing next in the candidate
+ * order.
  *
- * Wing and Gong try every operation that does not have to wait for a return. For a register, some
- * moves are right if any move is, so nothing else has to be tried. Others are certainly wrong. So a
- * history in which all writes have different values needs no search, however many operations are
- * concurrent (compare Gibbons and Korach, "Testing shared memories", 1997).
+ * Each operation may *need* a value, *avoid* one and *write* one (see `register-problem.ts`). It is
+ * *required* if its outcome is known, and otherwise *optional*. An unplaced operation is *open* if
+ * real-time order allows it next, and *urgent* if it is the open one that returns first.
  *
- * 1. An operation that only reads, and fits the value, goes first: it changes nothing.
- * 2. A value stays as long as somebody needs it and nobody will write it again.
- * 3. If nobody needs the present value, a write whose readers are all open goes first, and its
- *    readers follow: nobody else notices. (Not while an operation needs a value to be gone.)
- * 4. Of operations that are alike, the one that returns first goes first.
- * 5. A write of unknown outcome is placed only right before an operation that needs it.
- * 6. Of two such writes of a value, the one that is possible in fewer states is used first.
- * 7. Every cas away from a value needs a write of that value before it. If there is one cas more
- *    than writes to come, only a cas may take the present value away. If there are even more, there
- *    is no linearization.
+ * Wing and Gong try every open operation. For a register, some moves succeed if any move does, so
+ * nothing else has to be tried, and others are certain to fail. As a result, a history in which all
+ * writes have distinct values needs no backtracking, however many operations are concurrent
+ * (compare Gibbons and Korach, "Testing shared memories", 1997).
+ *
+ * 1. A read-only operation that matches the current value goes first, because it changes nothing.
+ * 2. The value must not change while an operation still needs it and none will write it again.
+ * 3. If no operation needs the current value, a write whose readers are all open goes first,
+ *    followed by those readers, because no other operation can notice. This does not apply while an
+ *    operation avoids a value that is present or can come back.
+ * 4. Among equivalent operations, the one that returns first goes first.
+ * 5. An optional write is placed only immediately before an operation that needs it.
+ * 6. Of two optional writes of the same value, the one possible in fewer states is used first.
+ * 7. Every cas away from a value needs a write of that value before it. If the remaining such cas
+ *    operations outnumber the remaining writes by one, only a cas may replace the current value. If
+ *    they outnumber them by more, there is no linearization.
  */
 import { EntryList } from '../entry-list.js';
 import { groupBy } from '../groups.js';
@@ -23,7 +30,10 @@ import type { SearchSpace } from '../search.js';
 import { absent } from '../values.js';
 import { none, type RegisterProblem } from './register-problem.js';
 
-/** Writes of unknown outcome that are alike. They are used in the order of their invocations. */
+/**
+ * A group of equivalent optional writes. They are placed in invocation order, and `used` counts
+ * those placed so far.
+ */
 interface Kind {
   readonly needs: number;
   readonly writes: number;
@@ -31,32 +41,38 @@ interface Kind {
   used: number;
 }
 
-/** Where a search stands. */
+/** The decoded search state, plus the position of the urgent operation's return. */
 interface SearchState {
   readonly value: number;
-  /** An operation of unknown outcome wrote the value, so the next operation has to need it. */
+  /** An optional write just set the value, so the next operation must depend on it (rule 5). */
   readonly isFresh: boolean;
   readonly firstReturn: number;
 }
 
-/** A state is twice the value, plus one if the next operation has to need it. */
+/**
+ * The search space of one register. A state is encoded as twice the value's number, plus one if an
+ * optional write just set the value.
+ */
 export class RegisterSpace implements SearchSpace {
   readonly count: number;
   readonly required: number;
   readonly initial: number = 2 * absent;
   readonly #problem: RegisterProblem;
   readonly #list: EntryList;
-  /** By value: how many required operations need it, optional ones need it, and any write it. */
+  /**
+   * These three count unplaced operations by value: required ones that need it, optional ones that
+   * need it, and all that write it.
+   */
   readonly #needing: Int32Array;
   readonly #optionalNeeding: Int32Array;
   readonly #writing: Int32Array;
-  /** By value: how many required operations change it to another, minus those that write it. */
+  /** By value: the unplaced required cas operations away from it, minus the writes of it. */
   readonly #leaving: Int32Array;
-  /** How many values are changed by more operations than write them. */
+  /** The number of values for which `#leaving` is positive. */
   #crowded = 0;
-  /** By value: how many open operations only read and need it. Set during `moves` only. */
+  /** By value: how many open read-only operations need it. Filled only during `moves`. */
   readonly #looking: Int32Array;
-  /** By value: how many required operations avoid it. Values with none are left out. */
+  /** By value: how many unplaced required operations avoid it. Zero counts are removed. */
   readonly #avoided: Map<number, number> = new Map();
   readonly #kinds: (Kind | undefined)[];
   readonly #kindsByWrites: ReadonlyMap<number, Kind[]>;
@@ -116,7 +132,7 @@ export class RegisterSpace implements SearchSpace {
     return moves;
   }
 
-  /** The moves to try when no rule names the next one. */
+  /** Returns the moves for when rules 1 and 2 do not determine the next one. */
   #choices(current: SearchState): readonly number[] {
     const { value, isFresh, firstReturn } = current;
     if (!isFresh && !this.#isAnyAvoided(value)) {
@@ -138,6 +154,7 @@ export class RegisterSpace implements SearchSpace {
     return this.#problem[column][operation] as number;
   }
 
+  /** Adds an operation to the per-value counters, or removes it. */
   #tally(operation: number, by: 1 | -1): void {
     const needs = this.#at('needs', operation);
     const writes = this.#at('writes', operation);
@@ -163,14 +180,17 @@ export class RegisterSpace implements SearchSpace {
     if (before === 1 && by === -1) this.#crowded -= 1;
   }
 
-  /** Rule 7. The present value has been written once more than is counted. */
+  /**
+   * Rule 7: whether some value has more cas operations away from it than writes of it. The current
+   * value is allowed one extra, since it has already been written.
+   */
   #isCrowdedBut(value: number): boolean {
     if (this.#crowded === 0) return false;
     const isHere = this.#leaving[value] === 1;
     return this.#crowded > (isHere ? 1 : 0);
   }
 
-  /** Whether an operation avoids a value that is present or can come back. */
+  /** Whether an unplaced operation avoids the current value, or one that can be written again. */
   #isAnyAvoided(value: number): boolean {
     for (const avoided of this.#avoided.keys()) {
       if (avoided === value || (this.#writing[avoided] as number) > 0) return true;
@@ -191,18 +211,18 @@ export class RegisterSpace implements SearchSpace {
     return this.#at('needs', operation) === value || this.#at('avoids', operation) !== none;
   }
 
-  /** Rule 2. */
+  /** Rule 2: whether the value is still needed and can never be written again. */
   #isLocked(value: number): boolean {
     return (this.#needing[value] as number) > 0 && this.#writing[value] === 0;
   }
 
-  /** Only the last operation that needs a locked value may change it. */
+  /** Returns the moves for a locked value. Only the last operation that needs it may change it. */
   #lastUses(value: number): readonly number[] {
     if (this.#needing[value] !== 1) return [];
     return this.#list.open.filter((operation) => this.#at('needs', operation) === value);
   }
 
-  /** Rule 3. */
+  /** Rule 3: finds a write that can be placed immediately, together with all of its readers. */
   #wholeBlock({ value, firstReturn }: SearchState): number | undefined {
     const { open } = this.#list;
     if (this.#optionalNeeding[value] !== 0) return undefined;
@@ -229,11 +249,15 @@ export class RegisterSpace implements SearchSpace {
     if (needs !== none) this.#looking[needs] = (this.#looking[needs] as number) + by;
   }
 
+  /** Whether every unplaced operation that needs this value is an open read. */
   #isWhole(value: number): boolean {
     return this.#needing[value] === this.#looking[value] && this.#optionalNeeding[value] === 0;
   }
 
-  /** Rule 4. Writes of the value that the urgent operation needs come first. */
+  /**
+   * Rule 4: keeps one write from each group of equivalent ones, sorted by deadline. Writes of
+   * `wanted`, the value that the urgent operation needs, come first.
+   */
   #oneOfAKind(operations: readonly number[], wanted: number): number[] {
     const first = new Map<string, { readonly operation: number; readonly returns: number }>();
     for (const operation of operations) {
@@ -243,7 +267,7 @@ export class RegisterSpace implements SearchSpace {
       const isFirst =
         known === undefined ||
         returns < known.returns ||
-        // Writes of one value have the same readers, so their own return decides.
+        // Writes of the same value have the same readers, so their own returns break the tie.
         (returns === known.returns && this.#returnsBefore(operation, known.operation));
       if (isFirst) first.set(kind, { operation, returns });
     }
@@ -253,8 +277,9 @@ export class RegisterSpace implements SearchSpace {
   }
 
   /**
-   * Writes whose readers are all open differ in their deadlines only, if nobody avoids the value.
-   * Of two such writes, the later one can always take the place of the earlier one.
+   * Returns a key that is equal for equivalent writes. Unconditional writes whose readers are all
+   * open, and whose value no operation avoids, differ only in their deadlines. Of two such writes,
+   * the later one can always take the place of the earlier one.
    */
   #kindOf(operation: number): string {
     const needs = this.#at('needs', operation);
@@ -268,7 +293,7 @@ export class RegisterSpace implements SearchSpace {
     return (this.#problem.returns[a] as number) < (this.#problem.returns[b] as number);
   }
 
-  /** The first return of an operation and of those that read what it writes. */
+  /** Returns the earliest return among a write and the open reads of its value. */
   #deadlineOf(operation: number): number {
     const { returns } = this.#problem;
     const writes = this.#at('writes', operation);
@@ -281,11 +306,14 @@ export class RegisterSpace implements SearchSpace {
     return deadline;
   }
 
-  /** Rule 5: writes of unknown outcome that make an open operation possible. */
+  /**
+   * Rule 5: returns the optional writes that would enable an open operation, either directly or
+   * through a chain of optional cas operations.
+   */
   #explanations({ value, isFresh, firstReturn }: SearchState): number[] {
     if (this.#kindsByWrites.size === 0) return [];
     const found: number[] = [];
-    // By wanted value: whether it may be written by a set, which is possible in any state.
+    // Maps each wanted value to whether a set, which is possible in any state, may supply it.
     const wanted = this.#wanted(value);
     for (const [other, mayBeSet] of wanted) {
       if (other === value) continue;
@@ -296,7 +324,7 @@ export class RegisterSpace implements SearchSpace {
       const set = mayBeSet && !isFresh ? kinds.find(({ needs }) => needs === none) : undefined;
       const kind = cas ?? set;
       if (kind !== undefined) found.push(kind.operations[kind.used] as number);
-      // Rule 6: a write that is possible only here is used first.
+      // Rule 6: a cas that is possible only in this state is used first.
       if (cas !== undefined) continue;
       for (const { needs } of kinds) {
         if (needs === none || wanted.get(needs) === true) continue;
@@ -308,7 +336,10 @@ export class RegisterSpace implements SearchSpace {
     return [...new Set(found)];
   }
 
-  /** The values that open operations wait for. The caller adds to the map while it reads it. */
+  /**
+   * Returns the values that would enable a blocked open operation. The caller extends the map while
+   * iterating over it.
+   */
   #wanted(value: number): Map<number, boolean> {
     const wanted = new Map<number, boolean>();
     for (const operation of this.#list.open) {
@@ -320,6 +351,7 @@ export class RegisterSpace implements SearchSpace {
     return wanted;
   }
 
+  /** Returns the next unused write of a group, if real-time order allows placing it now. */
   #firstOf({ operations, used }: Kind, firstReturn: number): number | undefined {
     const operation = operations[used];
     if (operation === undefined) return undefined;
@@ -327,7 +359,7 @@ export class RegisterSpace implements SearchSpace {
   }
 }
 
-/** By operation; `undefined` for the required ones. */
+/** Returns the group of each optional operation, and `undefined` for each required one. */
 function kindsOf({ calls, required, needs, writes }: RegisterProblem): (Kind | undefined)[] {
   const kinds = new Map<string, Kind>();
   return Array.from(calls, (_, operation) => {
