@@ -1,25 +1,27 @@
 /**
- * What a store contains at one moment, as one number. Equal contents have equal numbers.
+ * An immutable, hash-consed array, which the linearizability checker uses to represent the entire
+ * contents of a store as one number. Equal contents have equal numbers, so the search can recognize
+ * a state that it has visited with a single comparison.
  *
- * Contents are binary trees with an item, a number, at each leaf. Each distinct tree exists once.
- * So a change makes one new tree for each level, the old contents stay as they were, and a search
- * can tell whether it has been here before by comparing two numbers.
+ * The contents are a binary tree with one leaf per *slot* (a key's number). Each leaf holds an
+ * *item*, the number of that key's entry. Each distinct subtree is stored once. An update therefore
+ * creates at most one node per level and leaves earlier contents intact.
  */
 export class ContentTrees {
-  /** No slot has an item. An item is a whole number > 0. */
+  /** The contents in which every slot is empty. Items are integers > 0. */
   readonly empty = 0;
   readonly #left: number[] = [0];
   readonly #right: number[] = [0];
   readonly #trees = new Map<number, number>();
-  /** The bit of a slot that decides at the root. */
+  /** The bit of the slot number that selects the child at the root. */
   readonly #rootBit: number;
 
-  /** For slots from 0 to `slots - 1`. */
+  /** Creates trees with the slots 0 to `slots - 1`. */
   constructor(slots: number) {
     this.#rootBit = slots < 2 ? 1 : 2 ** (Math.ceil(Math.log2(slots)) - 1);
   }
 
-  /** The item at a slot; 0 if there is none. */
+  /** Returns the item in a slot, or 0 if the slot is empty. */
   at(contents: number, slot: number): number {
     let tree = contents;
     for (let bit = this.#rootBit; bit > 0 && tree !== 0; bit >>= 1) {
@@ -28,7 +30,7 @@ export class ContentTrees {
     return tree;
   }
 
-  /** The same contents with another item at a slot, or 0 for none. */
+  /** Returns the contents with one slot set to `item`. An item of 0 empties the slot. */
   with(contents: number, slot: number, item: number): number {
     return this.#put(contents, { slot, item, bit: this.#rootBit });
   }
@@ -45,7 +47,8 @@ export class ContentTrees {
 
   #treeOf(left: number, right: number): number {
     if (left === 0 && right === 0) return 0;
-    // Exact: no search makes 2^26 trees, because a Map holds fewer.
+    // The key is collision-free: a Map holds fewer than 2^26 entries, so tree numbers stay below
+    // that.
     const key = left * 2 ** 26 + right;
     const known = this.#trees.get(key);
     if (known !== undefined) return known;

@@ -1,4 +1,8 @@
-/** All keys of a history in the order of the store: by their bytes in UTF-8. */
+/**
+ * Numbers all keys that appear in a history in the store's sort order (by UTF-8 bytes). The
+ * whole-store linearizability checker can then treat a key as an integer, and a key range as an
+ * interval of integers.
+ */
 import type { SeenRange } from '../fields.js';
 import type { KeyNumbers } from './store-model.js';
 
@@ -17,12 +21,12 @@ export class NumberedKeys {
     this.#numbers = new Map(this.keys.map((key, number) => [key, number]));
   }
 
-  /** The number of a key; -1 if the history does not have it. */
+  /** Returns the number of a key, or -1 if it does not appear in the history. */
   of(key: string): number {
     return this.#numbers.get(key) ?? -1;
   }
 
-  /** The keys of a range. */
+  /** Returns the half-open interval of the key numbers in a range. Results are cached. */
   spanOf(range: SeenRange): KeyNumbers {
     const name = JSON.stringify(range);
     const known = this.#spans.get(name) ?? this.#find(range);
@@ -45,19 +49,19 @@ export class NumberedKeys {
     return { first, end: Math.max(first, Math.min(...ends)) };
   }
 
-  /** The first key that is not before a text. */
+  /** Returns the number of the first key that is greater than or equal to `text`. */
   #from(text: string): number {
     const bound = Buffer.from(text);
     return this.#firstOf((key) => Buffer.compare(key, bound) >= 0);
   }
 
-  /** The first key that is behind a text. Only so many bytes of each key are compared. */
+  /** Returns the number of the first key greater than `text`, comparing at most `length` bytes. */
   #after(text: string, length?: number): number {
     const bound = Buffer.from(text);
     return this.#firstOf((key) => Buffer.compare(key.subarray(0, length), bound) > 0);
   }
 
-  /** The first key that passes a test, which all after it pass, too. */
+  /** Binary search for the first key that passes a test. All later keys must pass it too. */
   #firstOf(passes: (key: Buffer) => boolean): number {
     let [low, high] = [0, this.#bytes.length];
     while (low < high) {

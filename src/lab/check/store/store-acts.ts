@@ -1,4 +1,13 @@
-/** What the operations of a history did to the store, as steps of the model. */
+/**
+ * Translates the operations of a history into *acts*, the units that the whole-store
+ * linearizability search puts in order. An act is a list of model steps (`store-model.ts`) that
+ * take effect atomically, plus its time interval and, if known, its revision. Keys and values are
+ * replaced by numbers.
+ *
+ * Most operations become one act. An operation that neither reveals nor changes anything, such as a
+ * failed read, becomes none. A write with a TTL gets a synthetic lease and an extra optional act,
+ * which revokes that lease at any time after the TTL has elapsed. Locks are modelled as extra keys.
+ */
 import { type Nanoseconds, precondition } from '../event.js';
 import { isEntry, isRead, type SeenEntry, type SeenStep } from '../fields.js';
 import { groupBy } from '../groups.js';
@@ -15,38 +24,39 @@ import {
   ttlLease,
 } from './store-model.js';
 
-/** An operation that tells something, or that may have changed something. */
+/** An atomic action that revealed something about the store, or that may have changed it. */
 export interface Act {
   readonly operation: Operation;
   readonly steps: readonly Step[];
-  /** The revision that it took or saw. */
+  /** The revision that the act created or read at, if known. */
   readonly revision: number | undefined;
   /**
-   * Instead of `revision`, if nobody knows whether it took that one or only saw it: `settle()` does
-   * not say whether a delete has found its key.
+   * The store's revision after the act. Set instead of `revision` if it is unknown whether the act
+   * created that revision or only observed it: `settle()`, which resolves an unknown outcome, does
+   * not report whether a delete found its key.
    */
   readonly endsAt?: number;
-  /** It tells of a revision that may have been over when it began. */
+  /** Whether the act reports on a revision that may predate its invocation, as a watch can. */
   readonly isPast: boolean;
-  /** Its outcome is unknown: it may have done nothing. */
+  /** Whether the act may never have happened, so that a linearization can leave it out. */
   readonly isOptional: boolean;
-  /** The end of the TTL of one key. */
+  /** Whether the act is the expiry of one key's TTL. */
   readonly isExpiry?: boolean;
   readonly invokedAt: Nanoseconds;
-  /** `undefined`: it may take effect at any later time. */
+  /** When the act returned, or `undefined` if it may take effect at any later time. */
   readonly returnedAt: Nanoseconds | undefined;
 }
 
-/** Translates operations, and numbers their keys and values. */
+/** The acts of a history, with the numbering of its keys and values. */
 export class Translation {
   readonly acts: readonly Act[];
   readonly keys: NumberedKeys;
-  /** What the numbers of keys stand for. Locks have theirs behind those of the keys. */
+  /** The name for each key number: first the real keys, then the locks. */
   readonly names: readonly string[];
   readonly values: Values = new Values();
-  /** By lease: the keys that were ever set with it. */
+  /** For each lease, all keys that were ever attached to it. */
   readonly #leased: ReadonlyMap<string, readonly number[]>;
-  /** By name of a lock and by token: the token that was given out before it. */
+  /** For each lock name, a map from each token to the token that was granted before it, or 0. */
   readonly #locks: ReadonlyMap<string, ReadonlyMap<number, number>>;
 
   constructor(operations: readonly Operation[]) {
@@ -75,7 +85,7 @@ export class Translation {
     );
   }
 
-  /** Entries as an answer shows them. */
+  /** Converts the entries of a response to key and value numbers. */
   known(entries: readonly SeenEntry[] = []): KnownEntry[] {
     return entries.map((seen) => {
       const value = seen.value === undefined ? undefined : this.values.of(seen.value);
@@ -115,7 +125,7 @@ export class Translation {
     return [act, ...ends];
   }
 
-  /** `undefined` for an operation that tells nothing and changes nothing. */
+  /** Returns the model steps of an operation, or `undefined` if it reveals and changes nothing. */
   #translate(operation: Operation, parts: readonly SeenStep[]): readonly Step[] | undefined {
     const { op, outcome, error, completion } = operation;
     const isOk = outcome === 'ok';
@@ -197,7 +207,10 @@ export class Translation {
     }
   }
 
-  /** A result of the wrong form becomes a count that no range has. */
+  /**
+   * Translates a range read within a transaction. A malformed result becomes a count of -1, which
+   * never matches.
+   */
   #rangeStep({ op, range, limit, reverse }: RangeStep, result: Json): Step {
     const span = this.keys.spanOf(range);
     if (op === 'count')
@@ -211,8 +224,8 @@ export class Translation {
   }
 
   /**
-   * A lock is a key: it has the token of its holder, and the negative token after its release. It
-   * is given out in the order of the tokens.
+   * Models a lock as a key that contains the holder's token, or the negated token after release.
+   * This forces the lock to be granted in token order, and only after the previous release.
    */
   #lockSteps({ op, key: name, outcome, result, value }: Operation): readonly Step[] | undefined {
     const token = (op === 'lock' ? result : value) as number;
@@ -232,8 +245,8 @@ type SetStep = Extract<SeenStep, { readonly op: 'set' }>;
 type RangeStep = Extract<SeenStep, { readonly op: 'entries' | 'keys' | 'count' }>;
 
 /**
- * The parts of an operation that read or write a key, in the order in which they take effect. A key
- * that is set for a limited time gets a lease of its own. A set of null keeps the value.
+ * Returns the key reads and writes that make up an operation, in the order in which they take
+ * effect. A set with a TTL gets its own synthetic lease. A set of null keeps the current value.
  */
 function partsOf({
   op,
@@ -265,7 +278,7 @@ function partsOf({
       return [{ op: 'set', key, value: null }];
     case 'cas':
       if (value !== null) return [set];
-      // From absent to absent nothing changes.
+      // A cas from absent to absent changes nothing, so it is only a read.
       return [expected === null ? { op: 'get', key } : { op: 'delete', key }];
     case 'increment':
       return [{ op, key, value: value as number }];
@@ -276,7 +289,9 @@ function partsOf({
   }
 }
 
-/** What part number `at` returned; `undefined` if that was not told. */
+/**
+ * Returns the result of the operation's part at index `at`, or `undefined` if none was reported.
+ */
 function resultOf({ op, result, completion }: Operation, at: number): Json | undefined {
   return op === 'transaction' ? completion?.results?.[at] : result;
 }
@@ -292,7 +307,7 @@ function msOf(time: Nanoseconds): number {
   return Number(time) / 1e6;
 }
 
-/** A time in nanoseconds, some ms later. */
+/** Adds `ms` milliseconds to a time in nanoseconds. */
 function later(time: Nanoseconds, ms: number): Nanoseconds {
   return typeof time === 'bigint' ? time + BigInt(Math.ceil(ms * 1e6)) : time + ms * 1e6;
 }

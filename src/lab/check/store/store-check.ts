@@ -1,4 +1,17 @@
-/** Checks the history of a whole store, and says in words what is wrong with it. */
+/**
+ * Checks the history of a whole store for linearizability, and explains any violation in words. The
+ * checker uses this path when keys cannot be checked separately, because the history has revisions,
+ * ranges, transactions, watches, leases or locks.
+ *
+ * `checkStore` works in four stages:
+ *
+ * 1. Look for direct contradictions among retried, idempotent and fenced writes.
+ * 2. Merge retries, and translate the operations into *acts*: atomic actions on a model of the
+ *    store. Acts that report a revision get a *mark*, a fixed place in revision order
+ *    (`store-problem.ts`).
+ * 3. Search for an order of the acts that the model accepts (`store-space.ts`).
+ * 4. If none is found, pick the operation to blame.
+ */
 import { stuckAfter } from '../entry-list.js';
 import { findLateWrite, withFences } from '../fences.js';
 import { fullLabelOf, whereIs } from '../label.js';
@@ -10,7 +23,7 @@ import type { Act } from './store-acts.js';
 import { type StoreProblem, storeProblem } from './store-problem.js';
 import { StoreSpace } from './store-space.js';
 
-/** The result for a whole store. Operations are indexes into its history; see `PartResult`. */
+/** The result for a whole store (see `PartResult`). Operations are indexes into the history. */
 export interface StoreResult {
   readonly verdict: Verdict;
   readonly exhausted: Exhausted | undefined;
@@ -41,7 +54,7 @@ export function checkStore(operations: readonly Operation[], limits: SearchLimit
   return { ...found, stuck: [numberOf(act)], reason };
 }
 
-/** The act that cannot follow these, and why. */
+/** Picks the act at which the partial linearization `order` gets stuck, and explains why. */
 function blame(
   problem: StoreProblem,
   space: StoreSpace,
@@ -55,7 +68,7 @@ function blame(
   if (act.revision === undefined || mark === undefined || mark.act === urgent) {
     return { act, reason: space.complaint(state, urgent) };
   }
-  // Its turn has not come: something with an earlier revision is in the way.
+  // The act that returns first is not next in revision order: an earlier revision is blocking it.
   const earlier = acts[mark.act];
   if (earlier === undefined) {
     const [sight] = mark.sights.filter(({ revision }) => revision === mark.revision);

@@ -1,8 +1,14 @@
 /**
- * What a correct store does: keys with their revisions, conditions, ranges and leases.
+ * The sequential specification of a correct store, against which the linearizability checker
+ * replays a history. It covers keys with their revisions, conditions, ranges and leases.
  *
- * An operation is a list of steps, which take effect together, in one revision. A step also says
- * what it was seen to return. The model has no clock: it never ends a lease by itself.
+ * An operation is a list of `Step`s that take effect atomically, in one revision. Each step
+ * includes the result that the client observed (`seen`), and `StoreModel.perform` fails if a
+ * correct store could not have returned it. Keys, values and the entire contents of the store are
+ * all represented as numbers, so states are immutable and cheap to compare.
+ *
+ * The model has no clock and never expires a lease on its own. An expiry is an explicit `revoke`
+ * step.
  */
 
 import { shown } from '../event.js';
@@ -10,34 +16,34 @@ import type { SeenEntry } from '../fields.js';
 import { absent, type Values } from '../values.js';
 import { ContentTrees } from './content-trees.js';
 
-/** Keys are numbers, in the order of the keys. */
+/** A half-open interval of key numbers. Keys are numbered in sort order. */
 export interface KeyNumbers {
   readonly first: number;
   readonly end: number;
 }
 
-/** Something that has to be true before an operation writes anything. */
+/** A precondition on one key, which must hold before an operation writes anything. */
 export interface Condition {
   readonly key: number;
-  /** 0 = absent. */
+  /** The revision that the key must have. 0 means absent. */
   readonly revision?: number;
-  /** The number of a value. */
+  /** The number of the value that the key must have. */
   readonly value?: number;
-  /** The key exists; or it also has a TTL or a lease. */
+  /** `value`: the key must exist. `end`: it must also have a TTL or a lease. */
   readonly has?: 'value' | 'end';
 }
 
-/** An entry as an answer shows it. What is `undefined` was not told. */
+/** An entry from a response, with its key and value numbered. `undefined` means not reported. */
 export interface KnownEntry {
   readonly key: number;
   readonly value: number | undefined;
   readonly seen: SeenEntry;
 }
 
-/** `seen` is the answer; `undefined` if it is not known. */
+/** One step of an operation. `seen` is the observed result, or `undefined` if it is unknown. */
 export type Step =
   | { readonly kind: 'check'; readonly condition: Condition }
-  /** At least one of the conditions does not hold, so the operation did nothing. */
+  /** The operation failed its precondition, so at least one of the conditions must be false. */
   | { readonly kind: 'refuse'; readonly conditions: readonly Condition[] }
   | { readonly kind: 'get'; readonly key: number; readonly seen: number | undefined }
   | {
@@ -48,7 +54,10 @@ export type Step =
       readonly seen: readonly KnownEntry[];
     }
   | { readonly kind: 'count'; readonly span: KeyNumbers; readonly seen: number }
-  /** `seen`: the ms that are left, -1 without an end, null if absent. `atMs`: when it returned. */
+  /**
+   * `seen` is the remaining TTL in ms, -1 if the key never expires, or null if it is absent. `atMs`
+   * is when the call returned.
+   */
   | {
       readonly kind: 'ttl';
       readonly key: number;
@@ -58,14 +67,14 @@ export type Step =
   | {
       readonly kind: 'set';
       readonly key: number;
-      /** `undefined`: the value that it has. */
+      /** The new value, or `undefined` to keep the current one. */
       readonly value: number | undefined;
       readonly leaseId: string | null | undefined;
       readonly keepsLease?: boolean;
     }
-  /** All that the steps before have done to one key is one change, in the place of the first. */
+  /** Collapses all preceding writes to each key into one change, ordered by the first write. */
   | { readonly kind: 'merge' }
-  /** `seen`: how many keys there were, or whether there was one. */
+  /** `seen` is the number of keys deleted, or whether any existed. */
   | {
       readonly kind: 'delete';
       readonly span: KeyNumbers;
@@ -77,18 +86,18 @@ export type Step =
       readonly by: number;
       readonly seen: number | undefined;
     }
-  /** The lease ends. No other keys ever belong to it. */
+  /** Revokes a lease and deletes its keys. `keys` lists all that were ever attached to it. */
   | { readonly kind: 'revoke'; readonly leaseId: string; readonly keys: readonly number[] }
-  /** A watch that was told of changes up to `since` hears of those of `revision`. */
+  /** A watch that had received all changes up to `since` receives those of `revision`. */
   | { readonly kind: 'watch'; readonly since: number; readonly revision: number };
 
-/** A revision, or the first and the last one that it may be if no answer tells it. */
+/** An inclusive range of possible revisions. It is a single one if a response reported it. */
 export interface Moment {
   readonly from: number;
   readonly to: number;
 }
 
-/** A key that is there. */
+/** The model's record of a key that exists. */
 interface StoredEntry {
   readonly value: number;
   readonly version: number;
@@ -97,27 +106,30 @@ interface StoredEntry {
   readonly leaseId: string | undefined;
 }
 
-/** What an operation did. */
+/** The effect of an operation: the store's new contents, and what changed. */
 export interface Performed {
   readonly contents: number;
-  /** The keys that were written. Empty: the operation took no revision. */
+  /** The keys that were written. If empty, the operation did not create a revision. */
   readonly changed: readonly number[];
 }
 
-/** Why an answer is wrong. */
+/** An explanation of why an observed result is impossible. */
 export interface Complaint {
   readonly text: string;
-  /** The key that it is about, if it is about one. */
+  /** The key concerned, if there is one. */
   readonly key?: number | undefined;
 }
 
-/** Begins the lease of a key with a TTL. Answers show another name. */
+/**
+ * The prefix of the synthetic lease that models a key's TTL. Responses report a different lease id
+ * for such a key.
+ */
 const ownLease = 'ttl ';
 
-/** The store counts time in its own way, and etcd in whole seconds. */
+/** The tolerance for a reported TTL. The store keeps its own time, and etcd uses whole seconds. */
 const ttlSlackMs = 5_000;
 
-/** The lease of one write with a TTL, which was called at `fromMs`. */
+/** Returns the synthetic lease id for a write with a TTL that was invoked at `fromMs`. */
 export function ttlLease(
   write: string,
   { ttlMs, fromMs }: { readonly ttlMs: number; readonly fromMs: number },
@@ -125,7 +137,7 @@ export function ttlLease(
   return `${ownLease}${ttlMs} ${fromMs} ${write}`;
 }
 
-/** The keys that steps may write. */
+/** Returns the keys that the steps may write. */
 export function writtenKeys(steps: readonly Step[]): ReadonlySet<number> {
   const keys = new Set<number>();
   for (const step of steps) {
@@ -137,7 +149,7 @@ export function writtenKeys(steps: readonly Step[]): ReadonlySet<number> {
   return keys;
 }
 
-/** Whether steps change something, whatever was there before. */
+/** Whether the steps are certain to change something, regardless of the previous contents. */
 export function surelyWrites({ steps }: { readonly steps: readonly Step[] }): boolean {
   const isMerged = steps.at(-1)?.kind === 'merge';
   return steps.some((step, at) => {
@@ -146,12 +158,13 @@ export function surelyWrites({ steps }: { readonly steps: readonly Step[] }): bo
   });
 }
 
-/** Whether a step depends on the TTL of a key, which no watch shows. */
+/** Whether a step depends on a key's TTL, which watches do not report. */
 export function looksAtTtl(step: Step): boolean {
   if (step.kind === 'refuse') return step.conditions.some(({ has }) => has === 'end');
   return step.kind === 'ttl' || (step.kind === 'check' && step.condition.has === 'end');
 }
 
+/** Applies steps to immutable store contents, each identified by a number (see `ContentTrees`). */
 export class StoreModel {
   readonly empty: number;
   readonly #keys: readonly string[];
@@ -168,7 +181,8 @@ export class StoreModel {
   }
 
   /**
-   * Does the steps in one revision. `undefined` if a correct store would have given another answer.
+   * Applies the steps atomically to the contents `before`, at the revision `moment`. Returns
+   * `undefined` if a correct store would have returned a different result.
    */
   perform(before: number, steps: readonly Step[], moment: Moment): Performed | undefined {
     let contents = before;
@@ -186,7 +200,7 @@ export class StoreModel {
     return { contents, changed };
   }
 
-  /** Why `perform` says no. */
+  /** Explains why `perform` rejects the steps, or returns `undefined` if it accepts them. */
   complaint(before: number, steps: readonly Step[]): Complaint | undefined {
     let contents = before;
     for (const step of steps) {
@@ -196,12 +210,12 @@ export class StoreModel {
     return undefined;
   }
 
-  /** The revision of a key, or the last one that it may be; 0 if it is absent. */
+  /** Returns the latest revision at which a key may have last changed, or 0 if it is absent. */
   revisionOf(contents: number, key: number): number {
     return this.#at(contents, key)?.changed.to ?? 0;
   }
 
-  /** Whether the entry of a key is as somebody saw it. */
+  /** Whether the stored entry of a key is consistent with an observed entry. */
   matches(contents: number, { key, value, seen }: KnownEntry): boolean {
     const entry = this.#at(contents, key);
     if (entry === undefined || value === absent) return entry === undefined && value === absent;
@@ -256,7 +270,7 @@ export class StoreModel {
     return (condition.revision !== undefined && from < to) || !this.#mayHold(contents, condition);
   }
 
-  /** Whether a step could return what it was seen to return. */
+  /** Whether a step's observed result is possible with these contents. */
   #isRight(contents: number, step: Step): boolean {
     switch (step.kind) {
       case 'check':
@@ -311,7 +325,7 @@ export class StoreModel {
     }
   }
 
-  /** The number of the entry that a step leaves at a key; 0 if it deletes the key. */
+  /** Returns the number of the entry that a step leaves at a key, or 0 if it deletes the key. */
   #after(
     contents: number,
     { key, step, moment }: { key: number; step: Step; moment: Moment },
@@ -344,7 +358,9 @@ export class StoreModel {
     return this.#at(contents, key)?.value ?? absent;
   }
 
-  /** The number of the sum; `undefined` if a value is there that is no number. */
+  /**
+   * Returns the value number of an increment's result, or `undefined` if the key is not numeric.
+   */
   #sum(contents: number, { key, by }: { key: number; by: number }): number | undefined {
     const value = this.#values.at(this.#valueAt(contents, key)) ?? 0;
     return typeof value === 'number' ? this.#values.of(value + by) : undefined;
@@ -403,7 +419,7 @@ export class StoreModel {
   }
 }
 
-/** The revision of a key that is absent. */
+/** The revision of an absent key. */
 const never: Moment = { from: 0, to: 0 };
 const unknown: Moment = { from: 0, to: Number.POSITIVE_INFINITY };
 
@@ -411,11 +427,12 @@ function mayBe({ from, to }: Moment, revision: number | undefined): boolean {
   return revision === undefined || (from <= revision && revision <= to);
 }
 
-/** What `ttlLease` has put into a lease. Empty for other leases. */
+/** Extracts `[ttlMs, fromMs]` from an id made by `ttlLease`. Returns `[]` for any other lease. */
 function timesOf(leaseId: string | undefined): number[] {
   return leaseId?.startsWith(ownLease) ? leaseId.split(' ').slice(1, 3).map(Number) : [];
 }
 
+/** Whether the remaining TTL that a `ttl` step observed is plausible for this entry. */
 function mayBeLeft(
   entry: StoredEntry | undefined,
   { seen, atMs }: Step & { kind: 'ttl' },

@@ -1,12 +1,17 @@
 /**
- * The history of a whole store in numbers, with the order that its revisions give away.
+ * Prepares the history of a whole store for the linearizability search, by extracting the order
+ * that its revisions reveal.
+ *
+ * The history is first translated into *acts*, atomic actions with numbered keys and values
+ * (`store-acts.ts`). A response that reports a revision fixes its act's place in a sequence of
+ * *marks*, sorted by revision:
  *
  *     revision    2         3         4              5         6
  *     mark        set x 1   (empty)   delete y       set x 3   get of revision 6
- *                           ^ a watch saw "z: 7", but nobody was told to have written it
+ *                           ^ a watch saw "z: 7", but no write reported this revision
  *
- * Answers name their revision, so these acts have their place in a row of marks. A revision that
- * only others have seen is an empty mark: a write of unknown outcome has to take it.
+ * A revision that only a watch has seen gets an *empty mark*, which a write of unknown outcome must
+ * fill. Each mark also lists the watch responses that cover its revision (`sights`).
  */
 import { type Positions, positionsOf } from '../entry-list.js';
 import type { Nanoseconds } from '../event.js';
@@ -15,35 +20,38 @@ import type { Values } from '../values.js';
 import { type Act, Translation } from './store-acts.js';
 import { type KeyNumbers, type KnownEntry, type Step, surelyWrites } from './store-model.js';
 
-/** One place in the order of revisions. */
+/** One position in the revision order. */
 export interface Mark {
   readonly revision: number;
-  /** The act that took the revision or saw it; -1 for an empty mark. */
+  /** The index of the act that created or read this revision, or -1 for an empty mark. */
   readonly act: number;
-  /** What others have seen of the changes here. */
+  /** The watch responses that cover this revision, including those that saw no change in it. */
   readonly sights: SeenChanges[];
 }
 
 /**
- * Somebody has seen all changes of some keys after revision `since` and up to `revision`: there
- * were some at `revision` only.
+ * One watch response. It proves that, after revision `since` and up to `revision`, the keys in
+ * `span` changed only at `revision`.
  */
 export interface SeenChanges {
   readonly span: KeyNumbers;
   readonly since: number;
   readonly revision: number;
-  /** In the order of the writes. */
+  /** The reported changes, in write order. */
   readonly entries: readonly KnownEntry[];
   readonly operation: Operation;
 }
 
 export interface StoreProblem extends Positions {
-  /** First those that have to take effect, then those that may; each by invocation. */
+  /**
+   * The first `required` acts must take effect, and the rest may. Each group is in invocation
+   * order.
+   */
   readonly acts: readonly Act[];
   readonly required: number;
-  /** By revision; the act that took a revision comes before those that saw it. */
+  /** Sorted by revision. The act that created a revision comes before those that read it. */
   readonly marks: readonly Mark[];
-  /** What the numbers of keys stand for: `keys` of them, and then the locks. */
+  /** The name for each key number. The first `keys` names are real keys, and the rest are locks. */
   readonly names: readonly string[];
   readonly keys: number;
   readonly values: Values;
@@ -87,7 +95,7 @@ export function storeProblem(operations: readonly Operation[]): StoreProblem {
   };
 }
 
-/** Whether an act can change anything, going by what it returned. */
+/** Whether an act may have changed anything, judging by its result. */
 export function mayWrite({ steps }: Pick<Act, 'steps'>): boolean {
   return steps.some(
     (step) =>
@@ -97,8 +105,8 @@ export function mayWrite({ steps }: Pick<Act, 'steps'>): boolean {
 }
 
 /**
- * The revision after which a watch has to report, if it was asked for everything from now on. It
- * may also begin with an earlier change.
+ * Infers `since` for a watch that was opened without one. Such a watch must report every write
+ * invoked after it, and may also start with an earlier change.
  */
 function startOf({ invokedAt, completion }: Operation, writers: readonly Act[]): number {
   const next = writers.find((act) => surelyWrites(act) && act.invokedAt > invokedAt)?.revision;
@@ -106,8 +114,9 @@ function startOf({ invokedAt, completion }: Operation, writers: readonly Act[]):
 }
 
 /**
- * When a revision that somebody looked back at can have come first: not before the writes up to
- * there had begun. So such an act does not have to wait for its own invocation.
+ * Returns a function that backdates the invocation of an act which reports on a past revision, so
+ * that it can be placed at that revision. The new time is the earliest at which the revision can
+ * have existed: when all writes up to it had been invoked. `writers` is sorted by revision.
  */
 function earliestCalls(writers: readonly Act[]): (act: Act) => Nanoseconds {
   const latest: Nanoseconds[] = [];
@@ -121,7 +130,7 @@ function earliestCalls(writers: readonly Act[]): (act: Act) => Nanoseconds {
   };
 }
 
-/** All places in the order of revisions, each with what was seen of it. */
+/** Builds the sorted marks, and attaches each watch response to the marks that it covers. */
 function marksOf(acts: readonly Act[], sights: readonly SeenChanges[]): Mark[] {
   const marks: Mark[] = [];
   const taken = new Set<number>();
@@ -145,7 +154,7 @@ function marksOf(acts: readonly Act[], sights: readonly SeenChanges[]): Mark[] {
   return marks;
 }
 
-/** The first place with this revision or a later one. */
+/** Binary search for the index of the first item whose revision is at least `from`. */
 function firstFrom(
   places: readonly { readonly revision?: number | undefined }[],
   from: number,

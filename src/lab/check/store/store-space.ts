@@ -1,15 +1,20 @@
 /**
- * Which act may take effect next in the history of a whole store.
+ * The search space of the whole-store linearizability check. It decides which *act* (an atomic
+ * action from the history) may take effect next, and computes the resulting state with
+ * `StoreModel`.
  *
- * The marks of `store-problem.ts` give the order away, so there is hardly anything to search:
+ * Most responses report a revision, which pins their act to a *mark* in a sequence sorted by
+ * revision (`store-problem.ts`). An *empty mark* is a revision that only a watch has seen. The
+ * marks reveal most of the order, so little is left to search:
  *
- * 1. An act that only reads goes first as soon as it fits: it changes nothing.
- * 2. Of the acts that know their revision, the one of the next mark follows.
- * 3. An empty mark is taken by a write without a revision that did what others have seen there.
- * 4. Other writes without a revision may happen at any time, but not where somebody looked at their
- *    keys and saw nothing.
- * 5. Several keys may expire in one revision, as on etcd, if watches saw them. Without that, every
- *    subset of the due keys would have to be tried.
+ * 1. A read-only act goes first as soon as its result matches, because it changes nothing.
+ * 2. Among the acts with a known revision, only the one at the next mark may follow.
+ * 3. An empty mark is filled by a write without a known revision whose effect matches what the
+ *    watches saw there.
+ * 4. Other writes without a known revision may happen at any time, except where a watch covered
+ *    their keys and saw no change.
+ * 5. Several keys may expire in one revision, as on etcd, but only if watches saw them. Otherwise
+ *    every subset of the due keys would have to be tried.
  */
 import { EntryList, never } from '../entry-list.js';
 import { groupBy } from '../groups.js';
@@ -27,21 +32,25 @@ import {
 } from './store-model.js';
 import { type Mark, mayWrite, type StoreProblem } from './store-problem.js';
 
+/** A search state. The search itself sees only its number (see `#numberOf`). */
 interface State {
   readonly contents: number;
-  /** The mark that comes next. */
+  /** The index of the next mark. */
   readonly next: number;
-  /** The last revision that an act took at its mark. */
+  /** The latest revision that a write created at its mark. */
   readonly taken: number;
-  /** Writes without a revision since the last mark. */
+  /** The number of writes without a known revision that were placed since the last mark. */
   readonly since: number;
-  /** So many of the keys that were seen at the next mark have expired. Only the others may follow. */
+  /**
+   * How many of the keys seen at the next mark have expired (rule 5). While this is nonzero, only
+   * the expiries of the remaining keys may follow.
+   */
   readonly expired?: number;
 }
 
 const impossible = -1;
 
-/** An empty store has revision 1. */
+/** The revision of the first write. An empty store has revision 1. */
 const firstRevision = 2;
 
 export class StoreSpace implements SearchSpace {
@@ -53,23 +62,27 @@ export class StoreSpace implements SearchSpace {
   readonly #list: EntryList;
   readonly #states: State[] = [];
   readonly #numbers = new Map<string, number>();
+  /** By act, whether rule 1 applies: it is read-only, or is a lock or unlock. */
   readonly #isEager: readonly boolean[];
   readonly #isPlaced: Uint8Array;
   #firstReturn: number = never;
-  /** The acts that may have done nothing, by invocation, and those that may write a key. */
+  /**
+   * The optional acts, which may never have happened, in invocation order. The map below indexes
+   * them by the keys that they may write.
+   */
   readonly #doubtful: readonly number[];
   readonly #doubtfulByKey = new Map<number, number[]>();
-  /** What each of them does, as text. */
+  /** The steps of each optional act as JSON, used to recognize equivalent acts. */
   readonly #kinds: ReadonlyMap<number, string>;
-  /** All keys that they may write lie in here. */
+  /** A key range that contains every key that an optional act may write. */
   readonly #doubts: KeyNumbers;
-  /** The last mark up to which a watch has seen every change of every key; -1 for none. */
+  /** The last mark up to which watches have seen every change to every key, or -1. */
   readonly #certain: number;
-  /** By mark, the keys that were seen to change there, in ascending order. Only for empty marks. */
+  /** For each empty mark, the keys that watches saw change there, in ascending order. */
   readonly #keysSeen: readonly (readonly number[])[];
-  /** By mark, what the store contained before it. */
+  /** For each mark, the contents of the store before it. */
   readonly #contentsBefore: number[] = [];
-  /** By act, the state in which it was tried last, and what came of it. */
+  /** A cache for `step`: by act, the last state in which it was tried, and the result. */
   readonly #tried: Int32Array;
   readonly #results: Int32Array;
 
@@ -131,7 +144,10 @@ export class StoreSpace implements SearchSpace {
     return free === undefined ? this.#list.open.filter((act) => this.#fits(state, act)) : [free];
   }
 
-  /** Writes of unknown outcome that may have been done by now. */
+  /**
+   * Returns the optional writes that may have taken effect by now. Those that unblock a required
+   * act come first.
+   */
   lastMoves(state: number): readonly number[] {
     this.#firstReturn = this.#list.gather();
     if (this.#free(state) !== undefined) return [];
@@ -139,7 +155,7 @@ export class StoreSpace implements SearchSpace {
     const kinds = new Set<string | undefined>();
     const doubts = this.#unknown(this.#states[state] as State).filter((act) => {
       const isDue = this.#isPlaced[act] === 0 && (calls[act] as number) < this.#firstReturn;
-      // Some operations are alike. The one that began first is placed first.
+      // Among equivalent acts, only the one that was invoked first is a candidate.
       if (!isDue || kinds.has(this.#kinds.get(act))) return false;
       kinds.add(this.#kinds.get(act));
       return this.#fits(state, act);
@@ -154,9 +170,11 @@ export class StoreSpace implements SearchSpace {
   }
 
   /**
-   * Up to a mark, a watch has seen every change. So what the store contained is certain, whatever
-   * the order of acts was, and an act that does not fit now would not fit in another order. Only
-   * TTLs are not certain: one `expire` looks like another.
+   * Whether a dead end proves the history illegal, so that backtracking is pointless.
+   *
+   * While watches have seen every change, the store's contents are certain regardless of the order
+   * of acts, so an act that does not fit now would not fit in any other order. TTLs are the
+   * exception, because one `expire` looks like another to a watch.
    */
   isHopeless(state: number): boolean {
     const next = this.nextMark(state);
@@ -172,7 +190,10 @@ export class StoreSpace implements SearchSpace {
     return act.revision !== undefined || (!mayWrite(act) && !this.#hasFitted(urgent, next));
   }
 
-  /** Whether an act that only reads fits between two marks before which it need not have ended. */
+  /**
+   * Whether a read-only act matches the contents before mark `next` or before an earlier mark. The
+   * scan stops at a mark whose act returned before the read was invoked.
+   */
   #hasFitted(act: number, next: number): boolean {
     const { acts, marks, calls, returns } = this.#problem;
     const { steps } = acts[act] as Act;
@@ -185,12 +206,12 @@ export class StoreSpace implements SearchSpace {
     return false;
   }
 
-  /** The index of the mark that comes next. */
+  /** Returns the index of the next mark. */
   nextMark(state: number): number {
     return (this.#states[state] as State).next;
   }
 
-  /** Why an act is impossible in a state, in words. */
+  /** Explains in words why an act is impossible in the state with this number. */
   complaint(number: number, act: number): string {
     const { marks, acts } = this.#problem;
     const { contents, next, taken } = this.#states[number] as State;
@@ -217,13 +238,13 @@ export class StoreSpace implements SearchSpace {
     return `'${fullLabelOf(operation)}' ${whereIs(operation)} saw something else`;
   }
 
-  /** An act that can go first, because it changes nothing for the others. */
+  /** Rule 1: finds an act that can be placed immediately, because it does not affect other acts. */
   #free(state: number): number | undefined {
     const last = this.#problem.marks[this.nextMark(state) - 1]?.revision;
     return this.#list.open.find((act) => {
-      // A read has seen the whole revision, so no later write may take that revision.
+      // A read saw its revision complete, so no write placed after it may create that revision.
       const { revision = last, endsAt } = this.#problem.acts[act] as Act;
-      // Its revision is taken, so it has deleted nothing.
+      // Another write already created this delete's revision, so it deleted nothing.
       if (endsAt !== undefined && endsAt === last) return this.#fits(state, act);
       return this.#isEager[act] === true && revision === last && this.#fits(state, act);
     });
@@ -233,12 +254,19 @@ export class StoreSpace implements SearchSpace {
     return this.step(state, act) !== impossible;
   }
 
+  /** Returns the optional acts that are worth trying in a state. */
   #unknown({ next, expired = 0 }: State): readonly number[] {
     if (expired === 0 && !this.#isWatched(next, this.#doubts)) return this.#doubtful;
-    // All was seen, or a revision is half done. So only what an empty mark stands for can follow.
+    // Watches saw everything here, or a multi-key expiry is in progress. Either way, only a write
+    // to the next key seen at an empty mark can follow.
     return this.#doubtfulByKey.get(this.#keysSeen[next]?.[expired] ?? impossible) ?? [];
   }
 
+  /**
+   * Returns the state after an act, or `impossible`. The cases, in order: an expiry at an empty
+   * mark (rule 5), an act at its own mark (rule 2), a write that fills an empty mark (rule 3), and
+   * an act between two marks (rule 4).
+   */
   #try(number: number, act: number): number {
     const state = this.#states[number] as State;
     const { contents, next } = state;
@@ -271,7 +299,7 @@ export class StoreSpace implements SearchSpace {
     return this.#numberOf({ ...after, since: state.since + 1 });
   }
 
-  /** The state after the next of the keys that were seen at an empty mark has expired. */
+  /** Returns the state after `effect` expires the next of the keys seen at an empty mark. */
   #expire(state: State, mark: Mark, effect: Performed | undefined): number {
     const { next, expired = 0 } = state;
     const keys = this.#keysSeen[next] ?? [];
@@ -282,7 +310,7 @@ export class StoreSpace implements SearchSpace {
     return this.#pass(state, mark, { contents, changed: keys });
   }
 
-  /** The revisions that are free before a mark. */
+  /** Returns the range of revisions that are still unused before a mark. */
   #between(next: number): Moment {
     const { acts, marks } = this.#problem;
     const { revision: before = firstRevision - 1 } = marks[next - 1] ?? {};
@@ -291,7 +319,7 @@ export class StoreSpace implements SearchSpace {
     return { from: before + 1, to: isTaken ? after - 1 : after };
   }
 
-  /** The state after an act took or saw the revision of a mark. */
+  /** Returns the state after an act created or read the revision of a mark, or `impossible`. */
   #pass({ next, taken }: State, mark: Mark, effect: Performed | undefined): number {
     if (effect === undefined) return impossible;
     const { contents, changed } = effect;
@@ -303,7 +331,7 @@ export class StoreSpace implements SearchSpace {
     return this.#numberOf({ contents, next: next + 1, taken: last, since: 0 });
   }
 
-  /** Whether all who saw the revision of a mark saw these changes. */
+  /** Whether these changes match every watch response that covers the mark. */
   #isAsSeen({ revision, sights }: Mark, { contents, changed }: Performed): boolean {
     return sights.every(({ span, revision: at, entries }) => {
       const seen = changed.filter((key) => span.first <= key && key < span.end);
@@ -317,7 +345,10 @@ export class StoreSpace implements SearchSpace {
     });
   }
 
-  /** Whether somebody saw that no key of a span changed between the last mark and the next one. */
+  /**
+   * Whether a watch covered this key range between the previous mark and the mark `next`, which
+   * proves that none of its keys changed in between.
+   */
   #isWatched(next: number, { first, end }: KeyNumbers): boolean {
     const { marks } = this.#problem;
     const last = marks[next - 1]?.revision ?? firstRevision - 1;
