@@ -1,4 +1,11 @@
-/** Which orders a page may give. Changes of the data do not bring the faults with them. */
+/**
+ * The dashboard's access control: decides whether a command (`Order`) from the browser is allowed.
+ * There are three levels:
+ *
+ * - `read` allows only console commands that do not write.
+ * - `write` also allows changes to data, such as retrying a job or deleting a key, but no faults.
+ * - `control` allows everything, including fault injection and membership changes.
+ */
 import { RaftError } from '../../base/errors.js';
 import { type Option, oneOf } from '../../base/options/options.js';
 import type { Order, StoreOrder } from '../recording/live.js';
@@ -26,7 +33,13 @@ export function isStoreOrder(order: Order): order is StoreOrder {
   return Object.hasOwn(storeOrders, order.order);
 }
 
-/** Throws `RAFT_ACCESS_DENIED`. `granted`: what the page may do once it follows a program. */
+/**
+ * Throws `RAFT_ACCESS_DENIED` unless the access level `now` allows the command.
+ *
+ * `granted` only selects the advice in the error message. It is the level that will apply once the
+ * dashboard is attached to a running application. Until then, the dashboard may be limited to
+ * reading a copy of the data directory.
+ */
 export function checkAccess(
   order: Order,
   {

@@ -1,6 +1,14 @@
 /**
- * A cluster in another process, through the socket of its directory. It looks ten times a second,
- * and keeps what it has seen. If the process ends, it waits for the next one that runs the cluster.
+ * A proxy for a cluster that runs in another process (the *host*), used by the dashboard and
+ * `balsa top`. It implements `LiveCluster` over the socket in the cluster's data directory.
+ *
+ * The proxy polls the host ten times per second and caches the result, so that `status()`,
+ * `traffic()` and `faults` can be read synchronously. Events and messages that arrive with a poll
+ * are passed to listeners. Fault injection, membership changes and store calls are forwarded to the
+ * host.
+ *
+ * If the host exits or stops responding, all nodes are shown as down and `absence` gives the
+ * reason. The proxy keeps reconnecting until a process runs the cluster again.
  */
 
 import type { BalsaStore } from '../../api/balsa-store.js';
@@ -36,11 +44,11 @@ export interface Attachment extends OperatorLine, AsyncDisposable {
 
 const lookEveryMs = 100;
 const retryMs = 500;
-/** A process that has not answered a look for so long is shown as silent. */
+/** The host is shown as unresponsive once a poll has been pending for this long. */
 const silenceMs = 2_000;
-/** After this time, the connection is given up. */
+/** The connection is dropped once a poll has been pending for this long. */
 const lookMsMax = 5_000;
-/** A node with a large state takes its time to start. */
+/** The timeout for a fault command. It is long because a node with a large state starts slowly. */
 const orderMsMax = 120_000;
 
 const latencyEveryMs = 250;
@@ -48,6 +56,7 @@ const latencyMsMax = 500;
 
 const oldHost = 'The host runs balsa 0.3.0 or earlier, and cannot show this. Upgrade that program.';
 const silent = 'The process of this cluster does not answer';
+/** The fault state of a healthy cluster. */
 const sound: FaultCondition = { atMs: 0, hopMs: 0, faults: [], starting: [], disks: [] };
 
 export class AttachedCluster implements LiveCluster, AsyncDisposable {
@@ -65,14 +74,23 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   #seenAtMs = 0;
   #condition = sound;
   #traffic: LinkTraffic[] = [];
-  /** By their JSON: the next process that runs the cluster uses the same numbers. */
+  /**
+   * The active faults, keyed by their JSON. A fault's number alone is not unique, because the next
+   * host uses the same numbers again.
+   */
   #known = new Map<string, LiveFault>();
   #slowMotion: Disposable | undefined;
-  /** The hosts that were seen from here. A program of one process forgets them when it restarts. */
+  /**
+   * The hosts seen so far. Kept here because a single-process application loses this history when
+   * it restarts.
+   */
   #hosts: readonly HostRun[] = [];
   #measuring: Promise<void> | undefined;
 
-  /** Owns `first`. Rejects if the cluster cannot be seen through it. */
+  /**
+   * Creates the proxy and takes ownership of the connection `first`. Rejects if the first poll
+   * fails. `connect` is used to reconnect later.
+   */
   static async open(
     dataDir: string,
     first: Attachment,
@@ -193,7 +211,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     await this.#order({ kind: 'pace', hopMs });
     const end = (): void => {
       if (this.#slowMotion !== handle || this.#attachment !== attachment) return;
-      // If this fails, the slow motion ends with the connection.
+      // If this fails, slow motion still ends when the connection closes.
       this.#order({ kind: 'pace', hopMs: 0 }).catch(() => undefined);
     };
     const handle = { [Symbol.dispose]: end };
@@ -201,7 +219,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     return handle;
   }
 
-  /** The cluster takes back all faults that were ordered here. */
+  /** Disconnects. The host then undoes all faults that were injected through this connection. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#ending.abort();
     await this.#following;
@@ -216,6 +234,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     });
   }
 
+  /** The polling loop. Reconnects whenever the connection is lost. */
   async #follow(): Promise<void> {
     const { signal } = this.#ending;
     for (;;) {
@@ -234,7 +253,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     }
   }
 
-  /** Makes a call that releases up to 0.3.0 do not know. */
+  /** Calls a method that hosts running 0.3.0 or earlier do not support. */
   async #askNewHost(
     call: ['presence'] | ['report', ...Parameters<OperatorMethods['report']>],
     { timeoutMs = lookMsMax }: WaitOptions,
@@ -249,7 +268,9 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     }
   }
 
-  /** A look does not wait for it, because the leader may be paused. */
+  /**
+   * Fetches the leader's write latency. Polls do not wait for this, as the leader may be paused.
+   */
   async #measure(): Promise<void> {
     const { leaderId = '' } = clusterStatusOf(this.#seen.nodes, this.#seen.configuration);
     const asking = this.reports.report(leaderId, ['latency', {}], { timeoutMs: latencyMsMax });
@@ -258,6 +279,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     this.#measuring = undefined;
   }
 
+  /** Marks the cluster as unreachable: all nodes appear down, with no faults or traffic. */
   #miss(absence: string): void {
     this.absence = absence;
     const nodes = this.#seen.nodes.map((node): NodeStatus => ({ ...node, state: 'down' }));
@@ -272,7 +294,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     const attachment = this.#attachment;
     this.#attachment = undefined;
     if (attachment) this.#hosts = mergeHosts(attachment.hosts(), this.#hosts);
-    // Its process may be gone, and then there is nothing left to close.
+    // The host may have exited, in which case there is nothing left to close.
     await Promise.allSettled([attachment?.[Symbol.asyncDispose]()]);
   }
 
@@ -285,14 +307,19 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     if (updates !== undefined) this.#hear(updates, systemClock.nowMs() - nowMs);
   }
 
-  /** The answer to a look may be overtaken by that of an order. */
+  /**
+   * Stores the membership and node status, unless a newer request has already supplied them. The
+   * response to a poll can be overtaken by the refresh that follows a command.
+   */
   #see(members: MembersView, askedAtMs: number): void {
     if (askedAtMs < this.#seenAtMs) return;
     this.#seenAtMs = askedAtMs;
     this.#seen = members;
   }
 
-  /** `shiftMs` turns a time of the other process into one of this process. */
+  /**
+   * Applies the updates from a poll. `shiftMs` converts the host's clock to this process's clock.
+   */
   #hear({ condition, traffic, events, messages }: ClusterUpdates, shiftMs: number): void {
     this.#adopt(condition);
     this.#traffic = traffic.map(([source, destination, count]) => {
@@ -344,7 +371,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     return outcome;
   }
 
-  /** So the effect of an order can be seen when it has ended. */
+  /** Refreshes the node status, so that a command's effect is visible as soon as it resolves. */
   async #lookAtMembers(attachment: Attachment): Promise<void> {
     const askedAtMs = systemClock.nowMs();
     const limit = { timeoutMs: orderMsMax, signal: this.#ending.signal };
@@ -355,7 +382,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     return this.#faultOf((await this.#order(order)).fault as NumberedFault);
   }
 
-  /** Passes a call on to the store of the present connection. */
+  /** Returns a function that forwards a call to the store of the current connection. */
   #method<Name extends keyof LiveStore>(name: Name): LiveStore[Name] {
     const call = (...args: unknown[]): unknown => {
       const { store } = this.#attached;

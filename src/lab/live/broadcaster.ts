@@ -1,8 +1,11 @@
 /**
- * The recording of a live cluster, for as long as somebody watches it.
+ * Shares one recording of a running cluster among all viewers of the dashboard or `balsa top`. A
+ * recording is a stream of timestamped events (node status, log changes, messages, faults) that
+ * `recorder.ts` produces.
  *
- * Who comes gets all that is remembered, and then what is new. When the last viewer has gone, the
- * recording goes on for a moment, because a page may only be loaded again.
+ * Recording starts with the first viewer. A new viewer receives the retained events, about the last
+ * five minutes, and then each new event. After the last viewer leaves, recording continues for a
+ * grace period, because the browser may only be reloading the page.
  */
 import { systemClock, type Timer } from '../../base/time/clock.js';
 import type { RecordedEvent } from '../recording/recording.js';
@@ -10,19 +13,19 @@ import { Projector } from '../recording/scene.js';
 import type { SeenCluster } from './live-cluster.js';
 import { recordCluster } from './recorder.js';
 
-/** So much of the recording is remembered. */
+/** How much of the recording is retained. */
 const rememberedMs = 300_000;
-/** A recording of more events is cut to half. */
+/** When the recording exceeds this many events, the older half is dropped. */
 const eventsMax = 100_000;
-/** How long the recording goes on when nobody watches. */
+/** How long recording continues after the last viewer leaves. */
 const patienceMs = 10_000;
 
 export type Viewer = (events: readonly RecordedEvent[]) => void;
 
 export interface BroadcasterOptions {
-  /** Whether the recording goes on for as long as the broadcaster. */
+  /** Whether to keep recording without viewers, until the broadcaster is disposed. */
   readonly isAlwaysRecording: boolean;
-  /** Called some time after the last viewer has gone. */
+  /** Called when the grace period after the last viewer's departure has elapsed. */
   readonly onEmpty: () => void;
 }
 
@@ -40,7 +43,7 @@ export class Broadcaster implements Disposable {
     this.#options = options;
   }
 
-  /** Begins a recording, unless one is being made. Throws `RAFT_STOPPED` for a closed cluster. */
+  /** Starts recording, unless it is in progress. Throws `RAFT_STOPPED` if the cluster is closed. */
   start(): void {
     if (this.#recorder !== undefined) return;
     this.#recording = new Projector();
@@ -48,7 +51,10 @@ export class Broadcaster implements Disposable {
     this.#recorder = recordCluster(this.#cluster, { onEvents: (events) => this.#add(events) });
   }
 
-  /** Shows the recording until disposed. Throws `RAFT_STOPPED` for a closed cluster. */
+  /**
+   * Subscribes a viewer until the returned handle is disposed. Throws `RAFT_STOPPED` if the cluster
+   * is closed.
+   */
   show(viewer: Viewer): Disposable {
     this.#patience?.[Symbol.dispose]();
     this.start();
@@ -57,17 +63,17 @@ export class Broadcaster implements Disposable {
     return { [Symbol.dispose]: () => this.#leave(viewer) };
   }
 
-  /** When the recording began, on the clock of the machine. */
+  /** When the recording began, on the system clock. */
   get startedMs(): number {
     return this.#startedMs;
   }
 
-  /** The time of the recording. */
+  /** The time in ms since the recording began. */
   get nowMs(): number {
     return systemClock.nowMs() - this.#startedMs;
   }
 
-  /** Adds something that happens now. If nobody records, it is forgotten. */
+  /** Adds an event with the current time. The event is dropped if no recording is in progress. */
   add(updates: Update): void {
     if (this.#recorder !== undefined) this.#add([{ at: this.nowMs, ...updates } as RecordedEvent]);
   }
@@ -82,13 +88,14 @@ export class Broadcaster implements Disposable {
 
   #add(events: readonly RecordedEvent[]): void {
     const { endsAt } = this.#recording;
-    // An event that the controls have added may be newer than those of the recorder.
+    // Keep times monotonic: an event from `add` may be newer than the recorder's next batch.
     const inOrder = events.map((event) => (event.at < endsAt ? { ...event, at: endsAt } : event));
     this.#recording.add(inOrder);
     for (const viewer of this.#viewers) viewer(inOrder);
     this.#forget();
   }
 
+  /** Drops the oldest events once the recording is too long or too large. */
   #forget(): void {
     const { events, endsAt } = this.#recording;
     const [first] = events;

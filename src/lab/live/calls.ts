@@ -1,6 +1,9 @@
 /**
- * What the clients of this thread do, from the diagnostics channel `balsa:call`. Reads of shared
- * memory are not on it.
+ * Observes the store calls that clients on this thread make, so that the dashboard can show recent
+ * calls and latency percentiles. `CallWatch` subscribes to the diagnostics channel `balsa:call` and
+ * buffers what it sees until the dashboard's recorder collects it.
+ *
+ * Reads that are served directly from shared memory are not published on the channel.
  */
 import { tracingChannel } from 'node:diagnostics_channel';
 import { isRaftError } from '../../base/errors.js';
@@ -8,7 +11,7 @@ import { describe } from '../../base/options/options.js';
 import { systemClock } from '../../base/time/clock.js';
 import type { CallEvent, LoadEvent } from '../recording/recording.js';
 
-/** What the channel tells of a call. The same object comes at its beginning and at its end. */
+/** The channel's message for a call. The same object is published when it starts and ends. */
 interface Call {
   readonly operation: string;
   readonly key?: string;
@@ -16,9 +19,9 @@ interface Call {
   readonly error?: unknown;
 }
 
-/** So many calls of one look are told one by one. The others count in the load. */
+/** The maximum number of calls listed individually per poll. The rest count only in statistics. */
 const shownMax = 10;
-/** Latencies that are kept for one measure. A busy client has more, and then some are left out. */
+/** The number of latency samples kept per measurement. Beyond that, old ones are overwritten. */
 const latenciesMax = 4_096;
 const lineLengthMax = 80;
 
@@ -32,7 +35,10 @@ const channel = tracingChannel<Call, Call>('balsa:call');
 
 let ownReaders = 0;
 
-/** The page reads the store until this is disposed. No read is watched in that time. */
+/**
+ * Marks a period in which the dashboard itself reads the store. All reads that start before the
+ * returned handle is disposed are ignored.
+ */
 export function ownReads(): Disposable {
   ownReaders += 1;
   return {
@@ -58,7 +64,10 @@ export class CallWatch implements Disposable {
     channel.asyncEnd.unsubscribe(this.#end);
   }
 
-  /** The calls that have ended since the last time, at most a few of them. */
+  /**
+   * Returns up to `shownMax` calls that completed since the last `take`, with times relative to
+   * `startedMs`.
+   */
   take(startedMs: number): (CallEvent & { readonly at: number })[] {
     const ended = this.#ended;
     this.#ended = [];
@@ -72,7 +81,7 @@ export class CallWatch implements Disposable {
     }));
   }
 
-  /** Of the calls that have ended since the last time. */
+  /** Returns the latency percentiles of the calls that completed since the last `takeLatency`. */
   takeLatency(): Pick<LoadEvent, 'p50Ms' | 'p99Ms'> {
     const sorted = this.#latencies.sort((a, b) => a - b);
     this.#latencies = [];
@@ -89,7 +98,7 @@ export class CallWatch implements Disposable {
   readonly #end = (message: unknown): void => {
     const call = message as Call;
     const begunMs = this.#begun.get(call);
-    // It began before anybody watched.
+    // The call started before we subscribed, or was ignored as one of the dashboard's own reads.
     if (begunMs === undefined) return;
     const endedMs = systemClock.nowMs();
     const position = this.#count % latenciesMax;
@@ -110,7 +119,10 @@ function endOf({ operation, result, error }: Call): string {
   return isRaftError(error) ? `: ${error.code}` : ': failed';
 }
 
-/** `info`: nobody knows whether it was done. A read has done nothing in any case. */
+/**
+ * Classifies a call as Jepsen does, where `info` means that it may or may not have taken effect. A
+ * read that throws is always `fail`, because it has no effect.
+ */
 function outcomeOf({ operation, result, error }: Call): CallEvent['outcome'] {
   if (error === undefined) {
     const hasFailed = (result as { readonly succeeded?: boolean } | undefined)?.succeeded === false;

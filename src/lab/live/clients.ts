@@ -1,6 +1,10 @@
 /**
- * Clients that read and write all the time, and the question whether all that they saw in the last
- * minute was linearizable. They have keys of their own, and delete them in the end.
+ * The dashboard's demo clients. Three clients continuously read and write, so that the page has
+ * traffic to show. Their operations are recorded, and on request the last minute of that history is
+ * checked for linearizability.
+ *
+ * The clients use their own uniquely named keys and delete them afterwards, so they can run against
+ * a cluster that holds real data.
  */
 
 import type { Store } from '../../api/store.js';
@@ -14,18 +18,18 @@ import type { VerdictEvent } from '../recording/recording.js';
 import type { LiveStore } from './live-cluster.js';
 
 const clientsCount = 3;
-/** A key that nobody has used for so long is deleted, and its history forgotten. */
+/** A key that has been unused for this long is deleted, and its history is discarded. */
 const rememberedMs = 60_000;
 const checkTimeoutMs = 20_000;
 
-/** What clients did to one key, from its first use on. */
+/** All recorded events for one key, and when the key was last used. */
 interface KeyHistory {
   readonly events: HistoryEvent[];
   usedMs: number;
 }
 
 export interface CheckResult extends Omit<VerdictEvent, 'kind' | 'since'> {
-  /** When the part that was checked began, on the clock of the machine. */
+  /** When the checked part of the history began, on the system clock. */
   readonly sinceMs: number;
 }
 
@@ -33,14 +37,14 @@ export class LiveClients implements AsyncDisposable {
   readonly #cluster: LiveStore;
   readonly #onChange: (areRunning: boolean) => void;
   readonly #startedMs: number = systemClock.nowMs();
-  /** Ends all keys. So nobody else has them, not even an earlier dashboard of this cluster. */
+  /** Appended to every key to avoid collisions, even with an earlier dashboard of this cluster. */
   readonly #suffix = `~${wallClockMs().toString(36)}`;
   readonly #histories = new Map<string, KeyHistory>();
   #ending: AbortController | undefined;
   #runs = 0;
   readonly #running = new Set<Promise<void>>();
 
-  /** `onChange` hears when they start or stop. */
+  /** `onChange` is called whenever the clients start or stop. */
   constructor(cluster: LiveStore, onChange: (areRunning: boolean) => void) {
     this.#cluster = cluster;
     this.#onChange = onChange;
@@ -49,16 +53,17 @@ export class LiveClients implements AsyncDisposable {
   start(): void {
     if (this.#ending !== undefined) return;
     this.#ending = new AbortController();
-    // The check begins with an empty store, so each run has new keys.
+    // The checker assumes an initially empty store, so each run uses new keys.
     this.#runs += 1;
-    // Only a defect ends it early, such as one of a codec. The program must not end with it.
+    // A run fails only because of a bug, in a codec for example. That must not crash the
+    // application.
     const run = this.#run(this.#runs, this.#ending.signal).catch(() => this.stop());
     this.#running.add(run);
     void run.then(() => this.#running.delete(run));
     this.#onChange(true);
   }
 
-  /** Calls that are under way still end. */
+  /** Stops issuing calls. Calls in flight still complete. */
   stop(): void {
     if (this.#ending === undefined) return;
     this.#ending.abort();
@@ -66,7 +71,10 @@ export class LiveClients implements AsyncDisposable {
     this.#onChange(false);
   }
 
-  /** Judges the keys that were used in the last minute. `undefined`: there are none. */
+  /**
+   * Checks the history of the keys used in the last minute for linearizability. Resolves to
+   * `undefined` if there are no such keys.
+   */
   async check(signal: AbortSignal): Promise<CheckResult | undefined> {
     this.#forget();
     const events = [...this.#histories.values()].flatMap((history) => history.events);
@@ -92,17 +100,17 @@ export class LiveClients implements AsyncDisposable {
     await Promise.all(keys.map((key) => this.#delete(key)));
   }
 
-  /** A cluster without a leader, or a closed one, keeps the key. */
+  /** Deletes a key if possible. The key remains if the cluster is closed or has no leader. */
   async #delete(key: string): Promise<void> {
     try {
       await this.#cluster.delete(key);
     } catch {
-      // Nobody waits for it.
+      // Cleanup is best effort.
     }
   }
 
   async #run(run: number, signal: AbortSignal): Promise<void> {
-    // The workload calls its keys r0, r1, …, which says nothing to who reads a log.
+    // The workload names its keys r0, r1, …, which would mean nothing to someone reading a log.
     const keyOf = (key: string): string => `demo-${key.slice(1)}${this.#suffix}${run}`;
     const shiftNs = Math.round((systemClock.nowMs() - this.#startedMs) * 1e6);
     const recorder = new HistoryRecorder({
@@ -126,7 +134,7 @@ export class LiveClients implements AsyncDisposable {
     const history = this.#histories.get(event.key);
     if (history === undefined) {
       this.#histories.set(event.key, { events: [event], usedMs });
-      // A new key begins every few hundred calls.
+      // The workload moves to a new key every few hundred calls, so clean up old keys now.
       this.#forget();
     } else {
       history.events.push(event);
@@ -144,17 +152,17 @@ export class LiveClients implements AsyncDisposable {
   }
 }
 
-/** More than a run ever has. */
+/** The spacing of process numbers between runs. No run has this many processes. */
 const processesMax = 1_000_000_000;
 
-/** The same store, in which each key has another name. */
+/** Wraps a store so that every key is mapped through `keyOf`. */
 function renamed(store: LiveStore, keyOf: (key: string) => string): Store {
   const keyed: Pick<Store, 'get' | 'set' | 'delete'> = {
     get: (key, options) => store.get(keyOf(String(key)), options),
     set: (key, value, options) => store.set(keyOf(String(key)), value, options),
     delete: (key, options) => store.delete(keyOf(String(key)), options),
   };
-  // The workload uses nothing else.
+  // The workload uses only these three methods.
   return keyed as Store;
 }
 

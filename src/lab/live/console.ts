@@ -1,9 +1,10 @@
 /**
- * The console of the live page: `set x 1`, `get x`, `watch x`, at any node or at one that the
- * person has chosen.
+ * The dashboard's text console. It parses a line such as `set x 1`, `get x` or `watch x`, runs it
+ * against the store, and returns the result as text. A command goes to any node, or to the one that
+ * the user selected.
  *
- * A value is JSON, and any other text stands for itself. A key with spaces is in double quotes.
- * Keys that begin in the same way are written with a star: `keys user/*`.
+ * A value is parsed as JSON, or else taken as a plain string. A key that contains spaces must be in
+ * double quotes. A trailing star denotes a prefix: `keys user/*`.
  */
 
 import { orNothing, RaftError } from '../../base/errors.js';
@@ -11,14 +12,14 @@ import { describe } from '../../base/options/options.js';
 import { jsonText } from '../../base/print/json-text.js';
 import type { LiveStore } from './live-cluster.js';
 
-/** What a watch has seen. `change` is `x = 1` or `x was deleted`. */
+/** Receives a change that a watch observed. `change` is text such as `x = 1` or `x was deleted`. */
 export type OnChange = (watched: string, change: string) => void;
 
-/** Time for calls from a person: more than an election takes. */
+/** The timeout for console calls, long enough to outlast an election. */
 const timeoutMs = 15_000;
 const keysMax = 100;
 const watchesMax = 20;
-/** Characters of a value that are shown. */
+/** The maximum number of characters shown for a value. */
 const textLengthMax = 2_000;
 
 const help = `get KEY
@@ -30,17 +31,17 @@ watch KEY, watch PREFIX*
 unwatch`;
 
 interface Call {
-  /** Absent: any node that can answer. */
+  /** The node to send the call to. If `node` is absent, any node that can respond. */
   readonly at: { readonly node?: string };
-  /** A key, or a prefix with a star behind it. */
+  /** A key, or a prefix followed by a star. */
   readonly key: string;
-  /** Everything behind the key. */
+  /** The rest of the line after the key. */
   readonly rest: string;
 }
 
 type Command = (call: Call) => Promise<string> | string;
 
-/** Whether a line of the console would change the store. */
+/** Whether a console line would modify the store. */
 export function isWrite(line: string): boolean {
   return ['set', 'delete', 'increment'].includes(wordsOf(line).name);
 }
@@ -58,7 +59,7 @@ export class Console implements Disposable {
   readonly #watched = new Set<string>();
   readonly #isReadOnly: () => boolean;
 
-  /** With `isReadOnly`, the help leaves the writes out. */
+  /** While `isReadOnly` returns true, the help text omits the write commands. */
   constructor(
     cluster: LiveStore,
     onChange: OnChange,
@@ -76,7 +77,10 @@ export class Console implements Disposable {
       .join('\n');
   }
 
-  /** Resolves to the answer. Rejects with `RAFT_INVALID_OPTION`, and as the call does. */
+  /**
+   * Runs one line and resolves to its output. Rejects with `RAFT_INVALID_OPTION` if the line is
+   * invalid, or with the error of the store call.
+   */
   async run(node: string | undefined, line: string): Promise<string> {
     const { name, argumentText } = wordsOf(line);
     const command = Object.hasOwn(this.#commands, name) ? this.#commands[name] : undefined;
@@ -91,7 +95,7 @@ export class Console implements Disposable {
     return await command({ at, key: word.startsWith('"') ? parseKey(word) : word, rest });
   }
 
-  /** Ends all watches. */
+  /** Cancels all watches. The console remains usable. */
   [Symbol.dispose](): void {
     this.#ending.abort();
     this.#ending = new AbortController();
@@ -178,7 +182,7 @@ function parseKey(word: string): string {
   throw unknown(`${word} is no key`);
 }
 
-/** JSON, or the text itself. */
+/** Parses text as JSON, or returns it unchanged if it is not valid JSON. */
 function parse(text: string): string | number | boolean | null | object {
   try {
     return JSON.parse(text);
@@ -188,7 +192,7 @@ function parse(text: string): string | number | boolean | null | object {
 }
 
 function valueText(value: unknown): string {
-  // JSON has no text for a bigint, or for a value that holds itself.
+  // Bigints and cyclic values have no JSON form.
   return orNothing(() => jsonText(value, { lengthMax: textLengthMax })) ?? describe(value);
 }
 

@@ -1,6 +1,11 @@
 /**
- * Carries out the orders of the live page. It remembers which faults it has made, and takes them
- * back when nobody looks any longer: a program must not suffer from a page that was closed.
+ * Executes the commands (`Order`s) that the dashboard page sends: injecting and healing faults,
+ * slow motion, membership changes, data changes, console lines, and the demo clients. Each command
+ * is validated and checked against the access level first, and its result is a sentence for the
+ * user.
+ *
+ * `Controls` remembers which faults it injected, and `undo` heals them when the last viewer has
+ * left. Closing the page must not leave the application with a degraded cluster.
  */
 
 import { assertNever, RaftError } from '../../base/errors.js';
@@ -29,17 +34,24 @@ const disks: Readonly<Record<OrderOf<'disk'>['fault'], DiskFaults>> = {
 };
 
 const lossRate = 0.3;
-/** How much longer messages take on a slow link. In slow motion it is one hop more. */
+/** The extra delay on a slow link. In slow motion, one more hop time is added. */
 const delayMs = 50;
-/** How long a node may take to get the leadership. */
+/** The timeout for a leadership transfer. */
 const patienceMs = 10_000;
 
 export interface ControlOptions {
-  /** Default: `control`. */
+  /** Which commands are allowed. Default: `control`. */
   readonly access?: Access;
-  /** The cluster is of a program from `signal` on. Then its `access` holds, and the clients stop. */
+  /**
+   * For a dashboard that opened a data directory itself. `signal` aborts when an application's
+   * process runs the cluster instead. From then on this `access` applies, and the demo clients
+   * stop.
+   */
   readonly handover?: { readonly signal: AbortSignal; readonly access: Access } | undefined;
-  /** The nodes find a crash by their election timeouts, as in the paper. Default: they are told. */
+  /**
+   * If true, nodes detect a crash by election timeout, as in the Raft paper. By default they are
+   * notified immediately.
+   */
   readonly isDemonstration?: boolean | undefined;
 }
 
@@ -52,9 +64,9 @@ export class Controls implements AsyncDisposable {
   readonly #handover: ControlOptions['handover'];
   readonly #isDemonstration: boolean;
   readonly #ending = new AbortController();
-  /** The names of the faults that were ordered here. */
+  /** The names of the faults that this dashboard injected. */
   readonly #own = new Set<string>();
-  /** The starts that are under way, by node. */
+  /** The restarts in progress, by node. */
   readonly #starts = new Map<string, Promise<unknown>>();
   #slowMotion: Disposable | undefined;
 
@@ -76,18 +88,21 @@ export class Controls implements AsyncDisposable {
     this.#console = new Console(cluster, onChange, { isReadOnly: () => this.access() === 'read' });
   }
 
-  /** Never rejects because of an order that cannot be carried out: the result says why. */
+  /** Validates and executes one command. Never rejects: a failure is reported in the result. */
   async carryOut(given: unknown): Promise<OrderResult> {
     try {
       const text = await this.#do(readOrder(given, this.#cluster.nodes));
       return { isDone: true, text };
     } catch (error) {
-      // Even a defect must not end the program that has this cluster. The page shows it.
+      // Even a bug must not crash the application that hosts the cluster. The page shows the error.
       return { isDone: false, text: error instanceof Error ? error.message : String(error) };
     }
   }
 
-  /** Takes back everything that was ordered here, except changes of the members. */
+  /**
+   * Heals the faults injected here, and stops slow motion, watches and the demo clients. Changes to
+   * the membership and to the data are not undone.
+   */
   async undo(): Promise<void> {
     this.#console[Symbol.dispose]();
     this.#slowMotion?.[Symbol.dispose]();
@@ -165,7 +180,7 @@ export class Controls implements AsyncDisposable {
     }
   }
 
-  /** Joins a start that is under way, because a second start would stop the first one. */
+  /** Restarts a node, or joins a restart in progress, which a second restart would interrupt. */
   #restart(node: string): Promise<unknown> {
     const start =
       this.#starts.get(node) ??
@@ -204,7 +219,7 @@ export class Controls implements AsyncDisposable {
     return this.#tell(`disk ${node}`);
   }
 
-  /** Says what is wrong now, and remembers who did it. */
+  /** Records a fault as injected by this dashboard, and returns a sentence that describes it. */
   #tell(fault: string): string {
     this.#own.add(fault);
     const { text = 'done' } = this.#faults.get(fault) ?? {};
@@ -226,7 +241,7 @@ export class Controls implements AsyncDisposable {
     if (what === 'pause') return this.#doTo(node, 'resume');
     if (what === 'crash') return this.#doTo(node, 'restart');
     const { state } = this.#cluster.status().nodes.find(({ id }) => id === node) ?? {};
-    // A node that has stopped because of its disk gets a sound one when it starts.
+    // A node that stopped because of a disk fault gets a healthy disk when it restarts.
     if (state === 'down') return this.#doTo(node, 'restart');
     await this.#cluster.disk([node], {});
     return `the disk of ${node} is sound.`;
@@ -247,7 +262,7 @@ export class Controls implements AsyncDisposable {
   }
 
   async #setPace(hopMs: number): Promise<string> {
-    // It replaces the one before.
+    // The new setting replaces the previous one, so the old handle needs no disposal.
     this.#slowMotion = await this.#cluster.slowMotion({ hopMs });
     return hopMs === 0 ? 'The cluster runs in real time.' : `Each message takes ${hopMs} ms.`;
   }

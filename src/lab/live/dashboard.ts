@@ -1,4 +1,13 @@
-/** The live page of a cluster: its recording, and its data, and controls for faults. */
+/**
+ * Starts the dashboard, a local web page that shows a running cluster and its data and can inject
+ * faults. `dashboard` is the public function, and the CLI calls `servePage` directly.
+ *
+ * This file connects the HTTP server (`PageServer`) to three components:
+ *
+ * - `Broadcaster` records the cluster and streams the events to each open page.
+ * - `Controls` executes the page's commands, and undoes its faults when the last viewer leaves.
+ * - `StoreView` responds to the page's queries about keys, locks, queues and caches.
+ */
 
 import {
   checkOptions,
@@ -21,24 +30,24 @@ import type { LiveCluster } from './live-cluster.js';
 import { PageServer } from './server.js';
 import { StoreView } from './store/store-view.js';
 
-/** Where the page is served, and when it records. */
+/** Options for `dashboard`. */
 export interface DashboardOptions {
-  /** The port of the page; 0 is any free one. 0 to 65,535, default 0. */
+  /** The port to listen on; 0 picks a free one. 0 to 65,535, default 0. */
   readonly port?: number;
   /**
-   * What the page may do: only look, also change data, or also inject faults. Give `write` in
-   * production: the page then retries jobs and deletes keys, but cannot stop a node. Default:
+   * What the page may do: only read, also change data, or also inject faults. Use `write` in
+   * production: the page can then retry jobs and delete keys, but cannot stop a node. Default:
    * `control`.
    */
   readonly access?: 'read' | 'write' | 'control';
   /**
-   * Starts three clients when the page opens, so that there is something to see. They write keys of
-   * their own to this cluster, and delete them later. Default: false; a button starts them.
+   * Starts three demo clients when the page opens, so that there is traffic to see. They write
+   * their own keys to this cluster and delete them later. Default: false; a button starts them.
    */
   readonly hasClients?: boolean;
   /**
-   * Records also while no page is open. So a page that opens later shows what has happened.
-   * Default: false.
+   * Keeps recording while no page is open. A page that opens later then shows what happened
+   * earlier. Default: false.
    */
   readonly isAlwaysRecording?: boolean;
   /** @deprecated Use `isAlwaysRecording`, which means the same. */
@@ -55,21 +64,28 @@ export const dashboardOptions: OptionTable<Required<DashboardOptions>> = {
   isAlwaysFilming: flag(false),
 };
 
-/** A live page that is served. It ends with its cluster. */
+/** A running dashboard server. It closes automatically when its cluster closes. */
 export interface Dashboard extends AsyncDisposable {
-  /** The address for a browser on this machine. Keep it secret: it grants what `access` allows. */
+  /**
+   * The address to open in a browser on this machine. Keep it secret: anyone who has it can do what
+   * `access` allows.
+   */
   readonly url: string;
-  /** Stops the server, and heals the faults of the page. Nodes that it has added or removed stay so. */
+  /**
+   * Stops the server and heals the faults that the page injected. Membership changes made from the
+   * page are not undone.
+   */
   close(): Promise<void>;
 }
 
 /**
- * Serves a page that shows a running cluster: its leader, logs and messages, and its keys, locks and
- * queues. The page can also inject and heal faults. It costs the cluster nothing while nobody looks
- * at it.
+ * Serves a web page that shows a running cluster and its data.
  *
- * Rejects with `RAFT_INVALID_OPTION`, also for a port that is in use, and with `RAFT_STOPPED` for a
- * closed cluster.
+ * The page shows the leader, logs and messages, as well as keys, locks and queues. It can also
+ * inject and heal faults. It adds no load to the cluster while nobody is viewing it.
+ *
+ * Rejects with `RAFT_INVALID_OPTION` if an option is invalid or the port is in use, and with
+ * `RAFT_STOPPED` if the cluster is closed.
  *
  * @example
  * const { url } = await dashboard(cluster);
@@ -88,7 +104,7 @@ export async function dashboard(
   if (hasClients && access !== 'control') {
     throw invalidOption('hasClients', `is given beside the access ${access}`, 'the access control');
   }
-  // Rejects if the cluster is closed.
+  // This call serves only to reject if the cluster is closed.
   await cluster.port();
   return await servePage(cluster, { port, access, hasClients, isAlwaysRecording });
 }
@@ -96,11 +112,11 @@ export async function dashboard(
 export interface PageOptions extends Required<Omit<DashboardOptions, 'isAlwaysFilming'>> {
   readonly handover?: ControlOptions['handover'];
   readonly isDemonstration?: ControlOptions['isDemonstration'];
-  /** The page opens on the data, and not on the nodes. Default: false. */
+  /** Whether the page opens on the data view instead of the node view. Default: false. */
   readonly isStoreFirst?: boolean;
 }
 
-/** The same for a cluster in any process. */
+/** Like `dashboard`, but with validated options, and the cluster may run in another process. */
 export async function servePage(cluster: LiveCluster, options: PageOptions): Promise<Dashboard> {
   const { port, hasClients, isAlwaysRecording, handover, isStoreFirst = false } = options;
   const isAttached = (): boolean => handover?.signal.aborted === true;
@@ -115,7 +131,7 @@ export async function servePage(cluster: LiveCluster, options: PageOptions): Pro
     isStoreFirst,
   };
   let closing: Promise<void> | undefined;
-  /** Resolves when all that earlier viewers did is undone. Absent while the page has viewers. */
+  /** Resolves once the actions of earlier viewers are undone. Undefined while there are viewers. */
   let unwatched: Promise<void> | undefined = Promise.resolve();
   const broadcaster = new Broadcaster(cluster, {
     isAlwaysRecording,
@@ -135,7 +151,8 @@ export async function servePage(cluster: LiveCluster, options: PageOptions): Pro
     html: webPage('dashboard', { title, data: data as unknown as Json }),
     show: (viewer) => {
       const viewing = broadcaster.show(viewer);
-      // Only for the first viewer: a reload must not start clients that somebody has stopped.
+      // Start the demo clients only for the first viewer, so that reloading the page does not
+      // restart clients that the user has stopped.
       void unwatched?.then(startClients);
       unwatched = undefined;
       return viewing;

@@ -1,13 +1,23 @@
-/** Asks the nodes for their election timers and refused votes: in slow motion, and after a campaign. */
+/**
+ * Collects election details for the dashboard's recording: each node's election timer, and the
+ * votes that it has denied and why.
+ *
+ * These details are not part of the node status, so they must be requested from each node.
+ * `ElectionWatch` sends such requests only while the cluster runs in slow motion, and for one
+ * second after a campaign starts. Timers are recorded only in slow motion.
+ */
 import { isRaftError } from '../../base/errors.js';
 import type { NodeStatus, Reports } from '../../status/status.js';
 import type { RecordedEvent, TimerEvent } from '../recording/recording.js';
 import { refusalEvents } from '../recording/refusals.js';
 import type { SeenCluster } from './live-cluster.js';
 
-/** For an answer of a node, and for the answers to a campaign. */
+/** Both the timeout for a node's report and how long to keep polling after a campaign starts. */
 const patienceMs = 1_000;
-/** The end of a timer seems to move by up to so much, because answers take their time. */
+/**
+ * A timer's deadline appears to shift by up to this much because of response latency. Smaller
+ * shifts are ignored.
+ */
 const jitterMs = 30;
 
 interface Recorder {
@@ -16,11 +26,14 @@ interface Recorder {
   readonly signal: AbortSignal;
 }
 
-/** What is known of one incarnation. */
+/** The polling state for one incarnation of a node, that is, one run between restarts. */
 interface Watched {
   readonly incarnation: number;
   isAsked: boolean;
-  /** The count of its last refusal. `undefined`: those that it has are older than the recording. */
+  /**
+   * The sequence number (`count`) of the last denied vote that was recorded. `undefined` before the
+   * first report of a node whose existing denials predate the recording.
+   */
   told: number | undefined;
   span: TimerEvent['span'];
 }
@@ -37,6 +50,7 @@ export class ElectionWatch {
     this.#recorder = recorder;
   }
 
+  /** Called on each poll of the recorder. Requests reports from the running nodes if needed. */
   look(nodes: readonly NodeStatus[]): void {
     const nowMs = this.#recorder.nowMs();
     const told = this.#campaigns === undefined ? undefined : 0;
@@ -66,16 +80,17 @@ export class ElectionWatch {
         if (!isRaftError(error) && !signal.aborted) throw error;
       });
     node.isAsked = false;
-    // A host before 0.6.0 has no such report.
+    // Hosts before 0.6.0 do not support this report.
     if (!report || this.#nodes.get(id) !== node) return;
     const events = refusalEvents(id, report.refusals, node.told ?? Infinity);
     for (const event of events) add({ at: nowMs(), ...event });
     node.told = report.refusals.at(-1)?.count ?? 0;
-    // If the speed has changed meanwhile, the reported times may be those of the old speed.
+    // If the slow-motion speed changed meanwhile, the reported times may be for the old speed.
     if (hopMs !== this.#cluster.hopMs) return;
     this.#tellTimer(id, node, hopMs > 0 ? report.timer : undefined);
   }
 
+  /** Records a timer event, unless the node's election deadline is essentially unchanged. */
   #tellTimer(id: string, node: Watched, timer: Reports['election']['timer']): void {
     const at = this.#recorder.nowMs();
     const to = Math.round(at + (timer?.leftMs ?? 0));

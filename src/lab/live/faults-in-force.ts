@@ -1,4 +1,11 @@
-/** Everything that is wrong with a live cluster now, as sentences about it. */
+/**
+ * Lists the faults that currently affect a running cluster, for the dashboard and `balsa top`.
+ * These include network faults, paused or crashed nodes, and failing disks.
+ *
+ * Each fault has a stable name, a sentence that describes it, and the nodes and links that it
+ * affects. The recorder compares successive lists to see faults begin and end, and the page uses
+ * the name to heal one.
+ */
 
 import { assertNever } from '../../base/errors.js';
 import type { Link } from '../../network/link.js';
@@ -16,7 +23,7 @@ export type FaultInForce = Pick<FaultEvent, 'text' | 'nodes' | 'links' | 'isCut'
 const names = new WeakMap<LiveFault, string>();
 let named = 0;
 
-/** The name of a fault of the network in recordings. It stays the same as long as the fault. */
+/** Returns a unique name for a network fault. The same fault object always gets the same name. */
 export function nameOfFault(fault: LiveFault): string {
   const known = names.get(fault);
   if (known !== undefined) return known;
@@ -26,13 +33,13 @@ export function nameOfFault(fault: LiveFault): string {
   return name;
 }
 
-/** By name: `isolate 3` for a fault of the network, and `paused n2` for what a node has. */
+/** Returns the active faults by name, such as `isolate 3` (network) or `pause n2` (node). */
 export function faultsOf(
   faults: readonly LiveFault[],
   { nodes, configuration }: SeenStatus,
 ): ReadonlyMap<string, FaultInForce> {
   const ids = nodes.map(({ id }) => id);
-  // A node that has left is down before it is gone, and that is no fault.
+  // A removed node is down briefly before it disappears, which is not a fault.
   const members = nodes.filter(({ id }) => standingOf(id, configuration) !== 'no member');
   return new Map([
     ...faults.map((fault) => [nameOfFault(fault), networkFault(fault.effect, ids)] as const),
@@ -40,7 +47,7 @@ export function faultsOf(
   ]);
 }
 
-/** Instead of all faults, while the cluster cannot be seen. */
+/** Returns a single pseudo-fault, which replaces the real ones while the cluster is unreachable. */
 export function absenceOf(text: string): ReadonlyMap<string, FaultInForce> {
   return new Map([[`absence: ${text}`, { text, nodes: [], links: [], isCut: false }]]);
 }
@@ -64,7 +71,7 @@ function inForce(fault: FaultSpec, links: readonly Link[], isCut: boolean): Faul
   };
 }
 
-/** A rule does one of the things that `link` and `partition` do. */
+/** Converts a low-level network rule to the equivalent `link` or `partition` fault. */
 function likeRule({ effect, between }: Rule, ids: readonly string[]): LikeRule {
   const where = between === undefined ? {} : { between };
   switch (effect.kind) {

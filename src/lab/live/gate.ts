@@ -1,16 +1,20 @@
 /**
- * Who may talk to the server of the live page: only the page itself.
+ * Authenticates requests to the dashboard's HTTP server, so that only the dashboard page can use
+ * it.
  *
- * Any site that a person visits can send requests to this machine. So the address has a token that
- * nobody can guess, `Host` must be this server (a site could give its own name our address), and
- * `Origin` must be the page.
+ * Listening on localhost is not enough, because any website that the user visits can send requests
+ * there. Every request must therefore pass three checks:
+ *
+ * - The `Host` header names this server, which defeats DNS rebinding.
+ * - The `Origin` and `Sec-Fetch-*` headers do not show a request by another site.
+ * - The URL contains the server's unguessable token.
  */
 import { randomBytes, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 
 const tokenBytes = 24;
 
-/** Why a request is refused. */
+/** The HTTP status and body with which a request is rejected. */
 export interface Denial {
   readonly status: number;
   readonly text: string;
@@ -18,19 +22,19 @@ export interface Denial {
 
 export class Gate {
   readonly token: string = randomBytes(tokenBytes).toString('base64url');
-  /** `127.0.0.1:4000`, and the same with `localhost`. */
+  /** The accepted `Host` headers, such as `127.0.0.1:4000` and `localhost:4000`. */
   readonly #hosts: readonly string[];
 
   constructor(port: number) {
     this.#hosts = [`127.0.0.1:${port}`, `localhost:${port}`];
   }
 
-  /** `undefined`: the request is welcome. */
+  /** Returns why a request must be rejected, or `undefined` if it is allowed. */
   refuse(request: IncomingMessage, query: URLSearchParams): Denial | undefined {
     const { host = '', origin, 'sec-fetch-site': site, 'sec-fetch-mode': mode } = request.headers;
     if (!this.#hosts.includes(host)) return refused('this server has another name');
     const isOwnPage = origin === undefined || origin === `http://${host}`;
-    // Browsers say where a request comes from. From elsewhere, people may only follow a link.
+    // Browsers report where a request comes from. Another site may only navigate here, by a link.
     const isFromElsewhere = (site === 'cross-site' || site === 'same-site') && mode !== 'navigate';
     if (!isOwnPage || isFromElsewhere) return refused('the request comes from another site');
     if (this.#isToken(query.get('token') ?? '')) return undefined;

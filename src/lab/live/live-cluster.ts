@@ -1,6 +1,10 @@
 /**
- * What the live page and `balsa top` need of a cluster. A `Cluster` of this process has all of it,
- * and `attached-cluster.ts` gives it for one in another process.
+ * The interfaces through which the dashboard and `balsa top` observe and control a running cluster.
+ * `SeenCluster` is the read-only part, and `LiveCluster` adds store access, fault injection and
+ * membership changes.
+ *
+ * A `Cluster` in this process satisfies them directly. `attached-cluster.ts` implements them for a
+ * cluster in another process.
  */
 import type { BalsaStore } from '../../api/balsa-store.js';
 import type { WaitOptions } from '../../base/time/waiting.js';
@@ -27,14 +31,17 @@ export interface LiveFault extends Pick<Fault, 'name' | 'effect'> {
 
 export type SeenStatus = Pick<ClusterStatus, 'nodes' | 'configuration'>;
 
-/** What can be seen. It changes nothing. */
+/** The read-only view of a cluster. */
 export interface SeenCluster
   extends Pick<Cluster, 'nodes' | 'hopMs' | 'traffic' | 'onMessage' | 'onAny'> {
-  /** A fault stays the same object for as long as it is in force. */
+  /** The active network faults. Each keeps its object identity for as long as it is active. */
   readonly faults: readonly LiveFault[];
-  /** Why the cluster cannot be seen now, as a sentence. */
+  /** A sentence that says why the cluster is unreachable, or `undefined` if it is reachable. */
   readonly absence?: string | undefined;
-  /** Of recent writes in the leader, if the calls of the program cannot be seen in this thread. */
+  /**
+   * The latency of recent writes as measured by the leader. Provided when the application's calls
+   * cannot be observed from this thread.
+   */
   readonly latency?: Reports['latency'] | undefined;
   readonly reports: {
     report<Name extends keyof Reports>(
@@ -47,15 +54,18 @@ export interface SeenCluster
   log(node: string, limit: WaitOptions): ReturnType<Cluster['log']>;
 }
 
-/** The methods are those of `Cluster`. When one has ended, its effect can be seen. */
+/**
+ * A cluster that can also be controlled. The methods mirror those of `Cluster`. Once a method has
+ * completed, its effect is visible through the read-only view.
+ */
 export interface LiveCluster extends SeenCluster, LiveStore {
   readonly options: { readonly name?: string | undefined; readonly dataDir?: unknown };
   readonly client: BalsaStore;
-  /** Absent if the cluster is of this process. */
+  /** Lists the processes that use the store. Absent if the cluster runs in this process. */
   presence?(): Promise<Presence>;
   pause(nodes: [string]): Promise<unknown>;
   resume(nodes: [string]): unknown;
-  /** A cluster in another process always announces it. */
+  /** A cluster in another process ignores `announce` and always notifies the other nodes. */
   crash(
     nodes: [string],
     options: { readonly restart: false; readonly announce: boolean },
@@ -74,7 +84,10 @@ export interface LiveCluster extends SeenCluster, LiveStore {
   slowMotion(options: { readonly hopMs: number }): Soon<Disposable>;
 }
 
-/** Whether a node leads, and has replayed its log: what it has not applied yet, it has proposed. */
+/**
+ * Whether a node is the leader and has finished replaying its log, so that any entries it has not
+ * yet applied are ones that it proposed itself.
+ */
 export function isSettledLeader(node: NodeStatus): boolean {
   return node.role === 'leader' && node.lastLogIndex - node.lastApplied <= node.entriesProposed + 1;
 }

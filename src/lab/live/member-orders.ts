@@ -1,16 +1,22 @@
-/** Carries out the orders that change the members. Unlike faults, they are never taken back. */
+/**
+ * Executes the dashboard's membership commands: add, promote, replace or remove a node. Results and
+ * errors are worded for the user who pressed the button. Unlike injected faults, membership changes
+ * are not undone when the page closes.
+ */
 import { assertNever, isRaftError, RaftError } from '../../base/errors.js';
 import type { Order } from '../recording/live.js';
 import type { LiveCluster } from './live-cluster.js';
 
 type MemberOrder = Extract<Order, { readonly order: 'add' | 'promote' | 'replace' | 'remove' }>;
 
-/** How long a change may take in real time. */
+/** The timeout for a membership change when the cluster runs at normal speed. */
 const changeMsMax = 60_000;
-/** In slow motion it has time for so many more messages, one after the other. */
+/** In slow motion, the timeout is extended by this many sequential message hops. */
 const hopsMax = 100;
 
-/** Resolves to a sentence that says what was done. Rejects with one that says why not. */
+/**
+ * Resolves to a sentence that says what was done, or rejects with one that says what went wrong.
+ */
 export async function changeMembers(
   cluster: LiveCluster,
   order: MemberOrder,
@@ -28,7 +34,7 @@ export async function changeMembers(
   }
 }
 
-/** A refusal that names an argument of the method says nothing to who has pressed a button. */
+/** Rewords errors that name an API argument, which would mean nothing to a dashboard user. */
 function reasonOf({ details: { option }, message }: RaftError, { order }: MemberOrder): string {
   if (option === 'who' && order === 'remove') return 'it is the only voter';
   if (option === 'name' && order === 'promote') return 'it is no learner';

@@ -1,13 +1,18 @@
-/** A message between two nodes in a few words. */
+/** Summarizes a Raft message between two nodes as a type and a line of text, for the dashboard. */
 
 import { isRaftError } from '../../base/errors.js';
 import type { SeenMessage } from '../../status/network-status.js';
 import type { MessageEvent } from '../recording/recording.js';
 
-/** A longer message is not read: the values in it could be large. */
+/**
+ * Larger messages are not decoded, because they may contain large values. Only their size is shown.
+ */
 const readBytesMax = 16_384;
 
-/** `AppendEntries`, `term=3 prevLogIndex=7 …`. Lists are shown by their length. */
+/**
+ * Returns a type such as `AppendEntries` and a text such as `term=3 prevLogIndex=7 …`. Lists are
+ * shown by their length.
+ */
 export function wordsOf(message: SeenMessage): Pick<MessageEvent, 'type' | 'text'> {
   const { kind, byteLength } = message;
   const type = kind.replace(/(?:^|-)([a-z])/g, (_, letter: string) => letter.toUpperCase());
@@ -15,7 +20,7 @@ export function wordsOf(message: SeenMessage): Pick<MessageEvent, 'type' | 'text
   return { type, text: text ?? `${byteLength} bytes` };
 }
 
-/** `undefined` for bytes that nobody can read. The node that gets them will refuse them. */
+/** Returns `undefined` if the message cannot be decoded. The receiving node will reject it too. */
 function fieldsOf(message: SeenMessage): string | undefined {
   try {
     const fields = Object.entries(message.record.fields).map(([name, value]) => {

@@ -1,4 +1,8 @@
-/** Checks what a person asks of a live cluster (`recording/live.ts`): it comes from outside. */
+/**
+ * Validates the commands (`Order`s) that the dashboard page posts to its server, such as "pause
+ * this node" or "retry this job". The JSON comes from the browser and is untrusted, so the command
+ * name and every argument are checked against a table. `recording/live.ts` defines the commands.
+ */
 
 import {
   checkOption,
@@ -24,16 +28,16 @@ type Named<Name, One = Order> = One extends Order
 type Tables = {
   readonly [Name in Order['order']]: OptionTable<Omit<Named<Name>, 'order'>>;
 };
-/** The orders that need nothing but a node. */
+/** The node-level fault and leadership commands, whose only argument is a node. */
 export type NodeOrder = 'pause' | 'resume' | 'crash' | 'restart' | 'isolate' | 'lead';
 
-/** A key may be empty. */
+/** Accepts any string, including the empty one, which is a valid key. */
 export const anyText: Option<string> = {
   expected: 'a string',
   accept: (given) => (typeof given === 'string' ? given : undefined),
 };
 
-/** Throws `RAFT_INVALID_OPTION`. */
+/** Validates a command against the current node names. Throws `RAFT_INVALID_OPTION` if invalid. */
 export function readOrder(given: unknown, nodes: readonly string[]): Order {
   const tables = tablesFor(nodes);
   const isObject = typeof given === 'object' && given !== null;

@@ -1,13 +1,16 @@
 /**
- * Records a live cluster: it looks about ten times a second, and tells what has changed.
+ * Records a running cluster as a stream of timestamped events, which the dashboard and `balsa top`
+ * display. The recorder polls about ten times per second and emits events only for what changed.
+ * Its sources are:
  *
- *     members, status, traffic   shared memory: the nodes do not notice
- *     logs                       asked of the nodes whose log has changed
- *     elections                  events of the cluster, and reports of the nodes (election-watch.ts)
- *     messages                   those on links with a fault, and in slow motion all
+ *     members, status, traffic   shared memory, without involving the nodes
+ *     logs                       requested from each node whose log has changed
+ *     elections                  cluster events, and reports from the nodes (election-watch.ts)
+ *     messages                   those on links with a fault, or all of them in slow motion
  *     calls                      the diagnostics channel `balsa:call` (calls.ts)
  *
- * Nothing of this exists while nobody records.
+ * All polling and subscriptions stop when the recorder is disposed, so a cluster that nobody
+ * records pays nothing.
  */
 import { setMaxListeners } from 'node:events';
 import { isRaftError } from '../../base/errors.js';
@@ -31,22 +34,22 @@ import { isSettledLeader, type SeenCluster, type SeenStatus } from './live-clust
 import { wordsOf } from './message-words.js';
 
 export interface RecordingOptions {
-  /** Hears what is new, in the order of `at`, which counts the ms since the recording began. */
+  /** Receives each batch of new events, sorted by `at`, the ms since the recording began. */
   readonly onEvents: (events: readonly RecordedEvent[]) => void;
 }
 
-/** How often the cluster is looked at. */
+/** The polling interval. */
 const lookEveryMs = 100;
-/** Traffic and load are measured over so many looks. A shorter time gives restless curves. */
+/** Traffic and load are averaged over this many polls. A shorter period makes the charts noisy. */
 const looksPerMeasure = 5;
-/** So many messages are shown between two looks. More would be a blur. */
+/** The maximum number of messages recorded per poll. More would be unreadable. */
 const messagesMax = 200;
-/** A node that does not answer in this time is asked again later. */
+/** The timeout for a log request. A request that times out is retried on a later poll. */
 const patienceMs = 1_000;
 
 /**
- * Records a cluster until disposed, or until the cluster closes. The first events show all of it.
- * Throws `RAFT_STOPPED` for a closed cluster.
+ * Records a cluster until the returned handle is disposed or the cluster closes. The first events
+ * describe its complete state. Throws `RAFT_STOPPED` if the cluster is closed.
  *
  * @example
  * using recording = recordCluster(cluster, { onEvents: (events) => projector.add(events) });
@@ -63,18 +66,20 @@ class Recorder implements Disposable {
   readonly #calls: CallWatch;
   readonly #elections: ElectionWatch;
   readonly #ending = new AbortController();
-  /** What was last told of each node, log and link, as JSON. */
+  /**
+   * The last state emitted for each subject (a node, a log, the members), to suppress duplicates.
+   */
   readonly #told = new Map<string, string>();
   #faults: ReadonlyMap<string, FaultInForce> = new Map();
-  /** The ends of the logs for which a node is being asked. */
+  /** For each node, the log position for which its log tail was last requested. */
   readonly #asked = new Map<string, string>();
-  /** Steps of elections that the status does not show yet. */
+  /** Election steps that were reported but that the node status does not reflect yet. */
   readonly #steps: ElectionEvent[] = [];
   #nodes: readonly string[] = [];
   #fresh: RecordedEvent[] = [];
   #toldAt = 0;
   #looks = 0;
-  /** Seen since the last look. */
+  /** The number of messages seen since the last poll. */
   #messages = 0;
   #measured: Measure;
   #timer: Timer | undefined;
@@ -82,7 +87,7 @@ class Recorder implements Disposable {
   constructor(cluster: SeenCluster, { onEvents }: RecordingOptions) {
     this.#cluster = cluster;
     this.#onEvents = onEvents;
-    // Each question for a log listens, and there may be more than ten nodes.
+    // Each log request adds an abort listener, and there may be more than ten nodes.
     setMaxListeners(0, this.#ending.signal);
     this.#measured = measure(cluster);
     this.#listeners = [
@@ -119,7 +124,7 @@ class Recorder implements Disposable {
     this.#timer = systemClock.setTimer(lookEveryMs, this.#look, { keepsAlive: false });
   };
 
-  /** Hands out what was seen since the last time. */
+  /** Emits the buffered events in time order. Times never go backwards between batches. */
   #tell(): void {
     if (this.#fresh.length === 0) return;
     const events = this.#fresh.map((event) => {
@@ -131,7 +136,10 @@ class Recorder implements Disposable {
     this.#onEvents(events);
   }
 
-  /** A fault may begin and end between two looks, and so may a term. */
+  /**
+   * Handles a cluster event by sampling the status immediately, because a fault or a term can begin
+   * and end between two polls.
+   */
   #hear(event: ClusterEvent): void {
     if (event.kind === 'closed') {
       this[Symbol.dispose]();
@@ -144,7 +152,10 @@ class Recorder implements Disposable {
     this.#see();
   }
 
-  /** A step gets the time of the first status that shows it, so a jump to the step shows it, too. */
+  /**
+   * Emits each pending election step once the status reflects it, with the time of that status.
+   * Jumping to the step in the dashboard then shows its effect too.
+   */
   #seeSteps(at: number, { nodes }: SeenStatus): void {
     for (const step of this.#steps.splice(0)) {
       if (nodes.some((node) => isBefore(node, step))) this.#steps.push(step);
@@ -152,6 +163,7 @@ class Recorder implements Disposable {
     }
   }
 
+  /** Samples the members, node status and faults, and buffers an event for each change. */
   #see(): void {
     const at = this.#now;
     const status = this.#cluster.status();
@@ -167,14 +179,17 @@ class Recorder implements Disposable {
         this.#fresh.push({ kind: 'fault', at, fault, ...event, isOver: true });
     }
     for (const [fault, event] of faults) {
-      // A fault of all links has other links when nodes come and go.
+      // A fault on all links is emitted again when its links change, as nodes are added or removed.
       if (String(this.#faults.get(fault)?.links) === String(event.links)) continue;
       this.#fresh.push({ kind: 'fault', at, fault, ...event, isOver: false });
     }
     this.#faults = faults;
   }
 
-  /** Forgets nodes that are gone. A later node may have the name of a learner. */
+  /**
+   * Records membership changes, and forgets the state of nodes that are gone, because a later node
+   * may reuse the name of a removed learner.
+   */
   #seeMembers(at: number, { nodes, configuration }: SeenStatus): void {
     const ids = nodes.map(({ id }) => id);
     for (const id of this.#nodes.filter((before) => !ids.includes(before))) {
@@ -202,11 +217,12 @@ class Recorder implements Disposable {
     this.#fresh.push({ at, ...updates });
   }
 
-  /** Asks a running node for the end of its log if that may have changed since the last answer. */
+  /** Requests the log tail of a running node if it may have changed since the last request. */
   #askForLog({ id, state, ...gauges }: NodeStatus): void {
     const { incarnation, firstLogIndex, lastLogIndex, lastLogTerm } = gauges;
     const end = `${incarnation} ${firstLogIndex} ${lastLogIndex} ${lastLogTerm}`;
-    // The next process that runs the cluster counts its incarnations anew.
+    // Forget the position, because the next process that runs the cluster restarts incarnation
+    // numbers.
     if (state === 'down') this.#asked.delete(id);
     if (state !== 'running' || this.#asked.get(id) === end) return;
     this.#asked.set(id, end);
@@ -232,7 +248,7 @@ class Recorder implements Disposable {
     const at = this.#now;
     const links = now.traffic.flatMap(({ source: from, destination: to, messages }) => {
       const link = before.traffic.find((one) => one.source === from && one.destination === to);
-      // A link that comes into sight has carried its messages over an unknown time.
+      // A newly seen link counts as idle, because its total accumulated over an unknown period.
       const sent = messages - (link?.messages ?? messages);
       return sent > 0 ? { from, to, perSecond: Math.round(sent / seconds) } : [];
     });
@@ -246,7 +262,7 @@ class Recorder implements Disposable {
     this.#tellUnlessIdle('load', callsPerSecond > 0 || latency.p50Ms !== null, load);
   }
 
-  /** One event says that there is nothing. Those that would follow say the same. */
+  /** Buffers an event, except that only the first of consecutive idle events is kept. */
   #tellUnlessIdle(name: string, isBusy: boolean, event: RecordedEvent): void {
     const before = this.#told.get(name);
     this.#told.set(name, isBusy ? 'busy' : 'idle');
@@ -258,12 +274,12 @@ class Recorder implements Disposable {
   }
 }
 
-/** A time in ms without the digits that nobody can see. */
+/** Rounds a time in ms to whole microseconds. */
 function inMicros(ms: number): number {
   return Math.round(ms * 1_000) / 1_000;
 }
 
-/** What is told when it differs from what was told before. */
+/** The events that are emitted only when they differ from the previous one for their subject. */
 type Update = MembersEvent | NodeEvent | LogEvent | PaceEvent;
 
 const electionSteps = new Map<ClusterEvent['kind'], 'campaigned' | 'won' | 'stepped down'>([
@@ -272,7 +288,10 @@ const electionSteps = new Map<ClusterEvent['kind'], 'campaigned' | 'won' | 'step
   ['leader-stepped-down', 'stepped down'],
 ]);
 
-/** A node reports a step of an election before it updates its gauges. */
+/**
+ * Whether a node's status still predates an election step. This happens because a node reports the
+ * step before it updates its gauges in shared memory.
+ */
 function isBefore(node: NodeStatus, { id, term, step }: ElectionEvent): boolean {
   if (node.id !== id || node.state !== 'running') return false;
   if (node.currentTerm !== term) return node.currentTerm < term;
@@ -281,7 +300,7 @@ function isBefore(node: NodeStatus, { id, term, step }: ElectionEvent): boolean 
 
 function eventOf(node: NodeStatus): NodeEvent {
   const { id, state, currentTerm: term, votedFor = null } = node;
-  // The gauges of a dead node still show its last moment.
+  // The gauges of a crashed node still show its last role and leader, so override them.
   const { role, leaderId = null } = state === 'down' ? { role: 'follower' as const } : node;
   const { commitIndex, lastApplied, firstLogIndex, lastLogIndex, failure } = node;
   const progress = { commitIndex, lastApplied, firstLogIndex, lastLogIndex };
@@ -299,10 +318,14 @@ function measure(cluster: SeenCluster): Measure {
   return { atMs: systemClock.nowMs(), traffic: cluster.traffic(), nodes: cluster.status().nodes };
 }
 
-/** One node answers each write. The others only apply it, and so does the replay of a log. */
+/**
+ * Counts the client writes between two measurements. It uses `writesServed` because exactly one
+ * node responds to each write, whereas every node applies it, and again when replaying its log.
+ */
 function writesOf(before: Measure, now: Measure): number {
   if (now.nodes.some((node) => 'writesServed' in node)) return growth('writesServed', before, now);
-  // A host of 0.3.0 or earlier counts only what is applied. So only a settled leader can tell.
+  // Hosts running 0.3.0 or earlier count only applied commands. That count is meaningful only on a
+  // leader that has finished replaying its log.
   const nodes = before.nodes.filter((first) => {
     const last = now.nodes.find(({ id }) => id === first.id);
     return isSettledLeader(first) && last?.currentTerm === first.currentTerm;
@@ -310,7 +333,7 @@ function writesOf(before: Measure, now: Measure): number {
   return growth('commandsApplied', { ...before, nodes }, now);
 }
 
-/** By how much a counter has risen, on the nodes that both measures have. */
+/** Returns the total increase of a counter over the nodes that appear in both measurements. */
 function growth(
   counter: 'writesServed' | 'readsServed' | 'commandsApplied',
   before: Measure,
@@ -318,7 +341,7 @@ function growth(
 ): number {
   return before.nodes.reduce((sum, { id, [counter]: first = 0 }) => {
     const last = now.nodes.find((node) => node.id === id)?.[counter] ?? first;
-    // A node that has started again counts from 0.
+    // A restarted node counts from 0 again.
     return sum + (last < first ? last : last - first);
   }, 0);
 }

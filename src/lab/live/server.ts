@@ -1,4 +1,15 @@
-/** The server of the live page. `recording/live.ts` says what it serves. */
+/**
+ * The dashboard's HTTP server. It listens on 127.0.0.1, authenticates each request (`gate.ts`), and
+ * passes it to the callbacks in `ServerParts`:
+ *
+ *     GET  /         the page
+ *     GET  /events   the cluster's recording, as server-sent events
+ *     POST /order    a command, such as injecting a fault
+ *     POST /store    a query about the store's data
+ *
+ * `recording/live.ts` defines the payloads. The server may run inside the user's application, so it
+ * limits connections, body sizes and backlog, and a failed request only closes its connection.
+ */
 import { createHash } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -7,11 +18,16 @@ import type { OrderResult } from '../recording/live.js';
 import type { Viewer } from './broadcaster.js';
 import { type Denial, Gate } from './gate.js';
 
-/** Only programs on this machine reach it. */
+/** The loopback address, so that only processes on this machine can connect. */
 const host = '127.0.0.1';
-/** An order is short. Only a value that somebody types into the console could be long. */
+/**
+ * The size limit of a request body. Commands are short, except for a value typed into the console.
+ */
 const bodyBytesMax = 2 ** 16;
-/** Bytes that wait for a reader who is too slow. It is sent away, and gets all anew. */
+/**
+ * The limit on unsent bytes for a slow event-stream reader. Beyond it, the reader is disconnected,
+ * and receives the recording from the start when it reconnects.
+ */
 const backlogBytesMax = 2 ** 25;
 const connectionsMax = 100;
 const requestMsMax = 10_000;
@@ -19,9 +35,11 @@ const requestMsMax = 10_000;
 export interface ServerParts {
   readonly port: number;
   readonly html: string;
-  /** Hands out the recording until disposed. */
+  /** Subscribes a viewer to the recording until the returned handle is disposed. */
   readonly show: (viewer: Viewer) => Disposable;
+  /** Executes a command posted to `/order`. */
   readonly carryOut: (order: unknown) => Promise<OrderResult>;
+  /** Responds to a query posted to `/store`. */
   readonly answer: (question: unknown) => Promise<unknown>;
 }
 
@@ -32,7 +50,7 @@ export class PageServer implements AsyncDisposable {
   readonly #gate: Gate;
   readonly #headers: Readonly<Record<string, string>>;
 
-  /** Rejects with `RAFT_INVALID_OPTION` if the port cannot be used. */
+  /** Starts listening. Rejects with `RAFT_INVALID_OPTION` if the port cannot be used. */
   static async open(parts: ServerParts): Promise<PageServer> {
     const server = createServer({ requestTimeout: requestMsMax, headersTimeout: requestMsMax });
     server.maxConnections = connectionsMax;
@@ -48,7 +66,7 @@ export class PageServer implements AsyncDisposable {
     this.#headers = headersFor(parts.html);
     this.url = `http://${host}:${port}/?token=${this.#gate.token}`;
     server.on('request', (request, response) => {
-      // The browser has gone meanwhile, or the cluster has. The program must not notice.
+      // The browser disconnected or the cluster closed. Neither may affect the application.
       this.#answer(request, response).catch(() => response.destroy());
     });
   }
@@ -75,7 +93,7 @@ export class PageServer implements AsyncDisposable {
   }
 
   #end(response: ServerResponse, { status, text }: Denial, type: string): void {
-    // What is left of a body that was refused is not read.
+    // Close the connection, because the rest of an oversized body is left unread.
     if (status === 413) response.setHeader('connection', 'close');
     response.writeHead(status, { ...this.#headers, 'content-type': `${type}; charset=utf-8` });
     response.end(text);
@@ -111,7 +129,7 @@ export class PageServer implements AsyncDisposable {
 const methods = new Map([
   ['/', 'GET'],
   ['/events', 'GET'],
-  // What earlier releases call /events.
+  // The name of /events in earlier releases.
   ['/film', 'GET'],
   ['/order', 'POST'],
   ['/store', 'POST'],
@@ -124,7 +142,10 @@ function refuseRoute({ method }: IncomingMessage, path: string): Denial | undefi
   return { status: 405, text: `Refused: only ${expected} works here.\n` };
 }
 
-/** `undefined`: it is too long. Rejects if the connection ends before the body. */
+/**
+ * Reads the request body, or resolves to `undefined` if it is too large. Rejects if the connection
+ * closes before the body is complete.
+ */
 async function readBody(request: IncomingMessage): Promise<string | undefined> {
   const chunks: Buffer[] = [];
   let byteLength = 0;
@@ -145,8 +166,9 @@ function parse(body: string): unknown {
 }
 
 /**
- * The browser runs only the script of this page, and lets it talk to this server only. So nothing
- * that a key or a value contains can become code, or leave the machine.
+ * Builds the security headers. The content security policy allows only the page's own script and
+ * style, identified by hash, and connections only to this server. The contents of a key or value
+ * therefore cannot run as code or leave the machine.
  */
 function headersFor(html: string): Readonly<Record<string, string>> {
   const hashes = (element: string): string => {
@@ -171,7 +193,7 @@ function headersFor(html: string): Readonly<Record<string, string>> {
     'cache-control': 'no-store',
     'cross-origin-opener-policy': 'same-origin',
     'cross-origin-resource-policy': 'same-origin',
-    // The address has the token.
+    // The URL contains the secret token.
     'referrer-policy': 'no-referrer',
     'x-content-type-options': 'nosniff',
   };
@@ -183,7 +205,7 @@ function unusable(port: number, cause: NodeJS.ErrnoException): RaftError {
   return new RaftError('RAFT_INVALID_OPTION', message, { cause, details: { option: 'port' } });
 }
 
-/** Rejects as `PageServer.open` would, if the port cannot be used now. */
+/** Tests whether a port is available now, and rejects as `PageServer.open` would if it is not. */
 export async function checkPort(port: number): Promise<void> {
   const server = createServer();
   await listen(server, port);

@@ -1,4 +1,7 @@
-/** The caches of a store for the page. */
+/**
+ * Lists a store's caches (`balsa/cache`) for the dashboard, ten per page. Each row has the cache's
+ * size and statistics, plus its hits and misses in the last minute.
+ */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { systemClock } from '../../../base/time/clock.js';
 import { cacheNamesFrom, cacheOverviewOf } from '../../../features/cache/overview.js';
@@ -9,7 +12,7 @@ import { KeptAnswers } from './kept-answers.js';
 const cachesMax = 10;
 
 export class CacheBrowser {
-  /** The size of a cache is the sum over its whole directory. */
+  /** Rows are memoized because computing a cache's size can require reading all of its records. */
   readonly #rows = new KeptAnswers<CacheRow>();
   readonly #growth = new Growth();
 

@@ -1,7 +1,11 @@
-/** By how much counters have grown in the last minute. The store keeps only their totals. */
+/**
+ * Computes how much counters have increased in the last minute, for dashboard figures such as
+ * recently completed jobs and cache hits. The store keeps only running totals, so `Growth` keeps a
+ * sliding window of samples for each named counter.
+ */
 
 const windowMs = 60_000;
-/** A sample is kept a little longer, so that a page that asks seldom still spans the window. */
+/** Samples are kept a little longer than the window, so that infrequent polls still span it. */
 const keptMs = 80_000;
 
 interface Sample {
@@ -10,16 +14,19 @@ interface Sample {
 }
 
 export class Growth {
-  /** By the name of a counter, the oldest first. */
+  /** The samples of each counter, oldest first. */
   readonly #samples = new Map<string, readonly Sample[]>();
 
-  /** Notes a total. Returns the growth since the last sample that is a minute old, or the first. */
+  /**
+   * Records a sample. Returns the increase (`by`) and elapsed time (`withinMs`) since the newest
+   * sample that is at least a minute old, or since the oldest sample if none is.
+   */
   note(name: string, now: Sample): { readonly by: number; readonly withinMs: number } {
     for (const [other, samples] of this.#samples) {
       if ((samples.at(-1)?.atMs ?? 0) < now.atMs - keptMs) this.#samples.delete(other);
     }
     const known = this.#samples.get(name) ?? [];
-    // A counter falls when its queue or cache is cleared.
+    // A total decreases when its queue or cache is cleared.
     const isReset = now.total < (known.at(-1)?.total ?? 0);
     const recent = isReset ? [] : known.filter(({ atMs }) => atMs >= now.atMs - keptMs);
     const start = recent.findLastIndex(({ atMs }) => atMs <= now.atMs - windowMs);

@@ -1,13 +1,20 @@
-/** Answers that cost more in a larger store. So their share of its time is the same for any size. */
+/**
+ * Memoizes the dashboard's expensive queries, whose cost grows with the size of the store.
+ *
+ * Each result is reused for a period proportional to the time it took to compute. A page that polls
+ * a query therefore uses about the same small share of the store's time, however large the store
+ * is. Concurrent requests share one computation, and failures are not cached.
+ */
 import { systemClock } from '../../../base/time/clock.js';
 
-/** An answer is kept so many times as long as it took. */
+/** A result expires this many times its computation time after the computation began. */
 const keptFactor = 20;
 const keptMax = 32;
 
 export class KeptAnswers<Answer> {
   readonly #kept = new Map<string, { readonly answer: Promise<Answer>; untilMs: number }>();
 
+  /** Returns the memoized result for the key `question`, or computes it with `ask`. */
   get(question: string, ask: () => Promise<Answer>): Promise<Answer> {
     const beganMs = systemClock.nowMs();
     const known = this.#kept.get(question);

@@ -1,4 +1,11 @@
-/** The keys of a store for the page: what fills it, pages of keys, and their values as text. */
+/**
+ * The dashboard's key browser. `KeyBrowser` reports which key prefixes take up space in the store,
+ * lists keys page by page with value previews, and formats a single value as text.
+ *
+ * Listings come from node reports (`node-reports.ts`), and values from ordinary reads. The keys
+ * that balsa uses internally for queues, caches and idempotency records (`once`) are labelled as
+ * such, and are left out of a listing unless its prefix selects them.
+ */
 import { anyKey, keyBytes, keyText } from '../../../api/key-range.js';
 import { onceRange } from '../../../api/once-records.js';
 import { isRaftError } from '../../../base/errors.js';
@@ -19,11 +26,11 @@ import type { LiveStore } from '../live-cluster.js';
 import { KeptAnswers } from './kept-answers.js';
 import type { NodeReports } from './node-reports.js';
 
-/** A list reads no longer value. */
+/** Larger values are not read for a preview in the key list. */
 const previewBytesMax = 2 ** 14;
 const previewLengthMax = 200;
 const valueLengthMax = 100_000;
-/** The first key behind those of the caches: `0` follows `/`. */
+/** The first key after all cache keys. `0` is the character that follows `/`. */
 const afterCaches = `${cacheRoot.slice(0, -1)}0`;
 
 export class KeyBrowser {
@@ -69,7 +76,10 @@ export class KeyBrowser {
     return this.#read(key, (value) => textOf(value, valueLengthMax));
   }
 
-  /** A value that cannot be decoded must not hide the others. */
+  /**
+   * Reads and formats a value. A decoding error is returned as text, so that one unreadable value
+   * does not fail the whole list.
+   */
   async #read(key: string, show: (value: unknown) => string): Promise<string> {
     try {
       const value = await this.#store.get(key);
@@ -81,7 +91,10 @@ export class KeyBrowser {
     }
   }
 
-  /** A node leaves out one prefix, which is that of the queues. The caches are skipped here. */
+  /**
+   * Fetches one page of keys. A node can exclude only one given prefix, which is used for the
+   * queues, so cache keys are skipped here with a second request.
+   */
   async #list(prefix: string, from: string): Promise<Reports['keys']> {
     const deeper = prefix.startsWith(queuePrefix) ? rootPrefix : queuePrefix;
     const query = { prefix: bytesOfKey(prefix), from: bytesOfKey(from), deeper };
@@ -95,7 +108,7 @@ export class KeyBrowser {
   }
 }
 
-/** One line. */
+/** Formats a value as a short, single-line preview. */
 export function previewOf(value: unknown): string {
   const limits = { maxArrayLength: 30, maxStringLength: previewLengthMax };
   const layout = { breakLength: Infinity, compact: true };
@@ -107,13 +120,14 @@ export function textOf(value: unknown, lengthMax: number): string {
   return inspectText(value, { lengthMax, depth: 20, ...limits });
 }
 
+/** Classifies a key as internal to a feature (`once`, `cache`, `queue`) or as an ordinary `key`. */
 export function kindOf(key: string): KeyRow['kind'] {
   if (key.startsWith(onceRange.prefix)) return 'once';
   if (key.startsWith(cacheRoot)) return 'cache';
   return key.startsWith(rootPrefix) || key.startsWith(rulesKeyOf('')) ? 'queue' : 'key';
 }
 
-/** A key as the reports of a node have it. */
+/** Encodes a key as node reports expect it: one Latin-1 character per byte. */
 export function bytesOfKey(key: string): string {
   return Buffer.from(keyBytes(key, anyKey)).toString('latin1');
 }

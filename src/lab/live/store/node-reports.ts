@@ -1,4 +1,8 @@
-/** Chooses the node that answers a question about the store, and asks it. */
+/**
+ * Fetches diagnostic reports about the store's data (space usage, key listings, locks) for the
+ * dashboard. `NodeReports` chooses which node to query for each kind of report. It fails with
+ * `RAFT_NODE_DOWN` if the cluster is unreachable, or if a report needs a leader and none is ready.
+ */
 import { RaftError } from '../../../base/errors.js';
 import { allSettled } from '../../../base/runtime/promises.js';
 import { wallClockMs } from '../../../base/time/clock.js';
@@ -6,9 +10,9 @@ import type { Presence } from '../../../sharing/socket/presence.js';
 import type { NodeStatus, ReportQuery, Reports } from '../../../status/status.js';
 import { isSettledLeader, type LiveCluster } from '../live-cluster.js';
 
-/** For what a node knows at once, and for a walk through all its keys. */
+/** Timeouts for a report that a node can give immediately, and for one that scans its keys. */
 const timeoutsMs = { quick: 3_000, walk: 60_000 } as const;
-/** A follower that lacks no more entries than this may answer for the leader. */
+/** A follower may respond in place of the leader if it lags by at most this many entries. */
 const lagMax = 64;
 
 export class NodeReports {
@@ -19,14 +23,14 @@ export class NodeReports {
     this.#cluster = cluster;
   }
 
-  /** A cluster of this process has only this one. */
+  /** Lists the processes that use the store. For an in-process cluster, that is only this one. */
   async presence(): Promise<Presence> {
     const own = { pid: process.pid, name: 'this program', since: this.#since };
     this.#checkPresent();
     return (await this.#cluster.presence?.()) ?? { hosts: [own], clients: [] };
   }
 
-  /** Of each running node that answers. */
+  /** Returns the space usage of each running node that responds. */
   async usages(): Promise<(Reports['usage'] & { readonly node: string })[]> {
     const limit = { timeoutMs: timeoutsMs.quick };
     const asked = this.#running.map(async ({ id }) => {
@@ -36,13 +40,16 @@ export class NodeReports {
     return results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
   }
 
-  /** The leader has seen every write that was answered. */
+  /** Requests a report from the leader, whose state includes every acknowledged write. */
   ofLeader<Name extends 'keys' | 'locks'>(name: Name, query: ReportQuery): Promise<Reports[Name]> {
     const limit = { timeoutMs: timeoutsMs.walk };
     return this.#cluster.reports.report(this.#leader.id, [name, query], limit);
   }
 
-  /** A follower does this work if one can, because no call waits for a single follower. */
+  /**
+   * Requests the space used per key prefix. This scan runs on an up-to-date follower if possible,
+   * because client calls never wait for one particular follower.
+   */
   prefixes(query: ReportQuery): Promise<Reports['prefixes']> {
     const leader = this.#leader;
     const follower = this.#running.findLast(({ id, leaderId, lastApplied }) => {
@@ -59,7 +66,10 @@ export class NodeReports {
     return this.#cluster.status().nodes.filter(({ state }) => state === 'running');
   }
 
-  /** While a new leader replays its log, its state is of the past. */
+  /**
+   * The current leader. Throws if there is none, or if it is still replaying its log, because its
+   * state is stale until then.
+   */
   get #leader(): NodeStatus {
     const leaders = this.#running.filter(({ role }) => role === 'leader');
     const [leader] = leaders.sort((a, b) => b.currentTerm - a.currentTerm);

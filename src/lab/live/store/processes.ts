@@ -1,4 +1,10 @@
-/** The processes of a store, the space that they have, and the locks that they hold. */
+/**
+ * Builds two of the dashboard's views of a store. `overviewOf` lists the connected processes, past
+ * host failovers and space usage. `locksOf` lists the locks with their holders and waiters.
+ *
+ * Several processes can share one store. The *host* is the process that runs the nodes, and the
+ * others connect to it as clients (shown as `guest`, or as `command` for CLI tools).
+ */
 import { isPeerOwner } from '../../../protocol/frames.js';
 import {
   type ConnectedClient,
@@ -11,6 +17,10 @@ import type { NodeReports } from './node-reports.js';
 
 const resources = ['bytes', 'keys', 'memory', 'disk'] as const;
 
+/**
+ * Builds the overview, showing the fullest node for each resource. Never rejects: an error is
+ * reported in `problem`.
+ */
 export async function overviewOf(
   nodes: NodeReports,
 ): Promise<Omit<Overview, 'access' | 'isAttached' | 'isReadOnly'>> {
@@ -20,7 +30,8 @@ export async function overviewOf(
       const rows = usages.flatMap(({ node, [resource]: use }) => {
         return use === undefined ? [] : { resource, node, ...use };
       });
-      // Nodes that are about equally full do not take turns.
+      // Compare whole percentages, so that the display does not flip between almost equally full
+      // nodes.
       return rows.sort((a, b) => Math.floor(100 * b.ratio) - Math.floor(100 * a.ratio)).slice(0, 1);
     });
     const hosts = presence.hosts.map(({ pid, name, since }) => ({ pid, name, since })).reverse();
@@ -49,7 +60,7 @@ export async function locksOf(nodes: NodeReports, prefix: string): Promise<Answe
   };
 }
 
-/** A process may have several clients, one for each thread. */
+/** Returns one row per process, applications first. A process may have one client per thread. */
 function processesOf({ hosts, clients }: Presence): ProcessRow[] {
   const rows: ProcessRow[] = hosts.slice(-1).map(({ pid, name, since }) => {
     return { pid, name, since, role: 'host' };
@@ -71,7 +82,10 @@ function roleOf({ isOperator, process: run }: ConnectedClient): ProcessRow['role
   return run?.pid === process.pid ? 'this dashboard' : 'command';
 }
 
-/** Any owner but a peer is a thread of the host. */
+/**
+ * Describes the process behind a lock owner id. An owner that is not a peer (a client in another
+ * process) is a thread of the host.
+ */
 function nameOfOwner(owner: string, { hosts, clients }: Presence): string {
   if (owner === '') return 'a thread that has ended';
   const client = isPeerOwner(owner)

@@ -1,4 +1,8 @@
-/** The queues of a store for the page: their figures, workers, schedules and jobs. */
+/**
+ * Builds the dashboard's paginated views of a store's job queues (`balsa/queue`): the queues with
+ * their statistics, their schedules, and the jobs in a given state. Each function returns up to ten
+ * rows and a `next` cursor. Job data, results and errors are converted to text of limited length.
+ */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { shortened } from '../../../base/print/text-buffer.js';
 import { systemClock } from '../../../base/time/clock.js';
@@ -36,7 +40,10 @@ export async function queuesOf(
   return { rows: await Promise.all(rows), next: names[queuesMax] };
 }
 
-/** A cursor is the place of a queue in the question, a slash, and the name of a schedule. */
+/**
+ * Returns one page of the schedules of several queues. The cursor has the form
+ * `<index in queues>/<schedule name>`.
+ */
 export async function schedulePageOf(
   store: BalsaStore,
   { queues, from = '0/' }: StoreQueries['schedules'],

@@ -1,4 +1,11 @@
-/** The orders of the page that change the data of a store. Each rejects if it has changed nothing. */
+/**
+ * Executes the dashboard's commands (`StoreOrder`s) that change data: retrying, cancelling or
+ * removing jobs, pausing or resuming a queue, clearing a cache, deleting a key and breaking a lock.
+ *
+ * The page may be out of date, so some commands carry the job state, revision or lock token that
+ * the user saw. If a command no longer applies, it changes nothing and rejects with a message for
+ * the user.
+ */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { assertNever, isRaftError, RaftError } from '../../../base/errors.js';
 import { clearCache } from '../../../features/cache/overview.js';
@@ -7,7 +14,7 @@ import { openQueue } from '../../../features/queue/index.js';
 import type { StoreOrder } from '../../recording/live.js';
 import { kindOf } from './keys.js';
 
-/** Resolves to what to tell the person. */
+/** Executes one command and resolves to a confirmation message for the user. */
 export async function changeStore(
   store: BalsaStore,
   order: StoreOrder,
@@ -39,7 +46,7 @@ export async function changeStore(
       );
     }
     case 'delete-key': {
-      // The counts of a queue or a cache would be wrong from then on.
+      // Deleting an internal key directly would corrupt the counters of its queue or cache.
       if (kindOf(order.key) === 'queue') throw refused('This key is of a queue. Remove its job.');
       if (kindOf(order.key) === 'cache') throw refused('This key is of a cache. Clear the cache.');
       if (kindOf(order.key) === 'once') throw refused('This key is a record of once.');

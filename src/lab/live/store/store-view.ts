@@ -1,4 +1,11 @@
-/** Answers what the page asks about the data of a store (`recording/store-view.ts`). It only reads. */
+/**
+ * Handles the dashboard's read-only queries about a store's data: the overview, keys, locks,
+ * queues, jobs, workers, schedules and caches.
+ *
+ * The browser posts JSON whose `part` names the view that it wants. `StoreView` validates the other
+ * fields and dispatches to that view's reader. `recording/store-view.ts` defines the queries and
+ * their responses.
+ */
 
 import {
   checkOption,
@@ -67,7 +74,7 @@ export class StoreView {
     };
   }
 
-  /** `given` comes from outside. Never rejects: the reply says why there is no answer. */
+  /** Validates and runs an untrusted query. Never rejects: a failure is reported in the reply. */
   async answer(given: unknown): Promise<Reply<Part>> {
     using _own = ownReads();
     try {
