@@ -1,6 +1,11 @@
 /**
- * Where load comes from: the thread that measures, or several threads of a pool, each with a
- * client of its own that talks to the nodes directly.
+ * Decides where the load generator (`load.ts`) runs in a benchmark: on the current thread, on
+ * several simulated clients in virtual time, or on a pool of worker threads that each have their
+ * own client and talk to the nodes directly.
+ *
+ * Each variant returns a `Clients` function, which runs the load for a given time. With several
+ * clients, the concurrency and the rate are divided among them. Every run of every client gets a
+ * distinct `loadId`, so that its writes can be identified when the store is verified.
  */
 import type { WorkerOptions } from 'node:worker_threads';
 import { Piscina } from 'piscina';
@@ -15,12 +20,12 @@ interface LoadContext {
   readonly signal: AbortSignal;
 }
 
-/** Puts load on a store for some time; resolves to one report for each client. */
+/** Runs the load for this many seconds, and resolves to one report per client. */
 export type Clients = (seconds: number) => Promise<readonly LoadReport[]>;
 
 /**
- * One client, on this thread. Each call is a load with the next id, from `firstLoadId` on: loads
- * that write the same keys have different ones.
+ * Runs the load with one client on this thread. Successive runs get ids from `firstLoadId` upwards,
+ * because loads that write the same keys must have different ids.
  */
 export function clientHere(
   store: LoadTarget,
@@ -38,12 +43,15 @@ export function clientHere(
   };
 }
 
-/** Threads that put load on a cluster, each with a client of its own. */
+/** A pool of worker threads that generate load, each with its own client. */
 export type LoadPool = Piscina<LoadTask, LoadReport>;
 
 const loadWorker = builtFile('workers/load.js');
 
-/** A workload may need the loaders of this thread. They come with `execArgv` and `env`. */
+/**
+ * Starts the pool. Pass `execArgv` and `env` if a custom workload needs this thread's module
+ * loaders.
+ */
 export function openLoadPool(
   threads: number,
   { execArgv = [], env }: WorkerOptions = {},
@@ -55,23 +63,29 @@ export function openLoadPool(
     execArgv: [...execArgv, ...options.execArgv],
     minThreads: threads,
     maxThreads: threads,
-    // A thread that has compiled the code stays.
+    // Keep idle threads alive, so that their JIT-compiled code is reused.
     idleTimeout: Number.POSITIVE_INFINITY,
-    // Its client needs the event loop between two loads, too.
+    // Don't block idle threads: their clients need the event loop between runs too.
     atomics: 'disabled',
   });
 }
 
 type SharedLoad = Pick<LoadSize, 'outstanding' | 'rate'> & LoadSpec;
 
-/** The part of a load that one of several clients makes. */
+/**
+ * Returns the share of a load for client number `at` out of `of`. The phases are staggered, so that
+ * the calls of a fixed-rate load are evenly spaced.
+ */
 function shareOf(load: SharedLoad, { at, of }: Record<'at' | 'of', number>): LoadSpec {
   const { outstanding, rate, phase = 0 } = load;
   const own = Math.floor(outstanding / of) + (at < outstanding % of ? 1 : 0);
   return { ...load, outstanding: own, rate: rate && rate / of, phase: (at + phase) / of };
 }
 
-/** Simulated clients that share a load. The seed decides the phase of an open loop. */
+/**
+ * Runs the load on simulated clients in virtual time. For a fixed-rate load, the seed determines
+ * when the first call is made.
+ */
 export function clientsInVirtualTime(
   stores: readonly LoadTarget[],
   size: SharedLoad,
@@ -81,7 +95,7 @@ export function clientsInVirtualTime(
   const prng = new Prng(seed).fork('phase');
   let loadId = firstLoadId - 1;
   return async (seconds) => {
-    // The first call stays within the load, however low the rate is.
+    // Scale the phase so that the first call falls within the run, however low the rate is.
     const phase = prng.next() * Math.min(1, seconds * (size.rate ?? 0));
     const loads = stores.map((store, at) => {
       loadId += 1;
@@ -96,7 +110,9 @@ export function clientsInVirtualTime(
 
 let lastSeries = 0;
 
-/** One client on each thread of a pool, which share the calls that are under way, and the rate. */
+/**
+ * Runs the load with one client on each thread of a pool, dividing the concurrency and the rate.
+ */
 export function clientsOn(
   pool: LoadPool,
   cluster: Pick<Cluster, 'port'>,
@@ -118,7 +134,7 @@ export function clientsOn(
     try {
       return await Promise.all(tasks);
     } catch (error) {
-      // The pool has an error of its own for a task that was aborted.
+      // Throw the signal's reason instead of the pool's own error for an aborted task.
       signal.throwIfAborted();
       throw error;
     }

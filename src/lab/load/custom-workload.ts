@@ -1,4 +1,8 @@
-/** A user's workload: a module whose default export makes one call. */
+/**
+ * Lets a benchmark run a user-supplied workload instead of the load generator's built-in gets and
+ * sets. A workload is a module whose default export performs one operation on the store and returns
+ * a promise. This file imports such a module and adapts it to the generator's `CustomCall`.
+ */
 import type { ReadOptions } from '../../api/store.js';
 import type { Prng } from '../../base/prng.js';
 import { isThenable } from '../../base/runtime/promises.js';
@@ -7,15 +11,15 @@ import { bindMethods } from '../../client/bound-methods.js';
 import type { CustomCall, LoadTarget } from './load.js';
 import { aliasMachine } from './machine-alias.js';
 
-/** What the load has drawn for one call. */
+/** The inputs that the load generator chose for one call. */
 interface Draw {
   readonly key: string;
   readonly value: Uint8Array;
   readonly isRead: boolean;
   readonly readOptions: ReadOptions | undefined;
-  /** No other call on this cluster has it. */
+  /** An id that is unique among all calls on this cluster. */
   readonly id: string;
-  /** From 0 to below 1. It follows from the seed. */
+  /** Returns a random number in [0, 1), determined by the seed. */
   readonly random: () => number;
 }
 
@@ -25,18 +29,23 @@ interface Caller {
   readonly store: LoadTarget;
   readonly prng: Prng;
   readonly loadId: number;
-  /** In virtual time, a call must never wait for the real event loop. */
+  /**
+   * Whether the load runs in virtual time, where a call must never wait for the real event loop.
+   */
   readonly isVirtual?: boolean;
   readonly machineName?: string | undefined;
   readonly readOptions?: ReadOptions | undefined;
 }
 
-/** Calls that never wait would starve the timers, and Ctrl-C. */
+/**
+ * After this many calls in one event-loop iteration, further calls wait for the next one. A
+ * workload that never really waits would otherwise starve timers and Ctrl-C.
+ */
 const callsPerTurnMax = 2 ** 16;
 
 export async function importWorkload(url: string): Promise<CustomWorkload> {
   const { default: exported } = await import(url);
-  // CommonJS that is made of TypeScript has one more level.
+  // CommonJS compiled from TypeScript nests the default export one level deeper.
   const workload = exported?.default ?? exported;
   if (typeof workload === 'function') return workload;
   throw new Error('its default export is no function');

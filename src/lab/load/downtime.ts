@@ -1,8 +1,10 @@
 /**
- * Measures downtime: the longest period in which writes were waiting or failing and none succeeded.
+ * Measures downtime during a benchmark: the longest period in which writes were waiting or failing
+ * and none succeeded.
  *
- * Each client records the gaps between its successful writes. No write succeeded where the gaps of
- * all clients overlap, and such an overlap counts from the moment when a write first waits in it.
+ * Each client of the load generator records the gaps between its successful writes (`WriteGaps`).
+ * No write succeeded where the gaps of all clients overlap, and such an overlap counts from the
+ * moment when a write first waits in it (`downtimeOf`).
  *
  *     client 1   ==✓      ====✗  ========✓     = waiting   ✓ success   ✗ failure
  *     client 2    ===✓       =========✓
@@ -38,7 +40,7 @@ export class WriteGaps {
   #waitingSinceMs = 0;
   #pending = 0;
 
-  /** `startMs` is in the past if the write was due before the load could make it. */
+  /** Records the start of a write. `startMs` is in the past if the write was issued late. */
   started(startMs: number): void {
     this.#pending += 1;
     if (this.#pending > 1) return;

@@ -1,4 +1,8 @@
-/** Kills the leader of a cluster that is under load, and times the failover. */
+/**
+ * Kills the leader of a cluster under write load and times the failover: how long until a new
+ * leader is elected, and until writes are acknowledged again. Used by the failover benchmarks and
+ * by the demonstration in `balsa start`.
+ */
 
 import { RaftError } from '../../base/errors.js';
 import { systemClock } from '../../base/time/clock.js';
@@ -7,23 +11,26 @@ import type { NodeId } from '../../raft/index.js';
 import type { NodeStatus } from '../../status/status.js';
 import type { SteadyLoad } from './steady-load.js';
 
-/** The end of one leader. Times are in ms since its thread was told to end. */
+/** The timings of one failover, in ms since the leader's thread was told to terminate. */
 export interface EndedLeader {
   readonly successor: { readonly nodeId: NodeId; readonly term: number; readonly afterMs: number };
-  /** A write that was sent after the leader's thread had ended was acknowledged. */
+  /** The time until the first acknowledgment of a write sent after the leader's thread exited. */
   readonly resumedAfterMs: number;
 }
 
 export interface EndLeaderOptions {
   readonly signal: AbortSignal;
-  /** See `CrashOptions`. Default true. */
+  /** Whether the other nodes are notified of the crash (see `CrashOptions`). Default true. */
   readonly announce?: boolean;
   readonly onDown?: (nodeId: NodeId) => void;
-  /** The thread of the old leader runs again. */
+  /** Called when the old leader's thread has restarted. */
   readonly onRestarted?: (nodeId: NodeId, afterMs: number) => void;
 }
 
-/** Ends the thread of the leader and waits until the cluster is whole and serves again. */
+/**
+ * Kills the leader's thread. Resolves once there is a new leader, writes succeed again, and the old
+ * leader has restarted or been removed.
+ */
 export async function endLeader(
   cluster: Cluster,
   load: SteadyLoad,
@@ -47,13 +54,13 @@ export async function endLeader(
     comesBack(cluster, nodeId, signal).then((isBack) => {
       if (isBack) onRestarted?.(nodeId, sinceMs());
     }),
-    // `--against` may give a cluster of an older release, which refuses the option.
+    // Omit the default: with `--against`, this may be an older release that rejects the option.
     cluster.crash([nodeId], announce ? {} : { announce }),
   ]);
   return { successor, resumedAfterMs: resumedAtMs - beganMs };
 }
 
-/** Resolves when the node starts again, or to false when somebody removes it first. */
+/** Resolves to true when the node restarts, or to false if it is removed first. */
 async function comesBack(cluster: Cluster, id: NodeId, signal: AbortSignal): Promise<boolean> {
   const decided = new AbortController();
   const options = {
@@ -65,21 +72,25 @@ async function comesBack(cluster: Cluster, id: NodeId, signal: AbortSignal): Pro
   return kind === 'node-started';
 }
 
-/** The leader with the term that it leads; whoever leads after it does so in a later one. */
+/** Waits for a leader and returns it with its term. Any successor will have a later term. */
 export async function leaderOf(
   cluster: Cluster,
   signal: AbortSignal,
 ): Promise<{ readonly nodeId: NodeId; readonly term: number }> {
   for (;;) {
     await cluster.waitForLeader({ signal });
-    // One look gives both: in the next one it may follow already, in the term of its successor.
+    // Read both from one status snapshot. In a second one, the node might already be a follower in
+    // its successor's term.
     const { leaderId, nodes } = cluster.status();
     const leader = nodes.find(({ id }) => id === leaderId);
     if (leader !== undefined) return { nodeId: leader.id, term: leader.currentTerm };
   }
 }
 
-/** What a node says. Its term may be older than that of the cluster: somebody else may campaign. */
+/**
+ * Returns a node's own status. Its term may lag behind the cluster's if another node is
+ * campaigning.
+ */
 export function statusOf(cluster: Cluster, id: NodeId): NodeStatus {
   const status = cluster.status().nodes.find((node) => node.id === id);
   if (status !== undefined) return status;

@@ -1,28 +1,31 @@
 /**
- * Latencies, counted.
+ * Latency histograms for the load generator and benchmarks, and the percentiles computed from them.
  *
- * A load generator shares its thread with the client that it measures, so a latency must cost it no
- * more than an increment.
+ * The generator shares its thread with the client that it measures, so recording a latency must
+ * cost no more than incrementing an array element. Buckets are 1 µs wide up to about 65 ms, 1 ms
+ * wide up to two minutes, and 1 s wide beyond that.
  */
 
-/** Up to here a count for every microsecond, above it one for every millisecond. */
+/** Latencies below this many microseconds have 1 µs buckets. Longer ones have 1 ms buckets. */
 const fineMicros = 2 ** 16;
-/** Above this, there is a count for every second. */
+/** Latencies above this many milliseconds have 1 s buckets. */
 const coarseMillis = 120_000;
-/** More than the longest run plus the longest timeout of a call. */
+/** The number of 1 s buckets. It exceeds the longest run plus the longest call timeout. */
 const extraSeconds = 8_000;
 /** A simulated round trip of 80 ms takes a few microseconds more, and must not count as 81 ms. */
 const toleranceMs = 0.01;
 
-/** Counts of latencies. Structured-cloneable, so that the counts of several threads can meet. */
+/** A latency histogram. It can be sent between threads, so that their counts can be combined. */
 export interface LatencyCounts {
-  /** By microsecond. */
+  /** Counts indexed by microsecond. */
   readonly fine: Uint32Array;
-  /** By millisecond, and from `coarseMillis` on by second. Rounded up. */
+  /**
+   * Counts indexed by millisecond, and above `coarseMillis` by second. Latencies are rounded up.
+   */
   readonly coarse: Uint32Array;
 }
 
-/** Percentiles, in whole microseconds; all 0 if nothing was counted. */
+/** Latency percentiles in integer microseconds. All are 0 if nothing was recorded. */
 export interface LatencyMicros {
   readonly p50: number;
   readonly p90: number;
@@ -56,7 +59,7 @@ export function addLatencies(one: LatencyCounts, other: LatencyCounts): LatencyC
   };
 }
 
-/** The percentiles of all counts together. */
+/** Returns the percentiles of several histograms combined. */
 export function summarizeLatencies(all: readonly LatencyCounts[]): LatencyMicros {
   const counted = all.flatMap(({ fine, coarse }) => [
     ...timesOf(fine, (at) => at),

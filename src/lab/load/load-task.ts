@@ -1,4 +1,11 @@
-/** A load as plain data, which any thread can run. */
+/**
+ * Describes a benchmark load as plain data (`LoadSpec`) that can be sent to any thread, and runs it
+ * there with the load generator of `load.ts`.
+ *
+ * `runLoadSpec` builds the parts that cannot be sent between threads: the seeded random generator
+ * and the user's custom workload, if any. `runLoadTask` is the entry point of a pool thread
+ * (`workers/load.ts`), and also opens that thread's client.
+ */
 
 import { Prng } from '../../base/prng.js';
 import { type ClientPort, openClient } from '../../client/port.js';
@@ -14,27 +21,36 @@ import {
 export interface LoadSpec
   extends Partial<LoadSize>,
     Pick<LoadOptions, 'readOptions' | 'hasTimeline'> {
-  /** The URL of a module that makes the calls. Default: sets and gets. */
+  /** The URL of a custom workload module that makes the calls. Default: sets and gets. */
   readonly workloadUrl?: string | undefined;
-  /** The `name` of the cluster's state machine: empty if it has none, absent without a machine. */
+  /**
+   * The `name` of the cluster's custom state machine: empty if it is unnamed, and absent if there
+   * is none.
+   */
   readonly machineName?: string | undefined;
 }
 
-/** What a load needs in virtual time, where it cannot wait for an import. */
+/**
+ * The extra inputs of a load in virtual time. The workload is imported beforehand, because a
+ * simulation cannot wait for an import.
+ */
 export interface VirtualLoad extends Required<Pick<LoadOptions, 'clock' | 'onDone'>> {
   readonly workload: CustomWorkload | undefined;
 }
 
-/** One client's load, for a thread of a pool. */
+/** One client's share of a load, as sent to a pool thread. */
 export interface LoadTask {
   readonly port: ClientPort;
-  /** The tasks of a series share the client of their thread. */
+  /** Consecutive tasks with the same series number reuse their thread's client. */
   readonly series: number;
   readonly load: LoadSpec & Pick<LoadSize, 'loadId'>;
   readonly seed: number;
 }
 
-/** A new client opens a session, which would add a round trip to the first calls of each load. */
+/**
+ * This thread's client, kept between tasks. A new client must open a session, which would add a
+ * round trip to the first calls of each run.
+ */
 let kept: { readonly series: number; readonly store: LoadTarget & AsyncDisposable } | undefined;
 
 export async function runLoadTask(task: LoadTask): Promise<LoadReport> {

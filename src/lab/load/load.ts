@@ -1,17 +1,20 @@
 /**
- * Load: sets and gets of a store, as fast as they are answered or at a given rate. Whatever writes
- * to a store that is measured is a load: its ledger knows what has to be there in the end.
+ * The load generator behind balsa's benchmarks and demos. `runLoad` issues sets and gets against a
+ * store, and reports throughput, latencies and errors. It also keeps a `WriteRecord` of its writes,
+ * so that the store's contents can be verified afterwards. There are two modes:
  *
- * *Closed loop*: so many calls are always outstanding; each is followed by the next when it ends.
- * *Open loop*: calls are made at a rate, whatever becomes of them, and the latency of a call counts
- * from when it should have been made, so a store that stalls cannot hide it by slowing us down.
+ * - *Closed loop*: a fixed number of calls is in flight, and each completion starts the next call.
+ * - *Open loop*: calls are made at a fixed rate. Latency is measured from when a call was due, so a
+ *   store that stalls cannot hide it by slowing the generator down (coordinated omission).
  *
- * A load lasts until its last call is answered, and that call counts: the slowest calls are the
- * likeliest to be under way when the time is up.
+ * A run lasts until its last call completes, and that call counts, because the slowest calls are
+ * the most likely to be in flight when time is up.
  *
- * The generator shares its thread with the client, so it does only what is necessary for a call. A
- * call has no async function and no closure. Keys are drawn in advance, and only a stamp changes in
- * the value.
+ * The generator shares its thread with the client, so it minimizes the work per call: no async
+ * function and no closure, keys chosen in advance, and one value in which only a stamp changes.
+ *
+ * Around this file, `clients.ts` spreads a load over threads, `windows.ts` aggregates the reports
+ * of several runs, and `verdict.ts` verifies the cluster at the end.
  */
 
 import type { ReadOptions, SetResult, Store } from '../../api/store.js';
@@ -39,68 +42,68 @@ import {
 } from './write-record.js';
 import { zipfKeys } from './zipf.js';
 
-/** What load is put on: all that it asks of a store. */
+/** The store methods that the load generator uses. */
 export type LoadTarget = Pick<Store, 'get' | 'set'>;
 
 export type CustomCall = (key: string, value: Uint8Array, isRead: boolean) => Promise<unknown>;
 
-/** How much load. What is left out has the default of `sizes`. Structured-cloneable. */
+/** The size and shape of a load, as plain data. Omitted fields take their defaults from `sizes`. */
 export interface LoadSize {
-  /** Time in which calls are made, in s > 0. Default: until the signal, or `calls` in all. */
+  /** How long to issue calls, in s > 0. Default: until aborted, or until `calls` is reached. */
   readonly seconds: number;
-  /** Calls in all. Default: no limit. */
+  /** The total number of calls. Default: no limit. */
   readonly calls: number;
-  /** Calls that are always under way; of an open loop, the most that are. Default 1,024. */
+  /** The number of calls in flight; for an open loop, the maximum. Default 1,024. */
   readonly outstanding: number;
-  /** Calls a second. Default: a closed loop. */
+  /** Calls per second, for an open loop. Default: a closed loop. */
   readonly rate: number | undefined;
-  /** An open loop begins so late, as a share of the time between two calls. Default 0. */
+  /** Delays an open loop's start by this fraction of the interval between calls. Default 0. */
   readonly phase: number;
-  /** An open loop does not count so much of its own delay, which its timer causes. Default 2. */
+  /** How much of its own timer delay an open loop excludes from a latency, in ms. Default 2. */
   readonly slackMs: number;
-  /** Length of a value. Default 100. */
+  /** The size of each value. Default 100. */
   readonly valueBytes: number;
-  /** Keys that are written and read: `key0`, `key1` and so on. Default 10,000. */
+  /** The number of distinct keys: `key0`, `key1` and so on. Default 10,000. */
   readonly keys: number;
-  /** Key k is drawn in proportion to 1 / (k + 1) ^ zipf. Default 0: all equally often. */
+  /** The skew: key k is picked in proportion to 1 / (k + 1) ^ zipf. Default 0, which is uniform. */
   readonly zipf: number;
-  /** Default `key`. */
+  /** The prefix of all keys. Default `key`. */
   readonly keyPrefix: string;
-  /** Share of reads among the calls. Default 0. A missing key is cheap: set them first. */
+  /** The fraction of reads. Default 0. Write the keys first: reading a missing key is cheap. */
   readonly readRatio: number;
-  /** Different for each load that writes the same keys. Default 1. */
+  /** Must differ between loads that write the same keys. Default 1. */
   readonly loadId: number;
 }
 
 export interface LoadOptions extends Partial<LoadSize> {
   readonly store: LoadTarget;
-  /** For each get. Default: none. */
+  /** The options passed to each get. Default: none. */
   readonly readOptions?: ReadOptions | undefined;
-  /** Makes each call instead of a set or a get. The ledger then stays empty. */
+  /** Replaces the built-in set and get. The write record then stays empty. */
   readonly customCall?: CustomCall | undefined;
-  /** Whether the report has a timeline and `writeGaps`. That needs `seconds`. Default false. */
+  /** Whether the report includes `timeline` and `writeGaps`. Requires `seconds`. Default false. */
   readonly hasTimeline?: boolean;
-  /** Draws the keys, and which calls are reads. Default: every key is written in turn. */
+  /** Picks the keys, and which calls are reads. Default: writes only, to each key in sequence. */
   readonly prng?: Prng;
-  /** Called for each call that is counted, with the ms of the clock at which it began and ended. */
+  /** Called for each call counted in `operations`, with its start and end time on `clock`. */
   readonly onDone?: (startMs: number, endMs: number) => void;
-  /** Called four times a second with the calls that succeeded so far. */
+  /** Called four times per second with the number of calls that have succeeded so far. */
   readonly onProgress?: (operations: number) => void;
-  /** Ends the load early: no more calls are made, and the report is of what was measured. */
+  /** Stops the load early. No more calls are made, and the report covers the time until then. */
   readonly signal?: AbortSignal;
-  /** Default: the clock of the machine. */
+  /** Default: the system clock. */
   readonly clock?: Clock;
   /** Whether `clock` is virtual, so that the load must not wait for the event loop. Default false. */
   readonly isVirtual?: boolean;
 }
 
-/** What came of it. Structured-cloneable. */
+/** The measurements of one run. The report can be sent between threads. */
 export interface LoadReport {
-  /** Calls that succeeded. If the load was ended early, those until then. */
+  /** The number of calls that succeeded, excluding any that completed after an early stop. */
   readonly operations: number;
-  /** The time until the last call was settled, or until the load was ended early. */
+  /** The time until the last call settled, or until the load was stopped early. */
   readonly seconds: number;
-  /** Of the calls in `operations`, those that failed, and those that were due but found no slot. */
+  /** Covers successful calls, failed calls, and calls that were due but found no free slot. */
   readonly latencies: LatencyCounts;
   /** The reads among `latencies`. Absent if there were none. */
   readonly readLatencies?: LatencyCounts | undefined;
@@ -109,23 +112,23 @@ export interface LoadReport {
   /** The input for `downtimeOf`. */
   readonly writeGaps?: readonly WriteGap[] | undefined;
   readonly timeline?: TimelineCounts | undefined;
-  /** Calls that failed, by code or by what was said, in all of the run. */
+  /** The number of failed calls in the whole run, by error code or message. */
   readonly errors: Readonly<Record<string, number>>;
-  /** For `verifyLoad`: all writes of the run, those that ended too late included. */
+  /** The input for `verifyLoad`: all writes, including those completed after an early stop. */
   readonly writeRecord: WriteRecord;
 }
 
 /**
- * Runs a load to its end and resolves to what came of it, once every call is settled.
+ * Runs a load and resolves to its report once every call has settled.
  *
- * Failed calls are counted and followed by others, except after `RAFT_STOPPED`, which ends the run.
- * Rejects with `RAFT_INVALID_OPTION`.
+ * A failed call is counted and the load continues, except that `RAFT_STOPPED` stops the run.
+ * Rejects with `RAFT_INVALID_OPTION` if an option is out of range.
  */
 export async function runLoad(options: LoadOptions): Promise<LoadReport> {
   return await new Load(options).run();
 }
 
-/** Writes keys in turn, to have them there. Rejects with the signal's reason. */
+/** Populates a store by writing keys in sequence. Rejects with the signal's reason if aborted. */
 export async function writeKeys(
   options: Omit<LoadOptions, 'prng'> & { readonly calls: number; readonly signal: AbortSignal },
 ): Promise<LoadReport> {
@@ -134,19 +137,19 @@ export async function writeKeys(
   return report;
 }
 
-/** The errors of a custom call may all have different texts. */
+/** Limits the distinct errors reported, since each error of a custom call may have its own text. */
 const errorKindsMax = 20;
 /** In virtual time, a failed call holds its slot at least this long, so that the clock advances. */
 const failureMsMin = 10;
 const progressMs = 250;
-/** An open loop makes the calls of this time together. */
+/** The timer interval of an open loop. Calls that fall due within one tick are issued together. */
 const paceMs = 1;
-/** Calls that were never made are counted in at most so many groups. */
+/** Calls that were due but never issued are added to the latencies in at most this many groups. */
 const unmadeGroupsMax = 1_000;
-/** Drawn in advance, used in turn. */
+/** The number of key choices that are generated in advance and then cycled through. */
 const choicesCount = 2 ** 16;
 const choiceIsRead = 2 ** 31;
-/** Names that are made in advance. A million would add 100 ms to each full garbage collection. */
+/** Key names are precomputed up to this count. A million would add 100 ms to each full GC. */
 const keyNamesMax = 2 ** 17;
 
 const sizes: OptionTable<LoadSize> = {
@@ -185,14 +188,14 @@ class Load {
   readonly #endMs: number;
   #reads: LatencyCounts | undefined;
   #writes: LatencyCounts | undefined;
-  /** When the load was ended early. */
+  /** When the load was stopped early, if it was. */
   #cutMs: number | undefined;
   #nextChoice = 0;
-  /** Added to the keys that were drawn. It changes with each pass, so all keys have their turn. */
+  /** An offset added to the precomputed keys. It changes with each cycle, so all keys get used. */
   #keyShift = 0;
   #lastSerial = 0;
   #made = 0;
-  /** The calls that were due at the last tick of an open loop. */
+  /** The total number of calls that were due by the last tick of an open loop. */
   #due = 0;
   #outstanding = 0;
   #operations = 0;
@@ -257,7 +260,7 @@ class Load {
     };
   }
 
-  /** A call has succeeded. */
+  /** Records a successful call and reuses its slot. */
   done(slot: Slot): void {
     const nowMs = this.clock.nowMs();
     if (this.#cutMs === undefined) {
@@ -280,7 +283,7 @@ class Load {
     if (!slot.isRead && !this.customCall) this.writeRecord[outcome].push(slot.key, slot.serial);
     if (code === 'RAFT_STOPPED') this.#cut();
     if (this.#cutMs === undefined) {
-      // Otherwise a stall would vanish as soon as it is longer than the timeout.
+      // Count the latency of failures too, or a stall longer than the timeout would be invisible.
       const nowMs = this.clock.nowMs();
       this.#count(slot, nowMs, 1);
       if (!slot.isRead) this.#writeGaps?.failed(nowMs);
@@ -339,17 +342,17 @@ class Load {
     this.#made += 1;
     this.#outstanding += 1;
     if (!slot.isRead) this.#writeGaps?.started(startMs);
-    // A custom call may use its value after an await, so that gets no stamp.
+    // A custom call may read the shared value after an await, so that value is never stamped.
     if (!slot.isRead && !this.customCall) {
       this.#lastSerial += 1;
       slot.serial = this.#lastSerial;
-      // The value is encoded within the call, so one is enough for all.
+      // The store encodes the value synchronously, so all calls can share one buffer.
       writeStamp(this.#stamp, this.writeRecord.loadId, slot.serial);
     }
     slot.call();
   }
 
-  /** Makes all calls that are due, as far as slots are free; the others are late then. */
+  /** Issues the calls that are due while slots are free. The remaining calls become late. */
   #catchUp(rate: number, nowMs: number): void {
     while (this.#made < this.#due) {
       const slot = this.#idle.pop();
@@ -370,7 +373,7 @@ class Load {
       this.#pace = this.clock.setTimer(paceMs, () => this.#keepPace(rate));
       return;
     }
-    // The calls that found no slot have waited at least until now.
+    // Time is up. Calls that never found a free slot count as having waited until now.
     const step = Math.ceil((due - this.#made) / unmadeGroupsMax);
     for (let call = this.#made; call < due; call += step) {
       const startMs = Math.min(nowMs, this.#dueMs(call, rate));
@@ -380,18 +383,18 @@ class Load {
     this.#stop();
   }
 
-  /** When a call of an open loop is due. They are counted from 0. */
+  /** Returns when a call of an open loop is due. Calls are numbered from 0. */
   #dueMs(call: number, rate: number): number {
     return this.#startMs + ((call + this.#size.phase) * 1_000) / rate;
   }
 
-  /** Ends the time that is measured now. */
+  /** Stops the load early. Calls that complete from now on are not measured. */
   #cut(): void {
     this.#cutMs ??= this.clock.nowMs();
     this.#stop();
   }
 
-  /** Makes no more calls. */
+  /** Stops issuing calls. The run finishes when those in flight have settled. */
   #stop(): void {
     if (this.#isOver) return;
     this.#isOver = true;
@@ -410,7 +413,7 @@ class Load {
   }
 }
 
-/** One call after another. Its callbacks are made once. */
+/** One unit of concurrency, which makes one call at a time. Its callbacks are allocated once. */
 class Slot {
   startMs = 0;
   key = 0;
@@ -440,7 +443,7 @@ class Slot {
   }
 }
 
-/** Keys, with the highest bit set where the call is a read; used over and over. */
+/** Precomputes the cyclic sequence of key numbers. The highest bit marks a read. */
 function choicesOf({ keys, readRatio }: LoadSize, prng: Prng | undefined): Uint32Array {
   if (prng === undefined) return Uint32Array.from({ length: keys }, (_, key) => key);
   const choices = new Uint32Array(choicesCount);

@@ -1,7 +1,11 @@
-/** Lets a workload reach the cluster's default state machine by the machine's own name. */
+/**
+ * Lets a custom benchmark workload address the user's state machine by name. The benchmark installs
+ * that state machine as the cluster's default, unnamed one, so `store.machine(name)` is patched to
+ * return the default.
+ */
 import { noMachine } from '../../client/machine-client.js';
 
-/** Several loads use the same client, which must be wrapped only once. */
+/** The clients already patched. Several loads share a client, which must be wrapped only once. */
 const aliased = new WeakSet<object>();
 
 /** Makes `store.machine(alias)` return the machine behind `store.submit` and `store.query`. */

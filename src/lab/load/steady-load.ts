@@ -1,8 +1,10 @@
 /**
- * A load that goes on beside what is measured, until it is ended.
+ * A background write load that runs until it is stopped, while a benchmark does something else,
+ * such as killing the leader or taking a backup.
  *
- * It tells when writes are acknowledged again after a fault, and what they take in each stage of a
- * measurement. Every key is written in turn, so a write that gets lost is not soon overwritten.
+ * `SteadyLoad` reports when writes are acknowledged again after a fault, and the throughput and
+ * latency in each named *stage* of the benchmark. Keys are written round-robin, so that a lost
+ * write is not overwritten soon and can still be detected.
  */
 import { systemClock } from '../../base/time/clock.js';
 import { countLatency, emptyLatencies, type LatencyMicros, summarizeLatencies } from './latency.js';
@@ -11,7 +13,7 @@ import { type LoadOptions, type LoadReport, runLoad } from './load.js';
 export interface StageFigures {
   /** How long the stage lasted. */
   readonly seconds: number;
-  /** Writes that were acknowledged. */
+  /** The number of writes acknowledged during the stage. */
   readonly writes: number;
   readonly latencyMicros: LatencyMicros;
 }
@@ -23,7 +25,7 @@ class Stage {
 }
 
 interface Waiting {
-  /** Only the answer to a write that was sent after this time counts. */
+  /** The waiter is resolved only by a write that was sent after this time. */
   readonly afterMs: number;
   resolve(atMs: number): void;
   reject(reason: unknown): void;
@@ -53,14 +55,14 @@ export class SteadyLoad implements Disposable {
     });
   }
 
-  /** Writes acknowledged so far. */
+  /** The number of writes acknowledged so far. */
   get acknowledged(): number {
     return this.#acknowledged;
   }
 
   /**
-   * Resolves, with the time, when a write is acknowledged that was sent after this call. Rejects
-   * when the load is ended before.
+   * Waits until a write sent after this call is acknowledged, and resolves to the time of that
+   * acknowledgment. Rejects if the load is stopped first.
    */
   nextAcknowledged(): Promise<number> {
     this.#signal.throwIfAborted();
@@ -69,14 +71,16 @@ export class SteadyLoad implements Disposable {
     });
   }
 
-  /** The longest time between two acknowledged writes since the last call of this, in ms. */
+  /**
+   * Returns the longest gap in ms between acknowledgments since the previous call, and resets it.
+   */
   longestSilenceMs(): number {
     const silenceMs = this.#silenceMs;
     this.#silenceMs = 0;
     return silenceMs;
   }
 
-  /** What is answered from now on belongs to this stage; without a name to none. */
+  /** Ends the current stage and attributes later acknowledgments to the stage `name`, if given. */
   begin(name?: string): void {
     const nowMs = systemClock.nowMs();
     if (this.#stage !== undefined) this.#stage.ms += nowMs - this.#stageBeganMs;
@@ -87,20 +91,20 @@ export class SteadyLoad implements Disposable {
     this.#stages.set(name, this.#stage);
   }
 
-  /** What a stage came to that has ended. */
+  /** Returns the statistics of a stage that has ended. */
   figures(name: string): StageFigures {
     const { counts, writes, ms } = this.#stages.get(name) ?? new Stage();
     return { seconds: ms / 1_000, writes, latencyMicros: summarizeLatencies([counts]) };
   }
 
-  /** Ends it and resolves when all is answered. May be repeated. */
+  /** Stops the load and resolves to its report once all calls have settled. Idempotent. */
   async end(): Promise<LoadReport> {
     this.begin();
     this[Symbol.dispose]();
     return await this.#report;
   }
 
-  /** Makes no more calls, and waits for none: closing their cluster settles them. */
+  /** Stops issuing calls without waiting for those in flight. Closing the cluster settles them. */
   [Symbol.dispose](): void {
     this.#end.abort(new Error('the load has ended'));
   }
@@ -121,5 +125,5 @@ export class SteadyLoad implements Disposable {
   }
 }
 
-/** So many keys that a write which a fault could lose is not overwritten before long. */
+/** A key count large enough that a write lost in a fault is not overwritten soon afterwards. */
 export const steadyKeys = 100_000;

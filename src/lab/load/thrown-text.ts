@@ -1,4 +1,4 @@
-/** Whatever a custom call has thrown, as text. */
+/** Converts any value thrown by a user's benchmark workload to text for an error report. */
 import { describe } from '../../base/options/options.js';
 
 export function thrownText(thrown: unknown): string {

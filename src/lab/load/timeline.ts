@@ -1,36 +1,41 @@
 /**
- * Throughput and latency in each step of a load's time.
+ * Records how throughput and latency change over the course of a benchmark run. The run is divided
+ * into up to 200 equal time steps, 50 ms each if possible. The load generator updates the counters
+ * for each call, and `summarizeTimeline` turns them into one data point per step.
  *
- * A call adds to the throughput of the step in which it ended, and to the latency of the step in
- * which it was due. So a stall shows as both at the same place: no answers, and long waits.
+ * A call adds to the throughput of the step in which it completed, and to the latency of the step
+ * in which it was due. A stall therefore appears at the same place in both series, as zero
+ * throughput and high latency.
  */
 
-/** Structured-cloneable, so that the counts of several threads can meet. */
+/** The counters for each step. They can be sent between threads and combined. */
 export interface TimelineCounts {
-  /** By the clock of the load. */
+  /** When the first step begins, on the load's clock. */
   readonly startMs: number;
   readonly stepMs: number;
   readonly succeeded: Float64Array;
   readonly failed: Float64Array;
-  /** A histogram of `binsCount` logarithmic bins for each step. */
+  /** The latencies: a histogram of `binsCount` logarithmic bins for each step. */
   readonly waits: Uint32Array;
 }
 
 export interface TimelineStep {
-  /** When it begins, from the start of the load. */
+  /** The start of the step, relative to the start of the load. */
   readonly atMs: number;
   readonly opsPerSecond: number;
   readonly failed: number;
-  /** The calls that were due in it. */
+  /** The number of calls that were due during the step. */
   readonly due: number;
-  /** Of those calls, rounded up by at most 2 %. Absent if there was none. */
+  /**
+   * The latency of the calls that were due, rounded up by at most 2%. Absent if there were none.
+   */
   readonly latencyMicros?: Readonly<Record<'p50' | 'p99' | 'max', number>>;
 }
 
 const stepMsWanted = 50;
 const stepsMax = 200;
 const binsPerLog = 1 / Math.log(1.02);
-/** Enough for more than an hour. */
+/** Enough bins for latencies of more than an hour. */
 const binsCount = 1_150;
 
 export function emptyTimeline(startMs: number, seconds: number): TimelineCounts {
@@ -44,7 +49,7 @@ export function emptyTimeline(startMs: number, seconds: number): TimelineCounts 
   };
 }
 
-/** A call that ends after the last step is in no throughput. */
+/** Counts a completed call. A call that completes after the last step is ignored. */
 export function countDone(counts: TimelineCounts, how: 'succeeded' | 'failed', atMs: number): void {
   const steps = counts[how];
   const step = stepOf(counts, atMs);
@@ -67,7 +72,7 @@ function stepOf({ startMs, stepMs }: TimelineCounts, atMs: number): number {
   return Math.floor((atMs - startMs) / stepMs);
 }
 
-/** The steps of equally long loads that ran together. */
+/** Merges the timelines of concurrent loads of equal duration into one list of steps. */
 export function summarizeTimeline(all: readonly TimelineCounts[]): TimelineStep[] {
   const { stepMs = 0, failed = [] } = all[0] ?? {};
   const total = (name: 'succeeded' | 'failed' | 'waits', at: number): number =>

@@ -1,4 +1,7 @@
-/** Whether a cluster has kept its word: every acknowledged write is there, all nodes agree. */
+/**
+ * Verifies a cluster after a benchmark load: no acknowledged write was lost, no rejected write is
+ * visible, and all nodes have the same state (equal digests).
+ */
 
 import { isRaftError } from '../../base/errors.js';
 import { untilAborted } from '../../base/time/call-deadline.js';
@@ -7,7 +10,7 @@ import { type Verification, verifyLoad, type WriteRecord } from './write-record.
 
 export interface LoadVerdict extends Omit<Verification, 'samples'> {
   readonly digestsEqual: boolean;
-  /** What is wrong. Absent: nothing is. */
+  /** A description of everything that is wrong. Absent if the verification passed. */
   readonly problem?: string;
 }
 
@@ -16,10 +19,13 @@ export interface VerifiedCluster extends Pick<Cluster, 'getMany'> {
   waitForConverged(options: { signal: AbortSignal; timeoutMs: number }): Promise<unknown>;
 }
 
-/** Each node reads its whole store for the digest, and all share the cores. */
+/**
+ * The timeout for comparing the nodes. It is long because each node reads its whole store to
+ * compute the digest, and all nodes share the same cores.
+ */
 const compareMsMax = 300_000;
 
-/** Reads everything back and compares all nodes. The loads must have ended. */
+/** Reads back all written keys and compares the nodes. All loads must have finished. */
 export async function verifyRun(
   cluster: VerifiedCluster,
   writeRecords: readonly WriteRecord[],
@@ -40,7 +46,7 @@ export async function verifyRun(
   };
 }
 
-/** How the nodes differ, or why that cannot be told; `undefined` if they are equal. */
+/** Returns how the nodes differ or why the comparison timed out, or `undefined` if they agree. */
 async function findDisagreement(
   cluster: VerifiedCluster,
   signal: AbortSignal,

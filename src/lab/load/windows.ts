@@ -1,4 +1,8 @@
-/** Measures windows of load, and what they cost the process. */
+/**
+ * Runs a benchmark load as a series of measurement *windows*, each one timed run of the load, and
+ * aggregates the results: throughput, latency, downtime, errors, and the CPU time and memory of
+ * this process. An optional warm-up run is excluded from the performance figures.
+ */
 import { type Clock, systemClock } from '../../base/time/clock.js';
 import type { Clients } from './clients.js';
 import { type Downtime, downtimeOf } from './downtime.js';
@@ -6,7 +10,7 @@ import { type LatencyCounts, type LatencyMicros, summarizeLatencies } from './la
 import type { LoadReport } from './load.js';
 import type { WriteRecord } from './write-record.js';
 
-/** What several windows of the same load came to. */
+/** The combined results of several windows of the same load. */
 export interface WindowsSummary {
   readonly opsPerSecond: number;
   readonly latencyMicros: LatencyMicros;
@@ -20,21 +24,21 @@ export interface WindowsSummary {
   readonly cpuSeconds: number;
   /** Wall-clock time of the windows. */
   readonly seconds: number;
-  /** The most memory that was resident, sampled. */
+  /** The peak resident memory, sampled every 100 ms. */
   readonly rssBytes: number;
   /** The resident memory when the first window began. */
   readonly rssBytesAtStart: number;
-  /** Operations a second in each window. */
+  /** The operations per second in each window. */
   readonly windows: readonly number[];
-  /** Calls that failed, by code, warm-up included. */
+  /** The number of failed calls by error code, including the warm-up. */
   readonly errors: Readonly<Record<string, number>>;
 }
 
 const sampleEveryMs = 100;
 
-/** Collects window after window of one kind of load. */
+/** Runs the windows of one load and accumulates their results. */
 export class Windows {
-  /** What every write came to, warm-up included. */
+  /** The outcomes of all writes, including the warm-up, for verifying the store afterwards. */
   readonly writeRecords: WriteRecord[] = [];
   readonly #clients: Clients;
   readonly #clock: Clock;
@@ -55,7 +59,7 @@ export class Windows {
     this.#clients = clients;
   }
 
-  /** Runs a window whose speed does not count; what it wrote does. */
+  /** Runs an unmeasured window. Its writes and errors are still recorded. */
   async warmUp(seconds: number): Promise<void> {
     if (seconds > 0) this.#note(await this.#clients(seconds));
   }
@@ -124,7 +128,7 @@ export class Windows {
   }
 }
 
-/** A whole number, but two digits below 1. */
+/** Rounds a rate to an integer, or to two significant digits if it is below 1. */
 export function roundRate(rate: number): number {
   return rate < 1 ? Number(rate.toPrecision(2)) : Math.round(rate);
 }

@@ -1,44 +1,51 @@
 /**
- * What a load was told about its writes, and whether the store has kept its word.
+ * Tracks the outcome of each write that the load generator makes, and afterwards verifies that the
+ * store lost no acknowledged write and applied no rejected one.
  *
- * Every value begins with the id of its load and a serial number, so a value that is read at the
- * end says which write it is. Of all acknowledged writes of a key the one with the highest log
- * index must be there, unless a write with an unknown outcome is; it may have come later.
+ * Every value starts with a *stamp*, the load's id and a serial number, so a value read back at the
+ * end identifies the write that produced it. Each key must hold its acknowledged write with the
+ * highest Raft log index. A write with an unknown outcome is also acceptable, because it may have
+ * been applied later.
  */
 import type { Store } from '../../api/store.js';
 
-/** Bytes at the start of a value that say which write it is. */
+/**
+ * The size of the stamp at the start of each value: a 32-bit load id and a 32-bit serial number.
+ */
 export const stampBytes = 8;
 
-/** Of one load, by key number. Structured-cloneable. */
+/**
+ * The write outcomes of one load. The typed arrays are indexed by key number. A record can be sent
+ * between threads.
+ */
 export interface WriteRecord {
   readonly loadId: number;
   readonly keyPrefix: string;
-  /** The highest log index of an acknowledged write; 0 if there is none. */
+  /** The highest log index of an acknowledged write, or 0 if there is none. */
   readonly indexes: Float64Array;
-  /** The first and the last serial number that were acknowledged at that index. */
+  /** The lowest and highest serial numbers that were acknowledged at that index. */
   readonly firstSerials: Uint32Array;
   readonly lastSerials: Uint32Array;
-  /** Acknowledged writes of all keys. */
+  /** The total number of acknowledged writes. */
   acknowledged: number;
-  /** Writes with an unknown outcome, key and serial number in turn. */
+  /** The writes with an unknown outcome, as a flat list of key number and serial number pairs. */
   readonly unknown: number[];
-  /** Writes that were rejected, and must never be seen. */
+  /** The rejected writes, which must never become visible, in the same format. */
   readonly rejected: number[];
 }
 
 export interface Verification {
-  /** Acknowledged writes in all ledgers. */
+  /** The number of acknowledged writes in all records. */
   readonly acknowledged: number;
-  /** Keys whose last acknowledged write is not there. */
+  /** The number of keys whose last acknowledged write is missing. */
   readonly lost: number;
-  /** Writes that were rejected, and the keys where one is there all the same. */
+  /** The number of rejected writes. `ghosts` counts the keys that nevertheless hold one. */
   readonly rejected: number;
   readonly ghosts: number;
-  /** Writes with an unknown outcome, and the keys where one is there. */
+  /** The number of writes with an unknown outcome. `unknownDone` counts the keys that hold one. */
   readonly unknown: number;
   readonly unknownDone: number;
-  /** Up to ten of the keys that are lost or ghosts. */
+  /** Up to ten of the keys counted in `lost` or `ghosts`. */
   readonly samples: readonly string[];
 }
 
@@ -55,7 +62,7 @@ export function emptyWriteRecord(loadId: number, keyPrefix: string, keys: number
   };
 }
 
-/** A write was acknowledged. One log entry may hold several writes of a key. */
+/** Records an acknowledged write. One log entry may contain several writes to the same key. */
 export function acknowledge(
   writeRecord: WriteRecord,
   key: number,
@@ -71,14 +78,14 @@ export function acknowledge(
   indexes[key] = index;
 }
 
-/** A request for this many keys fits into the smallest `entryBytesMax`. */
+/** A request for this many keys fits within the smallest allowed `entryBytesMax`. */
 const keysPerRead = 128;
 const samplesMax = 10;
 const timeoutMs = 30_000;
 
 /**
- * Reads every key that was written and compares it with the ledgers of all loads that wrote it,
- * once these have ended. They have the same `keyPrefix`. Rejects as `getMany` does.
+ * Reads back every key and compares it with the records of all loads that wrote it. The loads must
+ * have finished and must share one `keyPrefix`. Rejects if `getMany` does.
  */
 export async function verifyLoad(
   store: Pick<Store, 'getMany'>,
@@ -117,14 +124,17 @@ export function writeStamp(value: Uint32Array, loadId: number, serial: number): 
 
 type Stamp = ReturnType<typeof stampOf>;
 
-/** Which write a value is of; `undefined` if it is of none. */
+/** Extracts the stamp from a value, or returns `undefined` if the value cannot contain one. */
 function stampOf(value: unknown) {
   if (!(value instanceof Uint8Array) || value.length < stampBytes) return undefined;
   const [loadId = 0, serial = 0] = new Uint32Array(value.slice(0, stampBytes).buffer);
   return { loadId, serial };
 }
 
-/** Whether this is an acknowledged write at the highest index that the key was written at. */
+/**
+ * Whether a stamp belongs to an acknowledged write at the key's highest log index. Always true if
+ * no write to the key was acknowledged.
+ */
 function isLatest(writeRecords: readonly WriteRecord[], key: number, stamp: Stamp): boolean {
   const index = Math.max(...writeRecords.map(({ indexes }) => indexes[key] ?? 0));
   if (index === 0) return true;
@@ -138,7 +148,7 @@ function isLatest(writeRecords: readonly WriteRecord[], key: number, stamp: Stam
   );
 }
 
-/** As text: key, load and serial number. */
+/** Returns the writes with this outcome as strings of key number, load id and serial number. */
 function writesOf(
   writeRecords: readonly WriteRecord[],
   outcome: 'unknown' | 'rejected',

@@ -1,7 +1,11 @@
-/** Keys of which a few are hot: key k is drawn in proportion to 1 / (k + 1) ^ exponent. */
+/**
+ * Generates Zipf-distributed key numbers, so that a benchmark load has a few hot keys. Key k is
+ * picked with a probability proportional to 1 / (k + 1) ^ exponent, by binary search in a table of
+ * cumulative weights.
+ */
 import type { Prng } from '../../base/prng.js';
 
-/** Returns what draws a key, from 0 to `keys` - 1. */
+/** Returns a function that picks a random key number from 0 to `keys` - 1. */
 export function zipfKeys(keys: number, exponent: number, prng: Prng): () => number {
   const cumulative = new Float64Array(keys);
   let total = 0;

@@ -1,4 +1,7 @@
-/** Runs a command of `balsa` in a process of its own, so that nothing else is in its figures. */
+/**
+ * Runs a `balsa` CLI command in a child process and captures its output. Reports use this so that a
+ * command's measurements are not affected by anything else in the calling process.
+ */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { builtFile } from '../../built-file.js';
@@ -6,19 +9,23 @@ import { builtFile } from '../../built-file.js';
 const balsa = fileURLToPath(builtFile('src/cli/main.js'));
 const outputBytesMax = 2 ** 26;
 
-/** How a process ended, and what it printed. */
+/** The exit status and output of a finished process. */
 export interface EndedProcess {
   readonly exitCode: number | string;
   readonly stdout: string;
   readonly stderr: string;
 }
 
-/** Rejects only with the reason of the signal. */
+/**
+ * Runs `balsa` with these arguments. A failure is reported in `exitCode`. The promise rejects only
+ * if the signal aborts, with its reason.
+ */
 export async function runBalsa(
   words: readonly string[],
   signal: AbortSignal,
 ): Promise<EndedProcess> {
-  // Reports describe the package as it is installed, whether or not `balsa compile` was run.
+  // Disable the bytecode cache, so that reports describe the package as installed, whether or not
+  // `balsa compile` was run.
   const env = { ...process.env, BALSA_NO_BYTECODE: '1' };
   const options = { env, signal, maxBuffer: outputBytesMax };
   const ended = await new Promise<EndedProcess>((resolve) => {

@@ -1,4 +1,7 @@
-/** Where a figure comes from: the machine, and the state of the code. */
+/**
+ * Describes the environment of a measurement: the hardware, operating system and Node.js version,
+ * and the Git commit of the code. Benchmarks and reports print this alongside their results.
+ */
 import { execFile } from 'node:child_process';
 import { realpath } from 'node:fs/promises';
 import { arch, availableParallelism, cpus, platform, totalmem } from 'node:os';
@@ -7,14 +10,14 @@ import { promisify } from 'node:util';
 import { builtFile } from '../../built-file.js';
 
 export interface MachineDescription {
-  /** The model, as the system names it. */
+  /** The CPU model, as reported by the operating system. */
   readonly cpu: string;
-  /** Threads that run at once. */
+  /** The number of threads that can run in parallel. */
   readonly cores: number;
   readonly memoryBytes: number;
-  /** `linux x64`. */
+  /** The platform and architecture, such as `linux x64`. */
   readonly system: string;
-  /** `v20.20.2`. */
+  /** The Node.js version, such as `v20.20.2`. */
   readonly node: string;
 }
 
@@ -31,16 +34,16 @@ export function describeMachine(): MachineDescription {
 const ownRoot = fileURLToPath(builtFile('../'));
 
 /**
- * The commit that is measured, with a `+` behind it if code differs from it; `undefined` outside
- * of a clone.
+ * Returns the short hash of the commit being measured, followed by `+` if the code has uncommitted
+ * changes. Returns `undefined` if `root` is not the root of a Git clone.
  */
 export async function describeCommit(root: string = ownRoot): Promise<string | undefined> {
   try {
     const top = await git(root, 'rev-parse', '--show-toplevel');
-    // An installed package may lie inside somebody else's repository.
+    // An installed package may be inside the application's repository, whose commit is irrelevant.
     if ((await realpath(top)) !== (await realpath(root))) return undefined;
     const commit = await git(root, 'rev-parse', '--short=12', 'HEAD');
-    // A report changes the docs while it runs.
+    // Ignore the docs, because generating a report modifies them.
     const code = ['.', ':!docs', ':!*.md'];
     const changes = await git(root, 'status', '--porcelain', '--untracked-files=no', '--', ...code);
     return changes === '' ? commit : `${commit}+`;

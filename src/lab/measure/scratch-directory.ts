@@ -1,13 +1,16 @@
-/** A directory for what a command writes for itself. It is gone when the process ends. */
+/**
+ * A temporary directory for the files of a benchmark or CLI command, such as a throwaway cluster's
+ * data. It is removed on disposal, or at the latest when the process exits.
+ */
 import { mkdtempSync, rmSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RaftError } from '../../base/errors.js';
 
-/** Threads that are being ended may still make a file while the directory is removed. */
+/** Removal is retried because threads that are still terminating may create files meanwhile. */
 const removal = { recursive: true, force: true, maxRetries: 10, retryDelay: 20 } as const;
 
-/** What `statfs` calls the file systems that a log may lie on. */
+/** The names of the file systems that may hold a Raft log, by their `statfs` magic number. */
 const fileSystems: Readonly<Record<number, string>> = {
   61267: 'ext4',
   1481003842: 'xfs',
@@ -24,8 +27,8 @@ export class ScratchDirectory implements Disposable {
   readonly #remove = (): void => rmSync(this.path, removal);
 
   /**
-   * Makes an empty directory in the one that `--data-dir` names, or else where the system has its
-   * temporary files. Throws `RAFT_INVALID_OPTION` if that is impossible.
+   * Creates an empty directory inside `parent` (the value of `--data-dir`), or else inside the
+   * system's temporary directory. Throws `RAFT_INVALID_OPTION` if that fails.
    */
   constructor(parent?: string) {
     try {
@@ -38,11 +41,11 @@ export class ScratchDirectory implements Disposable {
         details: { option },
       });
     }
-    // A second signal ends the process in the middle.
+    // A second signal makes the process exit immediately, without running disposal.
     process.on('exit', this.#remove);
   }
 
-  /** The file system that it lies on: `ext4`, or its number where the name is not known. */
+  /** The directory's file system, such as `ext4`, or its magic number if the name is unknown. */
   get fileSystem(): string {
     const { type } = statfsSync(this.path);
     return fileSystems[type] ?? `0x${type.toString(16)}`;

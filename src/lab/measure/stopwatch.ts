@@ -1,13 +1,16 @@
-/** Measures what something takes, and lets time pass. */
+/**
+ * Timing functions for benchmarks and CLI commands: a stopwatch that measures elapsed time and CPU
+ * time, and an abortable sleep.
+ */
 import { sleep, systemClock } from '../../base/time/clock.js';
 
-/** In ms: time, and CPU time of the whole process. */
+/** Elapsed real time, and the CPU time of the whole process, both in ms. */
 export interface Elapsed {
   readonly ms: number;
   readonly cpuMs: number;
 }
 
-/** Gives what went by since this call. */
+/** Starts a stopwatch. The returned function reports the time elapsed since this call. */
 export function stopwatch(): () => Elapsed {
   const beganMs = systemClock.nowMs();
   const cpuBefore = process.cpuUsage();
@@ -17,7 +20,7 @@ export function stopwatch(): () => Elapsed {
   };
 }
 
-/** Resolves after this time. Rejects with the signal's reason. */
+/** Sleeps for `ms`. Rejects with the signal's reason if aborted. */
 export async function pause(ms: number, signal: AbortSignal): Promise<void> {
   await sleep(systemClock, ms, { signal });
   signal.throwIfAborted();
