@@ -1,10 +1,20 @@
-/** Compares two runs of one seed, and says what has probably made them differ. */
+/**
+ * The determinism check of `simulate`: compares the store calls of two runs with the same random
+ * seed, and describes the first difference and its likely cause.
+ *
+ * A seed must fully determine a run, or a failure could not be reproduced. Differences usually come
+ * from state that the application keeps in a module, or from a library that saved the real
+ * `Math.random` or `Date.now` before the simulator could replace them.
+ */
 import type { EndedCall } from './calls/call.js';
 import type { SeedResult } from './seed.js';
 import { messageOf, originText } from './simulation-error.js';
 
 export interface Difference {
-  /** Whether only keys and values differ. The same calls have ended at the same times. */
+  /**
+   * Whether only keys and values differ, while the same methods were called and finished at the
+   * same times.
+   */
   readonly isOfValues: boolean;
   readonly text: string;
 }
@@ -13,12 +23,18 @@ const inModule =
   'The likely cause is state that an earlier run has left in a module or outside the function, ' +
   'such as a counter, a cache, a queue or a pool of random bytes. Make it anew in each run.';
 
-/** Nothing can tell whether such a function is called. */
+/**
+ * A hint for the error message. It is always included, because calls to a saved real function
+ * cannot be detected.
+ */
 export const keptEarly: string =
   'A module that was loaded before balsa/test may also have kept the real Math.random or Date.now, ' +
   "as lodash does. Then make 'balsa/test' the first import.";
 
-/** `undefined` if the runs were the same. The first one has passed. */
+/**
+ * Describes how two runs differ, or returns `undefined` if they are the same. `first` must have
+ * passed.
+ */
 export function differenceOf(first: SeedResult, second: SeedResult): Difference | undefined {
   const cause = `${inModule}${first.timersLeft > 0 ? ` ${timerLeft}` : ''}\n${keptEarly}`;
   if (second.failure !== undefined) {
@@ -49,6 +65,9 @@ function firstChange(
   return undefined;
 }
 
+/**
+ * Summarizes a call without its keys and values: client, method, start and end time, and outcome.
+ */
 function shapeOf({ client, text, begunAt, at, outcome }: EndedCall): string {
   return `${client} ${/^\w*/.exec(text)} ${begunAt} ${at} ${outcome}`;
 }

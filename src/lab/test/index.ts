@@ -1,4 +1,22 @@
-/** `balsa/test`: test your own code under faults. */
+/**
+ * `balsa/test`: test your own code under faults.
+ *
+ * `simulate` is deterministic simulation testing. It runs an async test function against real nodes
+ * and clients on one thread, under virtual time, once for each random seed. The seed determines the
+ * message order and the faults, so a failure can be reproduced. `createTestCluster` instead starts
+ * a live cluster for one test.
+ *
+ * A simulation flows through these parts:
+ *
+ * 1. `simulate.ts` loops over the seeds, and shrinks and reports the first one that fails.
+ * 2. `seed.ts` runs one seed on a fresh `TestBed`, which holds the simulated cluster.
+ * 3. The test gets a `Sim` (`sim.ts`). Each name that it passes to `sim.run` is a named client,
+ *    which represents one application process and is modelled by a `SimThread`.
+ * 4. `ambient/` redirects the application's timers, clocks and random numbers to the simulation.
+ * 5. `calls/` intercepts the application's store calls, and `faults/` injects random and manual
+ *    faults.
+ * 6. `machines/` checks the user's custom state machines for nondeterminism.
+ */
 import '../../base/runtime/disposal.js';
 
 export type { FaultName } from './faults/names.js';

@@ -1,4 +1,10 @@
-/** The methods of `SimCluster` that change the members. They call the coordinator of `Cluster`. */
+/**
+ * Implements `addNode`, `promoteNode`, `removeNode` and `replaceNode` for `sim.cluster`, the
+ * simulated cluster that `simulate` passes to a test.
+ *
+ * The methods run the same membership coordinator as a live `Cluster`, but under virtual time and
+ * without a timeout.
+ */
 
 import { checkOptions, flag } from '../../base/options/options.js';
 import { sleep } from '../../base/time/clock.js';
@@ -11,7 +17,7 @@ import { ProgramThread } from '../sim/coordinator/program-thread.js';
 import { SimulatedHost } from '../sim/coordinator/simulated-host.js';
 import type { TestBed } from './test-bed.js';
 
-/** `SimCluster` describes them. */
+/** The membership methods, which are documented on `SimCluster`. */
 interface MemberMethods {
   addNode(name?: string, options?: object): Promise<string>;
   promoteNode(name: string): Promise<void>;
@@ -19,7 +25,7 @@ interface MemberMethods {
   replaceNode(who: Selector, options?: object): Promise<string>;
 }
 
-/** No seed lasts so long. */
+/** Effectively no timeout: no simulation runs this long. */
 const limit = { timeoutMs: Number.MAX_SAFE_INTEGER };
 
 export function memberMethodsOf(bed: TestBed, resolver: FaultResolver): MemberMethods {
@@ -32,13 +38,14 @@ export function memberMethodsOf(bed: TestBed, resolver: FaultResolver): MemberMe
   const resolve = resolver.nodes.bind(resolver);
   const changes = new MemberChanges(new SimulatedHost({ world, thread, list, resolve, held }));
   void changes.coordinator.resume();
-  /** Nodes with names of their own count, too. */
+  /** Returns the next default node name. Nodes with custom names also count towards the number. */
   const nextName = (): string => list.nextName([`n${world.slots.ever.length}`]);
   const change = async <Result>(call: () => Promise<Result>): Promise<Result> => {
     bed.assertRunning();
     world.stir();
     const result = await call();
-    // The test hears of it only while its thread runs.
+    // Resume through the test's clock, so that the test gets the result only while its thread is
+    // running.
     await sleep(bed.test.clock, 0);
     return result;
   };

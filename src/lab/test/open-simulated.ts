@@ -1,4 +1,8 @@
-/** What `openStore`, `createCluster` and `connect` give to simulated code. */
+/**
+ * Creates the store that `openStore`, `createCluster` and `connect` return when application code
+ * calls them inside `simulate`. Every directory and URL leads to the same simulated cluster, so the
+ * application runs unchanged.
+ */
 
 import { checkOption, flag, invalidOption, type Option } from '../../base/options/options.js';
 import type { Client } from '../../client/client.js';
@@ -8,8 +12,11 @@ import type { TestBed } from './test-bed.js';
 import type { SimThread } from './thread.js';
 
 /**
- * A store of this thread. Of the options, only those count that change how calls end. The others
- * say where the data is, or how the nodes run. `target` is the first argument of `openStore`.
+ * Opens a store for the simulated client `thread`. `target` is the first argument of `openStore`.
+ *
+ * Only the options that affect how calls complete are used: `retry`, `exactlyOnce` and
+ * `requestTimeoutMs`. The others concern where data is stored or how nodes run, and are ignored,
+ * except that `codec` must match the simulation's.
  */
 export function openSimulated(
   bed: TestBed,
@@ -36,7 +43,8 @@ export function openSimulated(
     ),
   };
   const isAddress = typeof target === 'string' && target.startsWith('etcd://');
-  // The store of the test always has `exactlyOnce`, so only what the program says counts.
+  // These suggest that the application targets etcd, which enables the etcd-only faults. Check the
+  // given options and not `settings`, because the test's own store always has `exactlyOnce`.
   if (isAddress || retry || exactlyOnce) bed.isOnEtcd = true;
   if (thread !== bed.test) bed.limits.noteTimeout(settings.requestTimeoutMs);
   return notedStore(bed, thread, thread === bed.test ? usual : settings);

@@ -1,4 +1,8 @@
-/** The options of `simulate`: their documentation, their defaults and their ranges. */
+/**
+ * The options of `simulate`, the deterministic simulation tester in `balsa/test`: their
+ * documentation, defaults and valid ranges. `settingsOf` validates them and expands fault groups
+ * such as `all` into individual faults.
+ */
 import { type CodecName, codecOption } from '../../api/codec.js';
 import {
   abortSignal,
@@ -22,55 +26,59 @@ import {
   isOfProgram,
 } from './faults/names.js';
 
-/** The options of `simulate`. All have defaults. */
+/** The options of `simulate`. All of them have defaults. */
 export interface SimulateOptions {
-  /** How many seeds to run. They count from 1. 1 to 1,000,000,000, default 100. */
+  /** The number of seeds to run. Seeds are numbered from 1. 1 to 1,000,000,000, default 100. */
   readonly seeds?: number;
-  /** Runs only this seed, whatever `seeds` says. Default: `BALSA_SEED` of the environment. */
+  /** Runs only this seed, and overrides `seeds`. Default: the environment variable `BALSA_SEED`. */
   readonly seed?: number;
   /**
-   * The faults to inject. Default `all`. That is every fault except `client-crash`. It has those of
-   * etcd only if the program opens an `etcd://` address, or has `retry` or `exactlyOnce`.
-   * `['all', 'etcd']` has them for every program.
+   * The faults to inject. Default `all`. This means every fault except `client-crash`. The etcd
+   * faults are included only if the application opens an `etcd://` address, or uses `retry` or
+   * `exactlyOnce`. Pass `['all', 'etcd']` to always include them.
    */
   readonly faults?: 'all' | 'none' | readonly (FaultName | 'all' | 'etcd')[];
-  /** Faults to leave out, whatever `faults` says. Default: none. */
+  /** Faults to exclude, even if `faults` includes them. Default: none. */
   readonly faultsExcept?: readonly (FaultName | 'etcd')[];
-  /** Whether the stores of `sim.run` have the option `retry`. Default false. */
+  /** Whether the stores that `sim.run` provides use the `retry` option. Default false. */
   readonly retry?: boolean;
-  /** Whether they have the option `exactlyOnce` of a store on etcd. Default false. */
+  /** Whether the stores that `sim.run` provides use etcd's `exactlyOnce` option. Default false. */
   readonly exactlyOnce?: boolean;
-  /** Number of nodes. 1 to 9, default 3. */
+  /** The number of nodes. 1 to 9, default 3. */
   readonly size?: number;
-  /** The timeout of a call in `sim.run` without `timeoutMs`. Whole ms > 0, default 5,000. */
+  /** The timeout of calls in `sim.run` that do not set `timeoutMs`. Whole ms > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
-  /** How values are stored, as in `createCluster`. Default `balsa`. */
+  /** How values are encoded, as in `createCluster`. Default `balsa`. */
   readonly codec?: CodecName;
-  /** Custom state machines by their names, as in `createCluster`. Default: none. */
+  /** Custom state machines by name, as in `createCluster`. Default: none. */
   readonly machines?: Readonly<Record<string, URL>>;
-  /** One custom state machine without a name, as in `createCluster`. Default: none. */
+  /** A single unnamed custom state machine, as in `createCluster`. Default: none. */
   readonly stateMachine?: URL;
-  /** Whether a failed seed runs again with fewer faults, to see which matter. Default true. */
+  /** Whether to rerun a failed seed with fewer faults, to find those that matter. Default true. */
   readonly shrink?: boolean;
   /**
-   * Checks determinism. It runs the first seed twice, and also a failed seed after shrinking.
-   * Default true, unless only one `seed` runs.
+   * Whether to check determinism. The check reruns the first seed, and also a failed seed after
+   * shrinking. Default true, unless only one `seed` runs.
    */
   readonly checkRepeat?: boolean;
   /**
-   * A seed fails after this many steps, so that an endless loop ends. A step is a timer, a message
-   * or a turn of a node. A whole number > 0, default 1,000,000.
+   * The number of steps after which a seed fails, which stops endless loops. A step is a timer, a
+   * message or one loop iteration of a node. A whole number > 0, default 1,000,000.
    */
   readonly stepsMax?: number;
   /**
-   * The path of an HTML page that replays a failed seed. Its folder is created. Default: no page.
+   * The path at which to write an HTML page that replays a failed seed. Its directory is created if
+   * necessary. Default: no page.
    */
   readonly page?: string;
-  /** Ends the simulation, also within a seed. It then rejects with the reason. Default: none. */
+  /**
+   * Aborts the simulation, even in the middle of a seed. `simulate` then rejects with the signal's
+   * reason. Default: none.
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The options with every default filled in. */
+/** The validated options, with defaults filled in. */
 interface CheckedOptions
   extends Required<Pick<SimulateOptions, 'seeds' | 'size' | 'requestTimeoutMs' | 'codec'>>,
     Required<Pick<SimulateOptions, 'shrink' | 'stepsMax'>>,
@@ -78,17 +86,20 @@ interface CheckedOptions
   readonly seed: number | undefined;
   readonly checkRepeat: boolean | undefined;
   readonly faults: readonly (FaultName | FaultGroup)[];
-  /** The URLs of their modules. */
+  /** The module URL of each state machine, by name. */
   readonly machines: Readonly<Record<string, string>>;
   readonly stateMachine: string | undefined;
   readonly page: string | undefined;
   readonly signal: AbortSignal | undefined;
 }
 
+/** The final settings, with fault groups expanded and `BALSA_SEED` applied. */
 export interface SimulateSettings extends CheckedOptions {
   readonly checkRepeat: boolean;
   readonly faults: readonly FaultName[];
-  /** Those of them that wait until the program shows that it is meant for etcd. */
+  /**
+   * The subset of `faults` that stays disabled until the application shows that it targets etcd.
+   */
   readonly faultsIfOnEtcd: readonly FaultName[];
 }
 
@@ -126,7 +137,7 @@ export const simulateOptions: OptionTable<CheckedOptions> = {
   signal: optional(abortSignal),
 };
 
-/** Throws `RAFT_INVALID_OPTION`. */
+/** Validates the options and resolves them to settings. Throws `RAFT_INVALID_OPTION`. */
 export function settingsOf(options: SimulateOptions = {}): SimulateSettings {
   const settings = checkOptions(simulateOptions, options);
   const left = faultsNamedBy(settings.faultsExcept);

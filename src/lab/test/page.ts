@@ -1,4 +1,8 @@
-/** The page that replays a failed seed. */
+/**
+ * Implements the `page` option of `simulate`: writes an HTML page that replays a failed run in the
+ * dashboard. `recordingOf` adds the application's store calls and the failure to the recorded
+ * cluster events, and `writePage` embeds that recording in the page.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import type { Json } from '../check/json.js';
@@ -9,13 +13,16 @@ import type { Recording } from '../recording/recording.js';
 import { callText, endedCall } from './calls/call.js';
 import type { TestBed } from './test-bed.js';
 
-/** A longer run gets no chart of its load: most of it would be empty. */
+/** The longest run that gets a load chart. The chart of a longer run would be mostly empty. */
 const chartMsMax = 3_600_000;
 
-/** The page has the last calls of a run. */
+/** The maximum number of calls on the page. The latest ones are kept. */
 const callsMax = 10_000;
 
-/** `undefined` if the seed was not recorded. */
+/**
+ * Completes the recording of a failed run, including calls that are still pending. Returns
+ * `undefined` if the run was not being recorded.
+ */
 export function recordingOf(bed: TestBed, failure: string): Recording | undefined {
   const { world, threads } = bed;
   const { probe, seed, options } = world.setup;
@@ -41,7 +48,7 @@ export function recordingOf(bed: TestBed, failure: string): Recording | undefine
   return { ...recording, leftOut: `${early} ${recording.leftOut ?? ''}`.trim() };
 }
 
-/** Returns the absolute path. Throws the error of the file system. */
+/** Writes the page and returns its absolute path. Throws file system errors unchanged. */
 export function writePage(file: string, recording: Recording): string {
   const data: PageData = { recording, isLive: false };
   const html = webPage('dashboard', { title: recording.title, data: data as unknown as Json });

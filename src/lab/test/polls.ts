@@ -1,9 +1,11 @@
 /**
- * The timers with which clients ask for news that a fault may have lost, such as a free lock or
- * a change of a watched key.
+ * Slows down the polling timers of simulated clients while no faults occur, so that long waits are
+ * cheap in `simulate`.
  *
- * Each question wakes the nodes. So while no fault happens, the questions get rarer, and a client
- * can wait for days in a few steps. Every fault brings them back to their usual pace.
+ * A client that waits for a lock or watches a key polls the nodes, in case a fault dropped its
+ * notification. Each poll wakes the nodes and costs simulation steps. The interval therefore grows
+ * to half the time since the last fault, which lets a client wait for days of virtual time in a few
+ * steps. Any fault restores the normal interval.
  */
 import type { Clock, Timer } from '../../base/time/clock.js';
 
@@ -32,7 +34,7 @@ export class Polls {
     return { [Symbol.dispose]: () => this.#clear(poll) };
   }
 
-  /** A fault has begun or ended. */
+  /** Restores the normal interval of all slowed polls. Called whenever a fault begins or ends. */
   hurry(): void {
     this.#faultAtMs = this.#time.nowMs();
     for (const poll of this.#slowed) {

@@ -1,11 +1,19 @@
-/** A further client of a thread, for a store that the program opens with other options. */
+/**
+ * An additional store client for one simulated application process (a `SimThread`) in `simulate`.
+ *
+ * A `SimThread` is itself a client with fixed `retry` and timeout settings. If the application
+ * opens a store with different settings, that store needs a client of its own, which must still
+ * suffer the same faults as the thread.
+ */
 import { SimClient, type SimClientOptions } from '../sim/client.js';
 import type { SimFrame } from '../sim/inbox.js';
 import type { End } from '../sim/wire.js';
 import type { World } from '../sim/world.js';
 import type { SimThread } from './thread.js';
 
-/** It has the name of its thread in the network, and stands still when that does. */
+/**
+ * A client that shares its thread's network name, and is paused or crashed whenever the thread is.
+ */
 export class SecondClient extends SimClient {
   readonly #thread: SimThread;
 

@@ -1,4 +1,12 @@
-/** Runs the function of a simulation once, and says how it ended. */
+/**
+ * Runs the user's test function once for `simulate`, with one random seed on a fresh simulated
+ * cluster, and reports the result.
+ *
+ * The driver starts the nodes, calls the test, and then advances virtual time one step (a timer, a
+ * message or a node's loop iteration) at a time. It stops when the test finishes, an uncaught error
+ * occurs, a cluster invariant breaks, the step limit is reached, or nothing can wake the test any
+ * more. Finally it checks the user's custom state machines, if there are any.
+ */
 
 import { RaftError } from '../../base/errors.js';
 import { nextTurn, systemClock } from '../../base/time/clock.js';
@@ -23,42 +31,47 @@ import { type Kept, type SimulationSetup, TestBed } from './test-bed.js';
 /** The function that `simulate` runs for each seed. */
 export type SimulatedTest = (sim: Sim) => unknown;
 
+/** The inputs of one run. */
 export interface SeedPlan {
   readonly seed: number;
   readonly faults: FaultSource;
-  /** Default: nothing. */
+  /** What to record for later inspection. Default: nothing. */
   readonly keeps?: Kept | undefined;
 }
 
 export interface SeedResult {
-  /** Absent if the seed has passed. */
+  /** Why the run failed, or `undefined` if it passed. */
   readonly failure: { readonly error: unknown } | undefined;
-  /** The call that has rejected with that error, or with its cause. */
+  /** The store call that rejected with the failure's error, or with one of its causes. */
   readonly call: BegunCall | undefined;
+  /** The random faults that were injected. `sentences` describes them. */
   readonly faults: readonly DrawnFault[];
   readonly sentences: readonly string[];
-  /** What the program had begun in the real world, and what had not ended with it. */
+  /** Descriptions of the real work, such as file reads, that the application started. */
   readonly outside: readonly string[];
-  /** What features, such as the queue, have to say if the seed fails. */
+  /** Additional lines for the error message, for example from features such as the queue. */
   readonly warnings: readonly string[];
   readonly steps: number;
-  /** When it has ended, in virtual ms. */
+  /** The virtual time at which the run ended, in ms. */
   readonly endMs: number;
-  /** Empty unless the plan keeps them. */
+  /** The completed calls. Empty unless the plan sets `keeps`. */
   readonly calls: readonly EndedCall[];
-  /** Timers of the program that were pending at the end. */
+  /** The number of application timers that were still pending at the end. */
   readonly timersLeft: number;
   readonly sometimes: ReadonlyMap<string, boolean>;
-  /** Of a recorded seed that has failed. */
+  /** The recording for the replay page, if the run was recorded and failed. */
   readonly recording: Recording | undefined;
 }
 
-/** After so many steps the driver looks whether the program can still go on. */
+/** The number of steps between checks of whether the application can still make progress. */
 const lookEvery = 256;
-/** A seed that has a signal lets the event loop turn so often, in real ms. */
+/** How often a run with a `signal` yields to the event loop, in real ms. */
 const turnEveryMs = 20;
 
-/** Rejects with the reason of the signal. A run that it has cut short says nothing. */
+/**
+ * Runs the test once. A failure of the test is part of the result. If the signal is aborted,
+ * rejects with its reason, because an interrupted run proves nothing.
+ */
 export async function runSeed(
   setup: SimulationSetup,
   test: SimulatedTest,
@@ -80,7 +93,7 @@ class SeedRun {
   readonly #drawn: SeededFaults;
   readonly #byHand: FaultLog;
   #steps = 0;
-  /** Without those during drawn faults. */
+  /** The steps that count towards `stepsMax`: those during which no random fault was active. */
   #ownSteps = 0;
   #end: { readonly error: unknown } | 'passed' | undefined;
 
@@ -93,13 +106,14 @@ class SeedRun {
 
   async to(test: SimulatedTest): Promise<SeedResult> {
     const { bed } = this;
-    // Custom machines run in the driver. They must not see the real time either.
+    // The nodes run the user's state machines within the driver, so it needs virtual time as well.
     await inside(bed.test, () => this.#drive(test));
     const outside = outsideOf(bed);
-    // A pass would say nothing about the work that still waits.
+    // Real work fails even a test that passed, because the simulation did not wait for that work.
     const isStuck = this.#end === undefined || (this.#end === 'passed' && outside.length > 0);
     const stuck = isStuck ? { error: this.#whyStuck() } : undefined;
-    // Only now does Node.js tell of rejections that nobody has handled. Other tests run, too.
+    // Node.js reports unhandled rejections only when the event loop runs. This also lets other
+    // tests run.
     await nextTurn();
     for (const error of bed.unhandled.values()) bed.fail(error);
     const own = bed.uncaught ?? stuck ?? (this.#end === 'passed' ? undefined : this.#end);
@@ -122,7 +136,10 @@ class SeedRun {
     };
   }
 
-  /** A mistake of a machine comes first, because it explains what else has gone wrong. */
+  /**
+   * Checks the custom state machines, and combines the result with the test's own failure. A state
+   * machine bug takes precedence, because it explains whatever else went wrong.
+   */
   async #withMachines(
     own: SeedResult['failure'],
   ): Promise<Pick<SeedResult, 'failure'> & { notes: string[] }> {
@@ -168,8 +185,9 @@ class SeedRun {
   }
 
   /**
-   * Steps alone never let the event loop turn, so the timer of a test runner could not abort the
-   * signal. A turn comes between two steps, and must change nothing that the program can see.
+   * Steps the simulation until the test stops. Stepping never yields to the event loop, so a test
+   * runner's timer could not abort the signal. If there is a signal, this method therefore yields
+   * periodically between two steps, which must change nothing that the application can observe.
    */
   async #runProgram(): Promise<void> {
     const { world, setup } = this.bed;
@@ -187,6 +205,7 @@ class SeedRun {
     }
   }
 
+  /** Called before each step. Counts the step, and returns false if the run should stop. */
   #isGoingOn(): boolean {
     const { bed } = this;
     if (this.#end !== undefined || bed.uncaught !== undefined) return false;

@@ -1,13 +1,18 @@
-/** Runs a failed seed again with fewer faults, until each one that is left is needed. */
+/**
+ * Shrinks a failure that `simulate` found: reruns the failing seed with subsets of its random
+ * faults until every remaining fault is needed to reproduce it. The error message then lists only
+ * the faults that matter.
+ */
 import type { DrawnFault } from './faults/draw.js';
 import type { SeedResult } from './seed.js';
 
+/** Runs the same seed again with only these faults. */
 export type Rerun = (faults: readonly DrawnFault[]) => Promise<SeedResult>;
 
-/** All runs together may take this many times the steps of one seed. */
+/** The step budget for all runs together, as a multiple of the limit for one seed. */
 const seedsOfStepsMax = 2;
 
-/** Resolves to the smallest run that still fails. */
+/** Resolves to the failing run with the fewest faults that was found within the step budget. */
 export async function shrinkFaults(
   first: SeedResult,
   rerun: Rerun,
@@ -20,11 +25,11 @@ export async function shrinkFaults(
     stepsLeft -= result.steps;
     return result;
   };
-  // Whatever goes wrong without any fault has to be mended first.
+  // If the test fails without any faults, the user has to fix that failure first.
   const plain = await runWith([]);
   if (plain.failure !== undefined) return plain;
   let best = first;
-  // A long run has many faults. So it drops halves, then quarters, and at last single ones.
+  // A long run has many faults, so try removing halves, then quarters, and finally single faults.
   for (let count = best.faults.length; count > 1; ) {
     count = Math.ceil(count / 2);
     for (let at = 0; at < best.faults.length && count < best.faults.length && stepsLeft > 0; ) {
@@ -36,7 +41,10 @@ export async function shrinkFaults(
   return best;
 }
 
-/** A wrong result must not shrink to a timeout. */
+/**
+ * Classifies a failure by its error name and code. Shrinking must preserve the class, so that a
+ * wrong result does not turn into a timeout, for example.
+ */
 function kindOf({ failure }: SeedResult): string | undefined {
   if (failure === undefined) return undefined;
   const { name, code } = (failure.error ?? {}) as Record<string, unknown>;

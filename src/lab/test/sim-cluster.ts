@@ -1,4 +1,8 @@
-/** `sim.cluster`: the store of the test itself, with the faults of nodes and of the network. */
+/**
+ * Defines and builds `sim.cluster`, the object through which a test in `simulate` controls the
+ * simulated cluster. It is a store client for the test's own reads and writes, extended with the
+ * fault injection and membership methods of a live `Cluster`.
+ */
 import type { Client } from '../../client/client.js';
 import type { OrClient, WithClients } from '../../cluster/faults/client-objects.js';
 import { FaultResolver } from '../../cluster/faults/fault-resolver.js';
@@ -17,25 +21,29 @@ import { memberMethodsOf } from './member-methods.js';
 import { openSimulated } from './open-simulated.js';
 import type { TestBed } from './test-bed.js';
 
-/** The store of the test itself. Its other methods do what those of a `Cluster` do. */
+/**
+ * The test's own store, with methods to inject faults and change the membership. The methods behave
+ * like those of a live `Cluster`.
+ */
 export interface SimCluster extends Client {
-  /** The names of the nodes that exist now. */
+  /** The names of the current nodes. */
   readonly nodes: readonly string[];
-  /** Who leads, and what each node is now. */
+  /** Returns the current leader and the state of each node. */
   status(): { readonly leaderId: string | undefined; readonly nodes: readonly NodeReport[] };
-  /** Resolves to the leader, as soon as there is one. */
+  /** Resolves to the leader's name as soon as there is a leader. */
   waitForLeader(): Promise<string>;
   /**
-   * Adds a voter or a learner, and resolves to its name. Membership changes have no timeout here.
+   * Adds a voter or a learner, and resolves to its name. In a simulation, membership changes have
+   * no timeout.
    */
   addNode(name?: string, options?: { readonly learner?: boolean }): Promise<string>;
   /** Promotes a learner to a voter, once it has caught up. */
   promoteNode(name: string): Promise<void>;
   /** Removes these nodes permanently, and resolves to their names. */
   removeNode(who: Selector): Promise<string[]>;
-  /** Replaces one node by a new one, and resolves to the new name. */
+  /** Replaces a node with a new one, and resolves to the new node's name. */
   replaceNode(who: Selector, options?: { readonly name?: string }): Promise<string>;
-  /** Kills nodes. They restart after a moment, unless `restart` is false. */
+  /** Crashes these nodes. They restart after a short delay, unless `restart` is false. */
   crash(who: Selector, options?: CrashOptions): Promise<string[]>;
   /** Restarts these nodes, and starts those that are down. */
   restart(who: Selector): Promise<string[]>;
@@ -43,20 +51,22 @@ export interface SimCluster extends Client {
   pause(who: Selector): Promise<string[]>;
   /** Resumes paused nodes. */
   resume(who: Selector): string[];
-  /** Cuts these nodes and named clients off, each by itself. */
+  /** Cuts each of these nodes and named clients off individually. */
   isolate(who: OrClient<Selector>, options?: PartitionOptions): Fault;
-  /** Cuts links between nodes, and those of the clients that the shape names. */
+  /** Cuts links between nodes, and the links of any clients that the shape names. */
   partition(shape: WithClients<PartitionShape>, options?: PartitionOptions): Fault;
   /** Makes links lose, delay, duplicate, corrupt, reorder or throttle their messages. */
   link(options: WithClients<LinkOptions>): Fault;
-  /** Installs one rule of the network. */
+  /** Installs a network rule. */
   rule(rule: WithClients<Rule>): Fault;
   /**
-   * Releases all faults of these four methods. The random faults of the seed heal by themselves.
+   * Releases all faults from `isolate`, `partition`, `link` and `rule`. The seed's random faults
+   * heal automatically.
    */
   heal(options?: ReleaseOptions): void;
 }
 
+/** Builds `sim.cluster` for one seed. `log` records the faults that the test injects. */
 export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
   const { world, named } = bed;
   const resolver = new FaultResolver({
@@ -93,7 +103,8 @@ export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
     Object.defineProperty(Object.assign(store, methods), 'nodes', {
       get: () => [...world.members.ids],
     });
-  // A program may use `createCluster`, and call `waitForLeader` or `status`.
+  // Stores that the application opens get these methods too, because it may use `createCluster` and
+  // then call `waitForLeader` or `status`.
   bed.open = (thread, options, target) => extend(openSimulated(bed, thread, options, target));
   return extend(notedStore(bed, bed.test));
 }

@@ -1,4 +1,9 @@
-/** What the function of a simulation is given. */
+/**
+ * Defines and builds the `Sim` object that `simulate` passes to the test function for each seed.
+ *
+ * Through it, the test runs application code as named clients, each of which represents one process
+ * with its own store, and injects faults into them manually.
+ */
 
 import {
   callback,
@@ -20,51 +25,63 @@ import { type SimCluster, simClusterOf } from './sim-cluster.js';
 import type { TestBed } from './test-bed.js';
 import type { SimThread } from './thread.js';
 
-/** One seed of a simulation. Its methods can be destructured: `({ run, cluster }) => …`. */
+/**
+ * The handle through which a test controls one seed of a simulation. Its methods can be
+ * destructured: `({ run, cluster }) => …`.
+ */
 export interface Sim {
   /** The seed of this run. */
   readonly seed: number;
-  /** The test's own store, whose calls wait until the cluster answers, and the faults of nodes. */
+  /**
+   * The test's own store, with methods to inject node and network faults. Its calls wait until the
+   * cluster responds.
+   */
   readonly cluster: SimCluster;
   /**
-   * Calls `work` with a store of its own, and resolves to its result. Faults hit that store, and
-   * the timers that `work` sets. Runs with the same name are one client.
+   * Runs `work` as the client `name`, with its own store, and resolves to the result. Faults affect
+   * that store and the timers that `work` sets. Runs with the same name count as the same client.
    */
   run<T>(this: void, name: string, work: (store: Client) => T | PromiseLike<T>): Promise<T>;
-  /** Partitions this client from the nodes. It loses its leases after their `ttlMs`. */
+  /** Partitions this client from the nodes. Its leases expire after their `ttlMs`. */
   cutOff(this: void, name: string, options?: ClientFaultOptions): ClientFault;
-  /** Pauses this client and its timers. It loses its leases after their `ttlMs`. */
+  /** Pauses this client and its timers. Its leases expire after their `ttlMs`. */
   pause(this: void, name: string, options?: ClientFaultOptions): ClientFault;
-  /** The next write of this client takes effect, but its call rejects with an unknown outcome. */
+  /**
+   * Drops the response to this client's next write. The write takes effect, but the call rejects
+   * with an unknown outcome.
+   */
   loseReply(this: void, name: string): void;
-  /** Revokes all leases and locks of this client now. It finds out a little later. */
+  /**
+   * Immediately revokes all leases and locks of this client. The client finds out a little later.
+   */
   endLeases(this: void, name: string): void;
-  /** Compacts the history up to the present revision. */
+  /** Compacts the store's history up to the current revision. */
   compact(this: void): Promise<void>;
   /**
-   * Kills this client: none of its code runs again, not even a `finally`. Its runs reject with
-   * `RAFT_STOPPED`, and its leases end after their `ttlMs`. The next `run` of the name is a new
-   * client.
+   * Kills this client: none of its code runs again, not even a `finally` block. Its pending runs
+   * reject with `RAFT_STOPPED`, and its leases expire after their `ttlMs`. The next `run` with this
+   * name starts a new client.
    */
   crash(this: void, name: string): void;
-  /** From now on, `Date` of this client is `byMs` ahead, or behind if that is negative. */
+  /** Sets this client's `Date` ahead by `byMs` from now on, or behind if it is negative. */
   skewClock(this: void, name: string, byMs: number): void;
   /**
-   * Asserts that some seed gets here while `condition` is true. If none has, `simulate` rejects
-   * after the last seed. So a test cannot pass without the case that it is about.
+   * Asserts that at least one seed reaches this call while `condition` is true. Otherwise
+   * `simulate` rejects after the last seed. Use it to ensure that a test cannot pass without
+   * exercising the case it was written for.
    */
   sometimes(this: void, name: string, condition: unknown): void;
 }
 
-/** How long a fault of a client lasts. */
+/** The options of `sim.cutOff` and `sim.pause`. */
 export interface ClientFaultOptions {
-  /** The virtual time after which it heals. Default: until it is released. */
+  /** The virtual time after which the fault heals. Default: until it is released. */
   readonly forMs?: number;
 }
 
-/** A fault of a client that is in force. Disposing it heals it. */
+/** An active fault of a client. Disposing of it heals the fault. */
 export interface ClientFault extends Disposable {
-  /** Heals it. */
+  /** Heals the fault. */
   release(): void;
 }
 
@@ -74,7 +91,7 @@ export const clientFaultOptions: OptionTable<{ forMs: number | undefined }> = {
 
 const skew = decimal({ min: -1e12, max: 1e12 });
 
-/** `log` gets the faults that the test causes. */
+/** Builds the `Sim` for one seed. `log` records the faults that the test injects. */
 export function simOf(bed: TestBed, log: FaultLog): Sim {
   const faults = new ClientFaults(bed, log);
   const threadOf = (name: string): SimThread => {
@@ -101,7 +118,7 @@ export function simOf(bed: TestBed, log: FaultLog): Sim {
     sometimes: (name, condition) => {
       bed.assertRunning();
       checkOption(text('a name'), 'name', name);
-      // Both would always count as true.
+      // A function or a promise is always truthy, so passing one is a mistake.
       if (typeof condition === 'function' || isThenable(condition)) {
         throw invalidValue('condition', condition, 'its result, such as true or false');
       }
@@ -114,6 +131,7 @@ export function simOf(bed: TestBed, log: FaultLog): Sim {
   };
 }
 
+/** Implements `sim.run`. */
 function run<T>(
   bed: TestBed,
   name: string,
@@ -125,14 +143,15 @@ function run<T>(
     const thread = bed.threadFor(name);
     const crashed = (error: unknown): void => {
       thread.runs.delete(crashed);
-      // A test that lets a client crash need not wait for it.
+      // Avoid an unhandled rejection: a test need not await a client that has crashed.
       queueMicrotask(() => result.catch(() => {}));
       reject(error);
     };
     thread.runs.add(crashed);
     const start = async (): Promise<void> => {
       try {
-        // Waiting here, and not in the thread, keeps the caller's `AsyncLocalStorage`.
+        // Wait here instead of running `work` from the thread's queue, to preserve the caller's
+        // `AsyncLocalStorage`.
         if (thread.isPaused) await new Promise<void>((resume) => thread.do(resume));
         bed.world.stir();
         resolve(await inside(thread, async () => work(notedStore(bed, thread))));

@@ -1,4 +1,11 @@
-/** Runs a program's own code on a simulated cluster, once for each seed. */
+/**
+ * `simulate`, balsa's deterministic simulation tester for application code. It runs a test function
+ * on a simulated cluster once per random seed, under virtual time and with random faults.
+ *
+ * This file contains the loop over the seeds. By default it runs the first seed twice to check that
+ * the test is deterministic. When a seed fails, it shrinks the faults to those that matter,
+ * optionally writes a replay page, and throws an error that explains how to reproduce the failure.
+ */
 import { isRaftError } from '../../base/errors.js';
 import { callback, checkOption, invalidOption } from '../../base/options/options.js';
 import { assertNodeJs } from '../../base/runtime/engine.js';
@@ -26,20 +33,24 @@ import {
 } from './simulation-error.js';
 import type { SimulationSetup } from './test-bed.js';
 
-/** What `simulate` resolves to when every seed has passed. */
+/** The result of `simulate` when every seed has passed. */
 export interface SimulationReport {
-  /** How many seeds have run. */
+  /** The number of seeds that ran. */
   readonly seeds: number;
-  /** How often each fault has begun, in all seeds together. */
+  /** How often each fault was injected, across all seeds. */
   readonly faults: Readonly<Partial<Record<FaultName, number>>>;
-  /** In how many seeds each condition of `sim.sometimes` was met. Absent if there is none. */
+  /**
+   * The number of seeds that met each `sim.sometimes` condition. Absent if there are no conditions.
+   */
   readonly sometimes?: Readonly<Record<string, number>>;
 }
 
 /**
- * Runs `test` once for each seed: on real nodes and clients, under virtual time, with random faults
- * that the seed determines. Rejects with a `SimulationError` for the first seed that fails, and
- * with the reason of `signal` if that is aborted.
+ * Runs `test` once for each seed, under virtual time and with random faults. The simulation uses
+ * real nodes and clients, and the seed determines the faults.
+ *
+ * Rejects with a `SimulationError` for the first seed that fails, or with the reason of `signal` if
+ * it is aborted.
  *
  * @example
  * await simulate({ seeds: 200 }, async (sim) => {
@@ -48,7 +59,7 @@ export interface SimulationReport {
  * });
  */
 export function simulate(options: SimulateOptions, test: SimulatedTest): Promise<SimulationReport>;
-/** The same with the default options. */
+/** Runs `test` once for each seed, with the default options. */
 export function simulate(test: SimulatedTest): Promise<SimulationReport>;
 export function simulate(
   first: SimulateOptions | SimulatedTest,
@@ -57,7 +68,10 @@ export function simulate(
   return simulateWith({}, first, second);
 }
 
-/** `simulate` on nodes and clients whose internal bounds differ from seed to seed. */
+/**
+ * Implements `simulate`. balsa's own tests pass `internals` to vary the internal limits of the
+ * nodes and clients from seed to seed.
+ */
 export async function simulateWith(
   internals: Pick<SimulationSetup, 'boundsOf' | 'sizes'>,
   first: SimulateOptions | SimulatedTest,
@@ -89,7 +103,7 @@ async function machineChecksOf(settings: SimulateSettings): Promise<Map<string, 
   const checks = new Map<string, MachineCheck>();
   for (const [name, url] of Object.entries(urls)) {
     const check = new MachineCheck(name, url, await loadMachineMaker(url));
-    // A module that makes no machine is not the failure of a seed.
+    // Create one instance now, so that a broken module is not reported as the failure of a seed.
     check.make();
     checks.set(name, check);
   }
@@ -124,12 +138,16 @@ async function runSeeds(setup: SimulationSetup, test: SimulatedTest): Promise<Si
     }
   }
   if (sometimes.size === 0) return { seeds, faults };
-  // One seed that is repeated need not meet them.
+  // A single seed that is being reproduced does not have to meet the conditions.
   if (only === undefined) assertMet(sometimes, seeds);
   return { seeds, faults, sometimes: Object.fromEntries(sometimes) };
 }
 
-/** Other ids alone do not make a program wrong, or its seeds useless. So they only get a warning. */
+/**
+ * Throws if two runs of a seed made different calls. If only keys or values differ, it emits a
+ * warning instead, because different ids alone do not make an application wrong or its seeds
+ * useless.
+ */
 function compareRuns(seed: number, first: SeedResult, second: SeedResult): void {
   const difference = differenceOf(first, second);
   if (difference === undefined) return;
@@ -138,7 +156,9 @@ function compareRuns(seed: number, first: SeedResult, second: SeedResult): void 
   mainProcess.emitWarning(text, { code: 'BALSA_SEED_DIFFERS' });
 }
 
-/** The signal has ended the shrinking. The seed that was found must not get lost. */
+/**
+ * Reports a failed seed as a warning, so that it is not lost when the signal aborts the shrinking.
+ */
 function warnOfFailure(seed: number, { failure, call }: SeedResult): void {
   const text = `simulate was aborted after seed ${seed} had failed: ${failureText(failure?.error, call)}`;
   mainProcess.emitWarning(text, { code: 'BALSA_SEED_FAILED' });
@@ -151,7 +171,10 @@ function assertMet(sometimes: ReadonlyMap<string, number>, seeds: number): void 
   throw wholeError(`${text}; run more seeds, or let the test cause that case`, seeds);
 }
 
-/** The last run of the test is the one that the error tells of. */
+/**
+ * Shrinks a failed seed, writes the replay page if requested, and builds the error. The error
+ * describes the last run of the test, provided that this run failed too.
+ */
 async function explain(
   setup: SimulationSetup,
   test: SimulatedTest,
@@ -186,12 +209,15 @@ async function explain(
   if (isStuck && hasLeftTimers && sentences.length === 0) notes.push(timerLeft);
   const cause = failure?.error;
   const error = simulationError({ seed, cause, faults: sentences, page, notes }, call);
-  // After an assertion of its own has failed, ava shows no other error. Then nobody would see this.
+  // After one of its own assertions fails, ava shows no other error, so print the message.
   if ([first.failure?.error, cause].some(isAvaFailure)) console.error(error.message);
   return error;
 }
 
-/** Both runs have had the same faults, and the first has failed. */
+/**
+ * Returns lines for the error message if a rerun did not reproduce a failure. Both runs had the
+ * same faults, and `first` failed.
+ */
 function notesOnRepeat(first: SeedResult, second: SeedResult): string[] {
   if (second.failure !== undefined && second.endMs === first.endMs) return [];
   const how = second.failure === undefined ? 'passed' : 'failed at another time';

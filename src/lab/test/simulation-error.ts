@@ -1,4 +1,10 @@
-/** The error of a seed that has failed. */
+/**
+ * Builds the `RAFT_SIMULATION_FAILED` error with which `simulate` rejects. Its message names the
+ * failed seed, what the test threw and where, the injected faults, and how to reproduce the run.
+ *
+ * Test runners differ in which parts of an error they show, so this file also contains workarounds
+ * for ava and Vitest.
+ */
 
 import { stripVTControlCharacters } from 'node:util';
 import { isRaftError, packError, RaftError } from '../../base/errors.js';
@@ -6,33 +12,37 @@ import { describe } from '../../base/options/options.js';
 import { type BegunCall, placedText } from './calls/call.js';
 import { framesText, userFramesOf } from './calls/call-site.js';
 
-/** The longest chain of wrapped errors that is followed. */
+/** The maximum number of errors to follow along a chain of causes. */
 const causesMax = 8;
 
-/** What is known of a failed seed. */
+/** The details of a failed seed. */
 export interface SeedFailure {
-  /** The seed. */
+  /** The seed that failed. */
   readonly seed: number;
-  /** What the test has thrown, or why it cannot end. */
+  /** What the test threw, or why it could not finish. */
   readonly cause: unknown;
-  /** The random faults that are left after shrinking, as sentences. */
+  /** Descriptions of the random faults that remain after shrinking. */
   readonly faults: readonly string[];
   /** The path of the page that replays the run, if one was written. */
   readonly page: string | undefined;
-  /** More lines for the message. */
+  /** Additional lines for the error message. */
   readonly notes: readonly string[];
 }
 
-/** What `simulate` rejects with if a seed fails. Its code is `RAFT_SIMULATION_FAILED`. */
+/**
+ * The error with which `simulate` rejects if a seed fails. Its code is `RAFT_SIMULATION_FAILED`.
+ */
 export interface SimulationError extends RaftError, Omit<SeedFailure, 'notes' | 'cause'> {}
 
-/** The message of whatever was thrown, without the colours of a test runner. */
+/** Returns the message of any thrown value, without a test runner's terminal colours. */
 export function messageOf(thrown: unknown): string {
   const { message } = (thrown ?? {}) as { message?: unknown };
   return typeof message === 'string' ? stripVTControlCharacters(message).trim() : describe(thrown);
 }
 
-/** The same, after the call that has rejected with it. */
+/**
+ * Returns the message of a thrown value, preceded by the store call that rejected with it, if any.
+ */
 export function failureText(thrown: unknown, call: BegunCall | undefined): string {
   const message = messageOf(thrown);
   return call === undefined ? message : `${call.client} calls ${placedText(call)}: ${message}`;
@@ -59,6 +69,10 @@ export function originText(thrown: unknown): string {
   return framesText('Thrown', frames ?? []).replaceAll('\n', '\n  ');
 }
 
+/**
+ * Builds the error for a failed seed. `call` is the store call that rejected with the cause, if
+ * any.
+ */
 export function simulationError(failure: SeedFailure, call?: BegunCall): SimulationError {
   const { seed, cause, faults, page, notes } = failure;
   const lines = [
@@ -73,7 +87,10 @@ export function simulationError(failure: SeedFailure, call?: BegunCall): Simulat
   return errorOf(lines.join('\n'), failure, call?.site.frames);
 }
 
-/** The error of a simulation that is wrong as a whole. No fault explains it. */
+/**
+ * Builds the error for a failure that no fault explains, such as nondeterminism or a
+ * `sim.sometimes` condition that was never met.
+ */
 export function wholeError(message: string, seed: number, cause?: unknown): SimulationError {
   return errorOf(message, { seed, cause, faults: [], page: undefined });
 }
@@ -84,9 +101,11 @@ function errorOf(
   frames: string = framesOf(cause),
 ): SimulationError {
   const error = new RaftError('RAFT_SIMULATION_FAILED', message, { cause });
-  // Test runners point at the first line of the user in a stack, and ava shows no cause.
+  // Test runners point at the first user frame in a stack, and ava does not show causes, so insert
+  // the user's frames at the top.
   error.stack = String(error.stack).replace(error.message, (text) => text + frames);
-  // Vitest shows only this record. It first replaces the cause by a copy with its differences.
+  // Vitest shows only the result of `toJSON`. Before calling it, Vitest replaces `cause` with a
+  // copy that includes the assertion's diff.
   const toJSON = (): unknown => {
     const copy = error.cause === cause ? {} : { cause: error.cause };
     return { ...packError(error), seed, faults, page, ...copy };
@@ -95,16 +114,22 @@ function errorOf(
   return Object.assign(error, { seed, faults, page });
 }
 
+/** Whether the value was thrown by a failed ava assertion. */
 export function isAvaFailure(thrown: unknown): boolean {
   return Object(thrown).name === 'TestFailure';
 }
 
-/** After a failed `t.is`, ava shows that assertion alone, and not what the test rejects with. */
+/**
+ * Prints the error if ava would hide it. After a failed `t.is`, ava shows only that assertion, and
+ * not the error with which the test rejects.
+ */
 export function printIfHidden(error: SimulationError): void {
   if (isAvaFailure(error.cause)) console.error(`\n${error.message}\n`);
 }
 
-/** The lines of a stack that are not in Node.js, each after a line break. */
+/**
+ * Returns the frames of an error's stack that are outside Node.js, each preceded by a line break.
+ */
 function framesOf(thrown: unknown): string {
   const frames = String(Object(thrown).stack).match(/\n {4}at (?!.*\bnode:).*/g);
   return frames?.join('') ?? '';

@@ -1,4 +1,7 @@
-/** Finds out that a program will never end, and says what it waits for. */
+/**
+ * Deadlock detection for `simulate`: determines that the application under test can never finish,
+ * and builds the `RAFT_SIMULATION_STUCK` error that says what each client is waiting for.
+ */
 import { RaftError } from '../../base/errors.js';
 import { ownerOf } from '../../protocol/frames.js';
 import { isLocalLeaseId } from '../../state-machine/leases/lease-row.js';
@@ -7,13 +10,16 @@ import { roundedText } from './faults/fault-log.js';
 import type { TestBed } from './test-bed.js';
 import type { SimThread } from './thread.js';
 
-/** A cluster without faults answers within this time, if it ever does. */
+/** The virtual time within which a fault-free cluster responds, if it is ever going to. */
 const patienceMs = 30_000;
 const threadsShownMax = 8;
 
 /**
- * Whether nothing is left that could wake the program. The cluster need not be at rest for that: a
- * client that waits for a lock asks about it for ever.
+ * Whether nothing is left that could wake the application: it has been inactive for a long time,
+ * and no fault will heal, no lease or key will expire, and no call timeout or timer is pending.
+ *
+ * Waiting for the cluster to go idle would not work, because a client that waits for a lock polls
+ * forever.
  */
 export function isHopeless(bed: TestBed): boolean {
   const nowMs = bed.world.time.nowMs();
@@ -26,27 +32,28 @@ export function isHopeless(bed: TestBed): boolean {
   return bed.threads.every((thread) => {
     if (thread.isSilent && mayExpire) return false;
     if (thread.isPaused) return true;
-    // `settle()` is no call of the store, but it has the time limit of one.
+    // A pending `settle()` is not tracked in `calls`, but it has a timeout like a store call.
     const isSettling = thread.calls.size === 0 && thread.count('pendingCalls') > 0;
     const hasLimit = isSettling || [...thread.calls].some(({ untilMs }) => untilMs > nowMs);
-    // A call keeps a real thread alive, also for timers that would not do so themselves.
+    // A pending call keeps a real thread alive, so even unref'd timers would fire.
     const hasTimer = [...thread.timers].some(({ isRef }) => thread.calls.size > 0 || isRef());
     return !hasLimit && !hasTimer;
   });
 }
 
-/** What the program has begun in the real world, in words. */
+/** Describes the real work, such as file reads, that the application started. */
 export function outsideOf({ threads }: TestBed): string[] {
   return [...new Set(threads.flatMap(({ outsides }) => [...outsides].map(({ what }) => what)))];
 }
 
 export interface StuckDetails {
-  /** Whether the seed has used up its steps. */
+  /** Whether the run exceeded `stepsMax`. */
   readonly isEndless: boolean;
-  /** The faults that the test has caused, and not healed. */
+  /** Descriptions of the faults that the test injected and has not healed. */
   readonly inForce: readonly string[];
 }
 
+/** Builds the error for a run that cannot finish. */
 export function stuckError(bed: TestBed, { isEndless, inForce }: StuckDetails): RaftError {
   const { threads, setup, world } = bed;
   const outside = outsideOf(bed);
@@ -73,7 +80,10 @@ export function stuckError(bed: TestBed, { isEndless, inForce }: StuckDetails): 
 
 const unknownWait = 'waits for a promise that nothing inside the simulation settles';
 
-/** `, which a has not released`, if this is a wait for a lock. */
+/**
+ * If the call is waiting for a lock, returns a clause that names the holder, such as
+ * `, which a has not released`.
+ */
 function holderText({ method, args }: BegunCall, { leader, threads }: TestBed): string {
   const rows = method === 'lock' ? (leader?.machine.leases.rows ?? []) : [];
   const line = rows.filter(isLocalLeaseId).filter(({ lock }) => lock === args[0]);

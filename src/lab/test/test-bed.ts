@@ -1,4 +1,12 @@
-/** The simulated cluster of one seed, with the threads of the program and what happened to them. */
+/**
+ * The central state of one run of `simulate`: a fresh simulated cluster (`world`), the simulated
+ * threads that run user code, and the record of their calls, faults and errors. Most other parts of
+ * `balsa/test` hold a reference to it, called `bed`.
+ *
+ * Each `SimThread` represents a process with its own store client. There is one for the test
+ * function, one for each name passed to `sim.run` (a named client), and an internal one called the
+ * operator.
+ */
 
 import { RaftError } from '../../base/errors.js';
 import { checkOption, describe, invalidValue, type Option } from '../../base/options/options.js';
@@ -25,34 +33,40 @@ import { Polls } from './polls.js';
 import { SecondClient } from './second-client.js';
 import { SimThread, type StoreSettings, type ThreadHost } from './thread.js';
 
-/** What all seeds of one `simulate` share. */
+/** The configuration that all seeds of one `simulate` call share. */
 export interface SimulationSetup extends SimulateSettings {
-  /** By the names of the custom machines. */
+  /** The checker for each custom state machine, by name. */
   readonly machineChecks: ReadonlyMap<string, MachineCheck>;
-  /** The internal bounds of a seed. Default: those of a real cluster. */
+  /** Returns the internal limits to use for a seed. Default: those of a real cluster. */
   readonly boundsOf?: ((seed: number) => Required<ScenarioOptions>['bounds']) | undefined;
-  /** Default: those of `nodeOptions`. */
+  /** Overrides for the size limits. Default: those of `nodeOptions`. */
   readonly sizes?: Partial<Pick<ScenarioOptions, 'entryBytesMax' | 'storeBytesMax'>>;
 }
 
-/** What is kept of a run: its calls, or all that the page shows. */
+/** What to record during a run: only its calls, or everything that the replay page needs. */
 export type Kept = 'calls' | 'recording';
 
 const mebibyte = 2 ** 20;
 const settlingMs = 10_000;
 const dayMs = 86_400_000;
-/** Named clients in one seed. One that has crashed and runs again counts twice. */
+/**
+ * The maximum number of named clients in one seed. A client that crashes and runs again counts
+ * twice.
+ */
 const namesMax = 1_000;
-/** The threads of the test itself and of the operator. */
+/** The names of the test's own thread and the operator's. */
 const ownNames = ['the test', 'the operator'] as const;
 const clientName = {
   expected: clientIdOption.expected,
   accept: clientIdOption.accept,
 } as Option<string>;
+/** The store settings of the test and the operator, whose calls should outlast any fault. */
 const patient: StoreSettings = { retry: false, exactlyOnce: true, requestTimeoutMs: dayMs };
 const reserved: readonly string[] = [...ownNames, 'nodes', 'clients', 'everyone'];
 
-/** The timing and the limits are the defaults of `createCluster`, but for the store. */
+/**
+ * The nodes' timing and limits. They match the defaults of `createCluster`, except for the store's.
+ */
 const nodeOptions = {
   tickMs: 10,
   heartbeatTicks: 5,
@@ -67,7 +81,7 @@ const nodeOptions = {
   storeBytesMax: 64 * mebibyte,
   inflightEntriesMax: 1_024,
   sessionsMax: 10_000,
-  // A pause may last a year, and a client with `retry` must be able to go on after it.
+  // A pause may last a year, and a client with `retry` must still have its session afterwards.
   store: { sessionTtlMs: 36_600 * dayMs },
   serialWindowMax: 65_536,
   forwardsMax: 65_536,
@@ -77,8 +91,8 @@ const nodeOptions = {
 } satisfies Partial<ScenarioOptions>;
 
 /**
- * How long a message takes, and how long a client may be busy before it reads one. Both differ from
- * seed to seed, and so does who overtakes whom.
+ * Timing profiles: the message latency, and how long a client may be busy before it reads a
+ * message. Each seed picks one, which varies the order in which messages overtake each other.
  */
 const paces = [
   { latencyMs: { minMs: 0.05, maxMs: 0.3 }, busyMsMax: 0.1 },
@@ -90,9 +104,12 @@ const paces = [
 export class TestBed implements ThreadHost {
   readonly world: SimulatedCluster;
   readonly setup: SimulationSetup;
-  /** Its calls wait until the cluster answers. No fault is drawn for it. */
+  /**
+   * The thread of the test function. Its calls wait until the cluster responds, and no random
+   * client fault targets it.
+   */
   readonly test: SimThread;
-  /** The newest thread of each name. */
+  /** The current thread of each named client. */
   readonly named: Map<string, SimThread> = new Map();
   faults: Occasions = noFaults;
   open: ThreadHost['open'] = () => undefined;
@@ -100,31 +117,40 @@ export class TestBed implements ThreadHost {
   readonly polls: Polls;
   readonly features: Features;
   readonly machines: SeedMachines;
-  /** Whether the calls that have ended are kept in `calls`. */
+  /** Whether completed calls are recorded in `calls`. */
   readonly isTraced: boolean;
   readonly calls: EndedCall[] = [];
-  /** The first call that has rejected with each error. */
+  /** Maps each error to the first call that rejected with it. */
   readonly failedCalls: WeakMap<object, BegunCall> = new WeakMap();
-  /** The names that `sim.sometimes` has got, and whether each was met. */
+  /** The conditions passed to `sim.sometimes`, by name, and whether each was met. */
   readonly sometimes: Map<string, boolean> = new Map();
-  /** The first exception of the program that nobody could catch. */
+  /** The first uncaught exception, or other error that fails the run. */
   uncaught: { readonly error: unknown } | undefined;
-  /** They fail the seed at its end, unless they have got a handler by then. */
+  /**
+   * Unhandled rejections, from promise to reason. They fail the run at its end, unless a handler
+   * has been attached by then.
+   */
   readonly unhandled: Map<object, unknown> = new Map();
-  /** When the program last did something, in virtual ms. */
+  /** The virtual time at which the application was last active, in ms. */
   activeAtMs = 0;
-  /** Faults in force that will heal by themselves. */
+  /** The number of active faults that will heal automatically. */
   healing = 0;
-  /** When the last fault has healed, in virtual ms. */
+  /** The virtual time at which a fault last healed, in ms. */
   healedAtMs = 0;
-  /** What the program has done since the last step. */
+  /**
+   * Counts what the application has done since the last step, to detect loops that let no time
+   * pass.
+   */
   readonly spin: { peeks: number; retries: number; failure?: { error: unknown } | undefined } = {
     peeks: 0,
     retries: 0,
   };
-  /** The nodes that the test has crashed or paused. Drawn faults leave them alone. */
+  /** The nodes that the test has crashed or paused. Random faults leave them alone. */
   readonly held: Set<string> = new Set();
-  /** Whether the program has shown that it is meant for etcd, by an address or an option. */
+  /**
+   * Whether the application has shown that it targets etcd, by using an etcd address, `retry` or
+   * `exactlyOnce`. This enables the etcd-only faults.
+   */
   isOnEtcd: boolean;
   isOver = false;
   #operator: SimThread | undefined;
@@ -165,14 +191,17 @@ export class TestBed implements ThreadHost {
     });
     this.#reader = new StoreReader(this.world.slots.createSource());
     this.world.onClientFrame = ({ kind, source, bytes, start }) => {
-      // A batch without a session only opens one.
+      // A batch without a session id only opens a session, so it does not count as a write.
       if (kind !== clientFrame.write || !bytes.readDoubleLE(start + batchField.clientId)) return;
       for (const thread of this.named.values()) if (thread.owns(source)) thread.writes();
     };
     this.test = this.#add(ownNames[0], patient);
   }
 
-  /** It compacts the history, and reads shared memory for those who `peek`. */
+  /**
+   * An internal client that compacts the store's history, and reads shared memory on behalf of
+   * clients that call `peek`.
+   */
   get operator(): SimThread {
     this.#operator ??= this.#add(ownNames[1], patient);
     return this.#operator;
@@ -182,12 +211,12 @@ export class TestBed implements ThreadHost {
     return leaderOf(this.world.nodes)?.booted;
   }
 
-  /** The test's own thread first. */
+  /** The test's thread, followed by those of the named clients. */
   get threads(): SimThread[] {
     return [this.test, ...this.named.values()];
   }
 
-  /** Starts the nodes. As on threads, one of them campaigns at once. */
+  /** Starts the nodes. As in a live cluster, one of them campaigns immediately. */
   start(): void {
     const { nodes, prng } = this.world;
     this.machines.begin(this.world);
@@ -198,7 +227,10 @@ export class TestBed implements ThreadHost {
     }
   }
 
-  /** The thread of a name. It is made if there is none, or if it has crashed. */
+  /**
+   * Returns the thread of a named client. Creates a new one if there is none yet, or if it has
+   * crashed.
+   */
   threadFor(name: string): SimThread {
     const known = this.named.get(checkOption(clientName, 'name', name));
     if (known !== undefined && !known.hasCrashed) return known;
@@ -213,7 +245,7 @@ export class TestBed implements ThreadHost {
     return thread;
   }
 
-  /** A further client of a thread. */
+  /** Creates an additional client for a thread, for a store with different settings. */
   addClient(thread: SimThread, settings: StoreSettings): SimClient {
     const { world } = this;
     const options = this.#optionsOf(thread.id, settings);
@@ -221,13 +253,19 @@ export class TestBed implements ThreadHost {
     return world.addClient(thread.id, (self) => new SecondClient(world, self, options, thread));
   }
 
-  /** Whether a name means a role, a group or a node, also one that is gone. */
+  /**
+   * Whether a name denotes a role, a group, or a current or former node, and so cannot name a
+   * client.
+   */
   isReserved(name: string): boolean {
     const isNode = this.world.slots.ever.some(({ id }) => id === name);
     return isNode || isRole(name) || reserved.includes(name);
   }
 
-  /** Throws `RAFT_UNKNOWN_NODE` if `sim.run` has not been given this name. */
+  /**
+   * Returns the thread of an existing named client. Throws `RAFT_UNKNOWN_NODE` if the name was
+   * never passed to `sim.run`.
+   */
   threadOf(name: string): SimThread {
     const thread = this.named.get(checkOption(clientName, 'name', name));
     if (thread !== undefined) return thread;
@@ -235,7 +273,10 @@ export class TestBed implements ThreadHost {
     throw new RaftError('RAFT_UNKNOWN_NODE', text, { details: { outcome: 'rejected' } });
   }
 
-  /** Whether a cluster that can elect a leader, and answer, has had the time for that. */
+  /**
+   * Whether all temporary faults healed long enough ago for the cluster to elect a leader and
+   * respond, if it is able to.
+   */
   get isSettled(): boolean {
     return this.healing === 0 && this.world.time.nowMs() > this.healedAtMs + settlingMs;
   }
@@ -244,7 +285,7 @@ export class TestBed implements ThreadHost {
     this.uncaught ??= { error };
   }
 
-  /** Throws `RAFT_STOPPED` after the end of the seed. */
+  /** Throws `RAFT_STOPPED` if the run is over. */
   assertRunning(): void {
     if (!this.isOver) return;
     throw new RaftError('RAFT_STOPPED', `seed ${this.world.setup.seed} of the simulation is over`, {
@@ -280,7 +321,8 @@ export class TestBed implements ThreadHost {
       readsMemory: name === ownNames[1],
       polls: this.polls,
       limits,
-      // A watch begins at the present, as it does for a client that reads shared memory.
+      // Make a watch start at the current revision, as it does for a client that reads shared
+      // memory.
       newestRevision: () => this.#reader.newestRevision,
       drawWakeMs: () => this.#busyMsMax * prng.next() ** 4,
     };

@@ -1,4 +1,8 @@
-/** A live cluster for one test. */
+/**
+ * `createTestCluster`: starts a live cluster, with real threads and real time, for a single test.
+ * The cluster gets a unique name so that concurrent tests cannot connect to it by accident, and it
+ * can register its own cleanup with the test runner.
+ */
 
 import { checkOption, invalidOption, type Option, text } from '../../base/options/options.js';
 import type { Client } from '../../client/client.js';
@@ -12,13 +16,13 @@ import { openAfterCommands, refuseShared } from '../../cluster/other-processes.j
 /** Registers a function that a test runner calls at the end of the test. */
 export type Teardown = (close: () => Promise<void>) => unknown;
 
-/** The options of `createCluster`, and how the cluster is closed. */
+/** The options of `createCluster`, plus a way to close the cluster after the test. */
 export interface TestClusterOptions extends ClusterOptions {
-  /** The beginning of `cluster.options.name`. A random part follows it. Default: `test`. */
+  /** The prefix of `cluster.options.name`. A random suffix is appended. Default: `test`. */
   readonly name?: string;
   /**
-   * Closes the cluster at the end of the test: the `t` of ava or node:test, the context of a test
-   * of Vitest, or a function such as `t.teardown` or `onTestFinished`. Default: you close it.
+   * Closes the cluster at the end of the test. Pass the `t` of ava or node:test, a Vitest test
+   * context, or a function such as `t.teardown` or `onTestFinished`. Default: you close it.
    */
   readonly teardown?:
     | Teardown
@@ -27,11 +31,11 @@ export interface TestClusterOptions extends ClusterOptions {
     | { readonly onTestFinished: Teardown };
 }
 
-/** A cluster that `connect` finds only by its port, or by the whole of `options.name`. */
+/** A cluster that `connect` can find only by its port or by its full `options.name`. */
 export interface TestCluster extends Cluster {
   /**
-   * Opens a client with this id, so that faults can target it. It ends with the cluster. Rejects as
-   * `connect(port, { id })` does.
+   * Opens a client with this id, so that faults can target it. The client closes with the cluster.
+   * Rejects with the same errors as `connect(port, { id })`.
    */
   connect(id?: string): Promise<Client>;
 }
@@ -45,13 +49,14 @@ const teardownOption: Option<Teardown> = {
     const context = Object(given) as Partial<Record<(typeof hooks)[number], Teardown>>;
     const hook = hooks.find((name) => typeof context[name] === 'function');
     if (hook !== undefined) return (close) => context[hook]?.(close);
-    // This comes second, because the context of Vitest is a function, too.
+    // Check for a function last, because Vitest's context is a function too.
     return typeof given === 'function' ? (given as Teardown) : undefined;
   },
 };
 
 /**
- * Starts a cluster that no other test can find by accident. Rejects as `createCluster` does.
+ * Starts a cluster that no other test can find by accident. Rejects with the same errors as
+ * `createCluster`.
  *
  * @example
  * const cluster = await createTestCluster({ teardown: t });
@@ -64,7 +69,7 @@ export async function createTestCluster(options: TestClusterOptions = {}): Promi
   checkOption(text('a name'), 'name', name);
   refuseShared(others);
   let opening: Promise<Cluster> | undefined;
-  // The test may end while the cluster starts.
+  // Register the cleanup first, because the test may end while the cluster is still starting.
   const close = async (): Promise<void> => (await opening?.catch(() => undefined))?.close();
   try {
     register(close);

@@ -1,6 +1,14 @@
 /**
- * One thread of the program under test: a simulated client, and the surroundings of the code that
- * uses it. While it is paused, its timers, its answers and its unsent calls wait.
+ * `SimThread` models one process of the application under test in `simulate`: either the test
+ * function or a client named in `sim.run`. It is not a real thread. It combines two roles:
+ *
+ * - a store client that is connected to the simulated cluster (`SimClient`);
+ * - the `SimulationContext` of the application code, which supplies its virtual clocks, timers and
+ *   random numbers.
+ *
+ * Faults act on it in two ways. While it is paused, its timers, incoming responses and unsent calls
+ * are queued until it resumes. While it is silent, the nodes treat it as unreachable, so its leases
+ * expire. A paused thread is also silent.
  */
 
 import type { Prng } from '../../base/prng.js';
@@ -15,35 +23,47 @@ import { inside, type SimulationContext } from './ambient/ambient.js';
 import type { BegunCall } from './calls/call.js';
 import { HeldCalls } from './calls/held-calls.js';
 
-/** The options of a store that change how its calls end. */
+/** The store options that affect how calls complete. */
 export interface StoreSettings {
   readonly retry: boolean;
   readonly exactlyOnce: boolean;
   readonly requestTimeoutMs: number;
 }
 
-/** What a thread needs of the seed in which it runs. */
+/** What a thread needs from the run that it belongs to. `TestBed` implements this. */
 export interface ThreadHost {
   readonly world: World;
   activeAtMs: number;
   readonly unhandled: SimulationContext['unhandled'];
   readonly faults: {
-    /** A thread is about to send or to hear something, or has got a lock, a lease or a claim. */
+    /**
+     * Reports a point at which a random fault may begin: the thread is about to send or receive a
+     * message, or has acquired a lock, a lease or a key with a TTL.
+     */
     moment(thread: SimThread, what: 'sends' | 'hears' | 'holds'): void;
-    /** A thread reads its calendar for the first time, or the program uses its first TTL. */
+    /**
+     * Reports that a thread reads the wall clock for the first time, or that the application uses
+     * its first TTL.
+     */
     firstUse(thread: SimThread, name: 'clock-skew' | 'late-expiry'): void;
   };
-  /** The store that the program gets if it opens one. */
+  /** Returns the store that the application gets when it opens one. */
   readonly open: (thread: SimThread, options: unknown, target: unknown) => unknown;
   readonly features: { observerOf(thread: SimThread, feature: Feature): FeatureObserver };
   addClient(thread: SimThread, settings: StoreSettings): SimClient;
   fail(error: unknown): void;
 }
 
-/** Even an immediate takes a while. Else a loop of them would keep every message from arriving. */
+/**
+ * The virtual duration of an immediate. Without it, a loop of immediates would keep time from
+ * advancing and messages from arriving.
+ */
 const immediateMs = 0.05;
-/** The program's clock counts in parts of a ms that add up exactly. */
+/**
+ * The application's clock is rounded to 1/1,024 ms, so that floating-point sums of times are exact.
+ */
 const partsPerMs = 1_024;
+/** The frame kinds whose arrival is a point at which a random fault may begin. */
 const news: ReadonlySet<number> = new Set([
   clientFrame.writeReply,
   clientFrame.partOfReply,
@@ -52,40 +72,53 @@ const news: ReadonlySet<number> = new Set([
 ]);
 
 export class SimThread extends SimClient implements SimulationContext {
-  /** Of the store that `sim.run` gives. */
+  /** The settings of the store that `sim.run` provides. */
   readonly settings: StoreSettings;
+  /** The calls that a `slow-call` fault is delaying. */
   readonly held: HeldCalls = new HeldCalls(this.clock);
   lastCall: BegunCall | undefined;
-  /** Whether that is a write which its store does not see through to a known outcome. */
+  /**
+   * Whether `lastCall` is a write whose outcome can remain unknown, because its store neither
+   * retries nor deduplicates it.
+   */
   isLastCallUnsafe = false;
-  /** How far its calendar is ahead. Absent until the program has looked at that. */
+  /**
+   * How far the thread's wall clock is ahead. `undefined` until the clock is first read or skewed.
+   */
   skewMs: number | undefined;
-  /** The locks and leases that it has. */
+  /** The number of locks and leases that the thread holds. */
   holdings = 0;
-  /** A key with a TTL may be a claim, which it can lose as it can lose a lock. */
+  /**
+   * Whether the thread has tried to write a key with a TTL or a deadline. Such a key may be a claim
+   * of ownership, which can be lost like a lock.
+   */
   hasWrittenTtl = false;
-  /** Whether such a write has succeeded. */
+  /** Whether a write of a key with a TTL or a deadline has succeeded. */
   hasClaimed = false;
-  /** Whether one has that was more than a plain `set`. */
+  /**
+   * Whether such a write has succeeded that was not an unconditional `set`, which suggests that
+   * clients compete for the key.
+   */
   hasWonClaim = false;
-  /** The works of `sim.run` that have not ended. Each is given the error of a crash. */
+  /** One callback for each unfinished `sim.run`, which rejects that run if the thread crashes. */
   readonly runs: Set<(error: unknown) => void> = new Set();
+  /** The pending store calls. */
   readonly calls: Set<BegunCall> = new Set();
-  /** Those of features, such as `add` of a queue. They make calls of the store in turn. */
+  /** The pending calls to features, such as a queue's `add`, which in turn make store calls. */
   readonly featureCalls: Set<BegunCall> = new Set();
-  /** Timers of the program. Each says whether it is ref'd. */
+  /** The application's pending timers. */
   readonly timers: Set<{ readonly isRef: () => boolean }> = new Set();
-  /** What the program has begun in the real world. */
+  /** The real work, such as file reads, that the application has started. */
   readonly outsides: Set<{ readonly what: string }> = new Set();
-  /** The first of them is called, and dropped, before the next write leaves. */
+  /** One-shot callbacks. The first is removed and called just before the next write is sent. */
   readonly beforeWrite: (() => void)[] = [];
-  /** They are called, and dropped, as soon as no call is pending. */
+  /** One-shot callbacks, which are all called as soon as no store call is pending. */
   readonly whenIdle: (() => void)[] = [];
   hasCrashed = false;
   readonly #host: ThreadHost;
-  /** By their settings. The thread itself is the first. */
+  /** The thread's clients, keyed by their settings. The first is the thread itself. */
   readonly #clients = new Map<string, SimClient>();
-  /** What has become due during a pause, and has not run yet. */
+  /** The actions that became due during a pause and have not run yet. */
   readonly #overdue: (() => void)[] = [];
   readonly #random: Prng;
   #cuts = new Set<{ speak: () => void }>();
@@ -109,20 +142,20 @@ export class SimThread extends SimClient implements SimulationContext {
     return this.#silences > 0;
   }
 
-  /** A counter of all its clients together. */
+  /** Returns the sum of a counter over all of the thread's clients. */
   count(name: 'pendingCalls' | 'readers'): number {
     let sum = 0;
     for (const { store } of this.#clients.values()) sum += store.counters[name];
     return sum;
   }
 
-  /** Whether this actor is one of its clients. */
+  /** Whether the actor id belongs to one of the thread's clients. */
   owns(actor: number): boolean {
     for (const client of this.#clients.values()) if (client.actor === actor) return true;
     return false;
   }
 
-  /** The client that has these settings. It is made if there is none. */
+  /** Returns the thread's store with these settings, and creates a client for it if necessary. */
   storeWith(settings: StoreSettings): EmbeddedClient {
     const key = clientKey(settings);
     const client = this.#clients.get(key) ?? this.#host.addClient(this, settings);
@@ -130,7 +163,7 @@ export class SimThread extends SimClient implements SimulationContext {
     return client.store;
   }
 
-  // ── what the program sees ──
+  // ── the simulation context that application code sees ──
 
   open(options: unknown, target: unknown): unknown {
     return this.#host.open(this, options, target);
@@ -184,7 +217,10 @@ export class SimThread extends SimClient implements SimulationContext {
     return this.#host.unhandled;
   }
 
-  /** It fails the seed even if it ends in time, which would depend on the real clock. */
+  /**
+   * Records real work. The record is never removed: the run fails even if the work finishes in
+   * time, because that would depend on the real clock.
+   */
   outside(what: string): Disposable {
     this.outsides.add({ what });
     return { [Symbol.dispose]: () => {} };
@@ -192,17 +228,19 @@ export class SimThread extends SimClient implements SimulationContext {
 
   // ── faults ──
 
-  /** Stops the thread until the result is called. Pauses may overlap. */
+  /** Pauses the thread, and returns a function that resumes it. Pauses may overlap. */
   pause(): () => void {
     const speak = this.silence();
     this.#pauses += 1;
-    // Nobody waits for the nodes meanwhile, so they may rest. The next pass of a client ends that.
+    // A paused client is not waiting for the nodes, so they may become quiescent. The client
+    // reverses this when it next runs.
     for (const { actor } of this.#clients.values())
       this.#host.world.wiring.space.setWaiting(actor, false);
     return () => {
       this.#pauses -= 1;
       if (this.#pauses === 0) {
-        // What it had made before the pause leaves before it hears anything.
+        // Send the calls that were made before the pause, before handling anything that arrived
+        // during it.
         for (const client of this.#clients.values()) client.endTick();
         this.#catchUp();
         this.stir();
@@ -211,12 +249,12 @@ export class SimThread extends SimClient implements SimulationContext {
     };
   }
 
-  /** Stops the thread for good, and costs it no lease. */
+  /** Stops the thread permanently, without making it silent, so that it keeps its leases. */
   halt(): void {
     this.#pauses += 1;
   }
 
-  /** As `silence`, but it also holds for the threads that follow this one after a crash. */
+  /** Like `silence`, but also applies to any thread that replaces this one after a crash. */
   silenceName(): () => void {
     const cut = { speak: this.silence() };
     this.#cuts.add(cut);
@@ -226,14 +264,14 @@ export class SimThread extends SimClient implements SimulationContext {
     };
   }
 
-  /** Takes the place of a thread with the same name, which has crashed. */
+  /** Takes over the clock skew and the active cut-offs of the crashed thread with the same name. */
   succeed(crashed: SimThread): void {
     this.skewMs = crashed.skewMs;
     this.#cuts = crashed.#cuts;
     for (const cut of this.#cuts) cut.speak = this.silence();
   }
 
-  /** The nodes count it as gone until the result is called. */
+  /** Makes the nodes treat the thread as unreachable until the returned function is called. */
   silence(): () => void {
     this.#silences += 1;
     if (this.#silences === 1) this.#setSilent(true);
@@ -252,12 +290,12 @@ export class SimThread extends SimClient implements SimulationContext {
     for (const client of this.#clients.values()) if (client !== this) client.endLeases();
   }
 
-  /** A write is about to leave. */
+  /** Called just before a write is sent. */
   writes(): void {
     this.beforeWrite.shift()?.();
   }
 
-  // ── what the world does with it ──
+  // ── called by the simulated cluster ──
 
   override do(action: () => void): void {
     if (this.isPaused || this.#overdue.length > 0) this.#overdue.push(action);
@@ -272,21 +310,30 @@ export class SimThread extends SimClient implements SimulationContext {
     return this.hasUnsentCalls && this.sends(() => super.endTick());
   }
 
-  /** A frame has come for one of its clients. False if nobody will read it. */
+  /**
+   * Called when a frame arrives for one of the thread's clients. Discards the frame and returns
+   * false if the thread has crashed.
+   */
   receives(frame: SimFrame): boolean {
     if (this.hasCrashed) frame.settle();
     else if (news.has(frame.kind)) this.#host.faults.moment(this, 'hears');
     return !this.hasCrashed;
   }
 
-  /** One of its clients has calls to send. False if they have to wait. */
+  /**
+   * Called when one of the thread's clients has calls to send. Runs `send`, or returns false if the
+   * thread is paused.
+   */
   sends(send: () => boolean): boolean {
     if (!this.#hasToldOfCalls) this.#host.faults.moment(this, 'sends');
     this.#hasToldOfCalls = this.isPaused;
     return !this.isPaused && inside(this, send);
   }
 
-  /** Each takes a step of its own. So ticks and promises run between two timers, as in Node.js. */
+  /**
+   * Runs the overdue actions, one per simulation step, so that ticks and promise callbacks run
+   * between two timers, as in Node.js.
+   */
   #catchUp(): void {
     if (this.#overdue.length === 0) return;
     this.#host.world.time.setTimer(0, () => {
@@ -309,7 +356,10 @@ export class SimThread extends SimClient implements SimulationContext {
   }
 }
 
-/** `exactlyOnce` needs no client of its own: the embedded one always does a write once. */
+/**
+ * Identifies the client for these settings. `exactlyOnce` needs no separate client, because the
+ * embedded client never applies a write twice.
+ */
 function clientKey({ retry, requestTimeoutMs }: StoreSettings): string {
   return `${retry} ${requestTimeoutMs}`;
 }
