@@ -1,6 +1,18 @@
 /**
- * Makes ordinary code follow virtual time and the seed, while other code in the thread does not.
- * docs/internals/virtual-time.md says how, and where that ends.
+ * Makes unmodified application code inside `simulate` use virtual time and seeded randomness, while
+ * other code in the same thread, such as other tests, keeps the real ones.
+ *
+ * An async hook tags every promise, tick and timer with the `SimulationContext` of the code that
+ * created it (`context.ts`). Code that runs with such a tag is simulated, and is intercepted in
+ * these ways:
+ *
+ * - Its timers are moved to virtual time (`timers.ts`), bypassing any fake timers (`fakes.ts`).
+ * - Clocks and random functions are wrapped in proxies (`covers.ts`, `readings.ts`).
+ * - Real I/O (`real-work.ts`), calls to live stores (`live-stores.ts`) and unhandled rejections
+ *   fail the run.
+ *
+ * Importing this module permanently installs the proxies for clocks and random functions.
+ * docs/internals/virtual-time.md describes the mechanism and its limits.
  */
 import { AsyncResource, createHook, executionAsyncResource } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
@@ -32,7 +44,10 @@ import {
 
 export type { SimulationContext } from './context.js';
 
-/** Prepares the thread for `inside`. The last disposal undoes it. */
+/**
+ * Installs the hooks that `inside` needs in this thread. The installation is reference-counted, and
+ * is removed when the last returned handle is disposed of.
+ */
 export function installAmbient(): Disposable {
   const installation = (simulations() as Installation | undefined) ?? new Installation();
   let isHeld = true;
@@ -48,8 +63,8 @@ export function installAmbient(): Disposable {
 }
 
 /**
- * Runs code, and all that it starts, in these surroundings. It needs an installation. It is
- * cheapest if the caller is inside, too.
+ * Runs `run`, and all asynchronous work that it starts, in this simulation context. Requires
+ * `installAmbient`. The call is cheapest if the caller is already simulated code.
  */
 export function inside<T>(simulationContext: SimulationContext, run: () => T): T {
   if (current() !== undefined) return within(simulationContext, run);
@@ -62,7 +77,10 @@ export function inside<T>(simulationContext: SimulationContext, run: () => T): T
   }
 }
 
-/** A thread has one at most, which all copies of balsa share. */
+/**
+ * The hooks and proxies of a thread. There is at most one installation, which all loaded copies of
+ * balsa share.
+ */
 class Installation implements Simulations {
   holders = 0;
   readonly #covers = new CoverSet([...dateClass, ...readings.map(unlessCovered), ...fakes]);
@@ -73,7 +91,10 @@ class Installation implements Simulations {
     init: (id, type, _trigger, resource) => this.#made(id, type, resource),
     before: () => this.#entered(),
   }).enable();
-  /** Whether only simulated code has run since the covers were put. Other code may fake timers. */
+  /**
+   * Whether only simulated code has run since the proxies were installed. Other code may have
+   * installed fake timers, which then need proxies too.
+   */
   #isCovered = false;
 
   constructor() {
@@ -113,10 +134,15 @@ class Installation implements Simulations {
     unpark();
   }
 
+  /**
+   * The `init` hook: tags a new async resource with the current context, and takes it over if it is
+   * a timer.
+   */
   #made(id: number, type: string, resource: Owned): void {
     const simulationContext = current();
     if (simulationContext === undefined) return;
-    // A real timer that is refreshed keeps its owner.
+    // Refreshing an existing real timer also calls this hook, and must not change the timer's
+    // owner.
     if (type === 'Timeout' && typeof (resource as NodeTimeout)._idleStart === 'number') return;
     resource[simulationContextKey] = simulationContext;
     if (type === 'PROMISE' || resource instanceof AsyncResource) return;
@@ -126,26 +152,34 @@ class Installation implements Simulations {
       else if (type === 'Immediate') takeImmediate(resource as NodeImmediate, simulationContext);
       else this.#realWork.notice(id, type, resource as object, simulationContext);
     } catch (error) {
-      // An exception in a hook would end the process.
+      // An exception in an async hook would terminate the process.
       simulationContext.fail(error);
     }
   }
 
+  /**
+   * The `before` hook: installs or removes the proxies, depending on whether simulated code is
+   * about to run.
+   */
   #entered(): void {
     const resource: Owned = executionAsyncResource();
     if (resource[simulationContextKey] !== undefined) {
       if (!this.#isCovered) this.cover();
     } else if ('callback' in resource || resource instanceof AsyncResource) {
-      // The driver waits for a tick after each step, and a scope may return to simulated code.
+      // Leave the proxies in place for a tick or an `AsyncResource` scope. The simulation's driver
+      // waits for a tick after every step, and a scope may return to simulated code.
       this.#isCovered = false;
     } else {
-      // Other tests find the globals as they have left them.
+      // Restore the globals, so that other tests find them as they left them.
       this.uncover();
     }
   }
 }
 
-/** A listener could not keep a rejection from the listeners of the test runner. */
+/**
+ * Routes unhandled rejections of simulated promises to their simulation context. This wraps
+ * `process.emit`, because a listener could not hide the event from the test runner's listeners.
+ */
 function divertRejections(): Disposable {
   const { emit } = mainProcess;
   const isOwn = Object.hasOwn(mainProcess, 'emit');
@@ -170,12 +204,13 @@ function divertRejections(): Disposable {
 }
 
 /**
- * A module may keep a function when it is loaded, as lodash keeps `Math.random`. So these get their
- * covers now, and for good.
+ * Permanently installs the proxies for clocks and random functions. This happens at import, because
+ * a module may save a reference to such a function when it is loaded, as lodash does with
+ * `Math.random`.
  *
- * `import { randomUUID } from 'node:crypto'` does not see that. Node.js can only renew all such
- * names at once, which would also make a test's fakes last. That is least likely while modules are
- * loaded.
+ * A named import such as `import { randomUUID } from 'node:crypto'` sees the proxy only after
+ * `syncBuiltinESMExports`. That call updates all named exports together, so it would also make a
+ * test's fakes permanent. Fakes are least likely to be installed while modules are loading.
  */
 function coverReadings(): void {
   if (!isNodeJs || simulations()) return;

@@ -1,55 +1,83 @@
 /**
- * Which simulation the running code belongs to.
+ * Tracks whether the running code is part of a simulation (`simulate`), and if so, which
+ * `SimulationContext` supplies its clocks, timers and random numbers.
  *
- * Each async resource inherits the surroundings of the code that makes it. `AsyncLocalStorage` does
- * the same, but cannot say whose a rejected promise is, and would need a second hook.
+ * The context is stored on the current async resource, and the async hook in `ambient.ts` copies it
+ * to each new resource. `AsyncLocalStorage` propagates values in the same way, but it cannot tell
+ * which context a rejected promise belongs to, and it would need a second hook.
  */
 import { executionAsyncResource } from 'node:async_hooks';
 
 /**
- * What the code of one thread of a simulation sees. A seed has one for the test and one for each
- * named client. Async hooks call these methods, so none may throw.
+ * The environment of one simulated process. A run has one for the test function and one for each
+ * client named in `sim.run`. Async hooks call these methods, so none of them may throw.
  */
 export interface SimulationContext {
-  /** Monotonic, from 0: `performance.now`, `process.hrtime` and `process.uptime`. */
+  /**
+   * Returns the monotonic time, starting at 0, for `performance.now`, `process.hrtime` and
+   * `process.uptime`.
+   */
   nowMs(): number;
-  /** For `Date`. It may have a fraction. */
+  /** Returns the wall-clock time for `Date`. It may have a fractional part. */
   wallClockMs(): number;
-  /** In [0, 1): `Math.random` and `crypto.randomUUID`. */
+  /**
+   * Returns a number in [0, 1), for `Math.random` and for `crypto` functions such as `randomUUID`.
+   */
   random(): number;
   /**
-   * Every timer ends here, an immediate with a delay of 0. `callback` restores its async context,
-   * and may throw. `isRef` says whether the timer would keep a process alive.
+   * Schedules a virtual timer. All kinds of timer use this method, and an immediate has a delay of
+   * 0. `callback` restores its own async context, and may throw. `isRef` returns whether the timer
+   * would keep a process alive.
    */
   setTimer(delayMs: number, callback: () => void, isRef: () => boolean): Disposable;
-  /** A tick was queued, or runs. Time must not pass before one more round of ticks. */
+  /**
+   * Reports that a tick was queued or is running. Virtual time must not advance until another round
+   * of ticks has run.
+   */
   stir(): void;
-  /** A tick or a microtask threw. */
+  /** Fails the run, for example because a tick or a microtask threw. */
   fail(error: unknown): void;
-  /** The rejected promises that had no handler at the last turn of the event loop, and why. */
+  /**
+   * The rejected promises that had no handler at the last event-loop iteration, with their reasons.
+   */
   readonly unhandled: Map<object, unknown>;
-  /** Something real has begun, such as "a file (at worker.js:12)". It is disposed of at its end. */
+  /**
+   * Reports that real work has started, such as "a file (at worker.js:12)". The result is disposed
+   * of when the work finishes.
+   */
   outside(what: string): Disposable;
-  /** The store that `openStore`, `createCluster` and `connect` give. Default: a live one. */
+  /**
+   * Returns the store for `openStore`, `createCluster` and `connect`. Default: they open a live
+   * store.
+   */
   open?(options: unknown, target: unknown): unknown;
-  /** To whom a feature, such as the queue, tells what it does. Default: nobody. */
+  /**
+   * Returns the observer to which a feature, such as the queue, reports its activity. Default:
+   * none.
+   */
   observe?(feature: unknown): unknown;
 }
 
-/** All copies of balsa in a process use the same key. */
+/**
+ * The property under which an async resource stores its context. All copies of balsa in a process
+ * use the same key.
+ */
 export const simulationContextKey: unique symbol = Symbol.for('balsa.surroundings');
 
-/** A promise, a timer, a request, or whatever else has callbacks. */
+/**
+ * An async resource, such as a promise, a timer or an I/O request, that may be tagged with a
+ * context.
+ */
 export interface Owned {
   [simulationContextKey]?: SimulationContext | undefined;
 }
 
-/** The surroundings of the running code, if it is simulated. */
+/** Returns the context of the running code, or `undefined` if the code is not simulated. */
 export function current(): SimulationContext | undefined {
   return (executionAsyncResource() as Owned)[simulationContextKey];
 }
 
-/** Gives `run`, and all that it starts, these surroundings. */
+/** Runs `run`, and all asynchronous work that it starts, in this context. */
 export function within<T>(simulationContext: SimulationContext | undefined, run: () => T): T {
   const resource: Owned = executionAsyncResource();
   const outer = resource[simulationContextKey];

@@ -1,17 +1,22 @@
 /**
- * Puts covers over global functions, and takes them off again.
+ * Installs and removes proxies over global functions such as `Date.now` and `setTimeout`, so that
+ * code running inside `simulate` gets simulated results. Such a proxy is called a cover.
  *
- * A cover is a proxy of the function that it finds, be it real or the fake of a test. Only a call
- * from simulated code goes elsewhere. So a cover that somebody keeps, or puts back, does no harm.
+ * A cover wraps whichever function it finds, whether that is the real one or a test's fake. It
+ * redirects only calls from simulated code, and passes all others through. It is therefore harmless
+ * if someone saves a cover, or puts one back after the simulation has ended.
  */
 import { promisify } from 'node:util';
 import { coveredKey, simulations } from '../../../base/time/real-timers.js';
 import { current, type SimulationContext } from './context.js';
 import type { Callback } from './timers.js';
 
-/** Where a function is, and what simulated code gets instead. */
+/** A function to cover: the property that holds it, and what simulated code calls instead. */
 export interface Place {
-  /** Fake timers replace some owners, too. */
+  /**
+   * Returns the object that holds the function. It is looked up each time, because fake timers
+   * replace some of these objects too.
+   */
   readonly owner: () => object | undefined;
   readonly name: string;
   readonly call: (
@@ -19,11 +24,11 @@ export interface Place {
     args: unknown[],
     covered: Callback,
   ) => unknown;
-  /** For a class: the arguments that its constructor gets. */
+  /** For a class: returns the arguments to pass to the real constructor. */
   readonly construct?: (simulationContext: SimulationContext, args: unknown[]) => unknown[];
-  /** What `util.promisify` makes of it. */
+  /** The replacement for the function's `util.promisify` variant. */
   readonly promisified?: Place['call'];
-  /** Whether this function can stay as it is. */
+  /** Whether the function that was found needs no cover. */
   readonly isFine?: (found: Callback) => boolean;
 }
 
@@ -37,9 +42,10 @@ interface Placed {
 
 const coverOf = new WeakMap<Callback, Callback>();
 
+/** A group of covers that are installed and removed together. */
 export class CoverSet {
   readonly #places: readonly Place[];
-  /** What each place had at the last look. */
+  /** The value of each property when it was last checked. */
   #seen: unknown[] = [];
   #placed: Placed[] = [];
 
@@ -47,7 +53,9 @@ export class CoverSet {
     this.#places = places;
   }
 
-  /** Covers what has none, or has lost it. Cheap if nothing has changed. */
+  /**
+   * Covers every function that has no cover, or has lost it. This is cheap if nothing has changed.
+   */
   put(): void {
     for (let index = 0; index < this.#places.length; index += 1) {
       const place = this.#places[index] as Place;
@@ -62,7 +70,7 @@ export class CoverSet {
     }
   }
 
-  /** What a test has put there meanwhile stays. */
+  /** Removes the covers. A function that a test has installed in the meantime is left in place. */
   remove(): void {
     if (this.#placed.length === 0) return;
     for (const { owner, name, isOwn } of this.#placed) {
@@ -76,7 +84,10 @@ export class CoverSet {
   }
 }
 
-/** Replaces the covers of other copies of balsa. Under Jest, they belong to an earlier test file. */
+/**
+ * Covers these functions permanently. Replaces any covers from other copies of balsa, which under
+ * Jest belong to an earlier test file.
+ */
 export function coverForGood(places: readonly Place[]): void {
   for (const place of places) {
     const owner = place.owner() as Owner | undefined;
@@ -86,12 +97,15 @@ export function coverForGood(places: readonly Place[]): void {
   }
 }
 
-/** For a set that is to leave such a cover alone, and to cover only what has replaced it. */
+/**
+ * Adapts a permanently covered place for a `CoverSet`, which then leaves the existing cover alone
+ * and covers only a function that has replaced it.
+ */
 export function unlessCovered(place: Place): Place {
   return { ...place, isFine: (found) => covered(found) !== undefined };
 }
 
-/** What is under `found`, if that is a cover. */
+/** Returns the wrapped function if `found` is a cover, and otherwise `undefined`. */
 function covered(found: Callback | undefined): Callback | undefined {
   return (found as Owner | undefined)?.[coveredKey];
 }
@@ -101,7 +115,7 @@ function cover(found: Callback, { call, construct, promisified }: Place): Callba
   if (known !== undefined) return known;
   const proxy: Callback = new Proxy(found, {
     get(target, key, receiver): unknown {
-      // A subclass inherits from the cover, but is none.
+      // A subclass of a covered class inherits this property, but is not itself a cover.
       if (key === coveredKey) return receiver === proxy ? target : undefined;
       const simulationContext = key === promisify.custom && simulations() && current();
       if (!simulationContext || !promisified) return Reflect.get(target, key);

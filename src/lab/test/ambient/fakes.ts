@@ -1,7 +1,10 @@
 /**
- * Leads simulated code past fake timers, to timers of Node.js, which `timers.ts` then takes.
+ * Lets code inside `simulate` bypass fake timers, such as those of Sinon or node:test. When
+ * simulated code calls a faked timer function, the replacements here create a real Node.js timer
+ * instead, which `timers.ts` then moves to virtual time.
  *
- * node:test hides the real functions. So these are made again from the classes of the timers.
+ * node:test hides the real functions while they are faked, so the replacements are rebuilt from
+ * Node.js's internal `Timeout` and `Immediate` classes.
  */
 import { createHook } from 'node:async_hooks';
 import timers from 'node:timers';
@@ -42,7 +45,7 @@ const withPromises = preferReal(promises, {
   async setImmediate(_, [value, options]) {
     await realScheduler.yield();
     const { signal } = (options ?? {}) as WaitOptions;
-    // Rejects with the error of Node.js.
+    // Waiting on the aborted signal rejects with Node.js's own abort error.
     if (signal?.aborted) await realScheduler.wait(0, { signal });
     return value;
   },
@@ -51,11 +54,12 @@ const withPromises = preferReal(promises, {
   },
 });
 
+/** The timer functions that may be faked, each with its replacement for simulated code. */
 export const fakes: readonly Place[] = [
   ...placesOf(globalThis, withCallbacks).map(withPromisified),
   ...placesOf(timers, withCallbacks).map(withPromisified),
   ...placesOf(promises, withPromises),
-  // A fake of Sinon that a module has kept calls these.
+  // A Sinon fake that a module has saved calls these methods of Sinon's clock.
   ...Object.entries(withCallbacks).map(([name, call]): Place => {
     return { owner: () => (globalThis.setTimeout as { clock?: object }).clock, name, call };
   }),
@@ -67,7 +71,7 @@ export const fakes: readonly Place[] = [
   ...processes.flatMap((owner) =>
     placesOf(owner, { nextTick: (_, [callback, ...args]) => nextTick(checked(callback), ...args) }),
   ),
-  // The real one, too: no hook can catch what its callback throws.
+  // Replace even the real `queueMicrotask`, because no hook can catch what its callback throws.
   { owner: () => globalThis, name: 'queueMicrotask', call: microtask },
 ];
 
@@ -84,14 +88,20 @@ function withPromisified(place: Place): Place {
   return hasOne ? { ...place, promisified: withPromises[name] } : place;
 }
 
-/** The function of Node.js, unless it is a fake already. Those of node:test may have its name. */
+/**
+ * Returns the real Node.js function, or `undefined` if it is already faked. The name is not enough
+ * to tell, because node:test's fakes may have the same name.
+ */
 function realOf(owner: object, name: string): Callback | undefined {
   const found: Callback | undefined = Reflect.get(owner, name);
   const isReal = found?.name === name && !('clock' in found) && !String(found).includes('mock');
   return isReal ? found : undefined;
 }
 
-/** Takes the functions of Node.js itself, unless they were fakes already when balsa was loaded. */
+/**
+ * Replaces each of `calls` with the real Node.js function, unless that was already faked when balsa
+ * was loaded.
+ */
 function preferReal<Name extends string>(
   owner: object,
   calls: Record<Name, Place['call']>,
@@ -104,7 +114,10 @@ function preferReal<Name extends string>(
   return chosen;
 }
 
-/** Node.js exports neither class. */
+/**
+ * Returns the `Timeout` and `Immediate` classes. Node.js exports neither, so they are captured with
+ * an async hook.
+ */
 function classes(): Classes {
   if (timerClasses !== undefined) return timerClasses;
   const seen: Record<string, unknown> = {};
@@ -136,7 +149,7 @@ function checked(callback: unknown): Callback {
 function clear(_: SimulationContext, [timer]: unknown[], fake: Callback): void {
   const { Timeout, Immediate } = classes();
   if (timer instanceof Timeout || timer instanceof Immediate) timer[Symbol.dispose]();
-  // It passes `this` to the real `clearTimeout`, which knows the numbers of timers.
+  // `close` passes `this` to the real `clearTimeout`, which can look up a timer by its numeric id.
   else if (typeof timer !== 'object') Timeout.prototype.close.call(timer);
   else fake(timer);
 }

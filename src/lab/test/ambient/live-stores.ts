@@ -1,8 +1,10 @@
 /**
- * Refuses the calls that simulated code makes to a live store. No fault would reach them, and
- * virtual time would not wait for their answers, so the seed would check nothing.
+ * Fails a `simulate` run if simulated code calls a live store, such as one that a module opened at
+ * import. No fault would affect such a call and virtual time would not wait for its response, so
+ * the run would test nothing.
  *
- * The methods of the classes are replaced while a simulation runs. So no store pays for it otherwise.
+ * The guard patches the prototypes of the store classes only while a simulation is running, so it
+ * costs nothing at other times.
  */
 import { methodsWhere } from '../../../api/method-table.js';
 import { RaftError } from '../../../base/errors.js';
@@ -13,7 +15,10 @@ import { callSiteOf } from '../calls/call-site.js';
 import { current } from './context.js';
 import type { Callback } from './timers.js';
 
-/** Every call of an engine passes one of them, also if the program has bound its method before. */
+/**
+ * The methods to guard. Every store call passes through one of them, even if the application bound
+ * its method before the guard was installed.
+ */
 const methods = [
   ...methodsWhere(({ effect }) => effect !== 'none'),
   ...['readPage', 'commit', 'machine', 'readIndex'],
@@ -29,7 +34,10 @@ export class LiveStores {
   readonly #seen = new Set<object>();
   readonly #undos: (() => void)[] = [];
 
-  /** Guards the classes of all stores that have been opened. Cheap if there is no new one. */
+  /**
+   * Patches the classes of all stores that have been opened so far. This is cheap if there is no
+   * new class.
+   */
   guard(): void {
     if (this.#classes.size === this.#guarded) return;
     this.#guarded = this.#classes.size;
@@ -60,14 +68,17 @@ export class LiveStores {
     }
     Object.defineProperty(prototype, name, { ...found, [part]: guarded });
     this.#undos.push(() => {
-      // What a test has put there meanwhile stays.
+      // Leave a method in place if a test has replaced the guard in the meantime.
       const isOurs = Object.getOwnPropertyDescriptor(prototype, name)?.[part] === guarded;
       if (isOurs) Object.defineProperty(prototype, name, found);
     });
   }
 }
 
-/** Fails the seed, also if the program catches the error. Other code may go on. */
+/**
+ * If the caller is simulated code, throws, and fails the run even if the application catches the
+ * error. Does nothing for other callers.
+ */
 function refuse(call: string, entry: Callback): void {
   const simulationContext = current();
   if (simulationContext === undefined) return;

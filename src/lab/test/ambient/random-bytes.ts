@@ -1,4 +1,8 @@
-/** The random functions of `crypto`, and their answers in a simulation. */
+/**
+ * Seeded replacements for the random functions of `node:crypto`: `randomBytes`, `randomFill`,
+ * `randomFillSync`, `randomInt` and `getRandomValues`. Code that runs inside `simulate` gets these,
+ * so that its random data is reproducible. `covers.ts` installs them.
+ */
 import crypto from 'node:crypto';
 import { unfaked } from '../../../base/time/real-timers.js';
 import type { SimulationContext } from './context.js';
@@ -7,10 +11,10 @@ import type { Callback } from './timers.js';
 
 type Draw = (simulationContext: SimulationContext, args: unknown[], real: Callback) => unknown;
 
-/** A test may mock it later. */
+/** The real function, saved now because a test may mock it later. */
 const randomFillSync = unfaked(crypto, 'randomFillSync');
 
-// Each calls the real function first, which checks the arguments.
+// Each replacement first calls the real function, which validates the arguments.
 
 const bytes: Draw = (simulationContext, args, real) => fill(simulationContext, real(...args));
 
@@ -29,13 +33,14 @@ const whole: Draw = (simulationContext, args, real) => {
   return min + Math.floor(simulationContext.random() * (max - min));
 };
 
+/** The functions to intercept, each with its replacement. */
 export const draws: readonly Place[] = [
   { owner: () => crypto, name: 'randomBytes', call: withCallback(bytes) },
   { owner: () => crypto, name: 'randomFillSync', call: part },
   { owner: () => crypto, name: 'randomFill', call: withCallback(part) },
   { owner: () => crypto, name: 'randomInt', call: withCallback(whole) },
   {
-    // The function of this name in `node:crypto` calls this one.
+    // `getRandomValues` in `node:crypto` delegates to this one.
     owner: () => crypto.webcrypto,
     name: 'getRandomValues',
     call: (simulationContext, args, real) =>
@@ -43,7 +48,10 @@ export const draws: readonly Place[] = [
   },
 ];
 
-/** The form with a callback would use the thread pool, for which virtual time cannot wait. */
+/**
+ * Adds the callback form to a replacement. The real callback form would use the thread pool, which
+ * virtual time cannot wait for, so this one computes synchronously and calls back on the next tick.
+ */
 function withCallback(draw: Draw): Place['call'] {
   return (simulationContext, args, real) => {
     const callback = args.at(-1);
@@ -55,7 +63,7 @@ function withCallback(draw: Draw): Place['call'] {
 }
 
 function fill(simulationContext: SimulationContext, target: unknown): unknown {
-  // A mock may return anything.
+  // The value may come from a mock, which can return anything.
   if (!ArrayBuffer.isView(target)) return target;
   const view = bytesOf(target);
   for (let at = 0; at < view.length; at += 1)

@@ -1,4 +1,9 @@
-/** The functions that tell the time or draw by chance, and their answers in a simulation. */
+/**
+ * Lists the global functions that read a clock or generate random values, such as `Date.now`,
+ * `process.hrtime` and `Math.random`, each with the replacement that code inside `simulate` gets.
+ * The replacements use the virtual time and seeded randomness of the caller's `SimulationContext`.
+ * `covers.ts` installs them as proxies.
+ */
 import crypto from 'node:crypto';
 import { performance as mainPerformance } from 'node:perf_hooks';
 import { mainProcess } from '../../../base/time/clock.js';
@@ -6,10 +11,10 @@ import type { SimulationContext } from './context.js';
 import type { Place } from './covers.js';
 import { draws } from './random-bytes.js';
 
-/** Jest gives its test files a copy. */
+/** The `process` objects to patch. There can be two, because Jest gives each test file a copy. */
 export const processes: readonly NodeJS.Process[] = [...new Set([process, mainProcess])];
 
-/** A module may have kept it before a test faked it. */
+/** The original `Date` class, which a module may have saved before a test faked it. */
 const firstDate = Date;
 
 const date: Pick<Place, 'call' | 'construct'> = {
@@ -19,12 +24,16 @@ const date: Pick<Place, 'call' | 'construct'> = {
 
 const nowMs = (simulationContext: SimulationContext): number => simulationContext.nowMs();
 
-/** Covered only during a simulation: a module may compare a constructor with the `Date` it knows. */
+/**
+ * The `Date` constructor. It is proxied only during a simulation, because a module may compare an
+ * object's constructor with the `Date` that it saved.
+ */
 export const dateClass: readonly Place[] = [
   { owner: () => globalThis, name: 'Date', ...date },
   { owner: () => firstDate.prototype, name: 'constructor', ...date },
 ];
 
+/** The clock and random functions, which are proxied permanently. */
 export const readings: readonly Place[] = [
   { owner: () => Date, name: 'now', call: dateMs },
   { owner: () => firstDate, name: 'now', call: dateMs },
@@ -59,7 +68,7 @@ function timePair(simulationContext: SimulationContext, [since]: unknown[]): [nu
   return [Number(passed / 1_000_000_000n), Number(passed % 1_000_000_000n)];
 }
 
-/** Of version 4 (RFC 9562, section 5.4). */
+/** Generates a version 4 UUID (RFC 9562, section 5.4). */
 function uuid(simulationContext: SimulationContext): string {
   const digit = (from: number, count: number): string =>
     (from + Math.floor(simulationContext.random() * count)).toString(16);

@@ -1,9 +1,16 @@
-/** Notices the real work that simulated code begins, such as reading a file, and its end. */
+/**
+ * Detects real asynchronous work that code inside `simulate` starts, such as file and socket I/O,
+ * child processes or zlib. Virtual time cannot wait for such work, so it is reported to the
+ * caller's `SimulationContext`, which fails the run and names the responsible line.
+ *
+ * The async hook in `ambient.ts` passes new async resources to `RealWork`, which recognizes them by
+ * their type and tracks them until they finish.
+ */
 import { createHook } from 'node:async_hooks';
 import { afterDelay, type Cancel, nextTick } from '../../../base/time/real-timers.js';
 import type { SimulationContext } from './context.js';
 
-/** The fields of a request or handle of Node.js that say whether it is at work. */
+/** The fields of a native Node.js request or handle that show whether it is busy. */
 interface Native {
   readonly hasRef?: () => boolean | undefined;
   readonly reading?: boolean;
@@ -12,7 +19,7 @@ interface Native {
 }
 
 interface Kind {
-  /** Of async resources. */
+  /** Matches the async resource types of this kind of work. */
   readonly types: RegExp;
   readonly what: string;
   readonly isBusy: (native: Native, wasCalled: boolean) => boolean;
@@ -25,7 +32,7 @@ interface Work {
 }
 
 const request: Kind['isBusy'] = (_, wasCalled) => !wasCalled;
-/** A handle that is closed has no ref. An idle socket of a pool has none either. */
+/** A handle is busy while it is ref'd. Closed handles and idle pooled sockets are not ref'd. */
 const handle: Kind['isBusy'] = (native) => native.hasRef?.() === true;
 
 const kinds: readonly Kind[] = [
@@ -34,7 +41,8 @@ const kinds: readonly Kind[] = [
   { types: /^(?:TCP|PIPE)CONNECTWRAP$/, what: 'a socket', isBusy: request },
   { types: /^(?:TCP|TCPSERVER|PIPESERVER|UDP)WRAP$/, what: 'a socket', isBusy: handle },
   { types: /^HTTPCLIENTREQUEST$/, what: 'an HTTP request', isBusy: request },
-  // The first `console.log` may open a pipe, which it never reads.
+  // The first `console.log` may open a pipe, but never reads from it, so count only pipes being
+  // read.
   { types: /^PIPEWRAP$/, what: 'a pipe', isBusy: (pipe) => !!pipe.reading && handle(pipe, false) },
   { types: /^PROCESSWRAP$/, what: 'a child process', isBusy: handle },
   { types: /^WORKER$/, what: 'a worker thread', isBusy: handle },
@@ -47,21 +55,26 @@ const kinds: readonly Kind[] = [
   },
 ];
 
-/** No hook says that a handle has lost its ref. */
+/** The polling interval. Polling is necessary because no hook fires when a handle is unref'd. */
 const lookEveryMs = 5;
 
 export class RealWork {
   readonly #works = new Map<number, Work>();
-  /** Enabled only while there is work, because it is called for every promise. */
+  /**
+   * Detects when a request's callback has run. It is enabled only while there is work, because it
+   * fires for every promise.
+   */
   readonly #hook = createHook({ after: (id) => this.#called(id) });
   #cancel: Cancel | undefined;
 
-  /** Looks at a resource that is being made. */
+  /**
+   * Inspects a resource that is being created, and reports it if it represents asynchronous work.
+   */
   notice(id: number, type: string, native: Native, simulationContext: SimulationContext): void {
     const kind = kinds.find(({ types }) => types.test(type));
     if (kind === undefined) return;
     const trace = deepTrace();
-    // A synchronous call makes a resource, too. Only a tick later can they be told apart.
+    // Synchronous calls create resources too. The two can be told apart only a tick later.
     simulationContext.stir();
     nextTick(() => {
       simulationContext.stir();
@@ -86,7 +99,8 @@ export class RealWork {
     const work = this.#works.get(id);
     if (work === undefined) return;
     work.wasCalled = true;
-    // By then its promises have run, and have begun the next step, such as a read after an open.
+    // Check after a timer, so that promise callbacks have started any follow-up work, such as a
+    // read after an open.
     this.#cancel?.();
     this.#cancel = afterDelay(0, this.#look, { ref: true });
   }
@@ -102,7 +116,7 @@ export class RealWork {
   };
 }
 
-/** Enough to get past the frames of Node.js. */
+/** A stack depth that is enough to get past Node.js's own frames. */
 const framesMax = 30;
 
 function deepTrace(): Error {
@@ -113,7 +127,10 @@ function deepTrace(): Error {
   return trace;
 }
 
-/** Adds the first frame that is not of Node.js, of a package, or of this folder. */
+/**
+ * Describes the work and where it was started: the first stack frame outside Node.js, installed
+ * packages and this directory.
+ */
 function describe(what: string, stack: string): string {
   if (stack.includes('node:internal/modules/esm/load:')) return 'an import() of a new module';
   const frames = stack.split('\n').slice(1);

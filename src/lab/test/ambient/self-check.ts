@@ -1,12 +1,19 @@
 /**
- * Tries whether the timers of this Node.js can be moved to virtual time. `timers.ts` relies on their
- * private fields. With other ones, seeds would pass whose timers never fire.
+ * A startup check for `simulate`: verifies that this runtime's timers can be moved to virtual time.
+ * `timers.ts` relies on private fields of Node.js's timer objects. If those fields changed, tests
+ * could pass even though their timers never fired.
+ *
+ * The check creates a timeout, an interval and an immediate in a minimal simulation context, fires
+ * them manually, and verifies that clearing works and that promises inherit the context.
  */
 import { RaftError } from '../../../base/errors.js';
 import { inside } from './ambient.js';
 import { type Owned, type SimulationContext, simulationContextKey } from './context.js';
 
-/** Throws `RAFT_SIMULATION_FAILED` if they cannot. It needs an installation. */
+/**
+ * Throws `RAFT_SIMULATION_FAILED` if timers cannot be moved to virtual time. Requires
+ * `installAmbient`.
+ */
 export function assertTimersAreVirtual(): void {
   const trial = new Trial();
   let cause: unknown;

@@ -1,9 +1,11 @@
 /**
- * Moves the timers of Node.js to virtual time, at the moment when they are made.
+ * Moves the timers that code inside `simulate` creates from the real clock to virtual time. The
+ * async hook in `ambient.ts` calls these functions while Node.js is constructing the timer object.
  *
- * Each timer function makes a `Timeout` or an `Immediate`, even one saved earlier. The program
- * gets that very object, so Node.js checks the arguments, and its own functions clear it. This
- * relies on fields with an underscore, which Node.js 20 and 24 both have.
+ * Every timer function creates a `Timeout` or an `Immediate`, so this also works for a function
+ * that a module saved earlier. The application gets the real object, which means that Node.js
+ * validates the arguments and the ordinary `clearTimeout` and `clearImmediate` work. The code
+ * relies on private, underscore-prefixed fields that exist in both Node.js 20 and 24.
  */
 import { AsyncResource } from 'node:async_hooks';
 import type { SimulationContext } from './context.js';
@@ -26,17 +28,23 @@ export interface NodeImmediate extends NodeJS.Immediate {
   _argv: unknown[] | undefined;
 }
 
-/** What `process.nextTick` queues. */
+/** The object that `process.nextTick` queues. */
 export interface NodeTick {
   callback: Callback;
 }
 
-/** Node.js puts a timeout into a list after the hook. With this delay, it does not fire there. */
+/**
+ * The maximum delay. Node.js inserts a timeout into its real timer list after the hook returns, and
+ * this delay keeps it from firing there.
+ */
 const parkedMs = 2 ** 31 - 1;
 
 let parked: NodeTimeout | undefined;
 
-/** Takes the latest timeout out of that list, which would keep its whole seed in memory. */
+/**
+ * Unlinks the most recent timeout from Node.js's real timer list, where it would keep its whole
+ * simulation run in memory.
+ */
 export function unpark(): void {
   if (parked === undefined) return;
   const { _idlePrev: previous, _idleNext: next } = parked;
@@ -47,6 +55,7 @@ export function unpark(): void {
   parked = undefined;
 }
 
+/** Takes over a new timeout or interval, so that it fires under virtual time only. */
 export function takeTimeout(timeout: NodeTimeout, simulationContext: SimulationContext): void {
   const scope = new AsyncResource('balsa.timer');
   const delayMs = Math.trunc(timeout._idleTimeout);
@@ -71,7 +80,8 @@ export function takeTimeout(timeout: NodeTimeout, simulationContext: SimulationC
       else if (pending === undefined) end();
     }
   };
-  // Node.js forgets its number, but `refresh` can still start it again.
+  // Close the timeout so that Node.js forgets its id, but keep the callback so that `refresh` can
+  // restart it.
   const end = (): void => {
     const kept = callback;
     timeout.close();
@@ -89,7 +99,7 @@ export function takeTimeout(timeout: NodeTimeout, simulationContext: SimulationC
   Object.assign(timeout, { refresh: arm, ref: setRef(true), unref: setRef(false), hasRef });
   Object.defineProperty(timeout, '_onTimeout', {
     get: () => callback,
-    // Every way to clear a timeout empties this.
+    // Every way of clearing a timeout resets this field, so cancel the virtual timer here.
     set(value: typeof callback): void {
       callback = value;
       if (value) return;
@@ -100,13 +110,15 @@ export function takeTimeout(timeout: NodeTimeout, simulationContext: SimulationC
   arm();
 }
 
+/** Takes over a new immediate, so that its callback runs under virtual time only. */
 export function takeImmediate(
   immediate: NodeImmediate,
   simulationContext: SimulationContext,
 ): void {
   const scope = new AsyncResource('balsa.timer');
   const { _onImmediate: callback, _argv: args = [] } = immediate;
-  // It stays in the real queue. If the event loop comes first, that is not its end.
+  // The immediate stays in the real queue, where it runs `pass` instead of its callback. If the
+  // event loop reaches it first, the virtual timer must still fire.
   let isPassed = false;
   const pass = (): void => {
     isPassed = true;
@@ -115,7 +127,7 @@ export function takeImmediate(
     immediate[Symbol.dispose]();
     scope.runInAsyncScope(callback, immediate, ...args);
   };
-  // Node.js refs it only after the hook.
+  // Node.js refs the immediate only after the hook returns, so treat it as ref'd until then.
   const isRef = (): boolean => isPassed || pending === undefined || immediate.hasRef();
   let pending: Disposable | undefined;
   pending = simulationContext.setTimer(0, fire, isRef);
@@ -127,7 +139,8 @@ export function takeImmediate(
   });
   let isDestroyed = false;
   Object.defineProperty(immediate, '_destroyed', {
-    // After that, only `clearImmediate` asks, and it then does nothing else.
+    // Once the event loop has passed the immediate, only `clearImmediate` reads this field, and
+    // then returns early. Treat that read as a cancellation.
     get(): boolean {
       if (isPassed) pending?.[Symbol.dispose]();
       return isDestroyed;
@@ -138,7 +151,10 @@ export function takeImmediate(
   });
 }
 
-/** A tick stays real, but the simulation must wait for it. */
+/**
+ * Wraps a `process.nextTick` callback. The tick stays real, but the simulation waits for it and
+ * catches what it throws.
+ */
 export function followTick(tick: NodeTick, simulationContext: SimulationContext): void {
   const { callback } = tick;
   simulationContext.stir();
