@@ -1,4 +1,15 @@
-/** Follows each call of one store from its beginning to its end, and lets faults hit it. */
+/**
+ * Tracks each call that the application makes to one store in `simulate`, from start to completion,
+ * and applies the faults that target individual calls. `noted-store.ts` intercepts the calls and
+ * passes them to `CallNotes.follow`, which:
+ *
+ * - records the call, for error messages, the replay page and deadlock detection;
+ * - delays it (`slow-call`) or fails it as a broken etcd connection would (`connection-loss`), if
+ *   the seed's random faults say so;
+ * - records the locks, leases and keys with a TTL that the client acquires, so that faults can
+ *   target their holder;
+ * - fails the run if the application spins in a loop that lets no virtual time pass.
+ */
 
 import { codecs } from '../../../api/codec.js';
 import { methodsWhere } from '../../../api/method-table.js';
@@ -29,10 +40,10 @@ import { copyArguments } from './held-calls.js';
 import { type ConnectionLoss, connectionError } from './lost-connection.js';
 import { notingRepeat } from './repeats.js';
 
-/** Hands a call to the real client. */
+/** Passes a call to the real client. */
 export type Send = (args: readonly unknown[]) => Promise<unknown>;
 
-/** The options of a call that matter here. */
+/** The call options that this file inspects. */
 interface Options {
   readonly timeoutMs?: unknown;
   readonly signal?: unknown;
@@ -41,11 +52,17 @@ interface Options {
   readonly once?: { readonly session?: unknown };
 }
 
-/** Within one step. A burst can have 65,536 calls, and each of them may be repeated. */
+/**
+ * The limit on calls that follow a failure within one simulation step. It allows for a burst of
+ * 65,536 calls that are each retried.
+ */
 const retriesMax = 70_000;
 const peeksMax = 1_000_000;
 
-/** These go on with something that has begun, or etcd does not have them. */
+/**
+ * The methods that `slow-call` never delays, because they continue an operation that has already
+ * started, or do not exist on etcd.
+ */
 const neverHeld = [
   ...methodsWhere(({ returns }) => returns === 'iterator'),
   ...['release', 'close', 'submit', 'query'],
@@ -62,6 +79,10 @@ export class CallNotes {
     this.#settings = settings;
   }
 
+  /**
+   * Tracks a call and sends it, possibly with a delay or a fault. Returns the promise that the
+   * application gets.
+   */
   follow(made: Call, site: CallSite, send: Send): Promise<unknown> {
     const [bed, thread] = [this.#bed, this.#thread];
     if (bed.isOver) return this.#refuse(made);
@@ -95,17 +116,18 @@ export class CallNotes {
     );
   }
 
-  /** Throws if a loop of `peek` lets no time pass. */
+  /** Counts a `peek`, and throws if the application keeps peeking without letting time pass. */
   countPeek(): void {
     const { spin } = this.#bed;
     spin.peeks += 1;
     if (spin.peeks > peeksMax) throw this.#stuck('calls peek in a loop that lets no time pass');
   }
 
-  /** Returns what notes the end of the call. */
+  /** Registers a pending call, and returns the function that records its completion. */
   #begin(call: BegunCall): (outcome: CallEvent['outcome'], told: () => string) => void {
     const [bed, thread] = [this.#bed, this.#thread];
-    // The program may change a value later. The steps of a transaction are known only at its end.
+    // Format the call now, because the application may mutate its arguments later. A transaction
+    // must wait until the end, when its steps are known.
     const early = bed.isTraced && call.method !== 'transaction' ? callText(call) : undefined;
     thread.calls.add(call);
     return (outcome, told) => {
@@ -123,7 +145,8 @@ export class CallNotes {
     const { signal, once } = optionsOf(call);
     const { retry, exactlyOnce, requestTimeoutMs } = this.#settings;
     const limitMs = call.untilMs === 0 ? requestTimeoutMs : call.untilMs - call.begunAt;
-    // A write with a session is refused by etcd, so it never gets the errors of etcd.
+    // The etcd engine rejects writes that name a session, so such a write never gets etcd's
+    // connection errors.
     const mayBreak = isWrite(call) && !retry && !exactlyOnce && once?.session === undefined;
     const mayWait = !neverHeld.includes(call.method);
     const { delayMs, loss } = this.#bed.faults.call(this.#thread, call, {
@@ -150,10 +173,14 @@ export class CallNotes {
     return copyArguments(call, codecs[this.#bed.setup.codec]);
   }
 
-  /** A write whose connection breaks. */
+  /**
+   * Simulates a write whose connection breaks. Depending on `loss.fate`, the write is applied now,
+   * later or never, and the call rejects with an unknown outcome.
+   */
   async #break(call: BegunCall, loss: ConnectionLoss, send: Send): Promise<unknown> {
     const thread = this.#thread;
-    // The code of a transaction must not run after its call has ended.
+    // A transaction is always sent immediately, because its callback must not run after the call
+    // has rejected.
     const args =
       loss.fate === 'done' || call.method === 'transaction' ? undefined : this.#copy(call);
     if (args === undefined) {
@@ -167,7 +194,10 @@ export class CallNotes {
     throw connectionError(loss, thread, optionsOf(call).once);
   }
 
-  /** Whether calls follow failures without end, while no time passes. That fails the seed. */
+  /**
+   * Whether the application keeps retrying failed calls while no virtual time passes. If so, fails
+   * the run.
+   */
   #isSpinning(call: BegunCall): boolean {
     const { spin } = this.#bed;
     const { failure } = spin;
@@ -189,7 +219,10 @@ export class CallNotes {
     return error;
   }
 
-  /** The seed of this store is over. Simulated code gets no answer: it might try for ever. */
+  /**
+   * Handles a call to a store whose run is over. Ordinary code gets a rejection. Simulated code
+   * fails its own run and never gets a response, because it might retry forever.
+   */
   async #refuse(call: Call): Promise<unknown> {
     const caller = current();
     if (caller === undefined) return this.#bed.assertRunning();
@@ -200,7 +233,10 @@ export class CallNotes {
     return await new Promise(() => {});
   }
 
-  /** Getting a lock or a lease is a moment of its own: the holder may make no further call. */
+  /**
+   * Records an acquired lock or lease, and reports it as a point at which a fault may begin,
+   * because the holder may make no further calls.
+   */
   #noteHolding({ signal }: Pick<Lease, 'signal'>): void {
     const thread = this.#thread;
     if (signal.aborted) return;
@@ -220,7 +256,10 @@ export class CallNotes {
   }
 }
 
-/** Whether a call that has resolved to this has written a key that may be a claim. */
+/**
+ * Whether a call with this result wrote a key with a TTL or a deadline, which may be a claim of
+ * ownership.
+ */
 function hasClaimed({ isClaim, steps }: Call, result: unknown): boolean {
   if (!isClaim && !steps?.some((step) => step.isClaim)) return false;
   return Object(result).succeeded !== false;

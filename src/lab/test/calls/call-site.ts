@@ -1,24 +1,39 @@
-/** Finds the line of the program that has made a call. */
+/**
+ * Finds the user's code in stack traces for `simulate`, by skipping the frames of Node.js, balsa
+ * and installed packages.
+ *
+ * `callSiteOf` identifies the source line that made a store call, which error messages show and
+ * which the fault generator uses to tell calls apart. The other functions extract and format the
+ * user's frames for error messages.
+ */
 
-/** A place in the program. All calls from one place share the object. */
+/** A location in the application's source. All calls from the same location share one object. */
 export interface CallSite {
-  /** Differs from that of every other place in this thread. */
+  /** An id that is unique among the call sites in this thread. */
   readonly id: number;
-  /** `shop.js:12`. Absent if the stack has no line of the program. */
+  /**
+   * The file and line, such as `shop.js:12`, or `undefined` if the stack has no application frame.
+   */
   readonly line: string | undefined;
-  /** The frames of the program in the first call from there, each after a line break. */
+  /**
+   * The application's stack frames at the first call from this location, each preceded by a line
+   * break.
+   */
   readonly frames: string;
 }
 
 type Entry = (...args: never[]) => unknown;
 
-/** Enough to get past the frames of balsa and of an adapter. */
+/** A stack depth that is enough to get past the frames of balsa and an adapter. */
 const framesMax = 16;
-/** Enough to get past the frames of a large library, such as SQLite. */
+/** A stack depth that is enough to get past the frames of a large library, such as SQLite. */
 const deepFramesMax = 100;
 /** The number of frames that a message shows. */
 const shownFrames = 3;
-/** Code that is made while it runs could have any number of places. */
+/**
+ * The size limit of the call site cache. Code that is generated at run time can have any number of
+ * locations.
+ */
 const sitesMax = 10_000;
 
 const framePattern = /\n {4}at .*:\d+:\d+\)?/g;
@@ -27,9 +42,9 @@ const sites = new Map<string, CallSite>();
 let lastId = 0;
 let ownFolders: readonly string[] | undefined;
 
-/** `entry` is the function that the program has called. */
+/** Returns the location from which the application called the function `entry`. */
 export function callSiteOf(entry: Entry): CallSite {
-  // Formatting a stack takes longer than a call, so each place is formatted once.
+  // Formatting a stack costs more than a store call, so each location is formatted only once.
   const frame = frameOf(entry, 1) ?? frameOf(entry, framesMax);
   const key = `${frame?.getFileName()} ${frame?.getPosition()}`;
   let site = sites.get(key);
@@ -50,6 +65,7 @@ export interface UserStack {
   readonly isInLibrary: boolean;
 }
 
+/** Captures the user's frames in the current stack. */
 export function currentStack(): UserStack {
   const stack = String(capture(currentStack, Error.prepareStackTrace, deepFramesMax));
   const innermost = stack.match(framePattern)?.find((frame) => !isOfPlatform(frame)) ?? '';
@@ -96,7 +112,10 @@ function isOfPlatform(file: string): boolean {
   return /(?:^|[( ])node:/.test(file) || ownFolders.some((folder) => file.includes(folder));
 }
 
-/** The folder `src` of balsa, as it is and after a source map. It may be outside `node_modules`. */
+/**
+ * Returns balsa's `src` directory, both as loaded and as a source map reports it. It may be outside
+ * `node_modules`.
+ */
 function findOwnFolders(): string[] {
   const [frame] = capture(capture, (_, raw) => raw) as NodeJS.CallSite[];
   const [, line = ''] = String(capture(capture, Error.prepareStackTrace)).split('\n');

@@ -1,4 +1,10 @@
-/** The table of the store's methods, with the calls of the objects that a store returns. */
+/**
+ * Lets `simulate` inspect any intercepted store call generically: whether it writes, and which of
+ * its arguments are keys, values or options.
+ *
+ * The table extends the API's `methodTable` with the methods of the objects that a store returns:
+ * atomic writes, transactions, locks and state machine clients.
+ */
 
 import type { BalsaAtomic, BalsaTransaction } from '../../../api/balsa-store.js';
 import { type MethodRow, methodTable, type Role } from '../../../api/method-table.js';
@@ -13,7 +19,10 @@ type Name =
 
 const request = { effect: 'request', on: 'store', returns: 'promise' } as const;
 
-/** A step of a transaction or of an atomic write has the row of the store's method of its name. */
+/**
+ * A row for each method. A step of a transaction or an atomic write uses the row of the store
+ * method with the same name.
+ */
 const callTable: Readonly<Record<Name, MethodRow> & Record<string, MethodRow>> = {
   ...methodTable,
   check: { effect: 'none', on: 'keys', returns: 'value', args: ['other'] },
@@ -21,7 +30,7 @@ const callTable: Readonly<Record<Name, MethodRow> & Record<string, MethodRow>> =
   commit: { effect: 'write', on: 'keys', returns: 'promise', args: ['options'] },
   release: { ...request, on: 'leases', args: ['other'] },
   readIndex: { ...request, args: ['options'] },
-  // The notes of these begin with the name of the machine.
+  // The recorded arguments of these two calls start with the name of the state machine.
   submit: { ...request, args: ['other', 'other', 'options'] },
   query: { ...request, args: ['other', 'other', 'options'] },
 };
@@ -36,7 +45,7 @@ export function rowOf(method: string): MethodRow {
   return callTable[method] as MethodRow;
 }
 
-/** Where the argument with this role stands; -1 if the method has none. */
+/** Returns the index of the argument with this role, or -1 if the method has none. */
 export function positionOf(method: string, role: Role): number {
   return rowOf(method).args.indexOf(role);
 }
@@ -45,13 +54,19 @@ export function argumentOf({ method, args }: Invocation, role: Role): unknown {
   return args[positionOf(method, role)];
 }
 
-/** The items of a collection. `undefined` for an iterator: it can be read only once. */
+/**
+ * Returns the items of an array, `Map` or `Set`. Returns `undefined` for anything else, because an
+ * iterator can be read only once.
+ */
 export function itemsOf(list: unknown): unknown[] | undefined {
   const isCollection = Array.isArray(list) || list instanceof Map || list instanceof Set;
   return isCollection ? [...list] : undefined;
 }
 
-/** The keys and ranges that a call names. `undefined` stands for those of an iterator. */
+/**
+ * Returns the keys and ranges that a call names. An `undefined` item stands for the unknown keys of
+ * an iterator.
+ */
 export function keysOf({ method, args }: Invocation): unknown[] {
   return rowOf(method).args.flatMap((role, at) => {
     if (role === 'key' || role === 'range' || role === 'target') return [args[at]];
@@ -62,7 +77,7 @@ export function keysOf({ method, args }: Invocation): unknown[] {
   });
 }
 
-/** The values that a call writes, except those of an iterator. */
+/** Returns the values that a call writes, except those passed in an iterator. */
 export function valuesOf(call: Invocation): unknown[] {
   const pairs = itemsOf(argumentOf(call, 'pairs')) ?? [];
   const values = [argumentOf(call, 'value'), ...pairs.map((pair) => Object(pair)[1])];

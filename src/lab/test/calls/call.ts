@@ -1,4 +1,10 @@
-/** A call of the program to its store, and the words for it. */
+/**
+ * The records that `simulate` keeps of the application's store calls, and the functions that format
+ * them for error messages and the replay page, as in `lock 'cron', { ttlMs: 500 }`.
+ *
+ * A feature is a library on top of the store, such as the queue or the cache. Its internal store
+ * calls are marked with its name, and are shown without their keys or hidden entirely.
+ */
 import { keyText } from '../../../api/key-range.js';
 import { isRaftError } from '../../../base/errors.js';
 import { isRecord } from '../../../base/options/fields.js';
@@ -9,35 +15,44 @@ import type { CallEvent } from '../../recording/recording.js';
 import type { CallSite } from './call-site.js';
 import { keysOf, rowOf } from './call-table.js';
 
-/** A method with its arguments. */
+/**
+ * A method name with its arguments: a store call, or one step of a transaction or an atomic write.
+ */
 export interface Step {
   readonly method: string;
   readonly args: readonly unknown[];
-  /** Whether it writes a key with a TTL, or a value with a deadline. */
+  /**
+   * Whether the step writes a key with a TTL or a value with a deadline, which may be a claim of
+   * ownership.
+   */
   readonly isClaim?: boolean | undefined;
-  /** The name of the feature that has made it for itself: `the queue`. */
+  /** The name of the feature that made this call internally, such as `the queue`. */
   readonly feature?: string | undefined;
 }
 
 export interface Call extends Step {
-  /** What an atomic write has collected, or what the last run of a transaction has done. */
+  /** The steps of an atomic write, or of the latest attempt of a transaction. */
   readonly steps?: readonly Step[] | undefined;
 }
 
-/** A call that has begun. */
+/** A call that has started, with its client, source location and virtual start time. */
 export interface BegunCall extends Call {
   readonly client: string;
   readonly site: CallSite;
   readonly begunAt: number;
-  /** When its own `timeoutMs` ends, in virtual ms. 0 if it has none. */
+  /** The virtual time at which the call's own `timeoutMs` expires, in ms, or 0 if it has none. */
   readonly untilMs: number;
-  /** Set once it has found its idempotency key used, and so has changed nothing. */
+  /**
+   * Set if the call turned out to be a duplicate: its idempotency key was already used, so it
+   * changed nothing.
+   */
   isRepeat?: boolean;
 }
 
+/** A completed call, formatted as text. `at` is the virtual time at which it completed. */
 export interface EndedCall extends Omit<CallEvent, 'kind'> {
   readonly at: number;
-  /** Whether a feature has made it for itself. The page leaves it out. */
+  /** Whether a feature made the call internally. The replay page omits such calls. */
   readonly isHidden?: boolean;
 }
 
@@ -45,7 +60,7 @@ const textCharactersMax = 80;
 const stepsShownMax = 12;
 const repeatText = 'repeat, nothing changed';
 
-/** `lock 'cron', { ttlMs: 500 }`, or `commit [set 'a', 1; delete 'b']`. */
+/** Formats a call, as in `lock 'cron', { ttlMs: 500 }` or `commit [set 'a', 1; delete 'b']`. */
 export function callText(call: Call): string {
   const { method, args } = call;
   const feature = featureOf(call);
@@ -58,7 +73,10 @@ export function callText(call: Call): string {
   return `${head} [${[...steps.slice(0, stepsShownMax).map(callText), ...more].join('; ')}]`;
 }
 
-/** The feature that has made all of a call of the store. A call of a feature has none. */
+/**
+ * Returns the name of the feature that made this store call, or all of its steps. Returns
+ * `undefined` for the application's own calls, including its calls to a feature.
+ */
 export function featureOf({ method, feature, steps = [] }: Call): string | undefined {
   const isOfSteps = method === 'commit' || method === 'transaction';
   const hasOnlyItsSteps = isOfSteps && steps.every((step) => step.feature);
@@ -67,7 +85,7 @@ export function featureOf({ method, feature, steps = [] }: Call): string | undef
 
 interface Ending extends Pick<EndedCall, 'at' | 'outcome'> {
   readonly asked: string;
-  /** What follows that. */
+  /** The formatted result or error, which follows the text of the call. */
   readonly told: string;
 }
 
@@ -82,12 +100,15 @@ export function endedCall(call: BegunCall, { at, asked, told, outcome }: Ending)
   };
 }
 
-/** What follows the text of a call that has rejected. */
+/** Formats the error of a rejected call, to append to the call's text. */
 export function errorText(error: unknown): string {
   return `: ${isRaftError(error) ? error.code : valueText(stringText(error, 10_000))}`;
 }
 
-/** Options with the fields of their locks and leases. The names of those classes are not public. */
+/**
+ * Replaces the locks and leases in an options object with plain objects, because their class names
+ * are not public and should not be printed.
+ */
 function withPlainHoldings(arg: unknown): unknown {
   if (!isRecord(arg)) return arg;
   const plain = (one: unknown): unknown =>
@@ -100,7 +121,7 @@ function withPlainHoldings(arg: unknown): unknown {
   return holdings.length === 0 ? arg : Object.defineProperties({}, fields);
 }
 
-/** The same with the line of the program: `get 'a' (at shop.js:12)`. */
+/** Formats a call with its source location, as in `get 'a' (at shop.js:12)`. */
 export function placedText(call: BegunCall): string {
   const { line } = call.site;
   return line === undefined ? callText(call) : `${callText(call)} (at ${line})`;
@@ -116,7 +137,7 @@ export function valueText(value: unknown): string {
   });
 }
 
-/** What follows the text of a call that has resolved. */
+/** Formats the result of a resolved call, to append to the call's text. */
 export function resultText({ method, isRepeat }: BegunCall, value: unknown): string {
   const text = answerText(method, value);
   if (!isRepeat) return text;
@@ -133,7 +154,7 @@ function answerText(method: string, value: unknown): string {
   return done ? ': the end' : `: ${valueText(next)}`;
 }
 
-/** The keys that a call writes. `all` if they are not known before it runs. */
+/** Returns the keys that a call writes, or `all` if they are not known before it runs. */
 export function writtenKeys(call: Call): string[] | 'all' {
   const { method, steps = [] } = call;
   if (!isWrite(call)) return [];
@@ -143,12 +164,12 @@ export function writtenKeys(call: Call): string[] | 'all' {
   return names.every((name) => typeof name === 'string') ? names : 'all';
 }
 
-/** Whether it changes keys or locks. etcd has all such methods, too. */
+/** Whether the method changes keys or locks. All such methods also exist on etcd. */
 export function isWrite({ method }: Step): boolean {
   return rowOf(method).effect === 'write';
 }
 
-/** The part of its key that is no id: `order/` of `order/17`, and all of `stock`. */
+/** Returns the call's key without any id: `order/` for `order/17`, and `stock` for `stock`. */
 export function keyKindOf({ args, steps }: Call): string {
   const [key] = steps?.[0]?.args ?? args;
   return typeof key === 'string' ? (/^[a-z]+(?:[/:.]|$)/i.exec(key)?.[0] ?? '') : '';

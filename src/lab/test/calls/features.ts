@@ -1,7 +1,12 @@
 /**
- * The features that a program uses on top of its store, such as the queue. A failed seed shows their
- * calls and events in the place of their requests to the store. Faults hit those requests all the
- * same.
+ * Connects `simulate` to features, the libraries on top of the store such as the queue and the
+ * cache. Each feature reports to a `FeatureObserver` from this file.
+ *
+ * The report of a failed run then shows the feature's own calls and events, such as `exports.add`,
+ * instead of the store calls behind them. Faults still affect those store calls.
+ *
+ * A feature can also ask to spare a piece of work that one more fault would fail permanently, such
+ * as a job on its last attempt. Most seeds then suspend new random faults for a while.
  */
 import { outcomeSaidBy } from '../../../api/write-outcome.js';
 import { isRaftError } from '../../../base/errors.js';
@@ -24,16 +29,19 @@ import { keysOf } from './call-table.js';
 
 type Method = (...args: unknown[]) => Promise<unknown>;
 
-/** What is needed of the seed. */
+/** The part of the current run's state that `Features` uses. */
 export interface FeatureHost {
   readonly isTraced: boolean;
   readonly calls: EndedCall[];
   readonly failedCalls: WeakMap<object, BegunCall>;
 }
 
-/** Work that never ends must not keep all faults away. It is spared for so many moments at most. */
+/**
+ * The maximum number of fault injection points for which a piece of work is spared, so that work
+ * which never finishes cannot suppress all faults.
+ */
 const sparedMomentsMax = 500;
-/** In one of so many seeds, nothing is spared. */
+/** One in this many seeds spares nothing. */
 const unsparedEvery = 4;
 const warningsMax = 3;
 
@@ -42,9 +50,12 @@ export class Features {
   readonly #spares: boolean;
   readonly #known = new Map<string, Feature>();
   readonly #warnings = new Set<{ readonly text: string }>();
-  /** The moments that are left to each piece of work. */
+  /** The number of injection points for which each piece of work is still spared, by id. */
   readonly #spared = new Map<string, number>();
-  /** The feature whose code runs, and the steps of a transaction that it has begun meanwhile. */
+  /**
+   * The feature whose code is currently running, and the steps of any transaction that it has
+   * started in that time.
+   */
   #running: { readonly feature: Feature; steps?: Call['steps'] } | undefined;
 
   constructor(bed: FeatureHost, seed: number) {
@@ -73,7 +84,10 @@ export class Features {
     };
   }
 
-  /** The call, with the name of the feature that has made it, if one has. */
+  /**
+   * Returns the call, marked with a feature's name if that feature is running or owns all the keys
+   * in the call.
+   */
   mark<Made extends Call>(call: Made): Made {
     if (this.#known.size === 0) return call;
     if (this.#running && call.method === 'transaction') this.#running.steps = call.steps;
@@ -81,17 +95,17 @@ export class Features {
     return feature === undefined ? call : { ...call, feature: feature.name };
   }
 
-  /** Lines for the error of the seed. */
+  /** The features' current warnings, as lines for the error of a failed run. */
   get warnings(): string[] {
     return [...new Set(Array.from(this.#warnings, ({ text }) => text))].slice(0, warningsMax);
   }
 
-  /** Whether no drawn fault may begin now. */
+  /** Whether some work is being spared, so that no random fault may begin. */
   get isSparing(): boolean {
     return this.#spared.size > 0;
   }
 
-  /** A moment passes. */
+  /** Counts a fault injection point against each piece of spared work. */
   countMoment(): void {
     for (const [id, left] of this.#spared) {
       if (left > 0) this.#spared.set(id, left - 1);
@@ -146,7 +160,8 @@ export class Features {
     const { steps } = running;
     const [client, begunAt] = [thread.id, thread.nowMs()];
     const call = { method, args: args.map(withoutTx), steps, client, site, begunAt, untilMs: 0 };
-    // The program may change a value later. The steps of a transaction are known only at its end.
+    // Format the call now, because the application may mutate its arguments later. A transaction
+    // must wait until the end, when its steps are known.
     const early = bed.isTraced && steps === undefined ? callText(call) : undefined;
     const end = (outcome: 'ok' | 'fail' | 'info', told: () => string): void => {
       thread.featureCalls.delete(call);
@@ -183,7 +198,7 @@ function eventText(words: string, values: readonly unknown[]): string {
   return `${words}: ${values.map(valueText).join(', ')}`;
 }
 
-/** The text of a transaction would be a list of its methods. */
+/** Abbreviates the `tx` option, because a transaction would be printed as a list of its methods. */
 function withoutTx(arg: unknown): unknown {
   const hasTx = isRecord(arg) && typeof Object(Object(arg).tx).get === 'function';
   return hasTx ? { ...arg, tx: '…' } : arg;

@@ -1,6 +1,7 @@
 /**
- * The calls of one client that a fault holds up. Other calls overtake them, as the contract allows.
- * Only writes to one key keep their order.
+ * Implements the `slow-call` fault of `simulate`: holds back some of a client's store calls before
+ * they are sent. Later calls may overtake them, as the store's API contract allows. Only writes to
+ * the same key keep their order, so a write also waits for any held write to one of its keys.
  */
 import { AsyncResource } from 'node:async_hooks';
 import { type Codec, codecs } from '../../../api/codec.js';
@@ -20,9 +21,9 @@ interface Held {
 
 export class HeldCalls {
   readonly #clock: Clock;
-  /** In the order of the calls. */
+  /** The held calls, in the order in which they were made. */
   #held: Held[] = [];
-  /** The keys that they write. */
+  /** The keys that the held calls write. */
   #keys: Set<string> | 'all' = new Set();
 
   constructor(clock: Clock) {
@@ -33,14 +34,14 @@ export class HeldCalls {
     return this.#held.length === 0;
   }
 
-  /** Whether a write of these keys has to wait for one that is held. */
+  /** Whether a write to these keys must wait for a held call. */
   blocks(keys: Keys): boolean {
     const held = this.#keys;
     if (keys === 'all') return held === 'all' || held.size > 0;
     return keys.some((key) => held === 'all' || held.has(key));
   }
 
-  /** Calls `send` after `delayMs`, and after the earlier writes of these keys. */
+  /** Calls `send` once `delayMs` has passed and all earlier writes to these keys have been sent. */
   hold(keys: Keys, delayMs: number, send: () => Promise<unknown>): Promise<unknown> {
     return new Promise((resolve) => {
       const held = { keys, send: AsyncResource.bind(() => resolve(send())), isDue: delayMs === 0 };
@@ -53,7 +54,7 @@ export class HeldCalls {
     });
   }
 
-  /** Sends them all now. */
+  /** Cancels all delays, and sends the held calls that no earlier write blocks. */
   readonly flush = (): void => {
     for (const held of this.#held) held.isDue = true;
     this.#sendDue();
@@ -79,8 +80,8 @@ export class HeldCalls {
 }
 
 /**
- * The arguments as they are now, because the program may change them while the call is held.
- * `undefined` if they cannot be copied.
+ * Copies a call's arguments, because the application may mutate them while the call is held.
+ * Returns `undefined` if they cannot be copied.
  */
 export function copyArguments({ method, args }: Step, codec: Codec): unknown[] | undefined {
   const copyValue = (value: unknown): unknown =>
@@ -100,7 +101,7 @@ export function copyArguments({ method, args }: Step, codec: Codec): unknown[] |
   }
 }
 
-/** Of a key, a range or options. */
+/** Copies a key, a range or an options object. */
 function copy(arg: unknown): unknown {
   if (arg instanceof Uint8Array) return Uint8Array.from(arg);
   if (typeof arg !== 'object' || arg === null || Array.isArray(arg) || !isPlain(arg)) return arg;
@@ -109,7 +110,7 @@ function copy(arg: unknown): unknown {
   );
 }
 
-/** Locks and signals keep their identity. */
+/** Copies one option. Locks and signals are passed by reference, because their identity matters. */
 function copyField(name: string, field: unknown): unknown {
   if (name === 'fingerprint') return codecs.balsa.decode(codecs.balsa.encode(field));
   if (Array.isArray(field)) return [...field];

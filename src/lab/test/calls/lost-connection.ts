@@ -1,30 +1,41 @@
 /**
- * What a write gets from etcd when its connection breaks, unless the store has `retry` or
- * `exactlyOnce`: an unknown outcome, and a `settle()` that cannot find out (src/etcd/failure.ts).
+ * The error for the `connection-loss` fault of `simulate`. It imitates what a write gets from the
+ * etcd engine when its connection breaks and the store has neither `retry` nor `exactlyOnce`: an
+ * unknown outcome, and a `settle()` that can never determine whether the write took effect
+ * (src/etcd/failure.ts).
  */
 import { type ErrorCode, RaftError } from '../../../base/errors.js';
 import { sleep } from '../../../base/time/clock.js';
 import type { SimThread } from '../thread.js';
 
-/** What becomes of the write. `late`: it is done after its call has rejected. */
+/**
+ * What actually happens to the write. `late` means that it takes effect after its call has
+ * rejected.
+ */
 export type Fate = 'done' | 'lost' | 'late';
 
 export interface ConnectionLoss {
   readonly fate: Fate;
   readonly code: ErrorCode;
-  /** How late a late write is. */
+  /** The delay of a `late` write. */
   readonly lateMs: number;
 }
 
-/** The codes that src/etcd gives to such a write. */
+/** The error codes that src/etcd uses for such a write. */
 export const lossCodes: readonly ErrorCode[] = ['RAFT_NODE_DOWN', 'RAFT_NO_QUORUM', 'RAFT_TIMEOUT'];
 
-/** A program may ask until it knows. That never ends, on etcd neither. */
+/**
+ * The number of `settle()` calls that fails the run. An application may retry until it knows the
+ * outcome, which would loop forever, on etcd as well.
+ */
 const settlesMax = 1_000;
-/** Lets time pass between two questions. */
+/** The virtual duration of `settle()`, so that time passes between attempts. */
 const settleMs = 1;
 
-/** `once` is the option of the write. With a key, the error is `retryable`. */
+/**
+ * Creates the error. `once` is the write's option of that name. If it contains an idempotency key,
+ * the error is `retryable`.
+ */
 export function connectionError(
   { code }: ConnectionLoss,
   thread: SimThread,

@@ -1,4 +1,15 @@
-/** A store whose calls are noted: for faults, for the page, and to say what a program waits for. */
+/**
+ * The instrumented store that application code gets inside `simulate`. It is a real
+ * `EmbeddedClient` whose methods are wrapped, as are those of the objects it returns: transactions,
+ * atomic writes, iterators, locks, leases and state machine clients.
+ *
+ * Each wrapper describes the call as a `Call` (`call.ts`), finds the line that made it
+ * (`call-site.ts`), and passes it to `CallNotes`. That lets the simulation inject faults into the
+ * call, show it on the replay page, and report what a stuck application is waiting for. The
+ * wrappers also record TTLs, so that faults can outlast them.
+ *
+ * Calls that the store makes to its own methods are not tracked.
+ */
 import { methodsWhere } from '../../../api/method-table.js';
 import { tryGet } from '../../../api/refusal.js';
 import { isPlain } from '../../../base/options/fields.js';
@@ -15,25 +26,31 @@ import { positionOf, rowOf, valuesOf } from './call-table.js';
 type Method = (...args: unknown[]) => unknown;
 type Methods = Record<string, Method>;
 
-/** The methods of a store that resolve to something. `withLock` is made of them. */
+/**
+ * The store methods that return a promise. `withLock` needs no wrapper, because it is built from
+ * them.
+ */
 const storeCalls = [
   ...methodsWhere(({ effect, returns }) => effect !== 'none' && returns === 'promise'),
   'readIndex',
 ].filter((name) => name !== 'transaction');
 
-/** Methods that give an object with calls of its own. */
+/** The methods that return an object, each with the methods of that object to track. */
 const objectCalls: readonly (readonly [method: string, inner: readonly string[]])[] = [
   ['machine', ['submit', 'query']],
   ...methodsWhere(({ returns }) => returns === 'iterator').map((name) => [name, ['next']] as const),
 ];
 
-/** The same for methods that resolve to such an object. */
+/** The methods that resolve to an object, each with the method of that object to track. */
 const resultCalls: Readonly<Record<string, string>> = { lock: 'release', lease: 'close' };
 
-/** An atomic write and a transaction have some of these methods. */
+/** The methods that can be a step. Atomic writes and transactions each have a subset of them. */
 const stepCalls = ['check', 'move', ...methodsWhere(({ on }) => on === 'keys')];
 
-/** A handle of its own to a client of a thread. Closing it leaves the others open. */
+/**
+ * Creates a separate, instrumented handle to the thread's client with these settings. Closing it
+ * leaves the thread's other handles open.
+ */
 export function notedStore(
   bed: TestBed,
   thread: SimThread,
@@ -47,7 +64,10 @@ class NotedStore {
   readonly #bed: TestBed;
   readonly #thread: SimThread;
   readonly #notes: CallNotes;
-  /** Whether a method of the store runs. The methods that it calls are not the program's calls. */
+  /**
+   * Whether a store method is running. Any methods that it calls are internal, and are not tracked
+   * as application calls.
+   */
   #isInside = false;
 
   constructor(bed: TestBed, thread: SimThread, settings: StoreSettings) {
@@ -77,7 +97,8 @@ class NotedStore {
       thread.held.flush();
       return close();
     });
-    // Every other read is a message, as on etcd, so that a fault can come between any two calls.
+    // Only `peek` reads shared memory. All other reads are messages, as on etcd, so that a fault
+    // can occur between any two calls.
     replace(methods, 'peek', (peek) => (key) => {
       bed.assertRunning();
       if (store.isClosed) return peek(key);
@@ -88,7 +109,11 @@ class NotedStore {
     bindMethods(store);
   }
 
-  /** `hasOwnArguments`: those of the call only describe it, and the method gets the given ones. */
+  /**
+   * Wraps a method so that its calls are tracked. `callOf` describes a call. With
+   * `hasOwnArguments`, the arguments in that description are only for display, and the method
+   * receives the caller's original ones.
+   */
   #wrap(
     object: Methods,
     name: string,
@@ -111,6 +136,10 @@ class NotedStore {
     });
   }
 
+  /**
+   * Post-processes a result: undoes the `late-expiry` stretching of a TTL, and wraps the release
+   * method of a lock or lease.
+   */
   #finish({ method, args, feature }: Call, result: Promise<unknown>): Promise<unknown> {
     const name = resultCalls[method];
     if (method === 'ttl') return result.then((leftMs) => this.#bed.limits.asStated(leftMs));
@@ -136,7 +165,8 @@ class NotedStore {
     const steps: Step[] = [];
     const run = (own: Methods): unknown => {
       steps.length = 0;
-      // The store makes calls of its own, such as for `once`. Those are not noted.
+      // Give the callback a wrapped copy, so that the store's own calls on the transaction, such as
+      // those for `once`, are not recorded.
       const tx: Methods = {};
       for (const name of [...stepCalls, 'info']) if (own[name]) tx[name] = own[name].bind(own);
       this.#noteSteps(tx, steps);
@@ -145,12 +175,16 @@ class NotedStore {
     return { method, args: [run, ...others], steps };
   }
 
-  /** Notes the calls of an atomic write or of a transaction. */
+  /**
+   * Wraps the methods of an atomic write or a transaction, so that each call is appended to
+   * `steps`.
+   */
   #noteSteps(object: Methods, steps: Step[]): void {
     for (const method of stepCalls) {
       replace(object, method, (original) => (...args) => {
         if (this.#isInside) return original(...args);
-        // A commit that is held must not get what is added after it.
+        // If a fault is delaying this write's commit, send it now, so that it does not include
+        // later steps.
         if ('commit' in object && this.#isCommitting(steps)) this.#thread.held.flush();
         const step = this.#withTtl(this.#bed.features.mark({ method, args }));
         steps.push(step);
@@ -164,7 +198,10 @@ class NotedStore {
     return [...this.#thread.calls].some(({ steps }) => steps?.[0] === first);
   }
 
-  /** Notes the TTL and the deadlines of a call, and gives it the TTL that this seed makes of it. */
+  /**
+   * Records the call's TTL and any deadlines in its values. Returns the call with the TTL that the
+   * store should get, which the `late-expiry` fault may have lengthened.
+   */
   #withTtl(call: Call): Call {
     const { limits } = this.#bed;
     const { method, args } = call;
@@ -195,7 +232,10 @@ class NotedStore {
   }
 }
 
-/** Puts a method of its own on an object that has one of this name. */
+/**
+ * Shadows the object's method with a wrapper, as an own property. Does nothing if the method does
+ * not exist.
+ */
 function replace(object: Methods, name: string, around: (original: Method) => Method): void {
   const original = object[name];
   if (original === undefined) return;

@@ -1,4 +1,8 @@
-/** Finds out whether a write was a repeat under its idempotency key, through `onRepeat`. */
+/**
+ * Lets `simulate` detect that a write was a duplicate, meaning that its idempotency key (the `once`
+ * option) had already been used, so that the failure report can say so. The store signals this
+ * through the `onRepeat` callback, which this file adds to the call's options.
+ */
 import { idempotencyKey, writeOptionNames } from '../../../api/call-options.js';
 import { copyFields, isRecord } from '../../../base/options/fields.js';
 import { checkOption } from '../../../base/options/options.js';
@@ -7,7 +11,10 @@ import { positionOf } from './call-table.js';
 
 const onceNames = ['key', 'ttlMs', 'fingerprint', 'onRepeat'];
 
-/** The arguments, with `note` before the program's own `onRepeat`. Wrong ones stay as they are. */
+/**
+ * Returns the call's arguments with an `onRepeat` that calls `note` and then the application's own
+ * callback. Invalid options are returned unchanged.
+ */
 export function notingRepeat({ method, args }: Step, note: () => void): readonly unknown[] {
   const at = positionOf(method, 'options');
   const options = args[at];
@@ -23,7 +30,7 @@ export function notingRepeat({ method, args }: Step, note: () => void): readonly
   return args.with(at, { ...copy, once: { ...once, onRepeat } });
 }
 
-/** `undefined` if it is no idempotency key. */
+/** Returns a `once` option in object form, or `undefined` if it is not an idempotency key. */
 function fieldsOf(once: unknown): Record<string, unknown> | undefined {
   if (isRecord(once, onceNames)) return 'key' in once ? copyFields(once, onceNames) : undefined;
   try {
