@@ -1,4 +1,11 @@
-/** What can be done to a named client, by a seed or by hand. */
+/**
+ * Implements the faults that `simulate` can inject into a named client, which is one simulated
+ * application process started by `sim.run`: partitions, pauses, lost responses, revoked leases,
+ * clock skew, history compaction and crashes.
+ *
+ * Both the seed's random faults and manual calls such as `sim.cutOff` use this class. Every fault
+ * is recorded in a `FaultLog`.
+ */
 import { RaftError } from '../../../base/errors.js';
 import { isolate } from '../../../network/partition.js';
 import { clientFrame } from '../../../protocol/frames.js';
@@ -9,7 +16,10 @@ import { type FaultLog, type Heal, roundedText } from './fault-log.js';
 
 const replies = [clientFrame.writeReply, clientFrame.partOfReply].map(frameName);
 
-/** Each method takes `forMs`: `Infinity` lasts until the result is called. */
+/**
+ * Injects client faults. Where a method takes `forMs`, the fault heals after that time. With
+ * `Infinity`, it lasts until the returned function is called.
+ */
 export class ClientFaults {
   readonly #bed: TestBed;
   readonly #log: FaultLog;
@@ -34,7 +44,10 @@ export class ClientFaults {
     return this.#log.begin(`${thread.id} is paused`, forMs, thread.pause(), { client: thread.id });
   }
 
-  /** The next write is done, but no answer to it arrives until its call has given up. */
+  /**
+   * Lets the client's next write take effect, but drops the responses to it until the call has
+   * given up.
+   */
   loseReply(thread: SimThread): void {
     thread.beforeWrite.push(() => {
       const between = { from: 'nodes', to: thread.id };
@@ -54,7 +67,7 @@ export class ClientFaults {
     thread.endLeases();
   }
 
-  /** `Date` of this thread is ahead from now on, or behind if `byMs` is negative. */
+  /** Sets the client's `Date` ahead by `byMs` from now on, or behind if it is negative. */
   skewClock(thread: SimThread, byMs: number): void {
     const how = `${roundedText(Math.abs(byMs))} ${byMs < 0 ? 'behind' : 'ahead'}`;
     this.#log.once(`the clock of ${thread.id} is ${how}`, thread.id);
@@ -69,12 +82,15 @@ export class ClientFaults {
     try {
       if (revision > 0) await store.compact(revision);
     } catch (error) {
-      // Somebody else has compacted as much.
+      // Someone else may already have compacted this far.
       if ((error as RaftError).code !== 'RAFT_COMPACTED') throw error;
     }
   }
 
-  /** Nothing of it runs again. The nodes see only that it is silent. */
+  /**
+   * Kills the client: none of its code runs again, and its pending runs reject. The nodes see only
+   * that it has become unreachable.
+   */
   crash(thread: SimThread): void {
     if (thread.hasCrashed) return;
     this.#log.once(`${thread.id} crashes`, thread.id);

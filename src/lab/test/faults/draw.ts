@@ -1,81 +1,129 @@
 /**
- * Which faults a seed has, and when.
+ * Decides which random faults a run of `simulate` gets, and when, deterministically from its seed.
+ * `seeded-faults.ts` then injects them.
  *
- * Nobody knows how long a program runs: a millisecond or a day. So a fault has no time of its own.
- * It begins at a _moment_ of a named client, or a while after it: when that one makes a call, or
- * sends or hears something. The chance of a moment falls with the number of those like it before
- * (`moments.ts`). So a line that runs once, after a thousand writes, is hit as often as the first.
+ * A test may run for a millisecond or a day of virtual time, so faults cannot be scheduled at fixed
+ * times. Instead, a fault begins at an injection point (a `Moment`), or shortly after one. An
+ * injection point occurs when a client makes a call, sends or receives a message, or acquires
+ * something. Its probability of a fault falls with the number of similar points before it
+ * (`moments.ts`), so a line that runs once, after a thousand writes, is hit as often as the first
+ * write.
+ *
+ * `drawnFaults` combines an untargeted source of faults with sources that aim at vulnerable
+ * clients:
+ *
+ * - holders, which have a lock or a lease;
+ * - claimants, which have written a key with a TTL that they may rely on like a lock;
+ * - readers, which need old revisions;
+ * - writers, whose write may be left with an unknown outcome.
  */
 import { Prng } from '../../../base/prng.js';
 import type { FaultSpec } from '../../faults/fault.js';
 import { drawNamed } from '../../faults/fault-plan.js';
 import { type FaultName, isOfClient, isOfProgram, type ProgramFaultName } from './names.js';
 
-/** A fault as plain data, so that a seed can run again with fewer of them. */
+/** A generated fault. It is plain data, so that a seed can be rerun with a subset of its faults. */
 export interface DrawnFault {
   readonly name: FaultName;
-  /** The `id` of its moment. */
+  /** The `id` of the injection point that triggers the fault. */
   readonly moment: string;
+  /** The delay between the injection point and the start of the fault. */
   readonly delayMs: number;
-  /** `long` outlasts the leases of the store and the time limits of the client. */
+  /** The fault's duration. `long` outlasts the store's leases and the client's timeouts. */
   readonly lengthMs: number | 'long';
-  /** In [0, 1). It chooses among the forms of the fault. */
+  /** A random number in [0, 1) that selects a variant of the fault. */
   readonly choice: number;
-  /** Of a fault of the nodes. */
+  /** For a node or network fault: what to inject. */
   readonly spec?: FaultSpec;
-  /** Of a pause: it is longer, and no client or node gets another fault meanwhile. */
+  /**
+   * For a client pause: whether it is a stall, a longer pause during which no other client or node
+   * fault is generated (see `withStalls`).
+   */
   readonly isStall?: boolean;
 }
 
+/**
+ * An injection point: an event at which a fault may begin, with the state of the client at that
+ * time.
+ */
 export interface Moment {
-  /** It is the same when the seed runs again with fewer faults. */
+  /** An id that stays the same when the seed is rerun with fewer faults. */
   readonly id: string;
-  /** 1 for the first moment of its kind, 2 for the second. It may have a fraction. */
+  /** 1 for the first point of its kind, 2 for the second, and so on. It may be fractional. */
   readonly rank: number;
-  /** Whose it is. */
+  /** The name of the client. */
   readonly client?: string;
-  /** The only fault that fits. Default: it is a message, and all but those of the program fit. */
+  /**
+   * The only fault that applies here. Default: the point is a message, and every fault applies
+   * except the etcd-only ones.
+   */
   readonly only?: ProgramFaultName;
-  /** It is the test itself, which has nothing to lose. Only the nodes get faults. */
+  /**
+   * Whether the client is the test itself, which gets no client faults. Only node and network
+   * faults apply.
+   */
   readonly isTest?: boolean;
-  /** The client has a lock or a lease. */
+  /** Whether the client holds a lock or a lease. */
   readonly holds?: boolean;
-  /** It has written a key with a TTL. */
+  /** Whether the client has written a key with a TTL. */
   readonly claims?: boolean;
-  /** It has just got a lock, a lease or a key with a TTL, or has done so and now sends a call. */
+  /**
+   * Whether the client has just acquired a lock, a lease or a key with a TTL, or has one and is now
+   * sending a call.
+   */
   readonly acts?: boolean;
-  /** It has only set such keys without a condition. They may be a heartbeat, or just a cache. */
+  /**
+   * Whether the client has only set keys with a TTL unconditionally. Those may be a heartbeat, or
+   * merely a cache.
+   */
   readonly isUncontested?: boolean;
-  /** It sends a write that it may have to repeat itself, because its store has no `retry`. */
+  /**
+   * Whether the client is sending a write that the application may have to retry itself, because
+   * its store has no `retry`.
+   */
   readonly writes?: boolean;
-  /** It has a watch, a scan or a transaction, which need the history. */
+  /** Whether the client has an open watch, scan or transaction, which need old revisions. */
   readonly reads?: boolean;
 }
 
-/** Says which faults belong to a moment. */
+/** Returns the faults that an injection point triggers. */
 export type FaultSource = (moment: Moment) => DrawnFault[];
 
-/** The chance of a new kind of moment. Each seed has one of them. */
+/**
+ * The probability of a fault at a new kind of injection point. Each seed picks one of these rates.
+ */
 const rates = [0.5, 0.4, 0.3, 0.3, 0.2, 0.12, 0.08, 0.05, 0.03, 0.01];
-/** How many faults may follow each other closely. */
+/** The maximum number of faults in quick succession. Each seed picks one of these limits. */
 const burstsMax = [1, 2, 2, 3, 4];
 const briefMs = [20, 100, 400, 1_500];
-/** A program that holds a lock and works has no moment meanwhile. */
+/**
+ * Upper limits for a fault's delay. Delays reach an application that holds a lock and works without
+ * making calls, and so has no injection points.
+ */
 const delaysMaxMs = [0, 0, 0, 0, 2, 50, 1_000, 15_000];
-/** The chance of a moment at which a client has something to lose. */
+/** The probability of a targeted fault at a point where a client has something to lose. */
 const aimedRates = [0, 0.6, 0.4, 0.3, 0.2, 0.1, 0.05, 0.01];
 const holderDelaysMaxMs = [0, 0, 50, 1_000];
 const awayMs = [100, 400, 1_500, 4_000];
-/** A pause counts twice, because only then does the holder go on as if nothing had happened. */
+/**
+ * The faults that make a holder lose its lock or lease. A pause is listed twice, because only a
+ * paused holder continues as if nothing had happened.
+ */
 const losses: readonly FaultName[] = ['lease-end', 'cut-off', 'client-pause', 'client-pause'];
 const silences: readonly FaultName[] = ['cut-off', 'client-pause'];
-/** In one of so many seeds, stalls take the place of the other faults for holders and claimants. */
+/** In one in this many seeds, stalls replace the other faults that target holders and claimants. */
 const stallEvery = 3;
-/** At which act of a client the first stall comes. They take turns, so 48 seeds try them all. */
+/**
+ * Which of a client's eligible injection points gets the first stall. Seeds cycle through the list,
+ * so 48 seeds try every case.
+ */
 const firstStalls = [1, 2, 3, 4, 2, 3, 5, 7];
 const heldMs = [2, 10, 10, 50, 400, 1_500];
 
-/** These cost few steps, so they come on top of the others. */
+/**
+ * The rates of the etcd-only faults. They cost few simulation steps, so they are injected in
+ * addition to the others.
+ */
 const programDice: Readonly<Record<ProgramFaultName, Dice>> = {
   'slow-call': { rates: [0, 0, 0.6, 0.4, 0.2, 0.1], burstsMax: [2, 4, 8] },
   'connection-loss': { rates: [0, 0, 0, 0.5, 0.3, 0.1], burstsMax: [1, 2] },
@@ -83,12 +131,14 @@ const programDice: Readonly<Record<ProgramFaultName, Dice>> = {
   'late-expiry': { rates: [0.25], burstsMax: [1] },
 };
 
-/** Only these faults. */
+/** Returns a source that replays exactly these faults, for shrinking. */
 export function listedFaults(faults: readonly DrawnFault[]): FaultSource {
   return ({ id }) => faults.filter(({ moment }) => moment === id);
 }
 
-/** The faults of a seed. */
+/**
+ * Returns the source of a seed's random faults, limited to `names`, for a cluster of `size` nodes.
+ */
 export function drawnFaults(seed: number, names: readonly FaultName[], size: number): FaultSource {
   const ofMessages = names.filter((name) => !isOfProgram(name));
   const hasStalls = names.includes('client-pause') && seed % stallEvery === 0;
@@ -111,7 +161,10 @@ export function drawnFaults(seed: number, names: readonly FaultName[], size: num
   };
 }
 
-/** Each seed leaves some kinds out, so that the others meet each other more often. */
+/**
+ * Generates untargeted faults. Each seed omits some kinds of fault (swarm testing), so that the
+ * remaining kinds coincide more often.
+ */
 function blindFaults(
   seed: number,
   names: readonly FaultName[],
@@ -133,7 +186,7 @@ function blindFaults(
   };
 }
 
-/** Takes away what a client holds. */
+/** Generates faults that take a lock or a lease away from its holder. */
 function holderFaults(seed: number, names: readonly FaultName[]): FaultSource {
   const prng = new Prng(seed).fork('faults of holders');
   const kinds = losses.filter((name) => names.includes(name));
@@ -146,7 +199,10 @@ function holderFaults(seed: number, names: readonly FaultName[]): FaultSource {
   };
 }
 
-/** Pauses a client that may rely on a key with a TTL. The nodes rest meanwhile, so it is cheap. */
+/**
+ * Generates long pauses for a client that may rely on a key with a TTL. The nodes are quiescent in
+ * the meantime, so such a pause is cheap.
+ */
 function claimantFaults(seed: number, names: readonly FaultName[]): FaultSource {
   const prng = new Prng(seed).fork('faults of claimants');
   const name = 'client-pause';
@@ -158,16 +214,19 @@ function claimantFaults(seed: number, names: readonly FaultName[]): FaultSource 
 }
 
 /**
- * Pauses one holder or claimant at a time. It does harm only if another client takes over and gets
- * its work done meanwhile, which the other faults seldom allow.
+ * Adds stalls to the untargeted faults. A stall pauses one holder or claimant while everything else
+ * runs normally. A pause exposes a bug only if another client takes over and finishes its work in
+ * the meantime, which other faults would usually prevent.
  */
 function withStalls(seed: number, blind: FaultSource): FaultSource {
   const prng = new Prng(seed).fork('stalls');
   const isHit = hits(prng, { rates: [0.4, 0.2], burstsMax: [1] });
-  // The first stall counts most: a later one may find the job done. So nothing comes in its way.
+  // The first stall matters most, because the work may be finished before a later one. Untargeted
+  // faults are therefore suppressed while it is approaching.
   const turn = seed / stallEvery;
   const first = firstStalls[turn % firstStalls.length];
-  // Else a cache would use up the stalls before the first claim.
+  // Half of these seeds ignore unconditional writes, or a cache would use up the stalls before the
+  // first real claim.
   const wantsContest = Math.floor(turn / firstStalls.length) % 2 === 1;
   const stall = { name: 'client-pause', delayMs: 0, lengthMs: 'long', isStall: true } as const;
   const counts = new Map<string | undefined, number>();
@@ -182,7 +241,10 @@ function withStalls(seed: number, blind: FaultSource): FaultSource {
   };
 }
 
-/** Compacts while a reader is away. At any other time, a compaction seldom hits a reader. */
+/**
+ * Cuts off or pauses a reader, and compacts the history shortly before it returns. A compaction at
+ * a random time rarely affects a reader.
+ */
 function readerFaults(seed: number, names: readonly FaultName[]): FaultSource {
   const prng = new Prng(seed).fork('faults of readers');
   const kinds = names.includes('compaction') ? silences.filter((name) => names.includes(name)) : [];
@@ -198,7 +260,10 @@ function readerFaults(seed: number, names: readonly FaultName[]): FaultSource {
   };
 }
 
-/** Loses the reply to a write. Among all other faults, that seldom hits the one that matters. */
+/**
+ * Drops the response to a write. As one of many untargeted faults, this would rarely hit the write
+ * that matters.
+ */
 function writerFaults(seed: number, names: readonly FaultName[]): FaultSource {
   const prng = new Prng(seed).fork('faults of writers');
   const name = 'lost-reply';
@@ -209,6 +274,7 @@ function writerFaults(seed: number, names: readonly FaultName[]): FaultSource {
   };
 }
 
+/** Generates one kind of etcd-only fault. */
 function programFaults(seed: number, name: ProgramFaultName): FaultSource {
   const prng = new Prng(seed).fork(name);
   const isHit = hits(prng, programDice[name]);
@@ -219,20 +285,27 @@ function programFaults(seed: number, name: ProgramFaultName): FaultSource {
   };
 }
 
-/** A seed picks one of each list. */
+/** Candidate fault rates and burst limits. Each seed picks one value from each list. */
 interface Dice {
   readonly rates: readonly number[];
   readonly burstsMax: readonly number[];
 }
 
-/** So many moments of a kind have the full chance. */
+/** The number of injection points of each kind that get the full probability. */
 const fullRanks = 3;
-/** After so many moments, a burst has room for one more fault. */
+/** The number of injection points after which the burst limit allows one more fault. */
 const refillMoments = 12;
-/** In these seeds, the chance falls more slowly. They hit the middle of a long loop. */
+/**
+ * The share of seeds in which the probability falls more slowly, so that faults also hit the middle
+ * of a long loop.
+ */
 const steadyShare = 0.25;
 
-/** Says which moments get a fault. Their number has no limit, but grows ever more slowly. */
+/**
+ * Returns a predicate that decides whether an injection point gets a fault. The probability falls
+ * with the point's rank, and a token bucket limits bursts. The total number of faults is unlimited,
+ * but grows more and more slowly.
+ */
 function hits(prng: Prng, dice: Dice): (moment: Moment) => boolean {
   const rate = prng.pick(dice.rates);
   const burstMax = prng.pick(dice.burstsMax);

@@ -1,23 +1,30 @@
-/** The faults that have happened in a seed, as sentences. It heals each when its time is up. */
+/**
+ * Records the faults that are injected during one run of `simulate`, and heals each one when its
+ * time is up. The log keeps a sentence about each fault for error messages, and adds events to the
+ * recording for the replay page.
+ *
+ * A run has two logs: one for the seed's random faults, and one for those that the test injects
+ * manually.
+ */
 import type { FaultEvent } from '../../recording/recording.js';
 import type { TestBed } from '../test-bed.js';
 
-/** Heals a fault. It may be called twice. */
+/** Heals a fault. Calling it again has no effect. */
 export type Heal = () => void;
 
 interface Details extends Partial<Pick<FaultEvent, 'nodes' | 'links' | 'isCut' | 'client'>> {
-  /** Whether the sentence says how long it lasts. Default true. */
+  /** Whether the sentence states the fault's duration. Default true. */
   readonly isTimed?: boolean;
 }
 
 export class FaultLog {
-  /** In the order of their beginning. */
+  /** A description of each fault, in the order in which they began. */
   readonly sentences: string[] = [];
   readonly #bed: TestBed;
   readonly #name: string;
   readonly #inForce = new Map<Heal, string>();
 
-  /** `name` keeps the faults of two logs apart on the page. */
+  /** `name` distinguishes this log's faults from those of the other log on the replay page. */
   constructor(bed: TestBed, name: string) {
     this.#bed = bed;
     this.#name = name;
@@ -31,7 +38,10 @@ export class FaultLog {
     return [...this.#inForce.values()];
   }
 
-  /** A fault has begun. `undo` is called once: after `forMs`, or through the result. */
+  /**
+   * Records a fault that the caller has just injected. `undo` is called at most once: after
+   * `forMs`, or earlier if the returned function is called.
+   */
   begin(text: string, forMs: number, undo: () => void, details: Details = {}): Heal {
     const { time, setup } = this.#bed.world;
     const { isTimed = true, nodes = [], links = [], isCut = false, client } = details;
@@ -65,7 +75,7 @@ export class FaultLog {
     return heal;
   }
 
-  /** A fault that takes no time. */
+  /** Records an instantaneous fault. */
   once(text: string, client?: string): void {
     this.begin(text, Number.POSITIVE_INFINITY, () => {}, client ? { client } : {})();
   }
@@ -77,7 +87,7 @@ const units = [
   { name: 'minutes', ms: 60_000 },
 ];
 
-/** `3 ms`, `5.8 s`, `2.5 hours`. */
+/** Formats a duration, as in `3 ms`, `5.8 s` or `2.5 hours`. */
 export function roundedText(ms: number): string {
   if (ms < 1_000) return `${Math.round(ms)} ms`;
   const unit = units.find((one) => ms >= 2 * one.ms) ?? { name: 's', ms: 1_000 };

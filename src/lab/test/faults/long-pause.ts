@@ -1,8 +1,10 @@
 /**
- * A drawn pause that outlasts a TTL of more than some minutes.
+ * A random client pause in `simulate` that lasts longer than a few minutes of virtual time, so that
+ * it outlasts a long TTL.
  *
- * An idle cluster lets hours pass in a few steps, but clients that poll would need millions. So
- * they are paused as well, and go on shortly before the first one does.
+ * An idle cluster simulates hours in a few steps, but other clients that keep polling would need
+ * millions. If the pause uses many steps, the busy clients are therefore paused as well, and resume
+ * shortly before the first client does.
  */
 import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';
@@ -10,11 +12,17 @@ import type { ClientFaults } from './client-faults.js';
 import type { Heal } from './fault-log.js';
 import { rememberedMs } from './program-limits.js';
 
-/** After so many steps the other clients are paused. */
+/** The number of steps after which the other busy clients are paused. */
 const busySteps = 5_000;
-/** After so many the pause ends early. The test itself is never paused, and it may poll, too. */
+/**
+ * The number of steps after which the pause ends early. This is needed because the test itself may
+ * poll too, and is never paused.
+ */
 const stepsMax = 100_000;
-/** The others go on so long before the end. A pause is a tenth longer than its TTL. */
+/**
+ * How long before the end of the pause the other clients resume. A pause is 10% longer than the TTL
+ * that it outlasts.
+ */
 const aheadMs = 12_000;
 
 export class LongPause {
@@ -33,12 +41,13 @@ export class LongPause {
     this.#heals = [clients.pause(thread, lengthMs)];
   }
 
-  /** Called before each step of the seed. False if it need not be called again. */
+  /** Called before each simulation step. Returns false once it no longer needs to be called. */
   step(): boolean {
     const { world, limits, named } = this.#bed;
     const leftMs = this.#untilMs - world.time.nowMs();
     if (leftMs <= aheadMs) return false;
     this.#steps += 1;
+    // The store remembers an idempotency key for a limited time, which the pause must not exceed.
     const isForgotten = limits.hasOnce && this.#lengthMs > rememberedMs + aheadMs;
     if (isForgotten || this.#steps > stepsMax) {
       for (const heal of this.#heals.splice(0)) heal();

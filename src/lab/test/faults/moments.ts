@@ -1,8 +1,18 @@
-/** Names the moments of a seed, and counts how many like them there have been. */
+/**
+ * Identifies and ranks the fault injection points in a run of `simulate`: the events, such as a
+ * client sending a call, at which a random fault may begin.
+ *
+ * Each point gets an id that stays the same when the run is repeated, so that its faults can be
+ * replayed. Its rank counts the similar points so far. `draw.ts` lowers the probability of a fault
+ * as the rank grows, so that a hot loop does not attract all the faults.
+ */
 import { type BegunCall, keyKindOf } from '../calls/call.js';
 import type { Moment } from './draw.js';
 
-/** A line of the program may use so many kinds of keys before a new kind counts for less. */
+/**
+ * The number of key prefixes that one source line may use before each further prefix counts as less
+ * novel.
+ */
 const keyKindsMax = 4;
 
 interface Kind {
@@ -13,13 +23,17 @@ interface Kind {
 export class Moments {
   readonly #kinds = new Map<string, Kind>();
 
-  /** Moments are alike if the same thing happens to a client after the same line of the program. */
+  /**
+   * Counts an injection point, and returns its id and rank. Points are similar if the same event
+   * happens to the same client after a call from the same source line.
+   */
   next(client: string, what: string, call: BegunCall | undefined): Pick<Moment, 'id' | 'rank'> {
     const name = `${client} ${what} ${call?.method} ${call?.site.id}`;
     const kind = this.#kinds.get(name) ?? { count: 0, ofKeys: new Map<string, number>() };
     this.#kinds.set(name, kind);
     kind.count += 1;
-    // One function of the program may make all its calls. Then the keys tell them apart.
+    // An application may make all its calls through one function, so also distinguish them by key
+    // prefix.
     const keys = call === undefined ? '' : keyKindOf(call);
     const ofKeys = (kind.ofKeys.get(keys) ?? 0) + 1;
     kind.ofKeys.set(keys, ofKeys);

@@ -1,6 +1,13 @@
-/** The names of the faults that `simulate` can draw. */
+/**
+ * The names of the faults that `simulate` can inject at random, as used in its `faults` option.
+ * There are three categories: faults of the nodes and the network, faults of a client, and faults
+ * that occur only on etcd.
+ */
 
-/** Those of `balsa chaos` that need no disk. */
+/**
+ * The node and network faults: those of `balsa chaos`, except for disk faults and membership
+ * changes.
+ */
 const nodeFaultNames = [
   'partition',
   'one-way',
@@ -15,6 +22,7 @@ const nodeFaultNames = [
   'transfer',
 ] as const;
 
+/** The faults that target a client named in `sim.run`. */
 export const clientFaultNames = [
   'cut-off',
   'client-pause',
@@ -25,8 +33,9 @@ export const clientFaultNames = [
 ] as const;
 
 /**
- * These change a call, or what the program sees. They touch no message. Only a program on etcd
- * meets them: an embedded store has no connection, exact TTLs, and the clock of one machine.
+ * The etcd-only faults. They change a call or what the application observes, and affect no message.
+ * They cannot occur on an embedded store, which has no connection, has exact TTLs, and uses the
+ * clock of a single computer.
  */
 export const programFaultNames = [
   'slow-call',
@@ -39,7 +48,9 @@ export type ProgramFaultName = (typeof programFaultNames)[number];
 
 export type ClientFaultName = (typeof clientFaultNames)[number];
 
-/** A fault of the nodes, or of a named client. docs/lab/simulate.md says what each does. */
+/**
+ * The name of a fault of the nodes or of a named client. docs/lab/simulate.md describes each one.
+ */
 export type FaultName =
   | (typeof nodeFaultNames)[number]
   | (typeof clientFaultNames)[number]
@@ -51,7 +62,10 @@ export const faultNames: readonly FaultName[] = [
   ...programFaultNames,
 ];
 
-/** What `all` stands for. A crash changes what a test may expect, so it has to be asked for. */
+/**
+ * The faults that `all` selects. `client-crash` must be requested explicitly, because it changes
+ * what a test can expect.
+ */
 export const usualFaultNames: readonly FaultName[] = faultNames.filter((name) => {
   return name !== 'client-crash';
 });
@@ -59,13 +73,14 @@ export const usualFaultNames: readonly FaultName[] = faultNames.filter((name) =>
 /** A name that stands for several faults. */
 export type FaultGroup = 'all' | 'etcd';
 
-/** The faults that these names and groups stand for, always in the same order. */
+/** Expands a list of names and groups into fault names, in a fixed order. */
 export function faultsNamedBy(list: readonly (FaultName | FaultGroup)[]): FaultName[] {
   const groups = { all: usualFaultNames, etcd: programFaultNames };
   const named = list.flatMap((one) => (one === 'all' || one === 'etcd' ? groups[one] : one));
   return faultNames.filter((name) => named.includes(name));
 }
 
+/** Whether the fault is one of the etcd-only faults. */
 export function isOfProgram(name: FaultName): name is ProgramFaultName {
   return programFaultNames.some((one) => one === name);
 }

@@ -1,4 +1,11 @@
-/** The faults of the network that a test causes. `SimCluster` describes the methods. */
+/**
+ * Implements the network faults that a test injects manually through `sim.cluster` in `simulate`:
+ * `partition`, `isolate`, `link`, `rule` and `heal`. `SimCluster` documents the methods.
+ *
+ * While such a fault is installed, this class also works out which clients cannot reach a node that
+ * could serve them. As a live cluster does, it marks those clients as silent (unreachable), so that
+ * their leases expire.
+ */
 
 import { checkOptions } from '../../../base/options/options.js';
 import type { WithClients } from '../../../cluster/faults/client-objects.js';
@@ -25,9 +32,12 @@ export class NetworkByHand {
   readonly #log: FaultLog;
   readonly #resolver: FaultResolver;
   readonly #faults = new Set<Fault>();
-  /** The clients that these faults cut off, and what ends the silence of each. */
+  /** The clients that these faults have cut off, each with the function that ends its silence. */
   readonly #silent = new Map<SimThread, Heal>();
-  /** Whether a client is cut off also depends on the state of the nodes that it reaches. */
+  /**
+   * Repeats the check after every loop iteration of a node, because whether a client is cut off
+   * also depends on the state of the nodes that it can reach.
+   */
   #watch: Disposable | undefined;
 
   constructor(bed: TestBed, log: FaultLog, resolver: FaultResolver) {
@@ -99,6 +109,7 @@ export class NetworkByHand {
     return fault;
   }
 
+  /** Recomputes which clients are cut off, and updates their silence. */
   #review(): void {
     const { world, named } = this.#bed;
     const { leaderId, nodes } = world.status();

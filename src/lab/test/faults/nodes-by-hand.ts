@@ -1,4 +1,11 @@
-/** The crashes and pauses of nodes that a test causes. `SimCluster` describes the methods. */
+/**
+ * Implements the node faults that a test injects manually through `sim.cluster` in `simulate`:
+ * `crash`, `restart`, `pause` and `resume`, as well as `waitForLeader`. `SimCluster` documents the
+ * methods.
+ *
+ * A node that the test has crashed or paused is listed in `TestBed.held`, so that the seed's random
+ * faults do not restart or resume it.
+ */
 
 import { RaftError } from '../../../base/errors.js';
 import { checkOptions } from '../../../base/options/options.js';
@@ -10,14 +17,14 @@ import { faultSentence } from '../../faults/sentence.js';
 import type { TestBed } from '../test-bed.js';
 import type { FaultLog, Heal } from './fault-log.js';
 
-/** The supervisor of a live cluster waits as long. */
+/** The delay before a crashed node restarts. A live cluster's supervisor uses the same delay. */
 const restartMs = 10;
 const lookMs = 10;
 
 export class NodesByHand {
   readonly #bed: TestBed;
   readonly #log: FaultLog;
-  /** What ends the crash or the pause of each node. */
+  /** The function that ends each node's crash or pause, by node id. */
   readonly #heals = { crash: new Map<string, Heal>(), pause: new Map<string, Heal>() };
   readonly #resolver: FaultResolver;
 
@@ -63,6 +70,10 @@ export class NodesByHand {
     return ids;
   }
 
+  /**
+   * Crashes or pauses the selected nodes for `forMs`, and resolves to their ids. Waits for a leader
+   * first if the selector needs one.
+   */
   async #hurt(
     kind: 'crash' | 'pause',
     who: Selector,
@@ -83,7 +94,8 @@ export class NodesByHand {
       const undo = (): void => {
         this.#bed.held.delete(id);
         node.resume();
-        // A drawn fault may have crashed it before, and has left it alone since.
+        // A random fault may have crashed the node earlier, and then not restarted it because the
+        // test held it.
         node.start();
       };
       this.#bed.held.add(id);

@@ -1,23 +1,28 @@
-/** The occasions on which a drawn fault may begin. The program's threads and stores report them. */
+/**
+ * The hooks through which the simulated clients and their stores in `simulate` report each
+ * opportunity for a random fault, such as a store call or a message. `SeededFaults` implements the
+ * hooks, and `noFaults` is the placeholder until it is attached.
+ */
 import type { BegunCall } from '../calls/call.js';
 import type { ConnectionLoss } from '../calls/lost-connection.js';
 import type { SimThread, ThreadHost } from '../thread.js';
 
-/** What a call can suffer. */
+/** The faults that a call is eligible for. */
 export interface CallRisks {
-  /** 0 if it cannot be held up. */
+  /** The longest delay that the call may get, or 0 if it cannot be delayed. */
   readonly delayMsMax: number;
-  /** Whether its connection can break. */
+  /** Whether the call may fail with a simulated connection loss. */
   readonly mayBreak: boolean;
 }
 
+/** The faults that were chosen for a call. */
 export interface CallFaults {
   readonly delayMs: number;
   readonly loss?: ConnectionLoss | undefined;
 }
 
 export type Occasions = ThreadHost['faults'] & {
-  /** A thread makes a call. */
+  /** Reports that a thread is making a store call, and returns the faults to apply to it. */
   call(thread: SimThread, call: BegunCall, risks: CallRisks): CallFaults;
 };
 

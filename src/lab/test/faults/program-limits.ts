@@ -1,6 +1,12 @@
-/** The TTLs, deadlines and time limits that the program of a seed has used. Faults outlast them. */
+/**
+ * Tracks the TTLs, deadlines and timeouts that the application has used in a run of `simulate`, and
+ * derives the durations of long faults from them. Many bugs appear only if a fault outlasts such a
+ * limit, for example when a paused client resumes after its lock has expired.
+ *
+ * This file also implements the `late-expiry` fault, which lengthens TTLs as etcd does.
+ */
 
-/** What is known of the seed. */
+/** What `ProgramLimits` needs from the current run. */
 export interface LimitSources {
   readonly requestTimeoutMs: number;
   readonly wallClockMs: () => number;
@@ -8,32 +14,41 @@ export interface LimitSources {
   readonly onFirstTtl: () => void;
 }
 
-/** A fault that outlasts a limit does so by this factor and this time. */
+/** The margin by which a fault outlasts a limit: it lasts `factor` times as long, plus `ms`. */
 const beyond = { factor: 1.1, ms: 300 };
-/** Only a pause outlasts longer limits. During any other fault, each second takes many steps. */
+/**
+ * The longest limit that every kind of fault outlasts. Only a pause outlasts longer ones, because
+ * each second of any other fault costs many simulation steps.
+ */
 const busyMsMax = 120_000;
 const yearMs = 366 * 86_400_000;
-/** The store remembers a write with `once` for a day. */
+/**
+ * The limit on long pauses once a write has used `once`. It stays below one day, which is how long
+ * the store remembers such a write.
+ */
 export const rememberedMs: number = 20 * 3_600_000;
-/** etcd counts whole seconds, and at least two. */
+/** etcd's TTLs are whole seconds, with a minimum of two. */
 const etcdTtl = { unitMs: 1_000, minMs: 2_000 };
-/** So many fields of a value are searched for deadlines. */
+/** The number of fields in a value that are searched for deadlines. */
 const fieldsMax = 16;
 
 export class ProgramLimits {
-  /** Whether a write has had the option `once`. */
+  /** Whether any write has used the `once` option. */
   hasOnce = false;
-  /** Set by the fault `late-expiry`: how many times its TTL a key lives. */
+  /** The factor by which keys outlive their TTL. Set by the `late-expiry` fault. */
   lateness: number | undefined;
   readonly #sources: LimitSources;
-  /** The longest TTL of each magnitude. */
+  /** The longest TTL seen for each power of two. */
   readonly #ttls = new Map<number, number>();
-  /** The longest timeout that faults outlast. */
+  /** The longest timeout up to `busyMsMax`. Long faults outlast it. */
   #timeoutMs = 0;
-  /** The shortest one that they do not. A program sets it so that its calls need not fail. */
+  /**
+   * The shortest timeout above `busyMsMax`. Faults stay below it, because an application sets such
+   * a long timeout to keep its calls from failing.
+   */
   #patienceMs = Infinity;
   #hasTtl = false;
-  /** The long pauses together, since there has been a limit for them. */
+  /** The total duration of long pauses since a limit on them has applied. */
   #pausedMs = 0;
 
   constructor(sources: LimitSources) {
@@ -46,7 +61,10 @@ export class ProgramLimits {
     else this.#patienceMs = Math.min(this.#patienceMs, timeoutMs);
   }
 
-  /** Notes a `ttlMs` of the program, and returns the one that the store is to get. */
+  /**
+   * Records a `ttlMs` that the application passed, and returns the one to pass to the store. The
+   * two differ only under the `late-expiry` fault.
+   */
   ttlOf(given: unknown, { isOfKey }: { readonly isOfKey: boolean }): unknown {
     const stated = given as number;
     if (!Number.isSafeInteger(stated) || stated < 1 || stated > yearMs) return given;
@@ -59,17 +77,20 @@ export class ProgramLimits {
     return ttlMs;
   }
 
-  /** What `ttl()` says. It never gives more than etcd has granted. */
+  /** Scales a result of `ttl()` back down, because etcd never reports more time than it granted. */
   asStated(leftMs: unknown): unknown {
     return typeof leftMs === 'number' ? Math.ceil(leftMs / (this.lateness ?? 1)) : leftMs;
   }
 
-  /** A program may keep a TTL of its own, as in `{ until: Date.now() + 30_000 }`. True if so. */
+  /**
+   * Records the deadlines in a written value, and returns whether there are any. An application may
+   * implement its own TTL, as in `{ until: Date.now() + 30_000 }`.
+   */
   noteDeadlines(value: unknown): boolean {
     const isRecord = typeof value === 'object' && value?.constructor === Object;
     const fields = isRecord ? Object.keys(value).slice(0, fieldsMax) : [];
     const wallClockMs = this.#sources.wallClockMs();
-    // A getter must run only once, when the value is encoded.
+    // Read descriptors, because a getter must run only once, when the value is encoded.
     const values = fields.map((name) => Object.getOwnPropertyDescriptor(value, name)?.value);
     const deadlines = [value, ...values]
       .map((one) =>
@@ -80,19 +101,25 @@ export class ProgramLimits {
     return deadlines.length > 0;
   }
 
-  /** A time after which calls have given up, and all that lasts up to two minutes has ended. */
+  /**
+   * The duration of a long fault: enough for calls to time out, and for every TTL of up to two
+   * minutes to expire.
+   */
   get longMs(): number {
     return outlasting(Math.max(this.#timeoutMs, ...this.#upTo(busyMsMax)));
   }
 
   /**
-   * How long a long pause is. Half of them outlast the longest TTL, a quarter any one TTL, and the
-   * rest last `longMs`. `choice` is in [0, 1). A stall lasts for two TTLs, so that the successor has
-   * a whole one for its work.
+   * Returns the duration of a long pause. `choice` is a random number in [0, 1). Half of the pauses
+   * outlast the longest TTL, a quarter outlast a random TTL, and the rest last `longMs`.
+   *
+   * A stall, which is meant to let another client take over, lasts for two TTLs so that the
+   * successor has a whole TTL for its work.
    */
   pauseMs(choice: number, { isStall }: { readonly isStall?: boolean | undefined }): number {
     const times = isStall ? 2 : 1;
-    // A call that waits for a pause may meet another fault, too.
+    // Leave a margin below the timeout, because a call that waits out a pause may meet another
+    // fault too.
     const limitMs = Math.min(this.hasOnce ? rememberedMs : Infinity, this.#patienceMs - busyMsMax);
     const ttls = this.#upTo((limitMs - this.#pausedMs) / beyond.factor / times);
     const isLongest = choice < 0.5;
@@ -108,7 +135,10 @@ export class ProgramLimits {
     this.#ttls.set(magnitude, Math.max(ttlMs, this.#ttls.get(magnitude) ?? 0));
   }
 
-  /** With those of the leases that exist, which may have the default. */
+  /**
+   * Returns the known TTLs up to `limitMs` in ascending order. Includes those of existing leases,
+   * which may use the default TTL.
+   */
   #upTo(limitMs: number): number[] {
     for (const { ttlMs } of this.#sources.leases()) this.#note(ttlMs);
     return [...this.#ttls.values()].filter((ms) => ms <= limitMs).sort((a, b) => a - b);

@@ -1,4 +1,17 @@
-/** Carries out the faults of a seed, each at its moment. */
+/**
+ * Injects the random faults in one run of `simulate`.
+ *
+ * The simulated clients report injection points (`occasions.ts`): events at which a fault may
+ * begin, such as making a call or receiving a message. For each point, `SeededFaults` gets an id
+ * and a rank (`moments.ts`), asks its `FaultSource` which faults to start (`draw.ts`), and applies
+ * them:
+ *
+ * - client faults through `ClientFaults`;
+ * - node and network faults through a `Nemesis` with a single planned fault;
+ * - etcd-only faults by returning them to the store call, or by adjusting clocks and TTLs.
+ *
+ * `begun` collects the faults, so that a failing run can be replayed with a subset of them.
+ */
 import { assertNever } from '../../../base/errors.js';
 import type { FaultSpec } from '../../faults/fault.js';
 import { type FaultTarget, Nemesis } from '../../faults/nemesis.js';
@@ -24,21 +37,24 @@ const fates: Readonly<Record<Fate, string>> = {
 const losses = (['done', 'done', 'lost', 'late'] as const).flatMap((fate) =>
   lossCodes.map((code) => ({ fate, code })),
 );
-/** A longer pause is a `LongPause`. */
+/** The longest ordinary pause. A longer one is managed by a `LongPause`. */
 const pauseMsMax = 140_000;
 
 export class SeededFaults implements Occasions {
   readonly log: FaultLog;
-  /** Those whose time has come. */
+  /** The faults that have been injected so far. */
   readonly begun: DrawnFault[] = [];
   readonly #bed: TestBed;
   readonly #source: FaultSource;
   readonly #clients: ClientFaults;
   readonly #moments = new Moments();
   #longPauses: LongPause[] = [];
-  /** The steps during which a drawn fault was in force. */
+  /** The number of simulation steps during which a random fault was active. */
   #steps = 0;
-  /** When the last stall ends, in virtual ms. */
+  /**
+   * The virtual time at which the latest stall ends, in ms. A stall is a client pause during which
+   * no other client or node fault is generated.
+   */
   #stalledUntilMs = 0;
 
   constructor(bed: TestBed, source: FaultSource) {
@@ -48,7 +64,10 @@ export class SeededFaults implements Occasions {
     this.#clients = new ClientFaults(bed, this.log);
   }
 
-  /** Called before each step. True if a drawn fault is in force, so that the step is its cost. */
+  /**
+   * Called before each simulation step. Returns true if a random fault is active, in which case the
+   * step does not count against the application's limit.
+   */
   step(): boolean {
     if (this.log.isCalm) return false;
     this.#steps += 1;
@@ -58,7 +77,7 @@ export class SeededFaults implements Occasions {
   }
 
   moment(thread: SimThread, what: 'sends' | 'hears' | 'holds'): void {
-    // Faults may take half as many steps as the program.
+    // Stop adding faults once they have used half as many steps as the application may.
     if (!this.#isAtWork(thread) || this.#steps > this.#bed.setup.stepsMax / 2) return;
     const { id, rank } = this.#moments.next(thread.id, what, thread.lastCall);
     this.#bed.features.countMoment();
@@ -114,6 +133,9 @@ export class SeededFaults implements Occasions {
     this.log.once(`each TTL is rounded up to whole seconds, and to at least 2 s${twice}`);
   }
 
+  /**
+   * Counts an injection point for one etcd-only fault, and returns the fault if it occurs there.
+   */
   #draw(
     thread: SimThread,
     only: ProgramFaultName,
@@ -126,9 +148,13 @@ export class SeededFaults implements Occasions {
     return fault;
   }
 
-  /** A client that has finished gets no fault. Its work may outlive `sim.run`. */
+  /**
+   * Whether the client is still working, and so can get faults. Its calls and timers may outlive
+   * its `sim.run`.
+   */
   #isAtWork(thread: SimThread): boolean {
-    // The test counts only until it has named a client. So one without any has faults, too.
+    // The test itself triggers faults only until it names a client, so that a test without
+    // `sim.run` gets faults too.
     if (thread === this.#bed.test) return this.#bed.named.size === 0;
     return !thread.hasCrashed && thread.runs.size + thread.calls.size + thread.timers.size > 0;
   }
@@ -163,7 +189,7 @@ export class SeededFaults implements Occasions {
       case 'client-crash':
         return clients.crash(thread);
       case 'compaction':
-        // It must not hit a watch or a scan of the test itself.
+        // Compaction must not break a watch or a scan of the test itself.
         if (this.#bed.test.count('readers') > 0) return undefined;
         return clients.compact().catch((error: unknown) => this.#bed.fail(error));
       default:
@@ -171,7 +197,7 @@ export class SeededFaults implements Occasions {
     }
   }
 
-  /** The cluster, without the nodes that the test has crashed or paused. */
+  /** The cluster as a fault target that skips the nodes which the test has crashed or paused. */
   get #target(): FaultTarget {
     const { world, held } = this.#bed;
     const free = (ids: readonly string[]): string[] => ids.filter((id) => !held.has(id));
