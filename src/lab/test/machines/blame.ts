@@ -1,6 +1,7 @@
 /**
- * Finds the line that made a trial fail by reading the clock, drawing a random number or starting
- * a timer.
+ * Finds the line of a user's state machine that made one of `simulate`'s determinism checks fail by
+ * reading the clock, drawing a random number or starting a timer. Such a check, called a trial,
+ * replays the same commands on two instances and compares them (`trials.ts`).
  *
  * A state machine may also do those things harmlessly, for example to write a log message. To tell
  * the lines apart, the trial is repeated with one line at a time pinned, so that the line has the
@@ -22,7 +23,7 @@ export interface FailedTrial {
   readonly draws: readonly number[];
 }
 
-/** A place where a state machine uses an input. */
+/** A place where a state machine uses an input: the clock, a random number or a timer. */
 interface Use extends UserStack {
   readonly input: Input;
   readonly caller: MachineFunction;
@@ -40,7 +41,7 @@ export async function blame(failed: FailedTrial): Promise<Diagnosis> {
   const tried: string[] = [];
   for (const [key, use] of suspects.slice(0, suspectsMax)) {
     tried.push(key);
-    // If several lines have the mistake, the trial passes only when all of them are pinned.
+    // If several lines have the bug, the trial passes only when all of them are pinned.
     if ((await passes([key])) || (tried.length > 1 && (await passes(tried))))
       return diagnosisOf(use);
   }
@@ -52,12 +53,18 @@ export async function blame(failed: FailedTrial): Promise<Diagnosis> {
   return { mistake, location, advice: plainReplay.advice };
 }
 
-/** A library may need unique random numbers (`random-numbers.ts`), so they are never repeated. */
+/**
+ * Whether a library draws this random number. A library may need unique numbers
+ * (`random-numbers.ts`), so its draws are never pinned or replayed.
+ */
 function isLibraryDraw({ input, isInLibrary }: Use): boolean {
   return input === 'random' && isInLibrary;
 }
 
-/** The user's own code may also need unique numbers, mostly to set up. They are pinned last. */
+/**
+ * Whether a random number may be used for a unique name. The user's own code may need that too,
+ * mostly during setup, so such uses are pinned last.
+ */
 function mayBeUniqueName({ input, caller, isInLibrary }: Use): boolean {
   return input === 'random' && (isInLibrary || caller !== 'apply');
 }
@@ -71,7 +78,8 @@ async function repeat(
   const recorded = draws.values();
   let needsNewNumber = false;
   const isPinned = (input: Input, caller: MachineFunction): boolean => {
-    // Only the subject calls `restore`, so any input that is used there can explain a difference.
+    // Only the instance under test calls `restore`, so any input used there can explain a
+    // difference.
     if (input !== 'random' && input !== trial.varies && caller !== 'restore') return false;
     const use = { input, caller, ...currentStack() };
     const key = JSON.stringify(use);
@@ -79,7 +87,7 @@ async function repeat(
     needsNewNumber = mayBeUniqueName(use);
     return pinned.includes(key);
   };
-  // With other numbers than in the failed run, the trial could pass by chance.
+  // Reuse the failed run's numbers, because with different ones the trial could pass by chance.
   const random = (): number => {
     const { value } = recorded.next();
     return needsNewNumber || value === undefined ? maker.random() : value;

@@ -1,4 +1,10 @@
-/** Compares the replies and the snapshots of two instances of a machine, and prints them. */
+/**
+ * Compares the results and snapshots of two instances of a user's state machine, and formats their
+ * differences. `simulate` uses this to check that custom state machines are deterministic.
+ *
+ * The comparison tolerates harmless differences in encoding, and distinguishes a different order of
+ * the same data from a real difference.
+ */
 import { isUtf8 } from 'node:buffer';
 import { isDeepStrictEqual, types } from 'node:util';
 import { deserialize } from 'node:v8';
@@ -7,17 +13,27 @@ import { type Value, valueToBytes } from '../../../protocol/value.js';
 import { decodeArgument } from '../../../state-machine/machine-host.js';
 import { valueText } from '../calls/call.js';
 
-/** The outcome of `apply` or `query`. A value is encoded, because it may be part of the state. */
+/**
+ * The outcome of `apply` or `query`. A returned value is stored encoded, because it may be part of
+ * the state and change later.
+ */
 export type Reply = Buffer | 'throws' | 'returns what cannot be sent';
 
-/** `reordered`: the same bytes in another order, as from a `Map` that was filled differently. */
+/**
+ * The result of a comparison. `reordered` means the same bytes in a different order, as from a
+ * `Map` that was filled in a different order.
+ */
 export type Likeness = 'equal' | 'reordered' | 'different';
 
-/** A sum that is added up in another order differs in the digits after these. */
+/**
+ * The number of significant digits to compare. Floating-point sums that are added in a different
+ * order can differ beyond them.
+ */
 const comparedDigits = 12;
-/** So much of a snapshot is shown before and after its first difference. */
+/** The number of snapshot bytes to show on each side of the first difference. */
 const excerptBytes = 30;
 
+/** Calls a function and captures its outcome. */
 export function replyOf(call: () => Value): Reply {
   try {
     const value = call();
@@ -43,12 +59,15 @@ export function compareReplies(one: Reply, other: Reply): Likeness {
 
 export function compareSnapshots(one: Buffer, other: Buffer): Likeness {
   if (one.equals(other)) return 'equal';
-  // `v8.serialize` has several forms for one value, and the compiler chooses among them.
+  // Compare the decoded values if possible. `v8.serialize` has several encodings for the same
+  // value, and V8's compiler determines which one is used.
   const ofValues = orNothing(() => compareValues(deserialize(one), deserialize(other)));
   return ofValues ?? compareBytes(one, other);
 }
 
-/** Whether `v8.serialize` has written the same value, in the same order, with other bytes. */
+/**
+ * Whether two different buffers are `v8.serialize` encodings of the same value in the same order.
+ */
 export function areTwoForms(one: Buffer, other: Buffer): boolean {
   const areSame = (first: Value, second: Value): boolean =>
     isDeepStrictEqual(first, second) &&
@@ -56,7 +75,7 @@ export function areTwoForms(one: Buffer, other: Buffer): boolean {
   return orNothing(() => areSame(deserialize(one), deserialize(other))) ?? false;
 }
 
-/** Both snapshots around their first difference. */
+/** Formats excerpts of both snapshots around their first difference. */
 export function excerptsText(found: Buffer, expected: Buffer): string {
   let at = 0;
   while (at < found.length && found[at] === expected[at]) at += 1;
@@ -82,7 +101,10 @@ function sorted(bytes: Buffer): Buffer {
   return Buffer.from(bytes).sort();
 }
 
-/** Leaves out what a snapshot in JSON loses without harm, such as a field that is `undefined`. */
+/**
+ * Encodes a value as JSON for comparison. This omits what a JSON snapshot loses harmlessly, such as
+ * fields that are `undefined`.
+ */
 function jsonOf(value: Value): Buffer {
   const text = JSON.stringify([value], function (this: Record<string, unknown>, key, part) {
     const own = this[key];

@@ -1,6 +1,8 @@
 /**
- * Lets the nodes of a seed save snapshots long before their logs are large. A node that restarts
- * then restores one, and a follower that lags is sent one. Saving takes no virtual time.
+ * Makes the nodes in `simulate` take snapshots long before their logs are large, so that even a
+ * short test exercises the `snapshot` and `restore` methods of a user's state machine. A node that
+ * restarts then restores a snapshot, and a lagging follower receives one. Taking a snapshot uses no
+ * virtual time.
  */
 import type { Prng } from '../../../base/prng.js';
 import { SnapshotWriter } from '../../../replica/snapshots/snapshot-writer.js';
@@ -8,17 +10,29 @@ import { leaderOf } from '../../sim/checks/agreement.js';
 import type { SimNode } from '../../sim/node.js';
 import type { World } from '../../sim/world.js';
 
-/** In one of so many seeds the nodes keep their whole logs, as they do in a young cluster. */
+/**
+ * One in this many seeds takes no early snapshots, so the nodes keep their whole logs, as in a new
+ * cluster.
+ */
 const plainEvery = 4;
-/** Up to this index, a node saves after every second entry. Then it does so ever more rarely. */
+/**
+ * Up to this log index, a node takes a snapshot after half of the entries. Beyond it, the
+ * probability keeps falling.
+ */
 const earlyEntries = 16;
-/** A larger snapshot takes long, and may lack changes that a watch of the test needs. */
+/**
+ * The size above which early snapshots stop. A larger snapshot is slow, and may lack changes that
+ * one of the test's watches needs.
+ */
 const snapshotBytesMax = 2 ** 20;
-/** An entry is committed within this time. */
+/** The virtual time that is enough to commit an entry. */
 const commitMs = 20;
 
 export class EarlySnapshots {
-  /** Set by a test that controls messages. A snapshot would get around its rule for entries. */
+  /**
+   * Disables log compaction. Set when the test controls messages with `link` or `rule`, because
+   * sending a snapshot would bypass a rule for log entries.
+   */
   keepsLogs = false;
   readonly #world: World;
   readonly #prng: Prng;
@@ -32,7 +46,11 @@ export class EarlySnapshots {
     if (this.#isOn) world.afterEachTurn(() => this.#draw());
   }
 
-  /** For the end of a test, which may have had no fault: a follower restarts, and has missed an entry. */
+  /**
+   * Crashes a follower, commits an entry without it, takes a snapshot on the leader, and restarts
+   * the follower. This runs after the test, so that snapshots are restored and transferred even if
+   * the test had no faults.
+   */
   async leaveFollowerBehind(): Promise<void> {
     const world = this.#world;
     const leader = leaderOf(world.nodes);
@@ -46,6 +64,7 @@ export class EarlySnapshots {
     follower.start();
   }
 
+  /** Randomly takes a snapshot on each node that has applied new entries. */
   #draw(): void {
     for (const node of this.#world.nodes) {
       const index = node.booted?.replica.lastApplied ?? 0;

@@ -1,6 +1,7 @@
 /**
- * The clock, timers and random numbers that a state machine sees while its commands are replayed.
- * A trial varies them for one instance, to find out whether the state machine depends on them.
+ * The clock, timers and random numbers that one instance of a user's state machine sees while
+ * `simulate` replays its commands to check determinism. A trial (`trials.ts`) varies these inputs
+ * for one of two instances, to find out whether the state machine depends on them.
  */
 import { orNothing } from '../../../base/errors.js';
 import { Prng } from '../../../base/prng.js';

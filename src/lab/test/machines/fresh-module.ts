@@ -1,7 +1,14 @@
 /**
- * Looks for shared state in a new thread, where the machine's module and its imports are unused.
- * In the thread of the test the nodes have already filled such a state, and the same commands may
- * not change it again.
+ * Checks whether instances of a user's state machine share state through module-level variables, as
+ * part of `simulate`.
+ *
+ * The check loads the module in a new worker thread, where it and its imports are still unused. In
+ * the test's own thread, the nodes have already modified any shared state, and replaying the same
+ * commands might not change it again.
+ *
+ * The worker applies the recorded commands to two instances in turn, while a third stays idle.
+ * State is shared if the idle instance's query results change, or if the second instance behaves
+ * differently from the first.
  */
 import { deserialize, serialize } from 'node:v8';
 import { Preloads } from '../../../actor/supervisor/preloads.js';
@@ -11,21 +18,24 @@ import type { Command } from './history.js';
 import { applyText, queryText, type Script } from './replay.js';
 
 const timeoutMs = 5_000;
-/** The thread gets the first commands, up to this size. */
+/** The total size of the commands that the worker replays, counted from the first command. */
 const commandBytesMax = 2 ** 18;
 
-/** Serialized; `undefined` if the call has thrown. */
+/** A serialized result, or `undefined` if the call threw. */
 type Sent = Uint8Array | undefined;
 type Run = Record<'results' | 'answers', Sent[]>;
 
 interface Seen {
-  /** What an instance without commands answers: twice at first, and once after the first run. */
+  /** The idle instance's query results: twice at the start, and once after the first run. */
   readonly idle: readonly [Sent[], Sent[], Sent[]];
-  /** Two instances, one after the other. */
+  /** The results of two instances that apply the commands one after the other. */
   readonly runs: readonly [Run, Run];
 }
 
-/** Turns `url` and `input` into a `Seen`. It is text, so that no compiler or bundler changes it. */
+/**
+ * The worker's code, which computes a `Seen` from `url` and `input`. It is a string so that no
+ * compiler or bundler transforms it.
+ */
 const program = `
   const { serialize, deserialize } = await import('node:v8');
   const now = Date.now();
@@ -75,7 +85,10 @@ const program = `
   const [before, again, first] = [ask(witness), ask(witness), run(create())];
   return { idle: [before, again, ask(witness)], runs: [first, run(create())] };`;
 
-/** The evidence, as sentences. Rejects if a thread cannot load or judge the module. */
+/**
+ * Resolves to a description of the evidence for shared state, or to `undefined` if there is none.
+ * Rejects if the worker cannot load or check the module.
+ */
 export async function sharingInFreshModule(
   url: string,
   script: Script,
@@ -89,7 +102,8 @@ export async function sharingInFreshModule(
   const look = (): Promise<Difference | undefined> =>
     observe(url, commands, queries).then((seen) => firstDifference(seen, commands, queries));
   const first = await look();
-  // Its clocks stand still. A difference from another source, such as a UUID, does not repeat.
+  // Require the same difference in a second worker. Clocks are frozen there, and a difference from
+  // another source, such as a UUID, does not recur.
   const second = first && (await look());
   const isRepeated = second?.replies.every(
     (reply, at) => compareReplies(reply, first?.replies[at] ?? 'throws') === 'equal',
@@ -136,7 +150,8 @@ function firstDifference(
     ...commands.map((one, at) =>
       differenceOf(`${next} ${applyText(one)}`, second.results[at], first.results[at]),
     ),
-    // An instance that is made later may answer otherwise, such as with its own age.
+    // Skip queries that may differ because the instance was created later, such as one that returns
+    // its age.
     ...steady
       .filter(([at]) => !differenceOf('', second.answers[at], before[at]))
       .map(([at, one]) =>

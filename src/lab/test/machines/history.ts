@@ -1,4 +1,10 @@
-/** Records the commands and questions of a custom machine in one seed, and compares its nodes. */
+/**
+ * Records the commands and queries that a user's state machine receives on the nodes during one run
+ * of `simulate`. `machine-check.ts` replays this history afterwards to look for nondeterminism.
+ *
+ * The history also compares the nodes with each other. It records the first time that two of them
+ * return different results for a command, or have different snapshots at the same log index.
+ */
 import { crc32 } from 'node:zlib';
 import { orNothing } from '../../../base/errors.js';
 import type { Machine, MachineContext } from '../../../protocol/custom-machine.js';
@@ -15,31 +21,35 @@ import {
 } from './compare.js';
 import { withRandom } from './random-numbers.js';
 
+/** One recorded call of `apply`, with everything that is needed to replay it. */
 export interface Command extends Pick<MachineContext, 'nowMs' | 'version'> {
-  /** Encoded, because `apply` may keep or change what it gets. */
+  /** The command, stored encoded because `apply` may keep or mutate its argument. */
   readonly bytes: Buffer;
   readonly index: number;
-  /** What `context.random` has returned. */
+  /** The numbers that `context.random` returned. */
   readonly draws: readonly number[];
-  /** That of the first node. */
+  /** The result on the first node that applied the command. */
   readonly reply: Reply;
 }
 
 export class MachineHistory {
-  /** In the order of the log, each once. */
+  /** The commands in log order. Each appears once, however many nodes applied it. */
   readonly commands: Command[] = [];
-  /** Each once, by their checksums. */
+  /** The distinct encoded queries, keyed by their checksums. */
   readonly queries: Map<number, Buffer> = new Map();
   /** The first difference between two nodes, and the last command before it. */
   divergence: { readonly command: Command | undefined; readonly text: string } | undefined;
-  /** Whether two nodes have serialized one state to different bytes. */
+  /** Whether two nodes have serialized the same state to different bytes. */
   hasTwoForms = false;
   /** The nodes that have called `restore`. */
   readonly #restoredNodes = new Set<string>();
   readonly #machines = new Map<string, Machine>();
-  /** By index: the first of a node that has applied the whole log, and the first of another. */
+  /**
+   * By log index: the first snapshot from a node that applied the whole log, and the first from a
+   * node that restored a snapshot.
+   */
   readonly #snapshots = new Map<number, { replayed?: Buffer; restored?: Buffer }>();
-  /** By the index, and the place in that entry. */
+  /** The recorded commands, keyed by log index and position within the entry. */
   readonly #known = new Map<string, Command>();
 
   /** The random numbers of the state machine in this run, on the nodes and in the replays. */
@@ -49,7 +59,7 @@ export class MachineHistory {
     this.random = random;
   }
 
-  /** The same for two seeds in which the machine has done the same. */
+  /** A checksum that is equal for two runs with the same commands, results and queries. */
   get checksum(): number {
     const parts = this.commands.flatMap(({ bytes, reply }) => [bytes, reply]);
     return [...parts, ...this.queries.values()].reduce((sum, part) => crc32(part, sum), 0);
@@ -83,7 +93,8 @@ export class MachineHistory {
       query: (question: Value) => {
         const bytes = valueToBytes(question);
         this.queries.set(crc32(bytes), bytes);
-        // A query may return a random result to the test, so its numbers must repeat with the seed.
+        // A query may return a random result to the test, so it uses the seed's reproducible
+        // numbers instead of `this.random`.
         return machine.query(question);
       },
       snapshot: () => run(() => machine.snapshot()),
@@ -95,8 +106,9 @@ export class MachineHistory {
   }
 
   /**
-   * Compares a node that has applied this index with those that were there before. `restore` may
-   * change an order. Returns whether the node's digest must equal theirs, too.
+   * Compares the snapshot of a node that has applied `index` with the snapshots seen at that index
+   * before. A different order is tolerated after a `restore`. Returns whether the node's state
+   * digest must equal the other nodes' too.
    */
   compare(nodeId: string, index: number): boolean {
     const snapshot = (): Buffer => bytesOf(this.#machines.get(nodeId)?.snapshot() ?? []);
@@ -132,7 +144,10 @@ export class MachineHistory {
   }
 }
 
-/** Copies, because a machine may use the memory of a piece for the next one. */
+/**
+ * Concatenates a snapshot. Each piece is copied, because a state machine may reuse its memory for
+ * the next one.
+ */
 function bytesOf(snapshot: Uint8Array | Iterable<Uint8Array>): Buffer {
   return Buffer.concat(Array.from(piecesOf(snapshot), (piece) => Buffer.from(piece)));
 }

@@ -1,4 +1,9 @@
-/** An instance of a custom state machine for replays. It runs outside the simulated cluster. */
+/**
+ * Wraps one instance of a user's state machine for the determinism checks of `simulate`, which
+ * replay recorded commands outside the simulated cluster. The wrapper calls each method in a
+ * controlled `Environment` (clock, timers and random numbers), captures the result for comparison,
+ * and accounts for the cost.
+ */
 import { RaftError } from '../../../base/errors.js';
 import { Prng } from '../../../base/prng.js';
 import { bufferOf } from '../../../protocol/bytes.js';
@@ -16,17 +21,17 @@ export interface Maker extends Inputs {
   /** The inputs that any instance has used so far. */
   readonly usedInputs: ReadonlySet<Input>;
   make(): Machine;
-  /** Each call costs 1, and so does each KiB of data. */
+  /** Adds to the cost of the checks. Each call costs 1, and so does each KiB of data. */
   spend(cost: number): void;
 }
 
 /**
- * All methods throw `RAFT_MACHINE_FAILED` if the state machine returns a promise, or if its
- * `snapshot` or `restore` throws.
+ * A state machine under replay. All methods throw `RAFT_MACHINE_FAILED` if the state machine
+ * returns a promise, or if its `snapshot` or `restore` throws.
  */
 export class Instance {
   readonly environment: Environment;
-  /** Whether the latest snapshot was an iterable. */
+  /** Whether the latest snapshot was an iterable of pieces instead of a single buffer. */
   hasPieces = false;
   /** The latest error that `apply` or `query` threw. */
   thrown: unknown;
@@ -54,7 +59,8 @@ export class Instance {
 
   query(question: Buffer): Reply {
     // A state machine may open its database on first use, under a random name. Queries get the same
-    // random numbers on all instances, so a snapshot is taken to make that first use.
+    // random numbers on all instances, so take a snapshot to trigger that first use outside a
+    // query.
     if (this.#isUnused && this.#maker.usedInputs.has('random')) this.snapshot();
     return this.#reply('query', () => this.#machine.query(decode(question)));
   }

@@ -1,4 +1,14 @@
-/** Checks one custom machine after the seeds of a `simulate`, and names its first mistake. */
+/**
+ * Checks a user's state machine for nondeterminism and snapshot bugs after each seed of `simulate`,
+ * and reports the first bug with an explanation.
+ *
+ * `check` turns the seed's recorded commands into a script (`script.ts`) and runs a series of
+ * trials (`trials.ts`). Each trial replays the script on two instances that must behave alike. If
+ * one fails, `blame.ts` looks for the responsible line.
+ *
+ * One `MachineCheck` serves all seeds of a `simulate` call. It keeps a cost budget, and skips seeds
+ * that add nothing new.
+ */
 import { isRaftError, orNothing, RaftError } from '../../../base/errors.js';
 import { describe } from '../../../base/options/options.js';
 import type { Prng } from '../../../base/prng.js';
@@ -21,13 +31,19 @@ import {
   trials,
 } from './trials.js';
 
-/** What the checks may cost, in the units of `Maker`. It follows what the nodes spend. */
+/**
+ * The cost budget of the checks, in the units of `Maker`. It grows with the work that the nodes do:
+ * per seed, per command and per KiB of state.
+ */
 const allowance = { first: 20_000, seed: 500, command: 3, stateKibibyte: 4 } as const;
 
-/** So many seeds of one `simulate` may start a thread. */
+/** The number of seeds in one `simulate` call that may load the module in a worker thread. */
 const freshModules = 4;
 
-/** By URL: the first snapshot of a new instance in this process. It resets a shared state. */
+/**
+ * By module URL: the snapshot of the first new instance in this process. Restoring it resets any
+ * state that instances share.
+ */
 const firstSnapshots = new Map<string, Buffer>();
 
 export class MachineCheck {
@@ -38,18 +54,24 @@ export class MachineCheck {
   readonly #usedInputs = new Set<Input>();
   readonly #title: string;
   readonly #url: string;
-  /** It never gets a command. */
+  /**
+   * An instance that never gets a command, and its initial snapshot. If its state changes,
+   * instances share state.
+   */
   #witness: { readonly instance: Instance; readonly snapshot: Buffer } | undefined;
   /** The checksums of the histories that have passed a complete check. */
   readonly #passed = new Set<number>();
   #costMax: number = allowance.first;
   readonly #freshKinds = new Set<string>();
   #freshLeft = freshModules;
-  /** What a fresh module has shown. It holds for each later run. */
+  /** The evidence of shared state that a worker thread found. It applies to every later run too. */
   #sharing: string | undefined;
   #stateBytes = 0;
   #hasFailed = false;
-  /** The remedies of the warnings so far. Each kind of finding has its own. */
+  /**
+   * The advice in the warnings emitted so far. Each kind of finding has its own, so each is
+   * reported once.
+   */
   readonly #warnedRemedies = new Set<string>();
 
   constructor(name: string, url: string, make: () => Machine) {
@@ -70,7 +92,8 @@ export class MachineCheck {
         `\n  simulate had already created ${this.#instanceCount} instance(s). Instances must not ` +
         'share a resource such as a database, and must release it when they are garbage-collected ' +
         '(see docs/guide/state-machines.md#asynchronous-setup).';
-      // The first instance is created before any seed. For the others, `simulationError` adds the frame.
+      // The first instance is created before any seed runs. For later ones, `simulationError` adds
+      // the stack frame.
       const more = this.#instanceCount > 0 ? advice : originText(error);
       throw new RaftError(error.code, error.message + more, { cause: error.cause });
     }
@@ -86,7 +109,11 @@ export class MachineCheck {
     });
   }
 
-  /** Called before `check`. Only a seed with a new kind of command or question is tried. */
+  /**
+   * Looks for shared state by loading the module in a worker thread (`fresh-module.ts`), but only
+   * if the seed has a new kind of command or query. Called before `check`, which reports the
+   * finding.
+   */
   async tryFreshModule(history: MachineHistory, prng: Prng): Promise<void> {
     if (this.#freshLeft === 0 || this.#hasFailed || history.commands.length === 0) return;
     const known = this.#freshKinds.size;
@@ -96,15 +123,18 @@ export class MachineCheck {
     try {
       this.#sharing = await sharingInFreshModule(this.#url, scriptOf(history, 1, prng));
     } catch {
-      // The next thread would fail, too, perhaps only at its timeout.
+      // Give up, because the next worker would fail too, perhaps only after its timeout.
       this.#freshLeft = 0;
     }
     this.#hasFailed = this.#sharing !== undefined;
   }
 
   /**
-   * A seed that has passed is left out if it brings nothing new, or if the checks have cost too
-   * much. The first seed never is, nor any after a mistake. So a failed seed replays and shrinks.
+   * Runs the trials on a seed's history. Resolves to an error for the first bug, or to `undefined`.
+   *
+   * A seed that passed is skipped if its history was already checked, or if the checks are over
+   * budget. The first seed is never skipped, and neither is any seed after a bug was found, so a
+   * failure can be reproduced and shrunk.
    */
   async check(
     history: MachineHistory,
@@ -131,7 +161,8 @@ export class MachineCheck {
     this.#hasFailed ||= mistake !== undefined;
     const isComplete =
       script.rounds.length > commands.length && script.queries.length >= queries.size;
-    // Clock offsets and random numbers vary with the seed, so the same history may fail next time.
+    // If the state machine uses the clock, timers or random numbers, the same history may fail with
+    // another seed, because clock offsets and random numbers vary.
     if (isComplete && this.#usedInputs.size === 0) this.#passed.add(checksum);
     return mistake;
   }
@@ -151,7 +182,10 @@ export class MachineCheck {
     };
   }
 
-  /** About the largest that the state has been. A command may have emptied it since. */
+  /**
+   * Estimates the peak size of the state in bytes. It measures halfway as well as at the end,
+   * because a late command may have emptied the state.
+   */
   #measure({ commands }: MachineHistory, maker: Maker): number {
     const lengths = [1];
     orNothing(() => {
@@ -182,7 +216,8 @@ export class MachineCheck {
         await trial.run(replay);
       } catch (error) {
         if (isRaftError(error, 'RAFT_BROKEN_INVARIANT')) {
-          // A trial of shared state changes that state, so repeating it would prove nothing.
+          // The shared-state trial modifies that state, so repeating it to find the line would
+          // prove nothing.
           const cause = trial === sharing ? trial : await blame({ trial, script, maker, draws });
           return this.#error(cause, error.message);
         }
@@ -203,7 +238,10 @@ export class MachineCheck {
     return this.#error(differentNodes, `${place}, and ${text}.`);
   }
 
-  /** The nodes have already applied the commands, so a shared state may not change once more. */
+  /**
+   * The trial for shared state. It first resets that state with a snapshot, because the nodes have
+   * already applied the commands, and applying them again might not change it.
+   */
   #findSharing(replay: Replay): void {
     const first = firstSnapshots.get(this.#url);
     if (first !== undefined) orNothing(() => replay.create().restore(first));

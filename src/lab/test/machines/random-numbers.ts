@@ -1,9 +1,10 @@
 /**
- * The numbers that `Math.random` and `crypto` return to a state machine in a simulation.
+ * The numbers that `Math.random` and `crypto` return to a user's state machine in `simulate`.
+ * Unlike the application's random numbers, they do not repeat when a seed runs again.
  *
  * Libraries use random numbers for unique names. For example, sql.js names the file of each
  * database this way, in a file system that lasts as long as the process. Two instances must
- * therefore never get the same numbers, even when a seed runs again.
+ * therefore never get the same numbers.
  */
 import { Prng } from '../../../base/prng.js';
 import { current, within } from '../ambient/context.js';

@@ -1,6 +1,10 @@
 /**
- * Replays the commands of a seed on two instances of a machine. The control only applies them. The
- * subject also meets one thing that a node may meet (`trials.ts`). Both must behave the same.
+ * The harness for `simulate`'s determinism checks of a user's state machine: replays a seed's
+ * recorded commands on two instances and compares them.
+ *
+ * One instance, the control, only applies the commands. The other, the subject, also undergoes
+ * something that can happen to a single node, such as a query, a restore or a different clock
+ * (`trials.ts`). Both must return the same results and snapshots.
  */
 import { RaftError } from '../../../base/errors.js';
 import { valueText } from '../calls/call.js';
@@ -16,26 +20,36 @@ import {
 import type { Command } from './history.js';
 import { Instance, type Maker } from './instance.js';
 
+/** The commands and queries to replay. */
 export interface Script {
-  /** The commands in order. States are compared after each round. The first round is empty. */
+  /**
+   * The commands in order, grouped into rounds. States are compared after each round. The first
+   * round is empty.
+   */
   readonly rounds: readonly (readonly Command[])[];
-  /** Some commands once more. Their results show what the last round has left behind. */
+  /**
+   * Recent commands to apply again at the end. Their results reveal the state that the last round
+   * left behind.
+   */
   readonly repeats: readonly Command[];
   readonly queries: readonly Buffer[];
   /** A number in [0, 1) that varies the trials' clock offsets from seed to seed. */
   readonly jitter: number;
 }
 
-/** Its methods throw `RAFT_BROKEN_INVARIANT` at the first difference. */
+/**
+ * One replay on a control and a subject. Its methods throw `RAFT_BROKEN_INVARIANT` at the first
+ * difference.
+ */
 export class Replay {
   readonly script: Script;
   readonly control: Instance;
   subject: Instance;
-  /** What was last done to the subject alone, as a sentence. */
+  /** A sentence for the error message that describes what was last done to the subject alone. */
   event = '';
-  /** Whether the subject may have its entries in another order. */
+  /** Whether the subject may have its entries in a different order, as it may after a restore. */
   mayReorder = false;
-  /** The first such case, as sentences. */
+  /** A description of the first difference in order that was tolerated. */
   reordering: string | undefined;
   readonly #maker: Maker;
   #last: Command | undefined;
@@ -48,7 +62,7 @@ export class Replay {
     this.subject = this.create(clockOffsetMs);
   }
 
-  /** The last command that the control applied, as text. */
+  /** The control's position in the commands, such as `after apply('a')`. */
   get place(): string {
     return this.#last ? `after ${applyText(this.#last)}` : 'before the first command';
   }
@@ -63,12 +77,12 @@ export class Replay {
     return this.control.apply(command);
   }
 
-  /** Applies commands to both. */
+  /** Applies commands to both instances, and compares their results. */
   apply(commands: readonly Command[]): void {
     for (const command of commands) this.follow(command, this.advance(command));
   }
 
-  /** Applies a command to the subject alone. */
+  /** Applies a command to the subject alone, and checks that the result matches `expected`. */
   follow(command: Command, expected: Reply): void {
     const repeat = this.script.repeats.includes(command) ? 'a further ' : '';
     this.#expectReply(() => repeat + applyText(command), this.subject.apply(command), expected);
@@ -101,7 +115,10 @@ export class Replay {
   }
 }
 
-/** Each command and question is printed in many events. */
+/**
+ * A cache of formatted arguments, because each command and query appears in many event
+ * descriptions.
+ */
 const texts = new WeakMap<Buffer, string>();
 
 export function applyText({ bytes }: Command): string {

@@ -1,4 +1,11 @@
-/** Chooses where a replay compares states, and with which questions. A large state gets fewer. */
+/**
+ * Builds the script for `simulate`'s determinism checks of a user's state machine, from the
+ * commands and queries that were recorded in one run.
+ *
+ * The checks replay all commands on two instances, but comparing their states is expensive. The
+ * script therefore samples the points at which to compare and the queries to compare with. A larger
+ * state gets fewer of both.
+ */
 import type { Prng } from '../../../base/prng.js';
 import { valueToBytes } from '../../../protocol/value.js';
 import { compareReplies } from './compare.js';
@@ -9,9 +16,10 @@ import type { Script } from './replay.js';
 const roundsMax = 32;
 const queriesMax = 16;
 const repeatsMax = 16;
-/** The states that one trial compares have about so many bytes together. */
+/** The approximate total size of the states that one trial compares. */
 const comparedBytes = 2 ** 20;
 
+/** Builds the script for a history. `stateBytes` is the estimated size of a snapshot. */
 export function scriptOf(history: MachineHistory, stateBytes: number, prng: Prng): Script {
   const { commands } = history;
   const affordable = Math.max(2, Math.floor(comparedBytes / stateBytes));
@@ -28,7 +36,8 @@ export function scriptOf(history: MachineHistory, stateBytes: number, prng: Prng
     .map((command, at) => ({ ...command, index: index + 1 + at, nowMs, draws: [] }));
   const asked = [...history.queries.values()];
   const queries = sample(asked, Math.min(queriesMax, affordable), prng, kindOf);
-  // Many machines have one answer for any question. Others throw, and do so on both instances.
+  // If the test made no queries, use `query(undefined)`. Many state machines ignore the argument,
+  // and the others throw on both instances alike.
   return {
     rounds,
     repeats,
@@ -49,7 +58,7 @@ export function withComparableQueries(script: Script, maker: Maker): Script {
   for (const round of script.rounds) {
     for (const command of round) {
       one.apply(command);
-      // From here on, a difference could be a mistake in `apply`.
+      // From here on, a difference could be a bug in `apply`.
       if (one.environment.hasDrawnRandom) return { ...script, queries };
       other.apply(command);
     }
@@ -60,12 +69,15 @@ export function withComparableQueries(script: Script, maker: Maker): Script {
   return { ...script, queries };
 }
 
-/** The kinds of commands and questions that a seed has had. */
+/** Returns the kind of each recorded command and query. */
 export function kindsOf({ commands, queries }: MachineHistory): string[] {
   return [...commands.map(kindOfCommand), ...[...queries.values()].map((one) => `?${kindOf(one)}`)];
 }
 
-/** One of each kind comes first, so that a thousand alike do not hide a rare one. */
+/**
+ * Picks `count` items at random. One item of each kind is picked first, so that a thousand similar
+ * items do not crowd out a rare one.
+ */
 function sample<T>(all: readonly T[], count: number, prng: Prng, kind: (one: T) => string): T[] {
   if (all.length <= count) return [...all];
   const shuffled = prng.shuffle(all);
@@ -77,7 +89,7 @@ function kindOfCommand({ bytes, reply }: Command): string {
   return reply === 'throws' ? reply : kindOf(bytes);
 }
 
-/** The first words of an encoded value. */
+/** Classifies an encoded value by the words in its first 40 bytes. */
 function kindOf(bytes: Buffer): string {
   return String(bytes.toString('latin1', 0, 40).match(/[a-z]{3,}/gi));
 }

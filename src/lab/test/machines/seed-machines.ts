@@ -1,8 +1,13 @@
 /**
- * The custom machines of one seed. It only joins the parts:
+ * Connects the user's custom state machines to one run of `simulate`, which checks that they are
+ * deterministic and that their snapshots are complete.
  *
- *     nodes ──calls──> history.ts ──after the test──> machine-check.ts: script.ts, trials.ts, blame.ts
- *       └── early-snapshots.ts
+ * While the test runs, `history.ts` records the calls on each node and compares the nodes, and
+ * `early-snapshots.ts` forces snapshots and restores. Afterwards, `machine-check.ts` replays the
+ * history under various conditions to find and explain bugs.
+ *
+ *     nodes ──calls──> history.ts ──after the test──> machine-check.ts
+ *       └── early-snapshots.ts                          └── script.ts, trials.ts, blame.ts
  */
 import type { RaftError } from '../../../base/errors.js';
 import type { Machine } from '../../../protocol/custom-machine.js';
@@ -13,11 +18,11 @@ import { MachineHistory } from './history.js';
 import type { MachineCheck } from './machine-check.js';
 import { unusedSequence } from './random-numbers.js';
 
-/** Followers apply an entry within a few heartbeats. */
+/** The virtual time to let followers catch up. They apply an entry within a few heartbeats. */
 const catchUpMs = 200;
 
 export class SeedMachines {
-  /** What the nodes make their machines with, by name. */
+  /** The factories with which the nodes create their state machines, by name. */
   readonly makers: Map<string, (nodeId: string) => Machine> = new Map();
   readonly #histories = new Map<MachineCheck, MachineHistory>();
   #snapshots: EarlySnapshots | undefined;
@@ -34,7 +39,8 @@ export class SeedMachines {
   /** Called before the nodes start. */
   begin(world: World): void {
     const hasMachines = this.makers.size > 0;
-    // Only a custom machine can make nodes differ. Its state may be large, so digests get rarer.
+    // Only a custom state machine can make nodes differ. Its state may be large, so compare the
+    // first 16 entries and then only at powers of two.
     world.invariants.clusterHistory.isCompared = (index, id) =>
       hasMachines &&
       (index <= 16 || Number.isInteger(Math.log2(index))) &&
@@ -48,15 +54,19 @@ export class SeedMachines {
     if (this.#snapshots) this.#snapshots.keepsLogs = true;
   }
 
-  /** Lets the nodes apply what is left, and compares their states. The program has stopped. */
+  /**
+   * Lets the nodes apply the remaining entries, and compares their states. Called after the
+   * application has stopped.
+   */
   async compareNodes(world: World): Promise<void> {
-    // A restart would wipe out what only this follower has.
+    // Compare before restarting a follower, because the restart would erase any state that only it
+    // has.
     await this.#catchUp(world);
     await this.#snapshots?.leaveFollowerBehind();
     await this.#catchUp(world);
   }
 
-  /** The first mistake of any machine. */
+  /** Checks every state machine, and resolves to an error for the first bug. */
   async check(world: World, seed: 'passed' | 'failed'): Promise<RaftError | undefined> {
     for (const [check, history] of this.#histories) {
       const mistake = await check.check(history, world.prng.fork('machine check'), seed);
@@ -65,7 +75,7 @@ export class SeedMachines {
     return undefined;
   }
 
-  /** See `MachineCheck.tryFreshModule`. It takes real time, so it runs outside the seed. */
+  /** See `MachineCheck.tryFreshModule`. This takes real time, so it runs outside the simulation. */
   async tryFreshModules(world: World): Promise<void> {
     for (const [check, history] of this.#histories) {
       await check.tryFreshModule(history, world.prng.fork('fresh module'));
@@ -85,7 +95,10 @@ export class SeedMachines {
     }
   }
 
-  /** See `MachineHistory.compare`. A machine need not be able to make two snapshots at once. */
+  /**
+   * See `MachineHistory.compare`. A node that is busy or is saving a snapshot is skipped, because a
+   * state machine need not support two concurrent snapshots.
+   */
   #compare({ id, booted }: SimNode): boolean {
     if (booted === undefined || booted.machine.isBusy || booted.replica.saves.isSaving)
       return false;

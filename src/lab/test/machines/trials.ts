@@ -1,6 +1,11 @@
 /**
- * The experiments that `simulate` runs on a state machine. Each trial does something to one of two
- * instances that can happen to one node of a cluster, and then expects both to behave the same.
+ * The trials: experiments that `simulate` runs on a user's state machine to find bugs that would
+ * make the nodes of a cluster diverge.
+ *
+ * Each trial replays recorded commands on two instances (`replay.ts`). The control only applies
+ * them. The subject also undergoes something that can happen to a single node, such as a different
+ * clock, a query or a restore. Both must behave the same, and each trial carries the diagnosis and
+ * advice to show if they do not.
  */
 import { untilSettled } from '../../sim/virtual-time.js';
 import { framesText, userFramesOf } from '../calls/call-site.js';
@@ -17,17 +22,26 @@ export interface Diagnosis {
 }
 
 export interface Trial extends Diagnosis {
-  /** The input that differs. The trial is skipped unless an earlier one saw that input in use. */
+  /**
+   * The input that the trial varies. The trial is skipped unless an earlier one saw the state
+   * machine use that input.
+   */
   readonly varies?: Input;
   /** Returns the initial offset of the subject's clock from the time in the log. */
   clockOffsetMs?(script: Script): number;
   run(replay: Replay): void | Promise<void>;
 }
 
-/** Enough for a second piece, if one has 1,024 rows or 64 KiB. */
+/**
+ * Limits for `grow`. They are enough to fill a second snapshot piece if a piece holds 1,024 rows or
+ * 64 KiB.
+ */
 const growth = { commands: 2_048, bytes: 2 ** 17, measuredEvery: 32 } as const;
 
-/** Lets a timer start further timers, as a debounced function does. */
+/**
+ * How often pending timers are fired in a row. This lets a timer start further timers, as a
+ * debounced function does.
+ */
 const timerRounds = 3;
 
 export const differentNodes: Diagnosis = {
@@ -46,7 +60,7 @@ const oldState: Diagnosis = {
   advice: 'Let restore replace all state, also indexes and caches.',
 };
 
-/** Both instances are treated alike, apart from their random numbers. */
+/** The baseline trial: both instances are treated alike, apart from their random numbers. */
 export const plainReplay: Trial = {
   mistake: 'apply depends on something outside its instance, such as a variable of the module',
   advice:
@@ -67,7 +81,10 @@ const lateChange: Diagnosis = {
   advice: 'Make every change before the method returns, and not in a timer or promise callback.',
 };
 
-/** In this order, because a mistake may also fail the trials after its own. */
+/**
+ * All trials. The order matters, because a bug may also fail the trials after the one that
+ * diagnoses it.
+ */
 export const trials: readonly Trial[] = [
   plainReplay,
   { ...readsClock, clockOffsetMs: () => 0 },
@@ -105,12 +122,15 @@ export const trials: readonly Trial[] = [
   { ...lateChange, run: (replay) => runCallbacks(replay, { restores: false }) },
 ];
 
-/** Returns false if the trial proves nothing, because an idle instance is not stable anyway. */
+/**
+ * The trial for shared state: applies the commands to the control only, and expects the subject not
+ * to change. Returns false if this proves nothing, because an idle instance is not stable anyway.
+ */
 export function stayIdle(replay: Replay): boolean {
   const { subject, script } = replay;
   const answers = script.queries.map((question) => [question, subject.query(question)] as const);
   const blank = subject.snapshot();
-  // A query that changes the state is the mistake of another trial.
+  // A query that changes the state is diagnosed by another trial.
   const isSteady =
     answers.every(([one, answer]) => compareReplies(subject.query(one), answer) === 'equal') &&
     compareSnapshots(subject.snapshot(), blank) === 'equal';
@@ -136,7 +156,7 @@ function applyAlike(replay: Replay): void {
 }
 
 /**
- * Before each round, the subject's clock gains between 1 ms and two days. Queries are not compared,
+ * Advances the subject's clock by 1 ms to two days before each round. Queries are not compared,
  * because they may report the time.
  */
 function driftClock(replay: Replay): void {
@@ -152,6 +172,7 @@ function driftClock(replay: Replay): void {
 }
 
 /**
+ * Fires the subject's timers and lets promise callbacks run, which must not change the state.
  * Promise callbacks also run on the control, so the expected state is read before they do. Queries
  * are not compared, because they may report metrics that a timer collects.
  */
@@ -173,6 +194,7 @@ async function runCallbacks(replay: Replay, { restores }: { restores: boolean })
   replay.apply(script.repeats);
 }
 
+/** Runs queries on the subject alone, which must not change its state. */
 function answerQueries(replay: Replay): void {
   const { script, subject, control } = replay;
   for (const round of script.rounds) {
@@ -190,6 +212,7 @@ function answerQueries(replay: Replay): void {
   replay.apply(script.repeats);
 }
 
+/** Lets the subject skip the commands that throw, which must have had no effect on the control. */
 function skipFailures(replay: Replay): void {
   for (const round of replay.script.rounds) {
     for (const command of round) {
@@ -205,6 +228,7 @@ function skipFailures(replay: Replay): void {
   replay.apply(replay.script.repeats);
 }
 
+/** Applies commands between the pieces of the subject's snapshot, which must not include them. */
 function saveSlowly(replay: Replay): void {
   const { rounds, repeats } = replay.script;
   for (const round of [...rounds, repeats]) {
@@ -220,7 +244,10 @@ function saveSlowly(replay: Replay): void {
   }
 }
 
-/** The state of a test often fits into one piece. Repeats commands while it grows, and counts them. */
+/**
+ * Repeats commands for as long as the state keeps growing, because a test's state often fits into a
+ * single snapshot piece. Returns the number of commands applied.
+ */
 function grow(replay: Replay, firstBytes: number): number {
   const { control, script } = replay;
   let lastBytes = firstBytes;
@@ -237,6 +264,9 @@ function grow(replay: Replay, firstBytes: number): number {
   return count;
 }
 
+/**
+ * After each round, replaces the subject with a new instance that restores the control's snapshot.
+ */
 function restart(replay: Replay): void {
   for (const round of replay.script.rounds) {
     replay.apply(round);
@@ -247,7 +277,9 @@ function restart(replay: Replay): void {
   replay.apply(replay.script.repeats);
 }
 
-/** The subject misses every second round. */
+/**
+ * Lets the subject miss every second round and catch up from a snapshot, like a lagging follower.
+ */
 function lag(replay: Replay, parity: number): void {
   for (const [at, round] of replay.script.rounds.entries()) {
     if (at % 2 === parity) {
@@ -261,7 +293,10 @@ function lag(replay: Replay, parity: number): void {
   replay.apply(replay.script.repeats);
 }
 
-/** An import does this. It shows old state even if no command removes anything. */
+/**
+ * Restores an older snapshot over a newer state, as importing a backup does. This exposes leftover
+ * state even if no command ever removes anything.
+ */
 function goBack(replay: Replay): void {
   const commands = replay.script.rounds.flat();
   const last = commands.at(-1);
