@@ -1,4 +1,12 @@
-/** `balsa sim playback`: a run on threads again, turn by turn, compared with what it was. */
+/**
+ * Defines `balsa sim playback`, which deterministically replays a run that was recorded on real
+ * threads (`balsa chaos --record`) and checks that it behaves the same.
+ *
+ * The recording is a directory of input logs. Each holds everything one node received (message
+ * frames, clock ticks and calls), grouped into "turns", the iterations of its actor loop. This
+ * command validates the logs, merges them by time and feeds them to `playBack`, which compares each
+ * node's state after every turn with the recorded one. The first mismatch is called a departure.
+ */
 
 import { basename, join, resolve } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
@@ -66,7 +74,10 @@ async function run(
   return departure === undefined ? exitCode.ok : exitCode.failed;
 }
 
-/** `--json` names the input log `tape`, after the suffix of its file. */
+/**
+ * Formats a departure for `--json`, where the input log's field is named `tape`, after its file
+ * extension.
+ */
 function departureJson(departure: PlaybackDeparture | undefined): object | null {
   if (departure === undefined) return null;
   const { inputLog, ...where } = departure;
@@ -95,9 +106,11 @@ async function readInputLogs(directory: string): Promise<ReadLog[]> {
   return inputLogs;
 }
 
-/** Input logs of two runs would look like one that went wrong. */
+/**
+ * Throws unless all input logs come from the same run. A mixture would look like one faulty run.
+ */
 function checkRuns(inputLogs: readonly ReadLog[]): void {
-  // A thread that was killed as it began may have left no whole line.
+  // A thread that was killed during startup may not have written a complete line.
   const begun = inputLogs.filter(({ records }) => records.length > 0);
   const [first, ...others] = begun;
   if (first === undefined)
@@ -110,7 +123,10 @@ function checkRuns(inputLogs: readonly ReadLog[]): void {
   );
 }
 
-/** Without an input log, the turns of its node would pass unseen. */
+/**
+ * Throws if there is nothing to check, or if a node sent messages but has no input log. That node's
+ * turns would otherwise go unchecked.
+ */
 function checkNoneMissing(inputLogs: readonly ReadLog[]): void {
   const records = inputLogs.flatMap(({ records }) => records);
   if (!records.some(({ kind }) => kind === 'turn')) {
@@ -130,7 +146,7 @@ function runOf({ records: [first] }: ReadLog): string | undefined {
   return first?.kind === 'begin' ? first.run : undefined;
 }
 
-/** Lines played before Ctrl-C is listened for. */
+/** How many lines are played before yielding to the event loop, so that Ctrl-C is handled. */
 const linesPerPause = 1_024;
 
 async function* paced(
@@ -146,7 +162,7 @@ async function* paced(
   }
 }
 
-/** All lines of all input logs, in the order of their times. */
+/** Merges the lines of all input logs in time order. A call has the time of the line before it. */
 function inOrder(inputLogs: readonly ReadLog[]): LoggedLine[] {
   const timed = inputLogs.flatMap(({ inputLog, records }) => {
     let atMs = 0;

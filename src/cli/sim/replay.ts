@@ -1,4 +1,9 @@
-/** `balsa sim replay`: one seed again, with everything that happens. */
+/**
+ * Defines `balsa sim replay`, which reruns one seed of the deterministic simulation to investigate
+ * it. The seed determines the whole scenario: cluster, load and faults. The command prints any
+ * invariant violation and, on request, a trace, the clients' history, the scenario or an HTML
+ * recording.
+ */
 
 import { flag, type Option, whole } from '../../base/options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../base/options/setting.js';
@@ -11,7 +16,9 @@ import { tryFile } from '../output-file.js';
 import { pageSetting, writeRecording } from '../pages/recording-page.js';
 import type { Terminal } from '../terminal/terminal.js';
 
-/** A seed stands for another scenario with each of these flags. */
+/**
+ * Flags that select the family of scenarios. The same seed yields a different scenario with each.
+ */
 export const swarmSettings: Readonly<Record<keyof SwarmKind, Setting<boolean>>> = {
   changes: setting('use short scenarios in which the members change all the time', flag(false)),
   coordinator: setting(
@@ -48,7 +55,7 @@ With --history or --scenario, the result goes to standard error:
   run,
 });
 
-/** `balsa sim` draws seeds up to a thousand times 2^32. */
+/** The largest seed. `balsa sim` generates seeds of up to 1,000 × 2^32. */
 export const seedMax: number = 2 ** 42;
 export const seedOption: Option<number> = whole({ min: 0, max: seedMax });
 
@@ -69,7 +76,7 @@ async function run(
       ? await runScenario(scenario, watch)
       : await recordTo(html, await recordScenario(seed, scenario, watch));
   if (flags.history) for (const event of history) write(JSON.stringify(event));
-  // A program that reads the output must find nothing else in it.
+  // Keep standard output clean when it carries data for another program.
   const isForPrograms = flags.history || flags.scenario;
   const say = (line: string): void => (isForPrograms ? stderr : stdout).write(`${line}\n`);
   if (flags.json) {

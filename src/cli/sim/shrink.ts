@@ -1,4 +1,9 @@
-/** `balsa sim shrink`: a failing seed, reduced to what it takes. */
+/**
+ * Defines `balsa sim shrink`, which minimizes a failing seed of the deterministic simulation. It
+ * removes calls, faults, nodes and time from the seed's scenario for as long as the same invariant
+ * is still violated. The result is written as a regression test, a text timeline and an HTML
+ * recording.
+ */
 
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -49,7 +54,7 @@ async function run(
     runsMax: runs,
     signal: terminal.signal,
     run: async (scenario) => {
-      // A run blocks the thread, so Ctrl-C is only heard between two runs.
+      // A run blocks the thread, so yield between runs to let Ctrl-C be handled.
       await setImmediate();
       return runScenario(scenario);
     },

@@ -1,4 +1,12 @@
-/** `balsa sim`: clusters under virtual time, one a seed, with everything that can go wrong. */
+/**
+ * Defines `balsa sim`, which tests balsa by deterministic simulation. Each seed generates a
+ * cluster, a client workload and a fault schedule, and runs them in virtual time while Raft's
+ * invariants are checked. The clients' history is then checked for linearizability.
+ *
+ * `runSwarm` spreads a range of seeds (a "swarm") over worker threads and adds up their reports,
+ * and `summary.ts` prints the result. The subcommands `replay` and `shrink` investigate one failing
+ * seed, and `playback` replays a run recorded on real threads.
+ */
 import { availableParallelism } from 'node:os';
 import { decimal, flag, type Option, optional, whole } from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
@@ -17,7 +25,7 @@ import { type Swarm, swarmJson, swarmText } from './summary.js';
 
 const freshSeeds = 300;
 
-/** `A..B`, or one seed. */
+/** Parses a range `A..B`, or a single seed. */
 const seedRange: Option<SeedRange> = {
   expected: `two seeds as in 1..1000, from 0 to ${seedMax}`,
   accept: (word) => {
@@ -46,11 +54,11 @@ const options = {
 
 type Flags = ValuesOf<typeof options>;
 
-/** How a swarm runs. */
+/** Which family of scenarios to run, and with what limits. */
 export interface SwarmLimits extends SwarmKind {
-  /** Threads. */
+  /** The number of worker threads. */
   readonly parallel: number;
-  /** No seed begins after this time. */
+  /** No new seed is started after this many minutes. */
   readonly minutes: number | undefined;
 }
 
@@ -81,7 +89,7 @@ Exit codes:
   run,
 });
 
-/** Seeds that nobody has run before, in all likelihood. */
+/** Picks a random range of seeds, which has most likely never been run before. */
 function freshRange(): SeedRange {
   const [drawn = 0] = crypto.getRandomValues(new Uint32Array(1));
   const first = 1_000 * drawn;
@@ -97,7 +105,9 @@ async function run(flags: Flags, { stdout, stderr, signal }: Terminal): Promise<
   return report.undecided === 0 && report.seeds > 0 ? exitCode.ok : exitCode.unknown;
 }
 
-/** Runs the seeds of a range until one breaks something. */
+/**
+ * Runs the seeds in `range` until one fails, time runs out or all are done, and returns the totals.
+ */
 export async function runSwarm(
   range: SeedRange,
   flags: SwarmLimits,
@@ -113,7 +123,7 @@ export async function runSwarm(
   using progress = createProgress(stderr);
   await runSeeds(range, {
     ...{ threads: flags.parallel, changes, coordinator, signal },
-    // After a violation no further seed is begun; what runs may still find an earlier one.
+    // Start no more seeds after a violation. Those still running may yet find a lower failing seed.
     isOver: () => failure !== undefined || systemClock.nowMs() >= deadlineMs,
     onReport: (report) => {
       const { reached: what, ...counts } = report.counts;
@@ -130,7 +140,7 @@ export async function runSwarm(
   return { seeds, sums, reached, undecided, seconds, failure, changes, coordinator };
 }
 
-/** Adds each number to the one of the same name. */
+/** Adds each count to the sum with the same name. */
 function addTo(sums: Record<string, number>, counts: Readonly<Record<string, number>>): void {
   for (const [name, count] of Object.entries(counts)) sums[name] = (sums[name] ?? 0) + count;
 }

@@ -1,21 +1,25 @@
-/** What `balsa sim` says about a swarm, to people and to programs. */
+/**
+ * Formats the result of `balsa sim` as text or JSON. That command runs a "swarm": a range of seeds,
+ * each of which generates one simulated cluster with its own load and faults. The summary gives the
+ * totals and, if a seed failed, the command that replays it.
+ */
 import type { SeedReport } from '../../lab/sim/simulation.js';
 import type { SwarmKind } from '../../lab/sim/swarm/swarm.js';
 import type { Output } from '../terminal/terminal.js';
 
-/** What came of the seeds of a range. */
+/** The combined results of a range of seeds. */
 export interface Swarm extends SwarmKind {
-  /** Seeds that were run. */
+  /** The number of seeds that were run. */
   readonly seeds: number;
-  /** The counts of all seeds, added up. */
+  /** Each counter, summed over all seeds. */
   readonly sums: Readonly<Record<string, number>>;
-  /** How often each fault happened, and each rare event such as a snapshot. */
+  /** How often each kind of fault occurred, and each rare event such as a snapshot. */
   readonly reached: Readonly<Record<string, number>>;
-  /** Histories that could not be decided. */
+  /** The number of histories for which the linearizability check was inconclusive. */
   readonly undecided: number;
-  /** By the clock of the machine. */
+  /** The elapsed real time. */
   readonly seconds: number;
-  /** The first seed that broke something. */
+  /** The report of the lowest seed that violated an invariant, if any. */
   readonly failure: SeedReport | undefined;
 }
 
@@ -50,7 +54,7 @@ export function swarmText(swarm: Swarm, colours: Output['colours']): string {
   return `${lines.join('\n')}\n`;
 }
 
-/** One line. `speed` is the simulated time divided by the real time. */
+/** Formats the result as one line of JSON. `speed` is simulated time divided by real time. */
 export function swarmJson(swarm: Swarm, range: object): string {
   const { seeds, sums, reached, undecided, seconds, failure } = swarm;
   const { simulatedMs = 0, ok = 0, fail = 0, info = 0 } = sums;
@@ -72,7 +76,7 @@ function replayOf({ seed }: SeedReport, { changes, coordinator }: SwarmKind): st
   return `balsa sim replay ${seed}${kind} --trace`;
 }
 
-/** Faults by kind, and what they and the load led to. */
+/** Returns up to two lines: the number of faults by kind, and the rare events that were reached. */
 function reachedLines({ reached }: Swarm): string[] {
   const entries = Object.entries(reached).sort(([one], [other]) => (one < other ? -1 : 1));
   const isFault = ([what]: [string, number]): boolean => what.startsWith('fault: ');

@@ -1,30 +1,41 @@
 /**
- * Ends a command from outside: by a signal, or because nobody reads what it writes.
+ * Shuts a CLI command down when the process receives a signal or can no longer write to standard
+ * output, for example because the pipe was closed.
  *
- * The first time is a request: the signal aborts, the command closes its cluster. The second time,
- * or when closing takes too long, the process ends at once, and its threads with it. Either way
- * `exit` is emitted last, which removes the temporary directories (`ScratchDirectory`).
+ * The first interruption is graceful: `Interruption.signal` aborts, and the command closes its
+ * cluster. On a second signal, or if closing takes too long, the process exits immediately,
+ * together with its threads. Either way the `exit` event is emitted last, which removes the
+ * temporary directories (`ScratchDirectory`).
  */
 import { constants } from 'node:os';
 import { platform } from '../../base/runtime/platform.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
 import { exitCode } from '../command.js';
 
-/** Closing a cluster ends its threads one after the other; it has never needed a second. */
+/**
+ * How long a graceful shutdown may take. Closing a cluster stops its threads one by one, and
+ * normally takes less than a second.
+ */
 const closeLimitMs = 5_000;
 
-/** They end a process that does not listen. SIGKILL cannot be heard; SIGPROF is for profilers. */
+/**
+ * The signals that terminate a process by default. SIGKILL cannot be handled, and SIGPROF is left
+ * to profilers.
+ */
 const signals: readonly NodeJS.Signals[] = [
   ...(['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGBREAK'] as const),
   ...(['SIGALRM', 'SIGUSR2', 'SIGVTALRM', 'SIGXCPU'] as const),
 ];
 
-/** They mean something to a program that runs below this one, and do not end this one. */
+/** Signals that do not terminate this process, but may matter to a child process. */
 const otherSignals: readonly NodeJS.Signals[] = ['SIGUSR1', 'SIGWINCH', 'SIGTSTP', 'SIGCONT'];
 
 let isDiverted = false;
 
-/** Until it is disposed, signals go to the listener, and do not end the command. */
+/**
+ * Sends signals to `listener` instead of interrupting the command, until the result is disposed.
+ * `balsa lock` uses this while its child command runs.
+ */
 export function divertSignals(listener: (name: NodeJS.Signals) => void): Disposable {
   const names = [...signals, ...otherSignals];
   isDiverted = true;
@@ -37,12 +48,19 @@ export function divertSignals(listener: (name: NodeJS.Signals) => void): Disposa
   };
 }
 
-/** Does what Ctrl-C does. A terminal in raw mode passes it on as a key. */
+/**
+ * Interrupts this process as Ctrl-C would. In raw mode, the terminal delivers Ctrl-C as a key
+ * instead of a signal.
+ */
 export function interruptSelf(): void {
   if (platform.hasSignals) process.kill(process.pid, 'SIGINT');
   else if (!process.emit('SIGINT', 'SIGINT')) process.exit(128 + constants.signals.SIGINT);
 }
 
+/**
+ * Listens for terminating signals and output errors, and turns the first into an abort signal and
+ * an exit code.
+ */
 export class Interruption implements Disposable {
   readonly #abort = new AbortController();
   readonly #clock: Clock;
@@ -51,9 +69,10 @@ export class Interruption implements Disposable {
   constructor(clock: Clock = systemClock) {
     this.#clock = clock;
     for (const name of signals) process.on(name, this.#onSignal);
-    // They stay: a write may fail after the command has ended, too.
+    // These listeners are never removed, because a write can also fail after the command has
+    // returned.
     process.stdout.on('error', (error) => this.#onOutputError(error));
-    // A remark that nobody hears changes neither the work nor its exit code.
+    // A lost diagnostic message affects neither the work nor the exit code.
     process.stderr.on('error', () => {});
   }
 
@@ -61,7 +80,7 @@ export class Interruption implements Disposable {
     return this.#abort.signal;
   }
 
-  /** The exit code of the first interruption; `undefined` while there was none. */
+  /** The exit code for the first interruption, or `undefined` if there has been none. */
   get exitCode(): number | undefined {
     return this.#exitCode;
   }
@@ -72,7 +91,7 @@ export class Interruption implements Disposable {
 
   readonly #onSignal = (name: NodeJS.Signals): void => {
     if (isDiverted) return;
-    // As a shell counts.
+    // Follow the shell convention of 128 plus the signal's number.
     const code = 128 + constants.signals[name];
     if (this.#exitCode !== undefined) process.exit(code);
     this.#interrupt(code, `ended by ${name}`);
@@ -85,7 +104,7 @@ export class Interruption implements Disposable {
     this.#interrupt(isUnread ? exitCode.brokenPipe : exitCode.failed, why);
     if (isUnread) return;
     process.stderr.write(`balsa: ${why}\n`);
-    // The command may have returned its exit code already.
+    // The command may already have returned a successful exit code, so override it at exit.
     process.once('exit', () => {
       process.exitCode ||= exitCode.failed;
     });

@@ -1,15 +1,21 @@
-/** A progress bar on a terminal; nothing at all elsewhere. */
+/**
+ * A progress bar for long-running CLI commands. It is drawn on standard error, and only if the
+ * output is a terminal.
+ */
 import { SingleBar } from 'cli-progress';
 import type { Output } from './terminal.js';
 
 export interface ProgressBar extends Disposable {
-  /** `done` is from 0 to 1; `what` says what goes on now. */
+  /** Updates the bar. `done` is a fraction from 0 to 1, and `what` describes the current step. */
   update(done: number, what: string): void;
 }
 
 const steps = 1_000;
 
-/** Disposing it takes the bar away, so that what follows starts on a clean line. */
+/**
+ * Starts a progress bar. Disposing of it erases the bar, so that later output starts on a clean
+ * line.
+ */
 export function createProgress(output: Output): ProgressBar {
   if (!output.isTerminal) return silent;
   const bar = new SingleBar({
@@ -18,7 +24,7 @@ export function createProgress(output: Output): ProgressBar {
     barIncompleteChar: '.',
     barsize: 30,
     clearOnComplete: true,
-    // The cursor would stay hidden after a second Ctrl-C.
+    // A hidden cursor would not be restored after a second Ctrl-C, which exits immediately.
     hideCursor: false,
     stream: process.stderr,
   });

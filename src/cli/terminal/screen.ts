@@ -1,12 +1,13 @@
 /**
- * The whole terminal as one picture, and the keys that are pressed. Disposing it, or the end of the
- * process, gives the terminal back as it was.
+ * A full-screen terminal display for `balsa top`. `Screen` switches to the alternate screen,
+ * redraws it from a list of lines, and reports key presses and resizes. The terminal is restored
+ * when the screen is disposed or the process exits.
  */
 import { stripVTControlCharacters } from 'node:util';
 import type { TopSize } from '../commands/top/top-view.js';
 import { interruptSelf } from './interruption.js';
 
-/** What is needed of the standard streams. */
+/** The parts of standard input and output that a `Screen` uses. */
 export interface ScreenStreams {
   readonly input: Pick<NodeJS.ReadStream, 'isTTY' | 'on' | 'off' | 'resume' | 'pause'> & {
     setRawMode?(isRaw: boolean): unknown;
@@ -17,13 +18,15 @@ export interface ScreenStreams {
 }
 
 export interface ScreenEvents {
-  /** A character, such as `k`. Ctrl-C is passed on to the process. */
+  /** Called with each typed character, such as `k`. Ctrl-C interrupts the process instead. */
   readonly onKey: (key: string) => void;
   readonly onResize: () => void;
 }
 
 const control = '\u001b[';
-/** Another screen, so that what was on the terminal comes back; and no cursor. */
+/**
+ * Switches to the alternate screen, which preserves the terminal's contents, and hides the cursor.
+ */
 const enter = `${control}?1049h${control}?25l`;
 const leave = `${control}?25h${control}?1049l`;
 const ctrlC = '\u0003';
@@ -39,7 +42,7 @@ export class Screen implements Disposable {
     this.#events = events;
     this.#streams.output.write(enter);
     this.#streams.output.on('resize', events.onResize);
-    // After a second Ctrl-C nothing else is called.
+    // After a second Ctrl-C, `exit` listeners are the only cleanup that runs.
     process.on('exit', this.#restore);
     if (!this.#streams.input.isTTY) return;
     this.#streams.input.setRawMode?.(true);
@@ -52,7 +55,10 @@ export class Screen implements Disposable {
     return { columns, rows };
   }
 
-  /** Shows these lines, the first one at the top. Nothing flickers. */
+  /**
+   * Draws these lines from the top of the screen. They overwrite the old ones in place, to avoid
+   * flicker.
+   */
   draw(lines: readonly string[]): void {
     if (!this.#isOpen) return;
     const text = lines.map((line) => `${line}${control}K`).join('\r\n');
@@ -78,7 +84,7 @@ export class Screen implements Disposable {
   };
 
   readonly #handleInput = (bytes: Buffer | string): void => {
-    // Keys such as F5 send a sequence with digits, which nobody has typed.
+    // Strip the escape sequences of keys such as F5, whose digits would look like typed characters.
     for (const key of stripVTControlCharacters(bytes.toString())) {
       if (key === ctrlC) interruptSelf();
       else this.#events.onKey(key);

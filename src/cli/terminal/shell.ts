@@ -1,4 +1,8 @@
-/** Lines from a person: a prompt, editing, history and completion, and output that stays clear. */
+/**
+ * The interactive prompt of `balsa chi`, at which a user types script commands. It wraps
+ * `node:readline` to provide line editing, history and Tab completion, and keeps asynchronous
+ * output from garbling the line being typed.
+ */
 import { clearLine, createInterface, cursorTo, type Interface } from 'node:readline';
 import type { Complete } from '../../lab/chistributed/run-script.js';
 import { interruptSelf } from './interruption.js';
@@ -7,10 +11,11 @@ const prompt = '> ';
 const historySize = 1_000;
 
 /**
- * The lines that a person types at the terminal.
+ * An async iterator over the lines that the user types.
  *
- * The prompt appears when a line is asked for. What is printed meanwhile goes above it, through
- * `print`. Ctrl-D ends the lines; Ctrl-C is passed on to the process.
+ * The prompt appears when `next` is called. Output that arrives in the meantime should go through
+ * `print`, which places it above the prompt. Ctrl-D ends the iteration, and Ctrl-C interrupts the
+ * process.
  */
 export class Shell implements AsyncIterableIterator<string> {
   readonly #output: NodeJS.WriteStream;
@@ -32,7 +37,7 @@ export class Shell implements AsyncIterableIterator<string> {
       completer: (line: string) => {
         const { candidates, fragment } = complete(line);
         const [only] = candidates;
-        // A complete word is followed by a space, so that the next one can be typed.
+        // Append a space to a fully completed word, so that the user can type the next one.
         const isWhole = candidates.length === 1 && only?.endsWith('/') === false;
         return [isWhole ? [`${only} `] : [...candidates], fragment];
       },
@@ -52,7 +57,7 @@ export class Shell implements AsyncIterableIterator<string> {
     if (this.#isClosed) return Promise.resolve({ done: true, value: undefined });
     return new Promise((resolve) => {
       this.#asking = resolve;
-      // The person may have begun the line while the last command ran.
+      // Preserve the cursor, since the user may have started typing while the last command ran.
       this.#interface.prompt(true);
     });
   }
@@ -62,7 +67,9 @@ export class Shell implements AsyncIterableIterator<string> {
     return Promise.resolve({ done: true, value: undefined });
   }
 
-  /** Calls `write` with the prompt out of the way, and puts it back with what was typed. */
+  /**
+   * Clears the prompt, calls `write`, and then redraws the prompt with what has been typed so far.
+   */
   print(write: () => void): void {
     if (this.#asking === undefined || this.#isClosed || this.#output.isTTY !== true) {
       write();

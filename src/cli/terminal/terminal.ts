@@ -1,6 +1,7 @@
 /**
- * What a command has around it: two streams, whether a person looks at them, and the signal that
- * ends it.
+ * The `Terminal` that every CLI command receives: its standard output and standard error, and the
+ * signal that tells it to stop. Each stream knows whether it is a TTY and whether to use colour,
+ * and supports writing with backpressure.
  */
 import { fstatSync, writeFileSync } from 'node:fs';
 import pc from 'picocolors';
@@ -10,31 +11,39 @@ type Colours = ReturnType<typeof pc.createColors>;
 /** A stream that a command writes to. */
 export interface Output {
   write(text: string | Uint8Array): void;
-  /** Writes, and waits while the reader lags. Rejects with the reason of the signal. */
+  /**
+   * Writes `text`, and waits if the stream applies backpressure. Rejects with the signal's reason.
+   */
   writeInTurn(text: string, signal: AbortSignal): Promise<void>;
-  /** Whether a person looks at it: progress is shown there only. */
+  /** Whether the stream is a TTY. Progress bars are shown only on a TTY. */
   readonly isTerminal: boolean;
-  /** Identity functions off a terminal, and where `NO_COLOR` asks for none. */
+  /**
+   * Colouring functions. They return the text unchanged if the stream is not a TTY, `NO_COLOR` is
+   * set or `TERM` is `dumb`.
+   */
   readonly colours: Colours;
 }
 
 export interface Terminal {
-  /** What was asked for. */
+  /** For the command's results. */
   readonly stdout: Output;
-  /** What goes on meanwhile, and what went wrong. */
+  /** For progress and errors. */
   readonly stderr: Output;
-  /** Aborted when the command is to close what it has opened and end. */
+  /** Aborts when the command should close what it has opened and exit. */
   readonly signal: AbortSignal;
 }
 
-/** The terminal of this process. */
+/** Creates the `Terminal` for this process's standard streams. */
 export function createTerminal(signal: AbortSignal): Terminal {
   const { stdout, stderr, env } = process;
   const results = fstatSync(stdout.fd).isFile() ? wholeWrites(stdout) : stdout;
   return { stdout: createOutput(results, env), stderr: createOutput(stderr, env), signal };
 }
 
-/** A disk that fills up takes a part of a write. Node.js drops the rest in silence. */
+/**
+ * Wraps a standard output that is redirected to a file, so that each write either completes or
+ * emits an error. On a full disk, Node.js would write part of the data and silently drop the rest.
+ */
 function wholeWrites(stream: typeof process.stdout): Stream {
   return {
     write: (text) => {
@@ -47,10 +56,12 @@ function wholeWrites(stream: typeof process.stdout): Stream {
   };
 }
 
-/** What is needed of a stream of the process. */
+/** The part of a process stream that `Output` needs. */
 export interface Stream {
   readonly isTTY?: boolean;
-  /** Returns false if the reader lags. Then it calls `written` when the text has left. */
+  /**
+   * Returns false to signal backpressure, and then calls `written` once the text has been flushed.
+   */
   write(text: string | Uint8Array, written?: () => void): unknown;
 }
 
@@ -59,7 +70,7 @@ export function createOutput(
   env: Readonly<Record<string, string | undefined>>,
 ): Output {
   const isTerminal = stream.isTTY === true;
-  // Not picocolors' own guess: it colours the logs of every CI, which are no terminal.
+  // Don't use picocolors' own detection, which enables colour in CI logs even without a TTY.
   const isPlain = (env['NO_COLOR'] ?? '') !== '' || env['TERM'] === 'dumb';
   return {
     write: (text) => {
