@@ -1,19 +1,23 @@
 /**
- * Collects the events of a recording, and keeps it small enough to open and to send.
+ * Collects the events of a cluster recording (the timeline that the web dashboard plays back), and
+ * downsamples them so that the result stays small enough to open and share.
  *
  * A busy cluster sends millions of messages. When there are too many events, the buffer keeps only
- * one in a few ms of each node, link and client. Elections, changes of members, faults and
- * verdicts all stay, and so does the last state of every node.
+ * one per time step for each node, link and client, and doubles the step until the rest fit.
+ * Elections, membership changes, faults and verdicts are always kept, and so is every node's final
+ * state.
  */
 import type { NodeEvent, RecordedEvent, Recording } from './recording.js';
 
-/** About 10 MB as JSON. */
+/** The target number of events, about 10 MB as JSON. */
 const eventsMax = 50_000;
 
 export class RecordingBuffer {
   #events: RecordedEvent[] = [];
   readonly #max: number;
-  /** Of each node, link and client, one event is kept in so many ms. */
+  /**
+   * The sampling interval: one event per node, link and client is kept in this many milliseconds.
+   */
   #stepMs = 0;
   readonly #lost = { messages: 0, calls: 0 };
 
@@ -21,12 +25,15 @@ export class RecordingBuffer {
     this.#max = max;
   }
 
-  /** Adds an event. It may be older than those before it. */
+  /** Adds an event. Events may arrive out of time order. */
   add(event: RecordedEvent): void {
     this.#events.push(inMicros(event));
     if (this.#events.length >= 2 * this.#max) this.#thin();
   }
 
+  /**
+   * Returns the recording, sorted by time, with a note on how many messages and calls were dropped.
+   */
   finish(title: string, nodes: readonly string[]): Recording {
     if (this.#events.length > this.#max) this.#thin();
     const events = this.#events.sort(byTime);
@@ -41,7 +48,8 @@ export class RecordingBuffer {
 
   #thin(): void {
     this.#events.sort(byTime);
-    // What has come since the last time is as dense as ever.
+    // Apply the current step first, because events added since the last pass are still at full
+    // density.
     this.#keepOneInStep();
     while (this.#events.length > this.#max && this.#stepMs < stepMsMax) {
       this.#stepMs = Math.max(1, 2 * this.#stepMs);
@@ -49,7 +57,10 @@ export class RecordingBuffer {
     }
   }
 
-  /** From the end to the beginning, so that the last state of each node stays. */
+  /**
+   * Drops each event that is within `#stepMs` of the next kept event on the same subject. Walks
+   * backwards, so that every node's final state is kept.
+   */
   #keepOneInStep(): void {
     const next = new Map<string, RecordedEvent>();
     const kept = this.#events.toReversed().filter((event) => {
@@ -68,7 +79,7 @@ export class RecordingBuffer {
   }
 }
 
-/** Without the digits of times that nobody can see. */
+/** Rounds an event's times to whole microseconds, since finer digits are never displayed. */
 function inMicros(event: RecordedEvent): RecordedEvent {
   const round = (ms: number): number => Math.round(ms * 1_000) / 1_000;
   const at = round(event.at);
@@ -77,14 +88,20 @@ function inMicros(event: RecordedEvent): RecordedEvent {
   return { ...event, at, until: event.until === null ? null : round(event.until) };
 }
 
-/** A run of days would still have that many events of each node. */
+/**
+ * The largest sampling interval, one hour. A run of several days still keeps one event per node per
+ * hour.
+ */
 const stepMsMax = 3_600_000;
 
 function byTime(one: RecordedEvent, other: RecordedEvent): number {
   return one.at - other.at;
 }
 
-/** What an event is about, if others of the same are like it. */
+/**
+ * Returns the key that groups similar events for sampling, or `undefined` for an event that is
+ * always kept.
+ */
 function subjectOf(event: RecordedEvent): string | undefined {
   switch (event.kind) {
     case 'node':
@@ -94,7 +111,7 @@ function subjectOf(event: RecordedEvent): string | undefined {
     case 'message':
       return `${event.from} ${event.to} ${event.type}`;
     case 'call':
-      // Whoever lists calls limits their number.
+      // Listed calls are all kept, because the code that lists them already limits their number.
       return event.isListed ? undefined : `call ${event.client}`;
     case 'traffic':
     case 'load':
@@ -104,7 +121,7 @@ function subjectOf(event: RecordedEvent): string | undefined {
   }
 }
 
-/** Whether a node has another role, term or state after this event. */
+/** Whether the node's role, term or state differs between `event` and the later event `after`. */
 function isTurningPoint(event: RecordedEvent, after: RecordedEvent): boolean {
   if (event.kind !== 'node') return false;
   const { role, term, state } = after as NodeEvent;

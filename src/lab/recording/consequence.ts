@@ -1,10 +1,17 @@
-/** What an order will do to a program that uses the cluster. The page and `balsa top` ask first. */
+/**
+ * Builds the confirmation prompt that the web dashboard and `balsa top` show before they inject a
+ * fault into a cluster that a real application is using.
+ *
+ * An `Order` is a user's command to a live cluster, such as "crash n2", and a `Scene` is the
+ * cluster's current state. From the two, this file predicts whether the application will lose its
+ * quorum, wait for an election, slow down or carry on.
+ */
 import { hasQuorum } from '../../raft/quorum.js';
 import { leadersOf } from './headline.js';
 import type { Order } from './live.js';
 import type { Scene } from './scene.js';
 
-/** The nodes and the links that an order takes out of service. */
+/** The nodes and links that a fault or a command takes out of service. */
 interface Outage {
   readonly nodes: readonly string[];
   readonly links: readonly (readonly [string, string])[];
@@ -21,8 +28,9 @@ const effects = {
 } as const;
 
 /**
- * A question about orders of one kind that are given together. `undefined` if they cannot hurt:
- * they heal, only read, or change data, for which there are other questions.
+ * Returns the confirmation prompt for commands of one kind that are issued together. Returns
+ * `undefined` if they need none: they heal a fault, only read, or change data, which has separate
+ * prompts.
  */
 export function confirmationFor(orders: readonly Order[], scene: Scene): string | undefined {
   const [first] = orders;
@@ -71,7 +79,10 @@ function consequenceOf(orders: readonly Order[], scene: Scene): string {
   return leader && canLead(leader.id) ? effects.none : effects.election;
 }
 
-/** Tells whether a node could lead under the faults of the scene and of the orders. */
+/**
+ * Returns a predicate for whether a node could reach a quorum as leader, given the scene's active
+ * faults plus those that `orders` would add.
+ */
 function quorumTest(scene: Scene, orders: readonly Order[]): (leader: string) => boolean {
   const outages: Outage[] = [
     ...[...scene.faults.values()].map(({ nodes, links, isCut, isDiskLost }) => {

@@ -1,4 +1,8 @@
-/** Makes events of faults, which the nemesis tells, and of calls, which histories have. */
+/**
+ * Converts the results of a fault test into events for a cluster recording, the timeline that the
+ * web dashboard plays back. Fault events come from the updates of the nemesis (the fault injector),
+ * call events from the clients' history, and throughput and latency events from those calls.
+ */
 import { groupBy } from '../check/groups.js';
 import { clientOf, fullLabelOf } from '../check/label.js';
 import type { Operation } from '../check/operation.js';
@@ -8,7 +12,10 @@ import type { CallEvent, FaultEvent, LoadEvent, RecordedEvent } from './recordin
 
 type At = { readonly at: number };
 
-/** `undefined` for a fault that found nobody. */
+/**
+ * Converts a nemesis update into an event. Returns `undefined` for a fault that was skipped because
+ * it had no node to act on.
+ */
 export function faultEvent(
   { what, planned, victims }: FaultUpdate,
   at: number,
@@ -18,7 +25,7 @@ export function faultEvent(
   const { nodes, links } = victims;
   const event: FaultEvent = {
     kind: 'fault',
-    // No two faults of a plan are equal.
+    // No two faults in a plan are equal, so the JSON is a unique id.
     fault: JSON.stringify(planned),
     text: faultSentence(fault, { nodes, links }),
     nodes,
@@ -30,7 +37,9 @@ export function faultEvent(
 }
 
 /**
- * The calls of a history, with its zero at `zeroMs`. One that never ended ends with the recording.
+ * Converts a history's operations into call events, sorted by completion time. `zeroMs` is the
+ * history's time 0 on the recording's clock. An operation that never completed is placed at
+ * `endMs`.
  */
 export function callEvents(
   operations: readonly Operation[],
@@ -50,10 +59,13 @@ export function callEvents(
   return events.sort((one, other) => one.at - other.at);
 }
 
-/** How often the load is measured, in ms. */
+/** The interval between load events, in milliseconds. */
 const loadEveryMs = 250;
 
-/** Throughput and latency of calls, which are in the order of their ends. */
+/**
+ * Computes throughput and latency per interval from `calls`, which must be sorted by completion
+ * time.
+ */
 export function loadEvents(calls: readonly (CallEvent & At)[]): (LoadEvent & At)[] {
   const slotOf = ({ at }: At): number => Math.ceil(at / loadEveryMs);
   const groups = groupBy(calls, slotOf);

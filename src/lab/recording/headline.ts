@@ -1,10 +1,14 @@
-/** Says in a sentence or two what the picture of a cluster shows. */
+/**
+ * Describes a cluster's state at one moment (a `Scene`) in short sentences: who leads or why no
+ * node does, and which faults are active. The web dashboard and `balsa top` show these as their
+ * status lines. Also holds their explanations of Raft terms for newcomers.
+ */
 import { majorityOf } from '../../raft/quorum.js';
 import { jointText, listed } from './members.js';
 import type { ElectionEvent, NodeEvent } from './recording.js';
 import type { Scene } from './scene.js';
 
-/** Who leads, or why nobody does. */
+/** Returns the main status line: which node leads, or why there is no leader. */
 export function headline({ nodes, members }: Scene): string {
   const running = [...nodes.values()].filter(({ state }) => state === 'running');
   const [leader] = leadersOf(nodes);
@@ -23,7 +27,10 @@ export function headline({ nodes, members }: Scene): string {
   return `Nobody leads. ${listed(asking)} ${asking.length === 1 ? 'asks' : 'ask'} for votes.`;
 }
 
-/** What is not as it should be, or else how far the cluster is. */
+/**
+ * Returns the second status line: any remarks and active faults, or else the number of committed
+ * entries.
+ */
 export function subline(scene: Scene): string {
   const { nodes, faults } = scene;
   const wrong = [...faults.values()].map(({ text }) => text);
@@ -38,7 +45,10 @@ export function subline(scene: Scene): string {
   return sentences.length === 0 ? progress : sentences.join(' ');
 }
 
-/** Tells of a joint phase, and of each leader that does not know of its successor. May be empty. */
+/**
+ * Describes a joint configuration in progress, and each deposed leader that still believes it
+ * leads. Returns an empty string if there is neither.
+ */
 export function remarksOf({ nodes, members }: Scene): string {
   const [, ...deposed] = leadersOf(nodes);
   return [
@@ -47,22 +57,22 @@ export function remarksOf({ nodes, members }: Scene): string {
   ].join(' ');
 }
 
-/** `1 entry`, `1,200 entries`. */
+/** Formats a number of log entries, such as `1 entry` or `1,200 entries`. */
 export function entriesText(count: number): string {
   return count === 1 ? '1 entry' : `${count.toLocaleString('en')} entries`;
 }
 
-/** The nodes that believe that they lead, the newest term first. */
+/** Returns the running or paused nodes that believe they are leader, highest term first. */
 export function leadersOf(nodes: Scene['nodes']): readonly NodeEvent[] {
   return [...nodes.values()]
     .filter(({ role, state }) => role === 'leader' && (state === 'running' || state === 'paused'))
     .sort((a, b) => b.term - a.term);
 }
 
-/** For those who do not know Raft. */
+/** An explanation of "term" for users who do not know Raft. */
 export const termExplained = 'A term is the time from one election to the next.';
 
-/** What each role means, as the rest of a sentence that begins with its name. */
+/** An explanation of each role, phrased to follow the role's name in a sentence. */
 export const rolesExplained: Readonly<Record<NodeEvent['role'], string>> = {
   leader: 'orders all writes, and sends them to the others',
   follower: 'copies the log of the leader',

@@ -1,37 +1,44 @@
-/** The calls and faults of a failed simulation, as rows in order of time with a lane for each client. */
+/**
+ * Lays out the recording of a failed simulation test (`balsa/test`) as a swimlane table, which the
+ * web dashboard renders. There is one lane (column) per client plus one for the nodes, and one row
+ * per call, fault or election, in time order.
+ *
+ * Each event is first split into start and end marks, which are sorted and then merged again where
+ * nothing happened in between. The file also holds the dashboard's time formatting.
+ */
 import type { CallEvent, FaultEvent, RecordedEvent } from './recording.js';
 
 export interface LaneRow {
   readonly at: number;
-  /** The position of its lane. The last lane is that of the nodes. */
+  /** The index of the row's lane. The last lane belongs to the nodes. */
   readonly lane: number;
-  /** A call has a second row, its `answer`, if something else has happened before its end. */
+  /** A call gets a second row, of kind `answer`, if something else happened before it returned. */
   readonly kind: 'call' | 'answer' | 'event' | 'fault' | 'healed' | 'election';
   readonly text: string;
-  /** What the call came to. Absent if a later row says that. */
+  /** The call's result. Absent if a later row shows it. */
   readonly result?: string;
   readonly outcome?: CallEvent['outcome'];
-  /** Whether the result is that of an earlier call with the same idempotency key. */
+  /** Whether the result was replayed from an earlier call with the same idempotency key. */
   readonly isRepeat?: boolean;
-  /** Its line in the program, and how long it took. */
+  /** The call's source location and duration. */
   readonly note?: string;
-  /** The lanes in which a fault is in force. */
+  /** The lanes in which a fault is active at this row. */
   readonly hurt: readonly number[];
 }
 
 export interface Lanes {
   readonly names: readonly string[];
   readonly rows: readonly LaneRow[];
-  /** The message of the error. */
+  /** The message of the error with which the test failed. */
   readonly failure: string;
 }
 
 type At = { readonly at: number };
 
-/** Further clients share one lane. */
+/** The number of clients that get their own lane. Any others share one. */
 const clientLanesMax = 8;
 
-/** `undefined` if the recording is not that of a failed simulation. */
+/** Builds the table, or returns `undefined` if the events are not those of a failed simulation. */
 export function lanesOf(events: readonly RecordedEvent[]): Lanes | undefined {
   const failure = events.find((event) => event.kind === 'failure');
   if (failure === undefined) return undefined;
@@ -56,7 +63,7 @@ export function lanesOf(events: readonly RecordedEvent[]): Lanes | undefined {
   return { names, rows, failure: failure.text };
 }
 
-/** The beginning or the end of something. */
+/** The start or end of a call or fault, or an instantaneous event. */
 interface Mark extends At {
   readonly client: string | undefined;
   readonly isEnd: boolean;
@@ -79,7 +86,8 @@ function marksOf(events: readonly RecordedEvent[]): Mark[] {
     ];
   });
   const begun = new Set(marks.filter(({ isEnd }) => !isEnd).map(nameOf));
-  // Within one moment, an end leads to the next call, and that to a fault.
+  // Order simultaneous marks by cause: ends of earlier calls and faults, then new calls, then
+  // faults.
   const rankOf = (mark: Mark): number => {
     if (mark.isEnd && !begun.has(nameOf(mark))) return 0;
     return mark.event.kind === 'call' ? 1 : 2;
@@ -87,12 +95,12 @@ function marksOf(events: readonly RecordedEvent[]): Mark[] {
   return marks.sort((one, other) => one.at - other.at || rankOf(one) - rankOf(other));
 }
 
-/** The same for the beginning and the end of something that takes no time. */
+/** Returns a key that the start and end marks share only if the call or fault took no time. */
 function nameOf({ at, client, event }: Mark): string {
   return `${at} ${event.kind === 'call' ? `${client} ${event.begunAt}` : Object(event).fault}`;
 }
 
-/** `undefined` if the row before says it all. */
+/** Returns the content of a mark's row, or `undefined` if the previous row already covers it. */
 function wordsOf(
   { at, event, isEnd }: Mark,
   before: Mark | undefined,
@@ -119,12 +127,18 @@ function wordsOf(
   return { kind, text: asked, result, outcome, note, ...(isRepeat && { isRepeat }) };
 }
 
-/** `3.2 ms`, `5.800 s`, `1:06:00.300`. Calls may be less than a ms apart, or hours. */
+/**
+ * Formats a duration, such as `3.2 ms`, `5.800 s` or `1:06:00.300`. Calls can be anything from less
+ * than a millisecond to hours apart.
+ */
 export function lengthText(ms: number): string {
   return ms < 1_000 ? `${ms.toFixed(1)} ms` : timeText(ms, { decimals: 3 });
 }
 
-/** `5.8 s` below two minutes, and then `1:06:00.3`. All times of a page have this form. */
+/**
+ * Formats a time as `5.8 s` below two minutes, and as `1:06:00.3` from then on. The dashboard uses
+ * this format for all times.
+ */
 export function timeText(ms: number, { decimals }: { readonly decimals: 1 | 3 }): string {
   const unitMs = 10 ** (3 - decimals);
   const whole = Math.round(ms / unitMs) * unitMs;

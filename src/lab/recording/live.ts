@@ -1,33 +1,41 @@
 /**
- * How the page of a live cluster and its server talk.
+ * The HTTP protocol between the web dashboard of a live cluster and its server.
  *
  *     GET  /?token=T        the page; its element `data` holds a `PageData`
- *     GET  /events?token=T  server-sent events: each message is a JSON array of recorded events, at
- *                           first all that the server remembers
- *     GET  /film?token=T    the same; deprecated
+ *     GET  /events?token=T  server-sent events; each message is a JSON array of recorded events,
+ *                           and the first has all events that the server has retained
+ *     GET  /film?token=T    a deprecated alias of /events
  *     POST /order?token=T   an `Order` as JSON; the response is an `OrderResult`
- *     POST /store?token=T   `part` and a question of `store-view.ts`; the response is a `Reply`
+ *     POST /store?token=T   `part` plus a query from `store-view.ts`; the response is a `Reply`
+ *
+ * An "order" is a user's command to the cluster, such as injecting a fault or deleting a key.
  */
 import type { Recording } from './recording.js';
 import type { Access, JobState } from './store-view.js';
 
-/** What the page finds in its element `data`. */
+/** The JSON embedded in the page's `data` element. */
 export interface PageData {
-  /** Complete, or the beginning of a live one. */
+  /** A complete recording, or the beginning of a live one. */
   readonly recording: Recording;
-  /** Whether the page is connected to a cluster that can be given orders. */
+  /** Whether the page is connected to a running cluster that accepts commands. */
   readonly isLive: boolean;
-  /** Whether the nodes of a live cluster have disks that could fail. Default: false. */
+  /** Whether the nodes of a live cluster use disks, so that disk faults apply. Default: false. */
   readonly hasDisks?: boolean;
-  /** Which orders the server carries out. Default: `control`. */
+  /** Which commands the server accepts. Default: `control`. */
   readonly access?: Access;
-  /** Whether another process runs the cluster, so that the page asks before a fault. */
+  /**
+   * Whether another process runs the cluster, in which case the page asks for confirmation before
+   * injecting a fault.
+   */
   readonly isAttached?: boolean;
-  /** Whether the page opens on the data, and not on the nodes. Default: false. */
+  /** Whether the page opens on the store's data rather than on the nodes. Default: false. */
   readonly isStoreFirst?: boolean;
 }
 
-/** `state` and `token` are what the person has seen. If that has changed, nothing is done. */
+/**
+ * A command that changes the store's data. `state` and `token` are the values that the user saw,
+ * and the command has no effect if they have changed since.
+ */
 export type StoreOrder =
   | { readonly order: 'retry-job' | 'cancel-job'; readonly queue: string; readonly id: string }
   | { readonly order: 'retry-failed' | 'pause-queue' | 'resume-queue'; readonly queue: string }
@@ -41,17 +49,20 @@ export type StoreOrder =
   | { readonly order: 'delete-key'; readonly key: string; readonly revision?: number | undefined }
   | { readonly order: 'break-lock'; readonly name: string; readonly token: number };
 
-/** What a person can ask of a live cluster. */
+/** A command that a user can send to a live cluster. */
 export type Order =
   | StoreOrder
   | {
       readonly order: 'pause' | 'resume' | 'crash' | 'restart' | 'isolate' | 'lead';
       readonly node: string;
     }
-  /** Changes of the members are never taken back. A new node gets the next free name. */
+  /**
+   * Membership changes are permanent: `heal` does not undo them. A new node gets the next free
+   * name.
+   */
   | { readonly order: 'add'; readonly isLearner?: boolean }
   | { readonly order: 'promote' | 'replace' | 'remove'; readonly node: string }
-  /** Both directions. `slow` and `lossy` leave the link usable. */
+  /** Affects both directions of the link. `slow` and `lossy` leave it usable. */
   | {
       readonly order: 'link';
       readonly between: readonly [string, string];
@@ -62,21 +73,27 @@ export type Order =
       readonly node: string;
       readonly fault: 'full' | 'failing' | 'slow' | 'sound';
     }
-  /** Ends one fault, as `FaultEvent.fault` names it. Without a name: all, and every node runs. */
+  /**
+   * Heals the fault whose id (`FaultEvent.fault`) is given. Without an id, heals all faults and
+   * gets every node running again.
+   */
   | { readonly order: 'heal'; readonly fault?: string }
   | { readonly order: 'pace'; readonly hopMs: number }
   /**
-   * A line of the console: `set x 1`. Without a node, any node that can answers it. Changes that a
-   * watch sees come as calls.
+   * Runs a console line such as `set x 1`. Without `node`, any available node serves it. Changes
+   * seen by a watch arrive as call events.
    */
   | { readonly order: 'call'; readonly node?: string; readonly line: string }
-  /** Clients that read and write all the time, so that there is something to see and to check. */
+  /**
+   * Starts or stops the demo clients, which read and write continuously so that there is something
+   * to display and check.
+   */
   | { readonly order: 'load'; readonly isOn: boolean }
-  /** Checks the last minute. The verdict comes as an event. */
+  /** Checks the last minute of calls for linearizability. The verdict arrives as an event. */
   | { readonly order: 'check' };
 
 export interface OrderResult {
   readonly isDone: boolean;
-  /** What to tell the person: the answer of a call, or why the order was refused. */
+  /** The text to show the user: a call's result, or why the command was rejected. */
   readonly text: string;
 }

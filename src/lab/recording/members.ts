@@ -1,15 +1,20 @@
-/** The members of a cluster in a recording: what each node counts for, and changes in words. */
+/**
+ * Interprets cluster membership for display in the web dashboard and `balsa top`: whether each node
+ * is a voter or a learner, and how to describe a membership change in words. A "joint phase" is the
+ * period in which Raft's joint configuration (§6) is in effect.
+ */
 import type { MembersEvent, NodeEvent } from './recording.js';
 
 /**
- * What a node counts for. An `old voter` is only among the old voters of a joint phase, and a
- * `new voter` only among the new ones. A node is `no member` before it joins and after it leaves.
+ * A node's membership status. During a joint phase, an `old voter` belongs only to the old
+ * configuration and a `new voter` only to the new one. A node is `no member` before it joins and
+ * after it leaves.
  */
 export type NodeStanding = 'voter' | 'old voter' | 'new voter' | 'learner' | 'no member';
 
 export type MemberLists = Omit<MembersEvent, 'kind' | 'nodes'>;
 
-/** A cluster in which all of these nodes vote. */
+/** Returns the membership event for a cluster in which all of these nodes are voters. */
 export function allVoting(nodes: readonly string[]): MembersEvent {
   return { kind: 'members', nodes, voters: nodes, learners: [] };
 }
@@ -26,7 +31,10 @@ export function standingOf(id: string, configuration: MemberLists): NodeStanding
   return learners.includes(id) ? 'learner' : 'no member';
 }
 
-/** What a person sees first of a node: its role, if it runs. */
+/**
+ * Returns a node's main label: its state if it is not running, and otherwise its role. A follower
+ * without a vote is labelled `learner` or `no member`.
+ */
 export function conditionOf({ id, state, role }: NodeEvent, members: MemberLists): string {
   if (state !== 'running') return state;
   const standing = standingOf(id, members);
@@ -38,7 +46,10 @@ export const learnerExplained = 'copies the log of the leader, and does not vote
 
 export const jointExplained = 'Elections and commits need most old voters and most new voters.';
 
-/** Tells each change of the members in sentences. It has nothing to tell of the first members. */
+/**
+ * Describes each membership event in sentences, by comparing it with the previous one. The first
+ * event yields none.
+ */
 export class MemberNarrator {
   #before: MembersEvent | undefined;
 
@@ -59,13 +70,16 @@ export class MemberNarrator {
   }
 }
 
-/** `n1`, `n1 and n2`, `n1, n2 and n3`. */
+/** Joins names into an English list: `n1`, `n1 and n2`, `n1, n2 and n3`. */
 export function listed(names: readonly string[]): string {
   const last = names.at(-1) ?? '';
   return names.length < 2 ? last : `${names.slice(0, -1).join(', ')} and ${last}`;
 }
 
-/** `n4 gets a vote, and n2 loses its vote`. Empty outside a joint phase. */
+/**
+ * Describes the change that a joint phase makes, such as `n4 gets a vote, and n2 loses its vote`.
+ * Returns an empty string outside a joint phase.
+ */
 export function jointText({ voters, outgoing = voters }: MemberLists): string {
   const [coming, going] = [without(voters, outgoing), without(outgoing, voters)];
   const say = (names: readonly string[], one: string, many: string): string[] => {
@@ -84,7 +98,8 @@ function voterTexts(before: MemberLists, after: MemberLists): string[] {
     return text === jointText(before) ? [] : [`The joint phase begins: ${text}`];
   }
   const now = `${listed(voters)} ${voters.length === 1 ? 'is the only voter' : 'are the voters'}`;
-  // A short joint phase may pass unseen.
+  // The voters can change without a recorded joint phase, if that phase was too short to be
+  // observed.
   if (before.outgoing === undefined) return isSame(before.voters, voters) ? [] : [now];
   const how = isSame(before.outgoing, voters) ? 'is taken back' : 'ends';
   return [`The joint phase ${how}: ${now}`];

@@ -1,23 +1,32 @@
 /**
- * A recording of a cluster: what can be seen of it, one event after the other.
+ * The data format of a cluster recording: a time-ordered list of events that describe node states,
+ * logs, messages, faults and client calls. It is plain JSON, so it can be streamed to a browser or
+ * saved in a file. Times are in milliseconds since the start of the recording.
  *
- * The live page, `balsa top`, recorded runs and simulated ones are all recordings. So there is one
- * page for them, and one way to ask what was true at a moment (`scene.ts`). A recording is plain
- * JSON: it reaches a browser, and it fits in a file. Times are in ms since the recording began.
+ * Live clusters, replayed runs and simulations all produce this one format, so the web dashboard
+ * and `balsa top` can show any of them. Producers build events with `events.ts`, and `buffer.ts`
+ * downsamples them. Viewers use `Projector` (`scene.ts`) to compute the cluster's state at any
+ * moment, and `headline.ts` and `members.ts` to describe it. `live.ts` and `store-view.ts` define
+ * the protocol between the dashboard and its server.
  */
 
 export interface Recording {
-  /** What a person calls it: `seed 42`, or the name of a file. */
+  /** The display name, such as `seed 42` or a file name. */
   readonly title: string;
-  /** The names of the first nodes, in their order. All vote, until an event says otherwise. */
+  /**
+   * The names of the initial nodes, in display order. All are voters until an event says otherwise.
+   */
   readonly nodes: readonly string[];
-  /** In the order of `at`. */
+  /** The events, sorted by `at`. */
   readonly events: readonly RecordedEvent[];
-  /** What is missing because there was too much, as a sentence. Default: nothing. */
+  /** A sentence that says what was dropped to limit the size. Absent if nothing was. */
   readonly leftOut?: string;
 }
 
-/** Something that was seen. An event says all that it knows; nothing refers to an earlier one. */
+/**
+ * One observation of the cluster. Each event is self-contained, never a delta against an earlier
+ * one.
+ */
 export type RecordedEvent = { readonly at: number } & (
   | MembersEvent
   | NodeEvent
@@ -36,69 +45,73 @@ export type RecordedEvent = { readonly at: number } & (
   | FailureEvent
 );
 
-/** Which nodes exist and which of them vote, from now on. It precedes the events of a new node. */
+/** The cluster's nodes and configuration from this time on. Precedes any event of a new node. */
 export interface MembersEvent {
   readonly kind: 'members';
-  /** In their order. A node that joins or leaves may be in none of the other lists. */
+  /**
+   * All nodes, in display order. One that is joining or leaving may be in none of the other lists.
+   */
   readonly nodes: readonly string[];
-  /** In a joint phase, these are the new voters. */
+  /** The voters. In a joint configuration, these are the new voters. */
   readonly voters: readonly string[];
-  /** The old voters. Absent outside a joint phase. */
+  /** The old voters of a joint configuration. Absent otherwise. */
   readonly outgoing?: readonly string[];
   readonly learners: readonly string[];
 }
 
-/** What a node is, from now on. */
+/** A node's state from this time on. */
 export interface NodeEvent {
   readonly kind: 'node';
   readonly id: string;
   readonly state: 'starting' | 'running' | 'paused' | 'down';
   readonly role: 'follower' | 'pre-candidate' | 'candidate' | 'leader';
   readonly term: number;
-  /** Whom it has voted for in this term. */
+  /** The candidate that the node voted for in this term. */
   readonly votedFor: string | null;
-  /** Whom it follows. */
+  /** The leader that the node follows. */
   readonly leaderId: string | null;
   readonly commitIndex: number;
   readonly lastApplied: number;
   readonly firstLogIndex: number;
   readonly lastLogIndex: number;
-  /** Why it cannot run, as a sentence. */
+  /** A sentence that says why the node cannot run, if it has failed. */
   readonly failure: string | null;
 }
 
-/** The end of a node's log, from now on. It says nothing about the entries before `first`. */
+/** The tail of a node's log from this time on. Entries before `first` are not recorded. */
 export interface LogEvent {
   readonly kind: 'log';
   readonly id: string;
-  /** The index of the first entry here. */
+  /** The log index of `entries[0]`. */
   readonly first: number;
   readonly entries: readonly LogEntry[];
 }
 
 export interface LogEntry {
   readonly term: number;
-  /** What it does, in a few words: `set seats/12`, `3 commands`. Keys are not escaped. */
+  /**
+   * A short description of the entry, such as `set seats/12` or `3 commands`. Keys are not escaped.
+   */
   readonly text: string;
 }
 
-/** A message between two nodes, when it was sent. */
+/** A message between two nodes, recorded at the time it was sent. */
 export interface MessageEvent {
   readonly kind: 'message';
   readonly from: string;
   readonly to: string;
-  /** As the paper calls it: `AppendEntries`. */
+  /** The message's name in the Raft paper, such as `AppendEntries`. */
   readonly type: string;
-  /** Its fields in a few words. */
+  /** A short description of the message's fields. */
   readonly text: string;
-  /** When it arrives; `null`: it never does. */
+  /** The arrival time, or `null` if the message is lost. */
   readonly until: number | null;
 }
 
-/** What went over the links since the last event of this kind. */
+/** The message rate on each link since the previous event of this kind. */
 export interface TrafficEvent {
   readonly kind: 'traffic';
-  /** Links that carried nothing are absent. */
+  /** Links that carried no messages are omitted. */
   readonly links: readonly {
     readonly from: string;
     readonly to: string;
@@ -106,7 +119,7 @@ export interface TrafficEvent {
   }[];
 }
 
-/** A step of an election. */
+/** A node started an election, won one or stepped down. */
 export interface ElectionEvent {
   readonly kind: 'election';
   readonly id: string;
@@ -114,102 +127,116 @@ export interface ElectionEvent {
   readonly step: 'campaigned' | 'won' | 'stepped down';
 }
 
-/** The election timer of a node in slow motion, from now on. */
+/** A node's election timer from this time on, for display in slow motion. */
 export interface TimerEvent {
   readonly kind: 'timer';
   readonly id: string;
-  /** `null`: it does not run. */
+  /** When the timer was started and when it fires, or `null` if it is not running. */
   readonly span: { readonly from: number; readonly to: number } | null;
 }
 
-/** A node has refused a vote. */
+/** A node rejected a vote request. */
 export interface RefusalEvent {
   readonly kind: 'refusal';
   readonly id: string;
-  /** A sentence with the candidate and the reason. */
+  /** A sentence that names the candidate and the reason. */
   readonly text: string;
 }
 
-/** A fault begins or ends. */
+/** The start or end of an injected fault. */
 export interface FaultEvent {
   readonly kind: 'fault';
-  /** Names it, from its beginning to its end. */
+  /** The fault's id, which its start and end events share. */
   readonly fault: string;
-  /** A sentence about the cluster: `n1 is cut off from n2 and n3`, `the disk of n2 is full`. */
+  /** A description, such as `n1 is cut off from n2 and n3` or `the disk of n2 is full`. */
   readonly text: string;
-  /** The nodes and the directed links that it hurts. */
+  /** The affected nodes. `links` lists the affected links, one entry per direction. */
   readonly nodes: readonly string[];
   readonly links: readonly (readonly [from: string, to: string])[];
-  /** Whether these links carry nothing. Else they are slow, or lose or change some messages. */
+  /** Whether the links drop all messages, as opposed to delaying, losing or altering some. */
   readonly isCut: boolean;
-  /** Whether these nodes can no longer write to their disks. Default: false. */
+  /** Whether the affected nodes can no longer write to their disks. Default: false. */
   readonly isDiskLost?: boolean;
   readonly isOver: boolean;
-  /** The client of a simulation that it hurts. Default: none. */
+  /** The simulated client that the fault affects, if any. */
   readonly client?: string;
 }
 
-/** A call of a client, when it has ended. */
+/** A client call, recorded at the time it completed. */
 export interface CallEvent {
   readonly kind: 'call';
-  /** `watch x` is a watch of the console. Its text is a change that it has seen. */
+  /**
+   * The client's name. For a watch in the dashboard's console it is like `watch x`, and `text` is
+   * then a change that the watch saw.
+   */
   readonly client: string;
-  /** `set x 1`, `get x: 1`. */
+  /** The call and its result, such as `set x 1` or `get x: 1`. */
   readonly text: string;
   readonly begunAt: number;
-  /** `info`: nobody knows whether it was done. */
+  /** As in Jepsen, `info` means that it is unknown whether the call took effect. */
   readonly outcome: 'ok' | 'fail' | 'info';
-  /** Whether the page lists it among what happened. Default: only changes of a watch. */
+  /**
+   * Whether the dashboard shows the call in its event list. By default only watch changes are
+   * listed.
+   */
   readonly isListed?: boolean;
-  /** The beginning of `text`, without the result. Default: it is not known. */
+  /** The prefix of `text` that describes the request, without the result. Absent if unknown. */
   readonly asked?: string;
-  /** Where the program has made the call: `shop.js:12`. Default: it is not known. */
+  /** The source location of the call, such as `shop.js:12`. Absent if unknown. */
   readonly line?: string;
-  /** Whether it changed nothing, because its idempotency key was used. Default: it is not known. */
+  /**
+   * Whether the call had no effect because its idempotency key was already used. Absent if unknown.
+   */
   readonly isRepeat?: boolean;
-  /** Whether it is no call, but something like the start of a job. Default: it is a call. */
+  /**
+   * Whether this is not a call but an instantaneous event, such as the start of a job. Default:
+   * false.
+   */
   readonly isEvent?: boolean;
 }
 
-/** What all clients together did since the last event of this kind. */
+/** The throughput and latency of all clients since the previous event of this kind. */
 export interface LoadEvent {
   readonly kind: 'load';
   readonly callsPerSecond: number;
-  /** The writes among them. Only a live cluster has it. */
+  /** The rate of writes among those calls. Present only for a live cluster. */
   readonly writesPerSecond?: number;
-  /** Present if the latencies are those of writes inside the leader. */
+  /** Present if the latencies are those of writes as measured inside the leader. */
   readonly isOfLeader?: true;
-  /** Of the calls that have ended. `null`: there were none. */
+  /** The median latency of the completed calls, or `null` if there were none. */
   readonly p50Ms: number | null;
   readonly p99Ms: number | null;
 }
 
-/** How long a message needs from node to node, from now on. 0: as fast as the machine can. */
+/**
+ * The delay of each message between nodes from this time on, for slow motion. 0 means no added
+ * delay.
+ */
 export interface PaceEvent {
   readonly kind: 'pace';
   readonly hopMs: number;
 }
 
-/** The clients of the live page start or stop. */
+/** The live dashboard's demo clients started or stopped. */
 export interface ClientsEvent {
   readonly kind: 'clients';
   readonly areRunning: boolean;
 }
 
-/** The test of a simulation has failed. */
+/** A simulation test failed. */
 export interface FailureEvent {
   readonly kind: 'failure';
-  /** The message of its error. */
+  /** The message of the test's error. */
   readonly text: string;
 }
 
-/** Whether what clients saw was linearizable. */
+/** The result of checking the clients' calls for linearizability. */
 export interface VerdictEvent {
   readonly kind: 'verdict';
   readonly verdict: 'linearizable' | 'illegal' | 'unknown';
-  /** When the part that was checked began. */
+  /** The start of the period that was checked. */
   readonly since: number;
   readonly operations: number;
-  /** Why it is not linearizable, or not known; else empty. */
+  /** Why the verdict is `illegal` or `unknown`. Empty for `linearizable`. */
   readonly reason: string;
 }

@@ -1,4 +1,7 @@
-/** Says why nodes have refused votes. */
+/**
+ * Converts a Raft node's rejected vote requests into events for a cluster recording, so that the
+ * web dashboard can explain in a sentence why each vote was denied.
+ */
 import type { VoteRefusal } from '../../raft/index.js';
 import type { RefusalEvent } from './recording.js';
 
@@ -11,7 +14,10 @@ const reasons: Readonly<
   'has-leader': (voter) => `${voter} still knows of a leader`,
 };
 
-/** The refusals that came after the one with the count `told`. */
+/**
+ * Returns events for the rejections by node `id` that have not been reported yet. Rejections are
+ * numbered by their `count`, and `told` is the last count already reported.
+ */
 export function refusalEvents(
   id: string,
   refusals: readonly VoteRefusal[],

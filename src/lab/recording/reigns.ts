@@ -1,20 +1,26 @@
-/** Who led when. A deposed leader may not know it yet, so two reigns can overlap. */
+/**
+ * Tracks when each node was leader, for timelines that show a cluster's leaders. A "reign" is the
+ * period during which one node acted as leader in one term. Two reigns can overlap, because a
+ * deposed leader may not yet know about its successor.
+ */
 
-/** The time in which one node led one term. */
+/** The period during which one node was leader in one term. */
 export interface Reign {
   readonly id: string;
   readonly term: number;
   readonly from: number;
-  /** `Infinity`: it still leads. */
+  /** The end time, or `Infinity` while the node is still leader. */
   to: number;
 }
 
 export class Reigns {
-  /** In the order in which they began. */
+  /** All periods, in the order in which they began. */
   readonly all: Reign[] = [];
   readonly #current = new Map<string, Reign>();
 
-  /** A node is seen to lead a term. Seeing it again changes nothing. */
+  /**
+   * Records that a node is leader in `term`. Repeated observations of the same term are ignored.
+   */
   lead(id: string, term: number, at: number): void {
     if (this.#current.get(id)?.term === term) return;
     this.end(id, at);
@@ -23,7 +29,7 @@ export class Reigns {
     this.all.push(reign);
   }
 
-  /** A node is seen not to lead. */
+  /** Records that a node is not leader, which closes its current period if it has one. */
   end(id: string, at: number): void {
     const reign = this.#current.get(id);
     if (reign !== undefined) reign.to = at;

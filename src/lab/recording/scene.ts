@@ -1,4 +1,10 @@
-/** What was true of a cluster at a moment of its recording. */
+/**
+ * Reconstructs a cluster's state at any moment from its recording, a time-ordered list of events.
+ * The web dashboard and `balsa top` draw the result, which is called a `Scene`.
+ *
+ * `Projector` folds events into scenes. It keeps a checkpoint scene every `eventsPerScene` events,
+ * so a seek is a binary search plus a short replay.
+ */
 import { allVoting } from './members.js';
 import type {
   CallEvent,
@@ -14,22 +20,26 @@ import type {
   VerdictEvent,
 } from './recording.js';
 
+/**
+ * The state of a cluster at time `at`: mostly the latest event of each kind, per node where that
+ * applies.
+ */
 export interface Scene {
   readonly at: number;
   readonly members: MembersEvent;
   readonly nodes: ReadonlyMap<string, NodeEvent>;
   readonly logs: ReadonlyMap<string, LogEvent & { readonly at: number }>;
   readonly timers: ReadonlyMap<string, TimerEvent>;
-  /** On their way at this moment. */
+  /** The messages in flight. */
   readonly messages: readonly (MessageEvent & { readonly at: number })[];
-  /** In force at this moment. */
+  /** The active faults, by id. */
   readonly faults: ReadonlyMap<string, FaultEvent>;
   readonly traffic: TrafficEvent['links'];
   readonly load: LoadEvent | undefined;
   readonly lastCall: CallEvent | undefined;
   readonly verdict: VerdictEvent | undefined;
   readonly hopMs: number;
-  /** Whether the clients of the live page read and write. */
+  /** Whether the live dashboard's demo clients are running. */
   readonly hasClients: boolean;
 }
 
@@ -55,16 +65,19 @@ const beginning: Scene = {
   hasClients: false,
 };
 
-/** So many events lie between two scenes that are kept. */
+/** The number of events between two checkpoint scenes. */
 const eventsPerScene = 1_024;
 
-/** Shows a recording at any moment. Events can be added while it is shown. */
+/** Computes the scene at any moment of a recording. More events can be appended at any time. */
 export class Projector {
   readonly #events: RecordedEvent[] = [];
-  /** The scene before each `eventsPerScene`th event. So going back costs no more than going on. */
+  /**
+   * Checkpoints: element n is the scene after `n * eventsPerScene` events. They make seeking
+   * backwards as cheap as playing forwards.
+   */
   readonly #scenes: Scene[];
 
-  /** `nodes` are the first ones, as in `Recording`. */
+  /** `nodes` are the initial nodes, as in `Recording`. */
   constructor(events: readonly RecordedEvent[] = [], nodes: readonly string[] = []) {
     this.#scenes = [{ ...beginning, members: allVoting(nodes) }];
     this.add(events);
@@ -74,12 +87,12 @@ export class Projector {
     return this.#events;
   }
 
-  /** When the last event was made. */
+  /** The time of the last event. */
   get endsAt(): number {
     return this.#events.at(-1)?.at ?? 0;
   }
 
-  /** Adds events that are not older than those before them. */
+  /** Appends events, which must not be older than those already added. */
   add(events: readonly RecordedEvent[]): void {
     for (const event of events) {
       this.#events.push(event);
@@ -89,7 +102,7 @@ export class Projector {
     }
   }
 
-  /** The scene after all events that were made until then. */
+  /** Returns the scene that results from all events up to and including time `at`. */
   sceneAt(at: number): Scene {
     const end = this.#countUntil(at);
     const kept = Math.floor(end / eventsPerScene);
@@ -97,7 +110,10 @@ export class Projector {
     return play(scene, this.#events.slice(kept * eventsPerScene, end), at);
   }
 
-  /** The recording from then on. It begins with events that say what is true at that moment. */
+  /**
+   * Returns the recording with everything before `at` discarded. The result starts with synthetic
+   * events that recreate the scene at that time.
+   */
   eventsFrom(at: number): readonly RecordedEvent[] {
     const scene = this.sceneAt(at);
     const { messages, nodes, logs, timers, faults, traffic, load, verdict, hopMs } = scene;
@@ -110,7 +126,8 @@ export class Projector {
       { at, kind: 'clients', areRunning: scene.hasClients },
       { at, kind: 'traffic', links: traffic },
     ];
-    // Messages were sent earlier, and their nodes may have joined after the first ones.
+    // The membership event must come first. Messages in flight were sent before `at`, possibly by
+    // nodes that are not among the initial ones.
     const oldest = { ...scene.members, at: messages[0]?.at ?? at };
     return [oldest, ...messages, ...first, ...states, ...this.#events.slice(this.#countUntil(at))];
   }
@@ -126,6 +143,7 @@ export class Projector {
   }
 }
 
+/** Applies `events` to a copy of `before`, and returns the scene at time `at`. */
 function play(before: Scene, events: readonly RecordedEvent[], at: number): Scene {
   const scene: Mutable = {
     ...before,
@@ -139,12 +157,13 @@ function play(before: Scene, events: readonly RecordedEvent[], at: number): Scen
   for (const event of events) {
     if (event.kind === 'message') messages.push(event);
     else apply(scene, event);
-    // A cut also catches what is on its way.
+    // Cutting a link also drops the messages in flight on it.
     if (event.kind === 'fault' && event.isCut && !event.isOver) {
       messages = messages.filter((message) => !isOnLink(message, event.links));
     }
   }
-  // A message that never arrives is lost half a hop after it was sent, where the page can show it.
+  // A lost message disappears half a hop after it was sent, so that the dashboard can show its
+  // loss.
   scene.messages = messages.filter((message) => (message.until ?? lostAt(message, scene)) > at);
   return scene;
 }

@@ -1,14 +1,25 @@
 /**
- * What the live page asks about the data of a store, and what its server answers. Nothing of this is
- * part of a recording. Times of day are ms since 1970.
+ * The queries and responses behind the live dashboard's store view, which shows a store's keys,
+ * locks, job queues, caches and processes. The browser polls the server for one "part" at a time:
+ * `StoreQueries` gives each part's parameters, and `Answers` its response.
+ *
+ * None of this data is part of a cluster recording. Timestamps are in milliseconds since the Unix
+ * epoch. The "host" is the process that runs the nodes of a shared store, and a "takeover" is a
+ * host failover.
  */
 
-/** `write` allows changes of the data. `control` also allows faults, load and changes of members. */
+/**
+ * What the page may do. `write` allows data changes, and `control` also allows faults, load and
+ * membership changes.
+ */
 export type Access = 'read' | 'write' | 'control';
 
 export type JobState = 'waiting' | 'delayed' | 'active' | 'failed' | 'completed';
 
-/** By the name of a part. A `from` is the `next` of the page before. */
+/**
+ * The parameters of each query, by part name. `from` is a pagination cursor: the previous page's
+ * `next`.
+ */
 export interface StoreQueries {
   readonly overview: object;
   readonly prefixes: { readonly prefix: string };
@@ -23,11 +34,12 @@ export interface StoreQueries {
     readonly reverse?: boolean;
   };
   readonly workers: { readonly queue: string };
-  /** Of the queues of one page. */
+  /** `queues` are the queues on the currently displayed page. */
   readonly schedules: { readonly queues: readonly string[]; readonly from?: string | undefined };
   readonly caches: { readonly from?: string | undefined };
 }
 
+/** The response to each query, by part name. */
 export interface Answers {
   readonly overview: Overview;
   readonly prefixes: Rows<PrefixRow>;
@@ -49,26 +61,29 @@ export type Reply<Name extends Part> =
 
 export interface Rows<Row> {
   readonly rows: readonly Row[];
-  /** Absent on the last page. */
+  /** The cursor of the next page. Absent on the last page. */
   readonly next?: string | undefined;
 }
 
 export interface Overview {
-  /** These two can change while the page is open, when a program takes the directory. */
+  /**
+   * `access` and `isAttached` can change while the page is open, when an application takes over the
+   * data directory.
+   */
   readonly access: Access;
   readonly isAttached: boolean;
   /** Whether `access` is `read`. */
   readonly isReadOnly: boolean;
-  /** Why processes and space are not shown, as a sentence. */
+  /** A sentence that says why processes and space usage are unavailable, if they are. */
   readonly problem?: string | undefined;
-  /** The host first. */
+  /** The connected processes, host first. */
   readonly processes: readonly ProcessRow[];
-  /** The newest first. */
+  /** The current and previous hosts, newest first. */
   readonly hosts: readonly Host[];
-  /** The newest first. */
+  /** The host failovers, newest first. */
   readonly takeovers: readonly TakeoverRow[];
   readonly space: readonly SpaceRow[];
-  /** The resident memory of the host. */
+  /** The resident memory of the host process. */
   readonly rssBytes?: number | undefined;
 }
 
@@ -78,7 +93,7 @@ export interface Host {
   readonly since: number;
 }
 
-/** What is absent is not known. */
+/** One host failover. A field is absent if its value is unknown. */
 export interface TakeoverRow {
   readonly host: Host;
   readonly before?: Host | undefined;
@@ -87,28 +102,31 @@ export interface TakeoverRow {
 }
 
 export interface ProcessRow {
-  /** These three are absent for a process of release 0.3.0 or earlier. */
+  /** `pid`, `name` and `since` are absent for a process that runs release 0.3.0 or earlier. */
   readonly pid?: number;
   readonly name?: string;
   readonly since?: number;
   readonly role: 'host' | 'guest' | 'command' | 'this dashboard';
 }
 
-/** One resource of the node on which it is fullest. */
+/** The usage of one resource, on the node where it is closest to its limit. */
 export interface SpaceRow {
   readonly resource: 'bytes' | 'keys' | 'memory' | 'disk';
   readonly node: string;
   readonly used: number;
   readonly max: number;
-  /** At 1, new data is refused. */
+  /** How full the resource is. At 1, writes of new data are rejected. */
   readonly ratio: number;
 }
 
 export interface PrefixRow {
-  /** `leaves` are the keys without a further level, and `rest` the prefixes without a row. */
+  /**
+   * What the row counts. `leaves` are the keys with no further prefix level, and `rest` sums up the
+   * prefixes that have no row of their own. `once` are idempotency records.
+   */
   readonly kind: 'prefix' | 'once' | 'queue' | 'cache' | 'leaves' | 'rest';
   readonly prefix: string;
-  /** Of a queue or a cache. Absent for all caches together. */
+  /** The name of the queue or cache. Absent in the row for all caches together. */
   readonly name?: string;
   readonly keys: number;
   readonly bytes: number;
@@ -116,11 +134,11 @@ export interface PrefixRow {
 
 export interface KeyRow {
   readonly key: string;
-  /** Only a key of the program can be deleted here. */
+  /** Who owns the key. Only the application's own keys (`key`) can be deleted from the page. */
   readonly kind: 'key' | 'once' | 'queue' | 'cache';
-  /** The key, or the idempotency key of a record of `once`. */
+  /** The text to display: the key itself, or the idempotency key of a `once` record. */
   readonly label: string;
-  /** The start of the value. Absent if the value is too long to be read for a list. */
+  /** The beginning of the value. Absent if the value is too large to fetch for a listing. */
   readonly preview?: string;
   readonly valueBytes: number;
   readonly hasLease: boolean;
@@ -133,7 +151,7 @@ export interface LockRow {
   readonly token: number;
   readonly holder: string;
   readonly waiters: number;
-  /** The first of them. */
+  /** The names of the first few waiters. */
   readonly waiting: readonly string[];
 }
 
@@ -141,7 +159,9 @@ export interface QueueRow extends Readonly<Record<Exclude<JobState, 'completed'>
   readonly name: string;
   readonly oldestDueMs: number;
   readonly completedTotal: number;
-  /** In about the last minute, or since the page has begun to look. */
+  /**
+   * The number of jobs completed (`by`) in about the last minute, or since the page began polling.
+   */
   readonly recentlyCompleted: { readonly by: number; readonly withinMs: number };
   readonly workers: number;
   readonly isPaused: boolean;
@@ -155,7 +175,7 @@ export interface QueueRow extends Readonly<Record<Exclude<JobState, 'completed'>
 export interface WorkerRow {
   readonly pid: number;
   readonly startedAt: number;
-  /** How many jobs it runs. */
+  /** The number of jobs that the worker is running. */
   readonly active: number;
 }
 
@@ -172,9 +192,9 @@ export interface CacheRow
   extends Readonly<Record<'entries' | 'bytes' | 'evictions', number>>,
     Reads {
   readonly name: string;
-  /** 0 if no process has stored it yet. */
+  /** The cache's size limit, or 0 if no process has stored one yet. */
   readonly bytesMax: number;
-  /** In about the last minute, or since the page has begun to look. */
+  /** The hits and misses in about the last minute, or since the page began polling. */
   readonly recent: Reads;
 }
 
@@ -183,7 +203,7 @@ export interface Reads {
   readonly misses: number;
 }
 
-/** The start of a value in one line, and more of it. */
+/** A value for display: a one-line preview and a longer text. */
 export interface ValueText {
   readonly preview: string;
   readonly text: string;
@@ -191,12 +211,12 @@ export interface ValueText {
 
 export interface JobRow {
   readonly id: string;
-  /** The start of its data in one line, and more of it. */
+  /** A one-line preview of the job's data. `data` holds a longer text. */
   readonly preview: string;
   readonly data: string;
   readonly attempts: number;
   readonly attemptsMax: number;
-  /** When it was completed, has failed, or is due. */
+  /** When the job completed, failed or is due. */
   readonly at: number;
   readonly progress?: ValueText | undefined;
   readonly result?: ValueText | undefined;
