@@ -1,5 +1,8 @@
 /**
- * What happened in a recording, over all its time: who led, which faults there were, what was done.
+ * The web dashboard's summary of a whole cluster recording, as opposed to its state at one moment.
+ * `Chronicle` consumes recorded events and accumulates leadership periods, fault intervals, joint
+ * configurations, call outcomes, load samples and a list of notable events. The timeline strip, the
+ * event list and the load charts are drawn from it.
  */
 
 import { electionText } from '../../src/lab/recording/headline.js';
@@ -14,10 +17,10 @@ import type {
 import { type Reign, Reigns } from '../../src/lab/recording/reigns.js';
 import { counted } from '../shared/words.js';
 
-/** Something that lasted. */
+/** A time interval. */
 interface Span {
   readonly from: number;
-  /** `Infinity`: it still lasts. */
+  /** The end time, or `Infinity` if the interval is still open. */
   to: number;
 }
 
@@ -25,13 +28,16 @@ export interface FaultSpan extends Span {
   readonly text: string;
 }
 
+/** A notable event, as a sentence for the dashboard's event list. */
 export interface Happening {
   readonly at: number;
   readonly text: string;
   readonly kind: 'election' | 'members' | 'fault' | 'verdict' | 'change' | 'failure';
 }
 
-/** Calls that end within the same moment are one mark on the strip. */
+/**
+ * Calls that complete within the same interval of this length share one mark on the timeline strip.
+ */
 export const callsBinMs = 20;
 
 const badness = { ok: 0, fail: 1, info: 2 };
@@ -42,9 +48,12 @@ export class Chronicle {
   readonly faults: FaultSpan[] = [];
   readonly jointPhases: Span[] = [];
   readonly happenings: Happening[] = [];
-  /** The worst that calls came to, by `callsBinMs` of the recording. */
+  /** The worst call outcome in each interval of `callsBinMs`, by interval number. */
   readonly calls = new Map<number, CallEvent['outcome']>();
-  /** For the charts: time in s, calls per second, and two latencies. */
+  /**
+   * The columns for the load charts: time in seconds, calls per second, p50 latency and p99
+   * latency.
+   */
   readonly load: [number[], number[], (number | null)[], (number | null)[]] = [[], [], [], []];
   readonly #faultOf = new Map<string, FaultSpan>();
   readonly #narrator = new MemberNarrator();
@@ -71,9 +80,9 @@ export class Chronicle {
       case 'fault': {
         const text = event.isOver ? `Over: ${event.text}` : event.text;
         const before = this.#faultOf.get(event.fault);
-        // It has other links, because a node has come or gone.
+        // An active fault is reported again when its links change because a node joined or left.
         if (before !== undefined && !event.isOver) break;
-        // A fault that takes no time is told once.
+        // List an instantaneous fault only once, without a separate line for its end.
         if (before?.from !== at) this.happenings.push({ at, text, kind: 'fault' });
         if (before !== undefined) before.to = at;
         this.#faultOf.delete(event.fault);
@@ -129,7 +138,9 @@ export class Chronicle {
     }
   }
 
-  /** A reign lasts for as long as the node itself believes that it leads. */
+  /**
+   * Updates the leadership periods. A period lasts for as long as the node believes it is leader.
+   */
   #noteRole({ id, term, role, state }: NodeEvent, at: number): void {
     const leads = role === 'leader' && (state === 'running' || state === 'paused');
     if (leads) this.#reigns.lead(id, term, at);

@@ -1,5 +1,7 @@
 /**
- * The connection to the server of a live cluster. `src/lab/recording/live.ts` says how they talk.
+ * The web dashboard's connection to the server of a live cluster. It receives recorded events as
+ * server-sent events, reconnects when the stream fails, and sends commands (`order`) and store
+ * queries (`ask`) as POST requests. `src/lab/recording/live.ts` defines the protocol.
  */
 
 import type { Order, OrderResult } from '../../src/lab/recording/live.js';
@@ -7,8 +9,12 @@ import type { RecordedEvent } from '../../src/lab/recording/recording.js';
 import type { Part, Reply, StoreQueries } from '../../src/lab/recording/store-view.js';
 
 export interface ConnectionListeners {
-  /** `isNew`: these are all events that the server remembers, and older ones are void. */
+  /**
+   * Receives a batch of events. `isNew` marks the first batch of a connection, which has all the
+   * events that the server has retained and replaces any received earlier.
+   */
   readonly onEvents: (events: readonly RecordedEvent[], isNew: boolean) => void;
+  /** Called when the connection opens or is lost. */
   readonly tell: (isConnected: boolean) => void;
 }
 
@@ -50,7 +56,8 @@ export class ServerConnection {
     });
     source.addEventListener('error', () => {
       this.#listeners.tell(false);
-      // A browser tries again after a lost connection, but not after a refusal.
+      // The browser reconnects automatically after a lost connection, but not after an error
+      // response.
       if (source.readyState !== EventSource.CLOSED || source !== this.#source) return;
       setTimeout(() => {
         if (source === this.#source) this.#connect();

@@ -1,4 +1,8 @@
-/** What a person can do to a live cluster: faults at a chosen node or link, and their end. */
+/**
+ * The web dashboard's fault controls for a live cluster. The panel describes the selected node or
+ * link, offers buttons that inject faults there, and lists the active faults with a button to heal
+ * each. Every click becomes an `Order`, a command that the page sends to the server.
+ */
 
 import { entriesText, leadersOf } from '../../src/lab/recording/headline.js';
 import type { Order } from '../../src/lab/recording/live.js';
@@ -18,7 +22,7 @@ export class ControlPanel {
   #choice: Choice = [''];
   #scene: Scene | undefined;
   #hasDisks = false;
-  /** By the name of the fault. */
+  /** The list item of each active fault, by fault id. */
   readonly #faults = new Map<string, HTMLElement>();
   readonly #listeners: ControlListeners;
 
@@ -26,25 +30,26 @@ export class ControlPanel {
     this.#listeners = listeners;
     for (const [id, orderOf] of Object.entries(this.#orders())) {
       element(id).addEventListener('click', () => {
-        // With `disabled` the button would lose the focus at each election.
+        // Use `aria-disabled`, because with `disabled` the button would lose focus at every
+        // election.
         if (element(id).getAttribute('aria-disabled') !== 'true') listeners.order(orderOf());
       });
     }
   }
 
-  /** Begins another recording. */
+  /** Resets the panel for a new recording. */
   open({ hasDisks }: { readonly hasDisks: boolean }): void {
     this.#hasDisks = hasDisks;
     this.#faults.clear();
     element('faults').replaceChildren();
   }
 
-  /** Offers the links to these nodes. */
+  /** Rebuilds the buttons that select the link from the selected node to each of these nodes. */
   arrange(nodes: readonly string[]): void {
     const peers = nodes.map((name) => {
       const button = makeButton(name, () => {
         this.#listeners.choose(pair(this.#choice[0], name));
-        // This button is hidden now.
+        // The clicked button is now hidden, so move the focus.
         element('link-cut').focus();
       });
       button.dataset['peer'] = name;
@@ -87,7 +92,7 @@ export class ControlPanel {
     this.#showFaults(scene);
   }
 
-  /** The order of each button. */
+  /** Maps each button's element id to a function that builds its command. */
   #orders(): Readonly<Record<string, () => Order>> {
     const node = (): string => this.#choice[0];
     const stateOf = (): NodeEvent['state'] | undefined => this.#scene?.nodes.get(node())?.state;
@@ -117,7 +122,10 @@ export class ControlPanel {
     };
   }
 
-  /** An element stays as long as its fault has the same text: its button may have the focus. */
+  /**
+   * Updates the list of active faults. An item is kept while its text is unchanged, because its
+   * button may have the focus.
+   */
   #showFaults({ faults }: Scene): void {
     for (const [fault, line] of this.#faults) {
       if (faults.get(fault)?.text === line.firstChild?.textContent) continue;

@@ -1,12 +1,18 @@
 /**
- * The dial for time. It slows down a live cluster itself, and any other recording as it is shown.
+ * The web dashboard's speed slider. While the page follows a live cluster, the slider slows down
+ * the cluster itself by delaying every message. Otherwise it sets the playback speed of the
+ * recording.
  */
 import { element, put } from './elements.js';
 
-/** How long a message of a live cluster needs, in ms. 0: as fast as it can. */
+/**
+ * The slider's steps for a live cluster: the delay per message in milliseconds. 0 is full speed.
+ */
 const hops = [0, 50, 100, 250, 500, 1_000, 2_000];
 
-/** How many times slower than it happened a recording is shown. */
+/**
+ * The slider's steps for playback: how many times slower than real time the recording is played.
+ */
 const slownesses = [0.1, 1, 2, 5, 10, 100, 1_000];
 
 export interface DialListeners {
@@ -29,11 +35,11 @@ export class Dial {
   }
 
   /**
-   * Shows how fast time passes: in the live cluster (`hopMs`), or in the recording that is shown.
+   * Moves the slider to the current speed: `hopMs` for a live cluster, or `slowness` for playback.
    */
   show(isLive: boolean, { hopMs, slowness }: { hopMs: number; slowness: number }): void {
     this.#isLive = isLive;
-    // Nobody wants a knob that moves while it is dragged.
+    // Don't move the slider while the user is dragging it.
     if (this.#input.matches(':active')) return;
     const position = isLive
       ? hops.findLastIndex((each) => each <= hopMs)

@@ -1,10 +1,15 @@
-/** Elements of the page. Text of others gets into them as text only, never as HTML. */
+/**
+ * Small DOM functions for the web dashboard, to look up, create and update elements. They insert
+ * content only as text, never as HTML, because keys and values come from untrusted sources.
+ */
 
 export function element<Kind extends HTMLElement = HTMLElement>(id: string): Kind {
   return document.getElementById(id) as Kind;
 }
 
-/** Changes a text only if it is another one: a screen reader reads each change. */
+/**
+ * Sets an element's text, but only if it differs, because a screen reader announces every change.
+ */
 export function put(where: HTMLElement, text: string): void {
   if (where.textContent !== text) where.textContent = text;
 }

@@ -1,9 +1,16 @@
-/** The program of a failed simulation: a lane for each client, with its calls and faults. */
+/**
+ * Renders the web dashboard's swimlane table for a failed simulation test. Each client has a lane
+ * (column) that shows its calls and faults in time order, and clicking a row's time seeks the
+ * cluster view to that moment. `lanesOf` computes the rows from the recording.
+ */
 import { type LaneRow, type Lanes, lanesOf, lengthText } from '../../src/lab/recording/lanes.js';
 import type { RecordedEvent } from '../../src/lab/recording/recording.js';
 import { element, make, makeButton, put } from './elements.js';
 
-/** So many rows are shown at first: the last ones. The button adds as many. */
+/**
+ * The number of rows shown initially, counted from the end. "Show earlier rows" adds this many
+ * more.
+ */
 const rowsAtOnce = 300;
 
 export class LaneTable {
@@ -11,7 +18,7 @@ export class LaneTable {
   readonly #earlier = element('earlier');
   readonly #body = element('lane-rows');
   #lanes: Lanes | undefined;
-  /** The position of the first row that is shown. */
+  /** The index of the first row that is shown. */
   #first = 0;
 
   constructor(seek: (at: number) => void) {
@@ -19,7 +26,10 @@ export class LaneTable {
     this.#earlier.addEventListener('click', () => this.#showEarlier());
   }
 
-  /** Hides the table unless the events are those of a failed simulation. */
+  /**
+   * Fills the table from a recording's events, or hides it if they are not those of a failed
+   * simulation.
+   */
   open(events: readonly RecordedEvent[]): void {
     const lanes = lanesOf(events);
     this.#lanes = lanes;

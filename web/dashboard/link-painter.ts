@@ -1,19 +1,27 @@
-/** Draws links with what is on them. */
+/**
+ * Draws the network on the canvas of the web dashboard's ring view, in which the nodes are arranged
+ * in a circle: the links and their faults, individual messages or aggregate traffic on them, and
+ * the line that a user drags to cut links. A new `LinkPainter` is created for each animation frame.
+ */
 import type { Scene } from '../../src/lab/recording/scene.js';
 import type { Brush } from '../shared/brush.js';
 import { between, type Point, pair, type RingLane, type RingShape } from './ring-shape.js';
 
 export type SentMessage = Scene['messages'][number];
 
-/** `poor`: slow, or lossy. `unused`: one end is down. */
+/**
+ * What is wrong with a link. `poor` means slow or lossy, and `unused` means that one end is down.
+ */
 export type LinkCondition = 'cut' | 'poor' | 'unused';
 
-/** More names than that nobody could read. */
+/**
+ * Message labels are omitted if there would be more than this many, as they would be unreadable.
+ */
 const namesMax = 8;
-/** More nodes have thin links, so that messages and cuts stand out. */
+/** With more nodes than this, links are drawn thin so that messages and cuts stand out. */
 const thickNodesMax = 7;
 
-/** `y` is the middle. */
+/** The position of a message label. `y` is its vertical centre. */
 interface NamePlace {
   readonly left: number;
   readonly width: number;
@@ -21,7 +29,7 @@ interface NamePlace {
 }
 
 export class LinkPainter {
-  /** The names in this picture. */
+  /** The labels drawn so far in this frame, which later ones must not overlap. */
   readonly #names: NamePlace[] = [];
   readonly #brush: Brush;
   readonly #shape: RingShape;
@@ -53,7 +61,10 @@ export class LinkPainter {
     pen.setLineDash([]);
   }
 
-  /** Dots that move along the links, the closer the more messages there are. */
+  /**
+   * Draws traffic as dots that move along the links. A higher message rate puts them closer
+   * together.
+   */
   drawTraffic(traffic: Scene['traffic'], screenMs: number): void {
     const { pen, use } = this.#brush;
     use('flow');
@@ -71,6 +82,10 @@ export class LinkPainter {
     pen.lineCap = 'butt';
   }
 
+  /**
+   * Draws each message in flight at its current position, or mid-link if `isStill` (reduced
+   * motion).
+   */
   drawMessages(messages: readonly SentMessage[], { at, hopMs }: Scene, isStill: boolean): void {
     const marks = messages.flatMap((message) => {
       const lane = this.#laneOf(message.from, message.to);
@@ -87,7 +102,7 @@ export class LinkPainter {
         message,
       };
     });
-    // A node often says the same to all others. One name is enough then.
+    // A node often sends the same type of message to all peers, so label only one of them.
     const named = new Map(marks.map((mark) => [`${mark.name} ${mark.from}`, mark]));
     if (named.size <= namesMax) {
       for (const { name, position } of named.values()) this.#drawName(name, position);
@@ -96,7 +111,7 @@ export class LinkPainter {
       this.#drawMark(message.type, position, isLost);
   }
 
-  /** The line that a person draws, and the links that it will cut. */
+  /** Draws the line that the user is dragging, and previews the links that it will cut. */
   drawStroke(line: readonly Point[], crossed: readonly (readonly [string, string])[]): void {
     const { pen, use } = this.#brush;
     use('bad');
@@ -117,7 +132,7 @@ export class LinkPainter {
     return this.#shape.lanes.find((lane) => lane.from === from && lane.to === to);
   }
 
-  /** Between the two directions. */
+  /** Returns the end points of a link's centre line, halfway between its two directions. */
   #middleOf({ from, to, begin, end }: RingLane): [Point, Point] {
     const back = this.#laneOf(to, from);
     if (back === undefined) return [begin, end];
@@ -132,7 +147,7 @@ export class LinkPainter {
     pen.stroke();
   }
 
-  /** Two ends that do not meet, each with a bar across. */
+  /** Draws a cut link as two halves with a gap between them, each ending in a crossbar. */
   #drawGap(begin: Point, end: Point): void {
     const length = Math.hypot(end.x - begin.x, end.y - begin.y) || 1;
     const [x, y] = [((end.x - begin.x) / length) * 6, ((end.y - begin.y) / length) * 6];
@@ -146,7 +161,10 @@ export class LinkPainter {
     }
   }
 
-  /** Votes are diamonds, entries are squares, all else is round. Answers are hollow. */
+  /**
+   * Draws a message: a diamond for votes, a square for entries and snapshots, and otherwise a
+   * circle. Responses are hollow, and a lost message is a cross.
+   */
   #drawMark(type: string, { x, y }: Point, isLost: boolean): void {
     const { pen, use } = this.#brush;
     const isVote = /vote/i.test(type);
@@ -179,7 +197,9 @@ export class LinkPainter {
     else pen.fill();
   }
 
-  /** On the side of the mark where no node is in the way, if there is one. */
+  /**
+   * Draws a label on whichever side of the message is free of nodes and other labels, if either is.
+   */
   #drawName(name: string, { x, y }: Point): void {
     const { pen, use, measure } = this.#brush;
     const text = name.replace(/Response$/, ' answer');

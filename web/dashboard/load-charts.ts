@@ -1,15 +1,18 @@
-/** Two charts over the time of the recording: how much clients did, and how long it took. */
+/**
+ * The web dashboard's two uPlot charts of client load over the whole recording: throughput, and p50
+ * and p99 latency. A vertical line marks the moment that the page is showing.
+ */
 import uPlot from 'uplot';
 import type { Scene } from '../../src/lab/recording/scene.js';
 import type { Chronicle } from './chronicle.js';
 import { element, put } from './elements.js';
 import { momentText } from './story.js';
 
-/** How often the time axis of a live cluster grows, even if there is no new load. */
+/** How often the time axis of a live cluster is extended, even without new load samples. */
 const growEveryMs = 500;
 
 interface Curve {
-  /** A colour of the theme. */
+  /** The name of a theme colour. */
   readonly colour: string;
   readonly dash?: number[];
 }
@@ -21,8 +24,9 @@ interface Span {
 
 export class LoadCharts {
   #charts: readonly uPlot[] = [];
-  /** The moment that the page shows, in s. */
+  /** The moment that the page is showing, in seconds. */
   #at = 0;
+  /** A fingerprint of the last drawing's inputs, used to skip redundant redraws. */
   #drawn = '';
 
   constructor() {
@@ -41,7 +45,7 @@ export class LoadCharts {
     put(element('latency-name'), scene.load?.isOfLeader ? 'Writes' : 'Latency');
     put(element('median'), msText(p50Ms));
     put(element('slowest'), msText(p99Ms));
-    // A step of half a pixel changes nothing that anybody could see.
+    // Quantize the time to about half a pixel, because a smaller move would not be visible.
     const step = (span.to - span.from) / 500;
     const drawn = [
       times.length,
@@ -112,7 +116,7 @@ export class LoadCharts {
   }
 }
 
-/** From two minutes on, as the timeline writes a moment. */
+/** Formats an axis label in seconds, or from two minutes on in the timeline's `h:mm:ss` format. */
 function axisText(seconds: number): string {
   return seconds < 120 ? `${seconds} s` : momentText(1_000 * seconds).replace(/\.0$/, '');
 }
@@ -124,7 +128,7 @@ function sizeIn(view: HTMLElement | null): { width: number; height: number } {
   };
 }
 
-/** A canvas does not know the variables of the page, but the style of an element does. */
+/** Resolves a CSS colour through a temporary element, because a canvas cannot use CSS variables. */
 function colourOf(value: string): string {
   const probe = document.createElement('i');
   probe.style.color = value;

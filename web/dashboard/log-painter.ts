@@ -1,16 +1,26 @@
-/** Draws logs side by side, with colours for terms, and finds entries that differ. */
+/**
+ * Draws the nodes' Raft logs on a canvas in the web dashboard, with one row per node and one column
+ * per log index. Entries are coloured by term, filled once committed, underlined once applied, and
+ * flagged if they conflict with the leader's log.
+ *
+ * The columns show the newest entries. If a log has diverged or fallen behind at an earlier index,
+ * a few columns show that position too.
+ */
 
 import { leadersOf } from '../../src/lab/recording/headline.js';
 import type { LogEntry, LogEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
 import type { Brush } from '../shared/brush.js';
 
-/** In pixels. Cells become wider where there is room. */
+/** Sizes in pixels. Cells are widened to fill the available space. */
 const cellWidthMin = 86;
 const cellGap = 3;
 const nameWidth = 30;
 
-/** A log that has not grown for so long is behind. The others are asked one after the other. */
+/**
+ * A shorter log counts as lagging only if it has not grown for this long. The nodes are polled one
+ * after another, so brief differences are expected.
+ */
 const behindMs = 1_000;
 
 interface Measures {
@@ -23,7 +33,7 @@ interface Cell {
   readonly entry: LogEntry;
   readonly isCommitted: boolean;
   readonly isApplied: boolean;
-  /** The leader has an entry of another term there. */
+  /** Whether the leader's entry at this index has a different term. */
   readonly isConflict: boolean;
 }
 
@@ -34,7 +44,7 @@ export class LogPainter {
   readonly #reference: LogEvent | undefined;
   #left = 0;
   #cellWidth = cellWidthMin;
-  /** The indexes that are seen. */
+  /** The log index shown in each column. */
   #columns: readonly number[] = [];
 
   constructor(brush: Brush, scene: Pick<Scene, 'nodes' | 'logs'>, measures: Measures) {
@@ -57,7 +67,7 @@ export class LogPainter {
       const text = `entry ${index.toLocaleString('en')}`;
       write(text, { x: x + 7, y: headHeight / 2, space: this.#cellWidth - 8, size: 11 });
       if (column === 0 || this.#columns[column - 1] === index - 1) continue;
-      // Entries were left out.
+      // Draw a dashed line where indexes were skipped.
       pen.setLineDash([2, 4]);
       pen.lineWidth = 1.5;
       pen.strokeRect(x - cellGap / 2, 4, 0, headHeight + rowHeight * names.length);
@@ -71,7 +81,7 @@ export class LogPainter {
     }
   }
 
-  /** The entries that are seen, for people who do not see them. */
+  /** Describes a node's visible entries in text, for screen readers. */
   textOf(name: string): string {
     const log = this.#scene.logs.get(name);
     if (log === undefined) return '';
@@ -143,12 +153,12 @@ export class LogPainter {
     write(`term ${entry.term}`, { x: x + 7, y: y + 8, space: width - 22, size: 10 });
     if (isConflict) this.#drawConflict(x + width - 15, y + 9);
     use('ink');
-    // The keys of the page's own clients have a suffix that only makes them unique.
+    // Hide the suffix on the demo clients' keys, which only serves to make them unique.
     const text = change ?? entry.text.replace(/^(\w+ demo-\d+)~\w+$/, '$1');
     write(text, { x: x + 7, y: y + 19.5, space: width - 10, size: 10 });
   }
 
-  /** The node is past this index, but only the end of its log is recorded. */
+  /** Draws an ellipsis for an entry that precedes the recorded tail of the node's log. */
   #drawEarlier(x: number, top: number): void {
     const { use, write } = this.#brush;
     use('faint');
@@ -162,13 +172,18 @@ export class LogPainter {
   }
 }
 
-/** The part of a configuration entry that fits in a cell. `undefined` for any other entry. */
+/**
+ * Returns a label for a configuration entry that fits in a cell, or `undefined` for any other
+ * entry.
+ */
 function changeText({ text }: LogEntry): string | undefined {
   if (text.startsWith('joint: ')) return 'joint phase';
   return text.startsWith('voters ') ? text.replace(/^.*, (?=learners )/s, '') : undefined;
 }
 
-/** The log that others have to agree with: the leader's, or else the one that would win. */
+/**
+ * Returns the log that the others are compared with: the leader's, or else the most up-to-date one.
+ */
 function referenceOf({ nodes, logs }: Pick<Scene, 'nodes' | 'logs'>): LogEvent | undefined {
   const [leader] = leadersOf(nodes);
   if (leader !== undefined) return logs.get(leader.id);
@@ -178,7 +193,10 @@ function referenceOf({ nodes, logs }: Pick<Scene, 'nodes' | 'logs'>): LogEvent |
 
 type DatedLog = LogEvent & { readonly at: number };
 
-/** The newest indexes. If a log has parted from the others earlier, that position is shown, too. */
+/**
+ * Chooses `count` log indexes to show: the newest ones, plus the earliest position at which a log
+ * diverges or lags.
+ */
 function columnsOf(
   logs: readonly DatedLog[],
   reference: LogEvent | undefined,
@@ -190,13 +208,17 @@ function columnsOf(
     .map((log) => partingOf(log, reference, newest))
     .filter((at) => at !== undefined);
   const parting = Math.max(1, Math.min(...partings, end) - 1);
-  // If the others are far ahead, there is nothing to compare there.
+  // If that position precedes the reference log's recorded tail, there is nothing to compare, so
+  // one column is enough.
   const early = parting < (reference?.first ?? 0) ? 1 : Math.min(3, Math.floor(count / 2));
   if (parting + count > end) return indexes(Math.max(1, Math.min(parting, end - count + 1)), count);
   return [...indexes(parting, early), ...indexes(end - count + early + 1, count - early)];
 }
 
-/** The first index at which a log is not like the leader's, unless it is only a moment behind. */
+/**
+ * Returns the first index at which `log` conflicts with or lags behind the reference log. Returns
+ * `undefined` if it matches, or is only momentarily behind.
+ */
 function partingOf(
   log: DatedLog,
   reference: LogEvent | undefined,

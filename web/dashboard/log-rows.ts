@@ -1,4 +1,8 @@
-/** The nodes as a table, and beside it their logs: the same index in the same column. */
+/**
+ * The web dashboard's node table. Each row gives a node's role, term, vote, commit index and last
+ * applied index, and a canvas next to the table shows its log, aligned so that equal indexes share
+ * a column. `LogPainter` draws the logs; this class manages the table and the hover text.
+ */
 
 import { conditionOf, standingOf } from '../../src/lab/recording/members.js';
 import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.js';
@@ -7,7 +11,7 @@ import { element, make, put } from './elements.js';
 import { LogPainter } from './log-painter.js';
 import { Surface } from './surface.js';
 
-/** In pixels. The table has the same heights (`page.css`). */
+/** Heights in pixels. They must match those of the table in `page.css`. */
 const headHeight = 22;
 const rowHeight = 36;
 
@@ -21,10 +25,10 @@ interface Row {
 
 export class LogRows {
   #rows: readonly Row[] = [];
-  /** All that the last picture was made of. */
+  /** The inputs of the last drawing, compared by identity to skip redundant redraws. */
   #drawn: readonly unknown[] = [];
   #painter: LogPainter | undefined;
-  /** Where the pointer is. */
+  /** The pointer's position over the canvas. */
   #spot: { readonly x: number; readonly y: number } | undefined;
   readonly #view = element('entries');
   readonly #surface = new Surface(this.#view);
@@ -41,7 +45,7 @@ export class LogRows {
     });
   }
 
-  /** Makes a row for each of these nodes. */
+  /** Rebuilds the table with one row for each of these nodes. */
   arrange(nodes: readonly string[]): void {
     this.#rows = nodes.map((name) => {
       const head = make('th', name);
@@ -67,7 +71,7 @@ export class LogRows {
     this.#drawn = next;
     const brush = this.#surface.clear();
     if (brush === undefined) return;
-    // Below the table, where there is no room beside it, the rows need names of their own.
+    // On a narrow page the canvas wraps below the table, so its rows need their own node names.
     const isBelow = this.#view.offsetLeft < 100;
     const { width } = this.#surface;
     this.#painter = new LogPainter(brush, { nodes, logs }, { width, headHeight, rowHeight });
@@ -81,7 +85,7 @@ export class LogRows {
     this.#tellEntry();
   }
 
-  /** What is in the entry under the pointer. */
+  /** Describes the log entry under the pointer. */
   #tellEntry(): void {
     const { x, y } = this.#spot ?? { x: -1, y: -1 };
     const name = this.#rows[Math.floor((y - headHeight) / rowHeight)]?.name;

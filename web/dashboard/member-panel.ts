@@ -1,4 +1,8 @@
-/** Who votes and who learns, and the buttons that add and remove nodes. */
+/**
+ * The web dashboard's membership panel. It lists the voters and learners, and has buttons to add,
+ * promote, replace and remove nodes. Each button sends an `Order`, a command to the live cluster's
+ * server.
+ */
 
 import type { Order, OrderResult } from '../../src/lab/recording/live.js';
 import { jointExplained, standingOf } from '../../src/lab/recording/members.js';
@@ -12,15 +16,15 @@ type NodeChange = keyof typeof verbs;
 
 interface Orders {
   readonly send: (order: Order) => Promise<OrderResult>;
-  /** Asks the person, if that is needed. */
+  /** Asks the user for confirmation if the command needs it, and returns whether to go ahead. */
   readonly isWanted: (order: Order) => boolean;
 }
 
 export class MemberPanel {
-  /** Whether a removal deletes files, so that the page asks first. */
+  /** Whether removing a node deletes files, in which case the user must confirm it. */
   hasDisks = false;
   #members: MembersEvent | undefined;
-  /** `undefined` while a link is chosen. */
+  /** The selected node, or `undefined` while a link is selected. */
   #node: string | undefined;
   readonly #orders: Orders;
 
@@ -74,14 +78,18 @@ export class MemberPanel {
     void this.#order({ order, node }, `${verbs[order].slice(0, -1)}ing ${node}…`);
   }
 
-  /** What was done shows on the page by itself. */
+  /**
+   * Sends a command, showing `doing` while it runs and the reason if it is rejected. Success needs
+   * no message, because the page then shows the new members.
+   */
   async #order(order: Order, doing: string): Promise<void> {
     if (!this.#orders.isWanted(order)) return;
     const line = element('change');
     line.className = '';
     put(line, doing);
     const { isDone, text } = await this.#orders.send(order);
-    // The refusal of a second change stays when the first one ends.
+    // If a second change was rejected in the meantime, keep its message when the first one
+    // succeeds.
     if (isDone && line.className !== '') return;
     line.className = isDone ? '' : 'refused';
     put(line, isDone ? '' : text);

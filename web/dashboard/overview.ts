@@ -1,10 +1,14 @@
-/** The whole recording on a line: who led, which faults there were, what clients did. */
+/**
+ * Draws the web dashboard's timeline strip, a canvas that spans the whole recording. From top to
+ * bottom it shows the leaders with elections and membership changes, the faults, and the outcomes
+ * of client calls.
+ */
 import type { Brush } from '../shared/brush.js';
 import { type Chronicle, callsBinMs } from './chronicle.js';
 import { element } from './elements.js';
 import { Surface } from './surface.js';
 
-/** In pixels from the top. */
+/** The positions and heights of the strip's three rows, in pixels from the top. */
 const leaderTop = 2;
 const leaderHeight = 22;
 const faultTop = 28;
@@ -24,7 +28,8 @@ export class Overview {
   draw(chronicle: Chronicle, { from, to }: Window): void {
     const { reigns, faults, happenings, calls } = chronicle;
     const counts = [reigns.length, faults.length, happenings.length, calls.size];
-    // A live recording becomes longer all the time. The strip follows it in steps of a pixel.
+    // A live recording grows continuously, so redraw only when the scale has changed by about a
+    // pixel.
     const { width, version } = this.#surface;
     const drawn = [version, ...counts, Math.floor(Math.log1p(to - from) * width), from].join(' ');
     if (drawn === this.#drawn) return;
@@ -50,7 +55,8 @@ function drawReigns(
 ): void {
   for (const [number, { id, term, from, to }] of reigns.entries()) {
     const [left, right] = [xOf(from), xOf(to)];
-    // Of an older leader that does not know yet, the lower edge stays in sight.
+    // If an earlier leader has not yet stepped down, draw this bar shorter so that both stay
+    // visible.
     const isSecond = reigns.slice(0, number).some((before) => before.to > from);
     const height = isSecond ? leaderHeight - 6 : leaderHeight;
     use(`term-${term % 6}`);
@@ -85,7 +91,7 @@ function drawFaults({ pen, use, write }: Brush, { faults }: Chronicle, xOf: Posi
   }
 }
 
-/** A mark for each change of the members, and a bar for each joint phase. */
+/** Draws a mark for each membership change, and a bar for each period of joint consensus. */
 function drawChanges({ pen, use }: Brush, chronicle: Chronicle, xOf: Position): void {
   const top = leaderTop + leaderHeight;
   use('joint');

@@ -1,4 +1,14 @@
-/** The page of a cluster: live, recorded or simulated. It knows recordings only. */
+/**
+ * Browser entry point of the web dashboard, which visualizes a Raft cluster. The same page shows a
+ * live cluster, a recorded run or a simulation, because all three arrive as a recording: a
+ * time-ordered list of events, either embedded in the page or streamed from the server.
+ *
+ * Events flow into a `Projector`, which computes the cluster's state (a `Scene`) at any moment, and
+ * a `Chronicle`, which summarizes the whole recording. On each animation frame, `show` advances the
+ * `Playhead` and passes the scene at that time to the widgets: the ring of nodes, the log table,
+ * the charts and so on. User actions go back to the server as commands (`Order`). A live page also
+ * has a second view for the store's data, `StorePage`.
+ */
 
 import { confirmationFor } from '../../src/lab/recording/consequence.js';
 import {
@@ -29,11 +39,13 @@ import { type Choice, Ring } from './ring.js';
 import { StorePage } from './store/store-page.js';
 import { momentText, Story } from './story.js';
 
-/** The page remembers the last five minutes of a live cluster, and up to one more. */
+/**
+ * For a live cluster, the page keeps the last five minutes of events, plus up to one more minute.
+ */
 const rememberedMs = 300_000;
 const spareMs = 60_000;
 
-/** Texts change ten times a second. Only the ring moves with every picture. */
+/** Text is updated ten times per second. Only the ring is redrawn on every animation frame. */
 const textMs = 100;
 
 const given = JSON.parse(element('data').textContent ?? '') as PageData;
@@ -41,11 +53,14 @@ let { recording, isLive } = given;
 let projector = new Projector();
 let chronicle = new Chronicle();
 let playhead = new Playhead(isLive);
-/** The verdict that was there when the next one was asked for. */
+/**
+ * The verdict that was showing when the user requested a new check, or `'none'` if no check is
+ * pending.
+ */
 let verdictBefore: Scene['verdict'] | 'none' = 'none';
 let isConnected = false;
 let { access = 'control', isAttached = false } = given;
-/** The members that the parts of the page show. */
+/** The membership that the widgets are currently laid out for. */
 let shown: MembersEvent | undefined;
 let chosen: Choice = [''];
 let toldAt = Number.NEGATIVE_INFINITY;
@@ -86,7 +101,7 @@ const store =
   });
 const scrub = element<HTMLInputElement>('scrub');
 
-/** Shows a recording from its first moment, or a live cluster as it is now. */
+/** Loads a recording and shows it from the start, or shows a live cluster at the present moment. */
 function open(next: PageData): void {
   ({ recording, isLive } = next);
   remember(recording.events);
@@ -108,6 +123,7 @@ function open(next: PageData): void {
   arrange(projector.sceneAt(playhead.at).members);
 }
 
+/** Shows or hides controls according to what the server allows. */
 function tellRights(): void {
   document.body.classList.toggle('read-only', isLive && access === 'read');
   document.body.classList.toggle('no-control', isLive && access !== 'control');
@@ -116,7 +132,7 @@ function tellRights(): void {
   element<HTMLInputElement>('line').placeholder = examples;
 }
 
-/** Lets all parts show the members of a moment. */
+/** Updates all widgets for a membership, and resets the selection if a selected node is gone. */
 function arrange(members: MembersEvent): void {
   if (members === shown) return;
   const { nodes } = members;
@@ -128,6 +144,7 @@ function arrange(members: MembersEvent): void {
   choose(chosen.every((name) => nodes.includes(name)) ? chosen : [nodes[0] ?? '']);
 }
 
+/** Replaces all stored events with these. */
 function remember(events: readonly RecordedEvent[]): void {
   projector = new Projector(events, recording.nodes);
   chronicle = new Chronicle();
@@ -163,13 +180,16 @@ async function send(order: Order): Promise<OrderResult> {
   return (await connection?.order(order)) ?? { isDone: false, text: 'This recording has ended.' };
 }
 
-/** If the cluster is that of a program, the person has to confirm what could hurt it. */
+/**
+ * Returns whether to send these commands. If an application is using the cluster, the user must
+ * confirm any that could disrupt it.
+ */
 function isWanted(...orders: Order[]): boolean {
   const question = isAttached && confirmationFor(orders, projector.sceneAt(projector.endsAt));
   return !question || confirm(question);
 }
 
-/** Gives orders, and tells if one was refused. What was done shows on the page by itself. */
+/** Sends commands, and shows the reason if one is rejected. Their effects arrive as events. */
 function order(...orders: Order[]): void {
   if (!isWanted(...orders)) return;
   for (const one of orders) {
@@ -203,7 +223,7 @@ function seekEvent(step: -1 | 1): void {
   if (at !== undefined) seek(at);
 }
 
-/** One picture. */
+/** Renders one animation frame and schedules the next. */
 function show(screenMs: number): void {
   requestAnimationFrame(show);
   if (document.body.classList.contains('on-store')) {
@@ -223,10 +243,11 @@ function show(screenMs: number): void {
   tell(scene, end);
 }
 
+/** Updates everything except the ring. Runs at most once per `textMs`. */
 function tell(scene: Scene, end: number): void {
   const span = { from: begin(), to: end };
   put(element('headline'), headline(scene));
-  // The faults have a list of their own.
+  // Omit active faults from this line, because they have their own list.
   put(element('subline'), scene.faults.size === 0 ? subline(scene) : remarksOf(scene));
   rows.show(scene);
   controls.show(scene);
@@ -243,11 +264,11 @@ function tellTime({ at, hopMs, lastCall }: Scene, end: number): void {
   scrub.min = String(begin());
   scrub.max = String(end);
   scrub.value = String(at);
-  // A screen reader would read each change of a moment that passes.
+  // Use a constant label during playback, or a screen reader would announce every change of time.
   const moment = isFollowing ? 'now' : isPlaying ? 'playing' : momentText(at);
   scrub.setAttribute('aria-valuetext', moment);
   put(element('moment'), isFollowing ? '' : `${momentText(at)} of ${momentText(end)}`);
-  // While time passes, calls are too many to be read.
+  // Hide the last call during playback, when calls change too quickly to read.
   put(
     element('call'),
     isPlaying || !lastCall ? '' : `Last call: ${lastCall.text} (${lastCall.outcome})`,
@@ -256,7 +277,7 @@ function tellTime({ at, hopMs, lastCall }: Scene, end: number): void {
   element('now').hidden = !isLive;
   element('play').setAttribute('aria-label', isPlaying ? 'Stop' : 'Play');
   element('play').classList.toggle('playing', isPlaying);
-  // The dial of a live cluster slows the cluster down.
+  // On a live cluster the slider slows down the cluster itself, which requires `control` access.
   element('pace').hidden = isFollowing && access !== 'control';
   dial.show(isFollowing, { hopMs, slowness: 1 / rate });
 }
@@ -293,7 +314,7 @@ document.addEventListener('drop', (event) => {
 element('save').addEventListener('click', () =>
   saveRecording({ ...recording, events: projector.events }),
 );
-// The server still has all that this page has forgotten meanwhile.
+// Reload to return to the live cluster. The server still has the events that this page discarded.
 element('back').addEventListener('click', () => location.reload());
 element('play').addEventListener('click', play);
 element('before').addEventListener('click', () => seekEvent(-1));
@@ -305,7 +326,7 @@ scrub.addEventListener('input', () => seek(Number(scrub.value)));
 element('check').addEventListener('click', () => {
   verdictBefore = projector.sceneAt(playhead.at).verdict;
   put(element('verdict'), 'Checking…');
-  // If it works, the recording has the verdict.
+  // On success, the verdict arrives as an event in the recording.
   void send({ order: 'check' }).then(({ isDone, text }) => {
     if (!isDone) put(element('verdict'), text);
   });

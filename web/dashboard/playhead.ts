@@ -1,20 +1,27 @@
 /**
- * Which moment of a recording is shown. Times of the recording and of the screen are both in ms.
+ * The web dashboard's playback position (`at`) within a cluster recording. The playhead either
+ * follows a live cluster, plays at some speed, or is paused.
+ *
+ * Two clocks are involved, both in milliseconds: the recording's, and the browser's (`screenMs`).
+ * For a live cluster, the offset between them is estimated from the arrival of events.
  */
 
-/** The page is this far behind a live cluster, so that it has all events of the moment it shows. */
+/**
+ * The page lags this far behind a live cluster, so that all events for the displayed moment have
+ * arrived.
+ */
 const behindMs = 200;
 
 export class Playhead {
   at = 0;
-  /** Whether it stays with the newest moment of a live cluster. */
+  /** Whether the playhead tracks the latest moment of a live cluster. */
   isFollowing: boolean;
   isPlaying = true;
-  /** How much of the recording passes while one ms passes on the screen. */
+  /** The playback speed: milliseconds of recording per millisecond of real time. */
   rate = 1;
-  /** The time of the screen at the last move. */
+  /** The browser's time at the last call of `move`. */
   #movedMs: number | undefined;
-  /** How far the clock of the recording is ahead of that of the screen. */
+  /** How far the recording's clock is ahead of the browser's. */
   #ahead = Number.NEGATIVE_INFINITY;
 
   constructor(isLive: boolean) {
@@ -22,19 +29,20 @@ export class Playhead {
   }
 
   /**
-   * A live cluster was as far as `at` when the screen's clock said `screenMs`. With `isNew` it may
-   * be another cluster, whose clock began later.
+   * Updates the clock offset, given that a live cluster had reached `at` at the browser's time
+   * `screenMs`. `isNew` resets the offset, because a new connection may be to a different cluster
+   * whose clock started later.
    */
   onEvents(at: number, { screenMs, isNew }: { screenMs: number; isNew: boolean }): void {
     this.#ahead = isNew ? at - screenMs : Math.max(this.#ahead, at - screenMs);
   }
 
-  /** The newest moment that can be shown of a live cluster. */
+  /** Returns the latest moment of a live cluster that can be shown. */
   now(screenMs: number): number {
     return Math.max(0, this.#ahead + screenMs - behindMs);
   }
 
-  /** Moves on to this time of the screen. */
+  /** Advances the playhead to the browser's time `screenMs`, but not beyond `end`. */
   move(screenMs: number, { end }: { readonly end: number }): void {
     const passed = screenMs - (this.#movedMs ?? screenMs);
     this.#movedMs = screenMs;
@@ -42,7 +50,7 @@ export class Playhead {
     else if (this.isPlaying) this.at = Math.min(end, this.at + passed * this.rate);
   }
 
-  /** Shows another moment, and stays there. */
+  /** Jumps to a moment and pauses there. */
   seek(at: number): void {
     this.at = at;
     this.isFollowing = false;

@@ -1,8 +1,12 @@
-/** A line for calls at any node or a chosen one, and what the cluster answered. */
+/**
+ * The web dashboard's console. The user types a command such as `set x 1`, which is sent to any
+ * node or to a selected one, and the result is appended to a transcript. The arrow keys recall
+ * earlier commands.
+ */
 import type { Order, OrderResult } from '../../src/lab/recording/live.js';
 import { element, make } from './elements.js';
 
-/** So many answers stay in sight. */
+/** The number of commands that the transcript keeps, each with its result. */
 const answersMax = 100;
 
 export class Prompt {
@@ -31,12 +35,12 @@ export class Prompt {
     });
   }
 
-  /** Begins another recording. */
+  /** Clears the transcript for a new recording. */
   open(): void {
     this.#answers.replaceChildren();
   }
 
-  /** Offers these nodes. The chosen one stays chosen while it exists. */
+  /** Rebuilds the node selector. The current selection is kept if that node still exists. */
   arrange(nodes: readonly string[]): void {
     const { value } = this.#node;
     const options = nodes.map((name) => new Option(`only ${name}`, name));

@@ -1,24 +1,30 @@
-/** Recordings in files: one that was saved by this page, or JSON. */
+/**
+ * Saves and opens cluster recordings in the web dashboard. A recording is saved as a copy of the
+ * page with the events embedded, and can be opened from such a page or from plain JSON.
+ */
 
 import type { PageData } from '../../src/lab/recording/live.js';
 import type { RecordedEvent, Recording } from '../../src/lab/recording/recording.js';
 
-/** The data of a page, or a bare recording. Earlier releases saved `film` and `shots`. */
+/**
+ * The JSON in a saved file: either a page's data or a bare recording. Earlier releases used the
+ * names `film` and `shots` for `recording` and `events`.
+ */
 interface Saved extends Partial<Recording> {
   readonly recording?: Saved;
   readonly film?: Saved;
   readonly shots?: Recording['events'];
 }
 
-/** The page before anything was shown on it. */
+/** A copy of the page before anything was rendered into it. */
 const blank = document.documentElement.cloneNode(true) as HTMLElement;
 
-/** Saves the page itself with a recording in it. The file needs no server and no network. */
+/** Downloads the page with `recording` embedded in it. The file needs no server or network. */
 export function saveRecording(recording: Recording): void {
   const copy = blank.cloneNode(true) as HTMLElement;
   const slot = copy.querySelector('#data');
   const content: PageData = { recording, isLive: false };
-  // Nothing in the recording may end its element.
+  // Escape `<`, so that nothing in the recording can close the enclosing element.
   if (slot) slot.textContent = JSON.stringify(content).replace(/</g, '\\u003c');
   const title = copy.querySelector('title');
   if (title) title.textContent = recording.title;
@@ -31,7 +37,10 @@ export function saveRecording(recording: Recording): void {
   URL.revokeObjectURL(link.href);
 }
 
-/** The recording in a file. Rejects with a sentence if there is none. */
+/**
+ * Reads the recording in a saved page or JSON file. Rejects with a message for the user if it has
+ * none.
+ */
 export async function readRecording(file: File): Promise<Recording> {
   const text = await file.text();
   const isPage = text.trimStart().startsWith('<');
@@ -44,12 +53,12 @@ export async function readRecording(file: File): Promise<Recording> {
     const recording = { ...rest, events: events as Recording['events'] };
     if (isRecording(recording)) return recording as Recording;
   } catch {
-    // Told below.
+    // The error is reported below.
   }
   throw new Error(`${file.name} is not a recording of a cluster.`);
 }
 
-/** Checks the outline of a recording, not each field. May throw if it is something else. */
+/** Checks the overall shape of a recording, but not every field. May throw on malformed input. */
 function isRecording({ title, nodes = [], events }: Partial<Recording>): boolean {
   const hasNames = nodes.length > 0 && [title, ...nodes].every((name) => typeof name === 'string');
   return hasNames && Array.isArray(nodes) && Array.isArray(events) && events.every(isEvent);

@@ -1,11 +1,16 @@
-/** Where nodes and links lie in the ring, and which links a line crosses. */
+/**
+ * The geometry of the web dashboard's ring view, in which a cluster's nodes are arranged in a
+ * circle with a link between every pair. `RingShape` computes their pixel positions for a given
+ * canvas size, and does hit testing: which link is under the pointer, and which links a dragged
+ * line crosses.
+ */
 
 export interface Point {
   readonly x: number;
   readonly y: number;
 }
 
-/** One direction of a link, from the edge of a node to that of the other. */
+/** One direction of a link, from the edge of one node to the edge of the other. */
 export interface RingLane {
   readonly from: string;
   readonly to: string;
@@ -13,12 +18,12 @@ export interface RingLane {
   readonly end: Point;
 }
 
-/** The two directions of a link lie so far beside its middle. */
+/** The offset of each direction from the link's centre line, in pixels. */
 const besideMiddle = 4;
 
 export class RingShape {
   readonly width: number;
-  /** Of a node. */
+  /** The radius of a node's circle. */
   readonly radius: number;
   readonly positions: ReadonlyMap<string, Point>;
   readonly lanes: readonly RingLane[];
@@ -27,13 +32,13 @@ export class RingShape {
     this.width = width;
     const space = Math.min(width, height);
     const wanted = Math.max(24, Math.min(52, space / (nodes.length < 6 ? 8 : 10)));
-    // Neighbours keep a gap of a quarter of their width.
+    // Limit the radius so that adjacent nodes stay a quarter of their diameter apart.
     const sine = Math.sin(Math.PI / Math.max(2, nodes.length));
     this.radius = Math.max(1, Math.min(wanted, ((space / 2 - 8) * sine) / (1.25 + sine)));
     const angles = nodes.map((_, number) => (2 * Math.PI * number) / nodes.length - Math.PI / 2);
     const [left, right] = ends(angles.map(Math.cos));
     const [top, bottom] = ends(angles.map(Math.sin));
-    // A ring that is a little wider or higher than round uses the room better.
+    // Let the ring stretch slightly into an ellipse, to make better use of the space.
     const [across, down] = [width, height].map((size) => size / 2 - this.radius - 8) as Pair;
     const [stretch, rise] = [(2 * across) / (right - left), (2 * down) / (bottom - top)];
     this.positions = new Map(
@@ -49,7 +54,7 @@ export class RingShape {
     );
   }
 
-  /** The link near a point. */
+  /** Returns the link closest to a point, if one is within 12 pixels. */
   linkAt(point: Point): readonly [string, string] | undefined {
     const near = this.lanes
       .map(({ from, to, begin, end }) => ({ from, to, apart: distance(point, begin, end) }))
@@ -58,7 +63,7 @@ export class RingShape {
     return near && pair(near.from, near.to);
   }
 
-  /** The links that a line from `a` to `b` crosses. */
+  /** Returns the links that the line segment from `a` to `b` crosses. */
   linksAcross(a: Point, b: Point): (readonly [string, string])[] {
     return this.lanes
       .filter(({ from, to }) => from < to)
@@ -85,13 +90,15 @@ export class RingShape {
 
 type Pair = [number, number];
 
-/** The least and the greatest; they differ, even for a single node. */
+/**
+ * Returns the minimum and maximum, widened if necessary so that they differ even for a single node.
+ */
 function ends(numbers: readonly number[]): Pair {
   const [least, greatest] = [Math.min(...numbers), Math.max(...numbers)];
   return greatest - least > 0.01 ? [least, greatest] : [least - 1, greatest + 1];
 }
 
-/** A link has one name, whichever end comes first. */
+/** Returns a link's two node names in sorted order, so that both directions have the same key. */
 export function pair(a: string, b: string): readonly [string, string] {
   return a < b ? [a, b] : [b, a];
 }

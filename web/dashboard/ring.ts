@@ -1,4 +1,8 @@
-/** The ring: nodes as buttons, and below them a canvas with links, traffic and messages. */
+/**
+ * The web dashboard's main view of a cluster: the nodes arranged in a circle. Each node is a
+ * button, on top of a canvas that shows links, traffic, messages and election timers. The user can
+ * click a node or link to select it, or drag a line across links to cut them.
+ */
 
 import { rolesExplained } from '../../src/lab/recording/headline.js';
 import { conditionOf, learnerExplained, standingOf } from '../../src/lab/recording/members.js';
@@ -10,18 +14,21 @@ import { type Point, pair, RingShape } from './ring-shape.js';
 import { Surface } from './surface.js';
 import { drawTimers } from './timer-painter.js';
 
-/** A node, or the link between two. */
+/** The current selection: one node, or the link between two. */
 export type Choice = readonly [string] | readonly [string, string];
 
 export interface RingListeners {
   readonly choose: (choice: Choice) => void;
-  /** A line was drawn across these links. `undefined` if the recording cannot be changed. */
+  /**
+   * Called when the user has dragged a line across these links, which is possible only if `canCut`
+   * is set.
+   */
   readonly cut: (links: readonly (readonly [string, string])[]) => void;
 }
 
-/** In pixels. A smaller node has no room for its term. */
+/** In pixels. A node with a smaller radius has no space to show its term. */
 const crowdedRadius = 28;
-/** A smaller one has no room for its role. */
+/** A node with a smaller radius has no space to show its role. */
 const tinyRadius = 22;
 
 const meanings = new Map(Object.entries({ ...rolesExplained, learner: learnerExplained }));
@@ -32,9 +39,9 @@ export class Ring {
   #members: MembersEvent | undefined;
   #choice: Choice | undefined;
   #shape = new RingShape([], { width: 1, height: 1 });
-  /** The version of the canvas that the shape is made for. */
+  /** The canvas version (`Surface.version`) for which `#shape` was computed. */
   #version = -1;
-  /** The line that is being drawn. */
+  /** The points of the line that the user is dragging. */
   #stroke: Point[] | undefined;
   #pointed: readonly [string, string] | undefined;
   readonly #view = element('ring');
@@ -54,7 +61,9 @@ export class Ring {
     });
   }
 
-  /** Shows these nodes. The button of a node that stays is kept: it may have the focus. */
+  /**
+   * Sets the nodes to show. Existing buttons are reused, because one of them may have the focus.
+   */
   arrange(nodes: readonly string[]): void {
     this.#nodes = nodes;
     this.#version = -1;
@@ -82,7 +91,7 @@ export class Ring {
     }
   }
 
-  /** `rate`: how fast the recording is shown. */
+  /** Draws one animation frame. `rate` is the playback speed, and `screenMs` the browser's time. */
   draw(scene: Scene, { rate, screenMs }: { rate: number; screenMs: number }): void {
     if (this.#version !== this.#surface.version) this.#layOut();
     if (scene.members !== this.#members) this.#shown.clear();
@@ -113,6 +122,7 @@ export class Ring {
     }
   }
 
+  /** Updates the text and style of a node's button, if the node's state has changed. */
   #tell(name: string, { nodes, members }: Scene): void {
     const node = nodes.get(name);
     const button = this.#buttons.get(name);
@@ -170,7 +180,7 @@ export class Ring {
   }
 }
 
-/** What is wrong with links, by `pair`. */
+/** Returns the condition of every impaired link, keyed by its sorted node names (`pair`). */
 function conditionsOf({ faults, nodes }: Scene): ReadonlyMap<string, LinkCondition> {
   const conditions = new Map<string, LinkCondition>();
   const all = [...nodes.values()];
@@ -187,7 +197,10 @@ function conditionsOf({ faults, nodes }: Scene): ReadonlyMap<string, LinkConditi
   return conditions;
 }
 
-/** What crosses the screen within three pictures is seen as traffic, not as a message. */
+/**
+ * Whether a message stays on screen long enough to be drawn individually. One that arrives within
+ * about three frames is shown only as traffic.
+ */
 function isSlowEnough({ at, until }: SentMessage, rate: number): boolean {
   return until === null || (until - at) / rate > 50;
 }

@@ -1,13 +1,17 @@
-/** What happened, as sentences that lead to their moment. */
+/**
+ * The web dashboard's event list. It shows the notable events of a cluster recording, such as
+ * elections and faults, as sentences with the newest first. Clicking one seeks playback to its
+ * time.
+ */
 import { timeText } from '../../src/lab/recording/lanes.js';
 import type { Chronicle, Happening } from './chronicle.js';
 import { element, make, makeButton } from './elements.js';
 
-/** So many sentences are shown, the newest first. */
+/** The maximum number of events in the list. */
 const linesMax = 300;
 
 export class Story {
-  /** The first happening of the recording that is shown. Another one means another recording. */
+  /** The first event of the displayed recording. If it changes, the list is rebuilt. */
   #first: Happening | undefined;
   #count = 0;
   #at = -1;
@@ -18,13 +22,14 @@ export class Story {
     this.#seek = seek;
   }
 
+  /** Adds any new events, and marks those later than the playback time `at`. */
   show({ happenings }: Chronicle, at: number): void {
     if (happenings[0] !== this.#first) this.#list.replaceChildren();
     if (happenings[0] !== this.#first) this.#count = 0;
     this.#first = happenings[0];
     const isSame = this.#count === happenings.length && this.#at === at;
     if (isSame) return;
-    // Lines that are there already stay: one of them may have the focus.
+    // Keep the existing lines, because one of them may have the focus.
     for (const happening of happenings.slice(Math.max(this.#count, happenings.length - linesMax))) {
       this.#list.prepend(this.#lineOf(happening));
     }
@@ -46,7 +51,7 @@ export class Story {
   }
 }
 
-/** `12.3 s`, `0:02:05.0`. */
+/** Formats a time in a recording, such as `12.3 s` or `0:02:05.0`. */
 export function momentText(at: number): string {
   return timeText(at, { decimals: 1 });
 }

@@ -1,24 +1,31 @@
-/** A canvas that fills its element, sharp on every screen and in the colours of the theme. */
+/**
+ * A canvas for the web dashboard that fills its container. It tracks the container's size, scales
+ * for the device pixel ratio, and provides a `Brush` with the current light or dark theme's
+ * colours.
+ */
 import { Brush } from '../shared/brush.js';
 
 export class Surface {
   width = 1;
   height = 1;
   brush: Brush | undefined;
-  /** Counts the changes of size and theme. After each of them the canvas is empty. */
+  /**
+   * Incremented on every change of size or theme. Each such change clears the canvas, so callers
+   * compare this to know when to redraw.
+   */
   version = 0;
   readonly #canvas: HTMLCanvasElement;
 
   constructor(view: HTMLElement) {
     this.#canvas = view.querySelector('canvas') as HTMLCanvasElement;
-    // To ask for the size in each picture would cost more than the picture.
+    // Observe the size, because querying it on every frame would cost more than drawing the frame.
     new ResizeObserver(() => this.#fit(view)).observe(view);
     const dark = window.matchMedia('(prefers-color-scheme: dark)');
     dark.addEventListener('change', () => this.#fit(view));
     this.#fit(view);
   }
 
-  /** An empty canvas, measured in pixels of the page. */
+  /** Clears the canvas and returns its brush, which draws in CSS pixels. */
   clear(): Brush | undefined {
     this.brush?.pen.clearRect(0, 0, this.width, this.height);
     return this.brush;

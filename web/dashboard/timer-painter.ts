@@ -1,9 +1,12 @@
-/** Draws what is left of each election timer, as an arc around its node. */
+/**
+ * Draws the election timers in the web dashboard's ring of nodes. Each running node other than a
+ * leader gets an arc around it, which shrinks as its election timeout approaches.
+ */
 import type { Scene } from '../../src/lab/recording/scene.js';
 import type { Brush } from '../shared/brush.js';
 import type { RingShape } from './ring-shape.js';
 
-/** In pixels. The arc fits between a node and the outline of a chosen one. */
+/** In pixels. The arc fits between a node and its selection outline. */
 const arc = { gap: 3.5, width: 4 } as const;
 const top = -Math.PI / 2;
 
