@@ -1,10 +1,10 @@
 /**
  * The Keyv adapter's storage when it has no `bytesMax`: each entry is an ordinary store key.
  *
- * Different Keyv versions use different key layouts, called _places_ (`keyv-places.ts`). A read
- * checks all places of the namespace. A write goes to the current place (`own`) and atomically
- * deletes the entry from the `earlier` ones, which migrates it. A key that cannot be stored
- * verbatim is replaced by its hash, and the original is kept in the value.
+ * Different Keyv versions use different key layouts (`keyv-places.ts`). A read checks all layouts
+ * of the namespace. A write uses the current layout and atomically deletes the entry from the
+ * earlier ones, which migrates it. A key that cannot be stored verbatim is replaced by its hash,
+ * and the original is kept in the value.
  */
 import type { CodecName } from '../../api/codec.js';
 import type { Value } from '../../api/store.js';
@@ -108,7 +108,7 @@ export class KeyvEntries implements PlainEntries<unknown> {
     }
   }
 
-  /** Returns each Keyv key's store key in every place, in order of precedence. */
+  /** Returns each Keyv key's store key in every layout, in order of precedence. */
   #storeKeysOf(keys: readonly string[]): { place: Place; key: string }[][] {
     return keys.map((key) => {
       const { own, earlier } = placesOfKey(this.#places, key);
@@ -118,8 +118,8 @@ export class KeyvEntries implements PlainEntries<unknown> {
 }
 
 /**
- * Decodes a store entry. Returns `undefined` if it does not exist, or if its key lacks the place's
- * `keyPrefix` and so belongs to another place.
+ * Decodes a store entry. Returns `undefined` if it does not exist, or if its key lacks the layout's
+ * `keyPrefix` and so belongs to another layout.
  */
 function unpack(
   { prefix, keyPrefix }: Place,

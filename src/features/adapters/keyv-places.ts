@@ -1,6 +1,6 @@
 /**
  * Maps a Keyv namespace to store keys for the Keyv adapter. Keyv versions pass keys in different
- * forms, so there are several layouts, each called a _place_:
+ * forms, so there are several key layouts:
  *
  *     keyv/NAMESPACE/NAMESPACE:KEY   Keyv 5 and earlier, whose default namespace is `keyv`
  *     keyv/NAMESPACE/KEY             the same without `useKeyPrefix`, or without a namespace
@@ -8,7 +8,7 @@
  *     keyv6/NAMESPACE/KEY            Keyv 6
  *
  * With Keyv 6, the adapter reads all four, so data survives an upgrade, and a write moves the entry
- * to the last. Keyv 6 cannot write to Keyv 5's place, because there `a` and `NAMESPACE:a` would be
+ * to the last. Keyv 6 cannot write in Keyv 5's layout, because there `a` and `NAMESPACE:a` would be
  * the same key.
  */
 import type { RaftError } from '../../base/errors.js';
@@ -23,12 +23,12 @@ export interface Place {
   readonly keyPrefix: string;
 }
 
-/** All the places in which a namespace's entries may be. */
+/** All the layouts in which a namespace's entries may be stored. */
 export interface Places {
-  /** The place that writes go to. */
+  /** The layout that writes use. */
   readonly own: Place;
   /**
-   * Older places. A write deletes the key from these, so an entry found here is newer than the one
+   * Older layouts. A write deletes the key from these, so an entry found here is newer than the one
    * in `own`.
    */
   readonly earlier: readonly Place[];
@@ -38,12 +38,12 @@ export interface Places {
    */
   readonly caches: CacheNames;
   /**
-   * If several Keyv instances share one adapter, their namespaces. `own` is the place of the last.
+   * If several Keyv instances share one adapter, their namespaces. `own` belongs to the last one.
    */
   readonly shared?: readonly string[];
 }
 
-/** Returns the places for Keyv 5 and earlier, which prefix keys with the namespace themselves. */
+/** Returns the layouts for Keyv 5 and earlier, which prefix keys with the namespace themselves. */
 export function placesOfKeyv5(namespace: string): Places {
   const own = { prefix: prefixOf('keyv', namespace), keyPrefix: '' };
   return { own, earlier: [], caches: [cacheNameOf('keyv', namespace)] };
@@ -63,9 +63,9 @@ export function placesOfKeyv6(namespace: string): Places {
 }
 
 /**
- * Returns the places of one key. If several Keyv instances share the adapter, only the key's prefix
- * shows which namespace it belongs to. balsa 0.2.0 stored all such keys in the last instance's
- * namespace, so that is included as an earlier place.
+ * Returns the layouts of one key. If several Keyv instances share the adapter, only the key's
+ * prefix shows which namespace it belongs to. balsa 0.2.0 stored all such keys in the last
+ * instance's namespace, so that is included as an earlier layout.
  */
 export function placesOfKey(places: Places, key: string): Places {
   if (typeof key !== 'string') throw invalidValue('key', key, 'a string');
@@ -82,7 +82,7 @@ export function sharedAdapter(): RaftError {
   return invalidOption('store', 'is the KeyvStore of another Keyv', 'a new KeyvStore for each');
 }
 
-/** Returns the store key for a Keyv key in a place. */
+/** Returns the store key for a Keyv key in the given layout. */
 export function keyIn({ prefix, keyPrefix }: Place, key: string): string {
   return prefix + storableKey(keyPrefix + key);
 }

@@ -17,7 +17,8 @@
  * bound forever. A pass can therefore crash at any step, or run concurrently with another. Its
  * heartbeat only avoids duplicate work.
  *
- * "Old pages" are the page directory in which format version 1 accounts for space (`version-1.ts`).
+ * Processes that use format version 1 account for space in a directory of pages instead
+ * (`version-1.ts`). If `hasOldPages` is set, the pass also replaces that directory.
  */
 import { afterInBackground, nowMs } from '../../shared/ambient.js';
 import type { CacheSpace } from '../format/space.js';
@@ -95,8 +96,8 @@ export class Sweep {
    */
   async begin(): Promise<boolean> {
     const [space, usageCounters] = [this.#space, this.#usageCounters];
-    // Until one pass has deleted them, old pages may be left over from a version 1 process that
-    // exited long ago. After that, they show that such a process is still writing.
+    // Until one pass has deleted them, version 1 pages may be left over from a process that exited
+    // long ago. After that, they show that such a process is still writing.
     const isInherited = usageCounters.sweep.keptBytes === 0;
     if (this.#hasOldPages && !isInherited) usageCounters.sweep.sharedAt = nowMs();
     const write = usageCounters

@@ -2,10 +2,11 @@
  * Acquires, fills and releases the _load locks_ that let only one caller of the cache's `getOrLoad`
  * load a missing key.
  *
- * A load lock (`claim`) is a record written at the entry's own key. It has a unique token, carries
- * the entry's tags, and is attached to a lease so that it disappears if its holder dies. The loaded
- * value replaces the lock only if the lock is still there, and inherits its tag tokens. A delete,
- * overwrite or invalidation during the load therefore keeps the stale result from being served.
+ * A load lock (a "claim" in the stored format) is a record written at the entry's own key. It has a
+ * unique token, carries the entry's tags, and is attached to a lease so that it disappears if its
+ * holder dies. The loaded value replaces the lock only if the lock is still there, and inherits its
+ * tag tokens. A delete, overwrite or invalidation during the load therefore keeps the stale result
+ * from being served.
  */
 import { outcomeSaidBy } from '../../../api/write-outcome.js';
 import { isRaftError } from '../../../base/errors.js';

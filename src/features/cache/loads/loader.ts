@@ -4,12 +4,14 @@
  *
  *     write a load lock at the key ──> load ──> replace the lock with the value, if still there
  *
- * Callers in the same handle share the load's promise, and other handles poll the key. If the store
- * is full, down or slow, the value is loaded without a lock and is not cached.
+ * Callers in the same handle (one `openCache` result) share the load's promise, and other handles
+ * poll the key. If the store is full, down or slow, the value is loaded without a lock and is not
+ * cached.
  *
- * The load lock (`claim`) also proves that the value is fresh, because anything that would delete
- * or invalidate the entry cancels the lock too. A caller may therefore use the result of a load
- * only if it has seen that load's lock in the store, or if the load began after its own call.
+ * The load lock (a "claim" in the stored format) also proves that the value is fresh, because
+ * anything that would delete or invalidate the entry cancels the lock too. A caller may therefore
+ * use the result of a load only if it has seen that load's lock in the store, or if the load began
+ * after its own call.
  */
 
 import assert from 'node:assert';
