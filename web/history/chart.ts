@@ -1,7 +1,10 @@
 /**
- * The picture of a timeline, and which part of it is seen.
+ * Draws the timeline on the history page, which visualizes a linearizability check. Each client has
+ * a row, each operation is a bar, and a dot marks its linearization point. `Chart` also owns the
+ * viewport (pan, zoom and scroll) and finds the bar under the pointer.
  *
- * It uses a canvas, not elements, because each turn of the wheel draws ten thousand bars again.
+ * Horizontal "positions" are in the units of the `Timeline`'s axis, not pixels. The chart uses a
+ * canvas rather than DOM elements, because every wheel event may redraw ten thousand bars.
  */
 import { Brush } from '../shared/brush.js';
 import { ClusterLanes, laneHeight } from './cluster-lanes.js';
@@ -22,19 +25,20 @@ interface Position {
 export class Chart {
   #timeline: Timeline;
   #lanes: ClusterLanes;
-  /** How wide the names of the rows are. */
+  /** The width of the left column, which holds the row names. */
   #gutter = gutterMax;
-  /** The part of the axis that is seen. */
+  /** The visible range of the axis. */
   from = 0;
   to = 1;
-  /** Pixels that the rows are moved up by. */
+  /** The vertical scroll offset of the rows, in pixels. */
   scroll = 0;
-  /** Bars with a frame: the one under the pointer, and the one that was clicked. */
+  /** The outlined bars: `pointed` is under the pointer, and `kept` was selected by a click. */
   pointed: Bar | undefined;
   kept: Bar | undefined;
   readonly #view: HTMLElement;
   readonly #canvas: HTMLCanvasElement;
-  // To ask the page for its size takes longer than to draw a bar, so it is asked once a picture.
+  // The size is cached once per frame, because querying the DOM for it takes longer than drawing a
+  // bar.
   #width = 1;
   #height = 1;
 
@@ -58,18 +62,20 @@ export class Chart {
     return this.#width - this.#gutter - margin;
   }
 
-  /** Where the rows begin. */
+  /** The y coordinate at which the client rows begin. */
   get #head(): number {
     return axisHeight + this.#lanes.height + 4;
   }
 
-  /** The position on the axis below a pixel; `undefined` beside the axis. */
+  /**
+   * Converts a pixel's x coordinate to an axis position. Returns `undefined` in the name column.
+   */
   positionAt(x: number): number | undefined {
     if (x < this.#gutter) return undefined;
     return this.from + ((x - this.#gutter) / this.#across) * (this.to - this.from);
   }
 
-  /** The bar at a pixel; of two that touch, the one that was invoked last. */
+  /** Returns the bar at a pixel. If two bars touch there, the one invoked last wins. */
   barAt({ x, y }: Position): Bar | undefined {
     const row = Math.floor((y - this.#head + this.scroll) / rowHeight);
     const position = this.positionAt(x);
@@ -80,7 +86,7 @@ export class Chart {
     );
   }
 
-  /** Shows this part of the axis, or as much of it as there is. */
+  /** Shows this range of the axis, clamped to the timeline's extent. */
   moveTo(from: number, to: number): void {
     const { end } = this.timeline.scale;
     const least = Math.max(end / 1e7, 1e-3);
@@ -90,7 +96,7 @@ export class Chart {
     this.draw();
   }
 
-  /** Makes what is seen longer or shorter around the position below a pixel. */
+  /** Scales the visible range by `factor`, keeping the position at pixel `x` fixed. */
   zoom(factor: number, x: number): void {
     const position = this.positionAt(Math.max(this.#gutter, x)) ?? 0;
     this.moveTo(
@@ -99,7 +105,7 @@ export class Chart {
     );
   }
 
-  /** Moves the axis and the rows with the pointer. */
+  /** Pans both axes by a pointer offset, relative to the viewport at the start of the drag. */
   drag(start: Pick<Chart, 'from' | 'to' | 'scroll'>, { x, y }: Position): void {
     const by = (x / this.#across) * (start.to - start.from);
     this.scrollTo(start.scroll - y);
@@ -116,12 +122,16 @@ export class Chart {
     this.draw();
   }
 
+  /** Zooms out to show the entire timeline. */
   whole(): void {
     this.scrollTo(0);
     this.moveTo(-0.01 * this.timeline.scale.end, this.timeline.scale.end);
   }
 
-  /** Shows a bar with some operations before it, whatever their pace. */
+  /**
+   * Zooms to a bar and the operations leading up to it, starting at `before`, however long they
+   * took.
+   */
   show({ row, begin, end }: Bar, before: Bar | undefined): void {
     const span = Math.max(end - (before?.begin ?? begin), (end - begin) * 3, 1e-3);
     this.scrollTo(row * rowHeight - this.#view.clientHeight / 2);
@@ -187,7 +197,7 @@ export class Chart {
   #drawBars(brush: Brush, bars: readonly Bar[]): void {
     const top = this.#topOf(bars[0]?.row ?? 0) + (rowHeight - barHeight) / 2;
     if (top + barHeight < this.#head || top > this.#height) return;
-    // Bars thinner than a pixel that lie in one column are drawn once.
+    // Of the bars that are thinner than a pixel, draw only one per pixel column.
     let drawn = -1;
     for (const bar of bars) {
       const [left, right] = [this.#xOf(bar.begin), this.#xOf(bar.end)];
@@ -225,10 +235,11 @@ export class Chart {
     write(label, { x, y: top + barHeight / 2 + 0.5, space });
   }
 
+  /** Draws a dot at each operation's linearization point. */
   #drawEffects({ pen, use }: Brush): void {
     const { order, scale, rows } = this.timeline;
     const isDense = this.#across * (scale.end / (this.to - this.from)) < 3 * order.length;
-    // As with bars: in a column of a row one is enough.
+    // As with bars, one dot per pixel column of a row is enough.
     const drawn = rows.map(() => -1);
     use('dot');
     for (const { row, effect } of order) {
@@ -264,7 +275,10 @@ export class Chart {
     }
   }
 
-  /** All ticks have one unit, and as many digits as tell one from the next. */
+  /**
+   * Returns a formatter for axis labels. All labels use the same unit, with enough digits to tell
+   * adjacent ticks apart.
+   */
   #tickText(step: number): (position: number) => string {
     const { time } = this.timeline.scale;
     const [first, last] = [time(this.from), time(this.to)];

@@ -1,16 +1,20 @@
-/** The upper part of the picture: who led in which term, and what was wrong with the cluster. */
+/**
+ * Draws the cluster's lanes at the top of the history page, which visualizes a linearizability
+ * check. They sit above the clients' operations, on the same time axis: one lane for each node that
+ * was leader, showing its terms, and a few lanes for the injected faults.
+ */
 import type { Brush } from '../shared/brush.js';
 import { byName, type Timeline } from './timeline.js';
 
 export const laneHeight = 18;
-/** More faults than that at once are told when somebody points at them. */
+/** The number of lanes for faults. Further overlapping faults are named only in the tooltip. */
 const faultLanesMax = 4;
 const fontSize = 11;
 
-/** Where the lanes are drawn. */
+/** The area in which the lanes are drawn, in pixels. */
 export interface LaneBox {
   readonly top: number;
-  /** Names stand to the left of it. */
+  /** The left edge of the time axis. Lane names go to the left of it. */
   readonly left: number;
   readonly right: number;
   readonly xOf: (position: number) => number;
@@ -18,7 +22,7 @@ export interface LaneBox {
 
 export class ClusterLanes {
   readonly height: number;
-  /** Nodes that have led. */
+  /** The nodes that were leader at some point, in lane order. */
   readonly leaders: readonly string[];
   readonly #timeline: Timeline;
 
@@ -53,7 +57,10 @@ export class ClusterLanes {
     }
   }
 
-  /** A sentence may go on behind the end of its fault. So it can be read if there is any room. */
+  /**
+   * Draws each fault in the first free lane. A label may extend past the end of its fault, so that
+   * it is readable whenever there is space.
+   */
   #drawFaults({ pen, use, write, measure }: Brush, { top, left, right, xOf }: LaneBox): void {
     const first = top + this.leaders.length * laneHeight;
     const free = Array.from({ length: faultLanesMax }, () => 0);
@@ -61,7 +68,7 @@ export class ClusterLanes {
       const [from, to] = [Math.max(left, xOf(begin)), Math.min(right, xOf(end))];
       if (to < left || from > right) continue;
       const width = measure(name, fontSize) + 8;
-      // No names stand to the left of these lanes.
+      // Fault lanes have no names on the left, so a label may extend into that column.
       const x = Math.max(6, Math.min(from, right - width));
       const lane = free.findIndex((taken) => taken <= x);
       if (lane < 0) continue;

@@ -1,4 +1,8 @@
-/** What is told about an operation or a moment: a title and some lines. */
+/**
+ * Builds the tooltip text for the history page, which visualizes a linearizability check. A tooltip
+ * describes either one client operation and its place in the linearization, or the cluster's leader
+ * and faults at one moment.
+ */
 import type { PageKey } from '../../src/lab/check/page/page-key.js';
 import { timeText } from '../shared/words.js';
 import type { Bar, Timeline } from './timeline.js';
@@ -6,10 +10,14 @@ import type { Bar, Timeline } from './timeline.js';
 export interface Detail {
   readonly title: string;
   readonly lines: readonly string[];
-  /** Which of the lines says that something is wrong. */
+  /** The line, if any, that describes a problem and should be highlighted. */
   readonly wrong?: string | undefined;
 }
 
+/**
+ * Describes an operation: its client, times and outcome, where it takes effect or why it cannot be
+ * linearized, and the faults that overlapped it.
+ */
 export function operationDetail(
   bar: Bar,
   { key, verdict, reason }: PageKey,
@@ -45,14 +53,14 @@ export function operationDetail(
 
 type Fact = Timeline['bands'][number];
 
-/** Everything that is known of the cluster, in the order in which it began. */
+/** Describes every leadership period and fault in one line each, sorted by start time. */
 export function storyOf(timeline: Timeline): readonly string[] {
   return factsOf(timeline)
     .sort((one, other) => one.begun - other.begun)
     .map((fact) => `${fact.name} (${timesText(fact)})`);
 }
 
-/** Who leads at a position of the axis, and what is wrong with the cluster. */
+/** Describes the leaders and faults at an axis position. Returns `undefined` if there are none. */
 export function clusterDetail(position: number, timeline: Timeline): Detail | undefined {
   const [first, ...others] = factsOf(timeline).filter(({ begin, end }) => {
     return begin <= position && position <= end;

@@ -1,4 +1,12 @@
-/** The page of a history: one key at a time, to look at, move and zoom. */
+/**
+ * Browser entry point of the history page, which visualizes the result of a linearizability check
+ * (`balsa check --html`). It shows the client operations on one key at a time, as a timeline that
+ * can be panned and zoomed, and highlights any operation that cannot be linearized.
+ *
+ * The results are embedded in the page as JSON, one `PageKey` per key. `timeline.ts` lays out the
+ * selected key, `chart.ts` draws it, and `detail.ts` builds the tooltips. This file writes the
+ * summary and handles pointer and keyboard input.
+ */
 import type { PageKey } from '../../src/lab/check/page/page-key.js';
 import { counted } from '../shared/words.js';
 import { Chart, rowHeight } from './chart.js';
@@ -63,7 +71,7 @@ function show(next: PageKey): void {
   if (verdict === 'illegal' && operations.length > 60) showWrong();
 }
 
-/** The cluster in words: for small screens, and for those who cannot see the picture. */
+/** Lists the leaders and faults as text, for small screens and screen readers. */
 function tellStory(): void {
   const story = storyOf(chart.timeline);
   const { bands, reigns } = chart.timeline;
@@ -78,13 +86,14 @@ function tellStory(): void {
   }
 }
 
+/** Zooms to the first operation that could not be linearized. */
 function showWrong(): void {
   const [at = 0] = key.stuck;
   const bar = chart.timeline.bars[at];
   if (bar) chart.show(bar, chart.timeline.bars[Math.max(0, at - 25)]);
 }
 
-/** What was in the middle stays there. */
+/** Toggles between real time and evenly spaced events, keeping the same moment in the centre. */
 function respace(): void {
   const before = chart.timeline.scale;
   const middle = before.time((chart.from + chart.to) / 2);
@@ -97,6 +106,7 @@ function respace(): void {
   else chart.moveTo(position(middle) - (share * end) / 2, position(middle) + (share * end) / 2);
 }
 
+/** Shows a tooltip next to the pointer, or hides it if there is nothing to show. */
 function tell(told: Detail | undefined, { clientX: x, clientY: y }: MouseEvent): void {
   detail.hidden = told === undefined;
   if (told === undefined) return;
@@ -116,7 +126,7 @@ function tell(told: Detail | undefined, { clientX: x, clientY: y }: MouseEvent):
   detail.style.top = `${isLow ? y - height - 12 : y + 16}px`;
 }
 
-/** Tells what lies under the pointer: an operation, else the state of the cluster. */
+/** Shows the tooltip for the operation under the pointer, or else for the cluster at that time. */
 function tellUnder(event: MouseEvent): void {
   const spot = spotOf(event);
   const bar = chart.barAt(spot);

@@ -1,22 +1,32 @@
-/** Where everything of one key lies on the page: bars in rows, and when they take effect. */
+/**
+ * Computes the layout for the history page, which visualizes a linearizability check. `timelineOf`
+ * turns the operations on one key into bars on a horizontal axis, with one row per client, and
+ * places the faults and leadership periods on the same axis.
+ *
+ * The checker supplies only the order of the operations. This file picks a linearization point
+ * (`effect`) for each one that lies within its bar and respects that order.
+ */
 import type { PageKey, PageOperation } from '../../src/lab/check/page/page-key.js';
 
-/** The axis. Positions are numbers from 0 to `end`. */
+/** Maps between times in µs and positions on the axis, which run from 0 to `end`. */
 interface Scale {
   readonly position: (time: number) => number;
   readonly time: (position: number) => number;
   readonly end: number;
 }
 
-/** An operation. */
+/** An operation, with its row and its start and end positions. */
 export interface Bar {
   readonly operation: PageOperation;
   readonly row: number;
   readonly begin: number;
   end: number;
-  /** There is no place for it in the linearization. */
+  /** Whether the checker could not place the operation in the linearization. */
   readonly isStuck: boolean;
-  /** When it takes effect; `undefined` if it does not have to. */
+  /**
+   * The operation's linearization point, its rank in the order, and the key's value before and
+   * after it. Absent if the operation is not part of the linearization.
+   */
   effect?: {
     readonly position: number;
     readonly number: number;
@@ -24,7 +34,7 @@ export interface Bar {
   };
 }
 
-/** Something that lasted: its times, and its positions on the axis. */
+/** An interval, both as times (`begun`, `until`) and as axis positions (`begin`, `end`). */
 interface Span {
   readonly begun: number;
   readonly until: number | null;
@@ -32,10 +42,12 @@ interface Span {
   readonly end: number;
 }
 
+/** An injected fault. */
 interface Band extends Span {
   readonly name: string;
 }
 
+/** The period during which one node was leader in one term. */
 interface Reign extends Span {
   readonly leader: string;
   readonly term: number;
@@ -43,16 +55,19 @@ interface Reign extends Span {
 
 export interface Timeline {
   readonly scale: Scale;
-  /** By invocation. */
+  /** All bars, in order of invocation. */
   readonly bars: readonly Bar[];
   readonly rows: readonly { readonly client: string; readonly bars: Bar[] }[];
-  /** The bars that take effect, in that order. */
+  /** The linearized bars, in linearization order. */
   readonly order: readonly Bar[];
   readonly bands: readonly Band[];
   readonly reigns: readonly Reign[];
 }
 
-/** With `isEven` any two events have the same room between them, however long it took. */
+/**
+ * Lays out one key's history. With `isEven`, consecutive events are spaced equally instead of in
+ * proportion to the time between them.
+ */
 export function timelineOf(key: PageKey, isEven: boolean): Timeline {
   const scale = isEven ? evenScale(key) : realScale(key);
   const clients = [...new Set(key.operations.map(([client]) => client))].sort(byName);
@@ -68,7 +83,7 @@ export function timelineOf(key: PageKey, isEven: boolean): Timeline {
   for (const bar of bars) {
     const row = rows[bar.row]?.bars ?? [];
     const before = row.at(-1);
-    // What was never completed is open, but must not lie under what came after it.
+    // An operation that never completed is open-ended, but must not overlap the client's next one.
     if (before?.operation[2] === null) before.end = bar.begin;
     row.push(bar);
   }
@@ -85,12 +100,12 @@ export function timelineOf(key: PageKey, isEven: boolean): Timeline {
   return { scale, bars, rows, order, bands, reigns };
 }
 
-/** `c2` before `c10`. */
+/** Compares names in natural order, so that `c2` sorts before `c10`. */
 export function byName(one: string, other: string): number {
   return one.localeCompare(other, 'en', { numeric: true });
 }
 
-/** Time as it passed, in µs. */
+/** Returns a scale on which a position is simply the time in µs. */
 function realScale({ operations, bands, reigns }: PageKey): Scale {
   let last = 1;
   for (const [, invoked, done] of operations) last = Math.max(last, invoked, done ?? 0);
@@ -99,7 +114,7 @@ function realScale({ operations, bands, reigns }: PageKey): Scale {
   return { position: (time) => time, time: (position) => position, end: last * 1.02 };
 }
 
-/** Beginnings and ends stand at equal distances, in the order of their times. */
+/** Returns a scale on which all invocations and completions are equally spaced, in time order. */
 function evenScale({ operations }: PageKey): Scale {
   const times = operations.flatMap(([, invoked, done]) => [invoked, done ?? invoked]);
   const moments = [...new Set(times)].sort((a, b) => a - b);
@@ -123,7 +138,10 @@ function evenScale({ operations }: PageKey): Scale {
   return { position, time, end: last + 1 };
 }
 
-/** Each operation takes effect as early as it can after the one before. */
+/**
+ * Sets each bar's `effect`. An operation takes effect as early as it can: at its invocation, or
+ * just after the previous operation in `order`.
+ */
 function takeEffect(order: readonly Bar[], end: number): void {
   const latest = latestOf(order, end);
   let position = Number.NEGATIVE_INFINITY;
@@ -136,7 +154,7 @@ function takeEffect(order: readonly Bar[], end: number): void {
     const begin = positions[first] ?? 0;
     let after = first + 1;
     while (positions[after] === begin) after += 1;
-    // Effects of one moment are spread out, so that their order can be seen.
+    // Spread out points that would coincide, so that their order is visible.
     let space = begin;
     for (const [step, bar] of order.slice(first, after).entries()) {
       const most = Math.min(positions[after] ?? end, latest[first + step] ?? end);
@@ -149,7 +167,10 @@ function takeEffect(order: readonly Bar[], end: number): void {
   }
 }
 
-/** Until when each has to take effect, for itself and for all after it to be in time. */
+/**
+ * Returns the latest position at which each operation can take effect, such that it and all later
+ * ones do so before they complete.
+ */
 function latestOf(order: readonly Bar[], end: number): number[] {
   let limit = end;
   return order

@@ -1,12 +1,16 @@
-/** Draws on a canvas with the colours and the font of the page. */
+/**
+ * A thin wrapper around a canvas context, shared by the dashboard and the history page. It selects
+ * colours by their names in the CSS theme, and draws text in the page's font, truncated to fit.
+ */
 
+/** Where to draw a line of text. */
 interface Spot {
   readonly x: number;
-  /** Of the middle of the line. */
+  /** The vertical centre of the text. */
   readonly y: number;
-  /** A longer text is cut. */
+  /** The available width in pixels. Longer text is truncated. */
   readonly space: number;
-  /** Of the font, in pixels. Default 12. */
+  /** The font size in pixels. Default 12. */
   readonly size?: number;
 }
 
@@ -22,7 +26,7 @@ export class Brush {
     pen.textBaseline = 'middle';
   }
 
-  /** Takes a colour of the theme, for all that follows. */
+  /** Sets the fill and stroke colour to the theme's CSS variable `--name`. */
   readonly use = (name: string): void => {
     const colour = this.#colours.get(name) ?? this.#resolve(name);
     this.#colours.set(name, colour);
@@ -30,13 +34,13 @@ export class Brush {
     this.pen.strokeStyle = colour;
   };
 
-  /** How wide a text is. */
+  /** Sets the font size, and returns the width of `text` in pixels. */
   readonly measure = (text: string, size: number): number => {
     this.pen.font = `${size}px ${this.#face}`;
     return this.pen.measureText(text).width;
   };
 
-  /** Writes as much of a text as there is room for; how wide that is. */
+  /** Draws text, truncated with an ellipsis if it does not fit, and returns the width used. */
   readonly write = (text: string, { x, y, space, size = 12 }: Spot): number => {
     const width = this.measure(text, size);
     const length = Math.floor((text.length * space) / width) - 1;
@@ -45,7 +49,10 @@ export class Brush {
     return Math.min(space, width);
   };
 
-  /** A canvas does not know the variables of the page, but its style does. */
+  /**
+   * Resolves a CSS variable through the element's style, because a canvas context cannot use
+   * variables.
+   */
   #resolve(name: string): string {
     this.#canvas.style.color = `var(--${name})`;
     return getComputedStyle(this.#canvas).color;

@@ -1,4 +1,8 @@
-/** The caches of the store, with their sizes and hit ratios. The card is hidden if there are none. */
+/**
+ * The caches panel in the web dashboard's store view. It polls the server and lists each cache with
+ * its size, size limit, hit ratio and evictions, and a button to clear it. The panel is hidden if
+ * the store has no caches.
+ */
 import type { CacheRow, Reads } from '../../../src/lab/recording/store-view.js';
 import { element } from '../elements.js';
 import { bytesText, countText, visible } from './figures.js';

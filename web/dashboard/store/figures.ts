@@ -1,10 +1,13 @@
-/** Sizes, times and the text of users, as the view of the store shows them. */
+/**
+ * Formats counts, sizes, durations, timestamps and user-supplied text for the web dashboard's store
+ * view.
+ */
 
 export function countText(count: number): string {
   return Math.round(count).toLocaleString('en');
 }
 
-/** `812 B`, `3.4 MiB`. */
+/** Formats a size in binary units, such as `812 B` or `3.4 MiB`. */
 export function bytesText(bytes: number): string {
   const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
   const unit = ['B', 'KiB', 'MiB', 'GiB', 'TiB'][power];
@@ -19,7 +22,7 @@ const units = [
   ['s', 1_000],
 ] as const;
 
-/** The two largest units: `2 h 5 min`. */
+/** Formats a duration in its two largest units, such as `2 h 5 min`. */
 export function durationText(ms: number): string {
   const at = units.findIndex(([, unitMs]) => ms >= unitMs);
   const [[unit, unitMs] = ['ms', 1], [next, nextMs] = ['', Infinity]] =
@@ -28,15 +31,18 @@ export function durationText(ms: number): string {
   return `${countText(Math.floor(ms / unitMs))} ${unit}${rest > 0 ? ` ${rest} ${next}` : ''}`;
 }
 
-/** The local time of day, with the date unless it is today's. */
+/** Formats a timestamp as local time, with the date unless it is today. */
 export function clockText(at: number): string {
   const moment = new Date(at);
   const isToday = moment.toDateString() === new Date().toDateString();
-  // Swedish dates are those of ISO 8601.
+  // The Swedish locale formats dates as in ISO 8601.
   return isToday ? moment.toLocaleTimeString('sv') : moment.toLocaleString('sv');
 }
 
-/** Escapes what cannot be seen, or would turn the text around. So no two keys look alike. */
+/**
+ * Escapes invisible characters and bidirectional controls, so that different keys do not look
+ * alike.
+ */
 export function visible(text: string): string {
   if (text === '') return '""';
   return text.replace(/[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\p{Bidi_Control}\u200b\ufeff]|^ | $/gu, (found) => {

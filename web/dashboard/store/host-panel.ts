@@ -1,4 +1,8 @@
-/** The processes of the store, its takeovers, and how full it is. */
+/**
+ * The overview panel in the web dashboard's store view. Its three tables show the processes that
+ * share the store, past host failovers ("takeovers"), and how full the store is. The host is the
+ * process that runs the nodes, and the other application processes ("guests") are its clients.
+ */
 import type {
   Host,
   Overview,
@@ -37,7 +41,10 @@ export class HostPanel {
     { head: 'Limit', kind: 'number', of: (row) => amountText(row, row.max) },
   ]);
 
-  /** Returns a remark. Without a host, the last rows stay and look stale. */
+  /**
+   * Renders the overview, and returns the panel's footnote, which is always empty. If there is no
+   * host, the previous rows remain and are styled as stale.
+   */
   show({ problem, processes, takeovers, space, rssBytes }: Overview): string {
     element('store-overview').classList.toggle('stale', problem !== undefined);
     put(element('store-headline'), problem ?? headlineOf(processes, space));
@@ -75,7 +82,9 @@ function downtimeText({ downtimeMs }: TakeoverRow): string {
   return downtimeMs < 10_000 ? `${countText(downtimeMs)} ms` : durationText(downtimeMs);
 }
 
-/** Data and keys are the same on all nodes. */
+/**
+ * Names a resource. Memory and disk are per node, whereas data and keys are the same on all nodes.
+ */
 function resourceText({ resource, node }: SpaceRow): string {
   const isOfNode = resource === 'memory' || resource === 'disk';
   return isOfNode ? `${resources[resource]} of ${node}` : resources[resource];
@@ -85,7 +94,7 @@ function amountText({ resource }: SpaceRow, amount: number): string {
   return resource === 'keys' ? countText(amount) : bytesText(amount);
 }
 
-/** It rounds down, so 100 % means full. */
+/** Formats a ratio as a percentage, rounded down so that 100% always means full. */
 function percentText(ratio: number): string {
   return ratio > 0 && ratio < 0.01 ? '< 1 %' : `${Math.floor(100 * ratio)} %`;
 }

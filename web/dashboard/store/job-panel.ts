@@ -1,4 +1,8 @@
-/** The jobs of one queue in one state. */
+/**
+ * The jobs panel in the web dashboard's store view. It polls the server for the jobs of one
+ * selected queue in one state, such as "failed", and lists them with buttons to retry, cancel or
+ * remove each.
+ */
 import type { JobRow, JobState } from '../../../src/lab/recording/store-view.js';
 import { element, put } from '../elements.js';
 import { clockText, visible } from './figures.js';
@@ -63,7 +67,10 @@ export class JobPanel {
     });
   }
 
-  /** Until the person chooses, it shows the failed jobs of the first queue that has some. */
+  /**
+   * Selects the failed jobs of `queue`, unless something is already selected. The caller passes the
+   * first queue that has failed jobs.
+   */
   suggest(queue: string | undefined): void {
     if (queue !== undefined && !this.#choice) this.choose({ queue, state: 'failed' });
   }
@@ -86,7 +93,7 @@ export class JobPanel {
     return rows.length > 0 ? '' : 'There are no jobs here.';
   }
 
-  /** A line that opens the whole text. */
+  /** Returns a cell with a one-line preview that opens the full text when clicked. */
   #opener(id: string, line: string | undefined, text = ''): Cell {
     if (line === undefined) return '';
     return { text: visible(line), act: () => this.#context.showText(visible(id), text) };

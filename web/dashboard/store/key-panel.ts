@@ -1,4 +1,8 @@
-/** What fills the store below a prefix, and the keys of that prefix. */
+/**
+ * The key browser in the web dashboard's store view. For the current key prefix, one table breaks
+ * down the space used by sub-prefix, and another lists the keys with their values and a delete
+ * button. The user navigates by clicking a prefix, typing one or going up a level.
+ */
 import type { KeyRow, PrefixRow } from '../../../src/lab/recording/store-view.js';
 import { counted } from '../../shared/words.js';
 import { element } from '../elements.js';

@@ -1,4 +1,7 @@
-/** The locks of the store, with their holders and waiters. */
+/**
+ * The locks panel in the web dashboard's store view. It polls the server and lists the held locks,
+ * optionally filtered by prefix, with their holders, their waiters and a button to break each lock.
+ */
 import type { Answers, LockRow } from '../../../src/lab/recording/store-view.js';
 import { counted } from '../../shared/words.js';
 import { element } from '../elements.js';
@@ -34,7 +37,10 @@ export function lockPanel({ ask, change, isShown }: StoreContext): Panel<'locks'
   return panel;
 }
 
-/** `3: 4121 server.js ×2, 4122 server.js`. */
+/**
+ * Formats the number of waiters and the first few names, as in
+ * `3: 4121 server.js ×2, 4122 server.js`.
+ */
 function waitersText({ waiters, waiting }: LockRow): string {
   if (waiters === 0) return '–';
   const names = [...new Set(waiting)].map((name) => {

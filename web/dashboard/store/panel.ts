@@ -1,34 +1,47 @@
-/** One part of the view of the store: it asks its question again and again, and has pages. */
+/**
+ * The polling and pagination behind each panel of the web dashboard's store view (keys, queues,
+ * locks and so on).
+ *
+ * A `Panel` repeatedly sends one query to the server, passes the response to its owner to render,
+ * and provides Previous and Next buttons. It polls once per second, backs off if the server is
+ * slow, and sends nothing while the browser tab is hidden.
+ */
 import type { StoreOrder } from '../../../src/lab/recording/live.js';
 import type { Answers, Part, Reply, StoreQueries } from '../../../src/lab/recording/store-view.js';
 import { element, make, makeButton, put } from '../elements.js';
 
+/** Sends the query for one part of the store view to the server. */
 export type Ask = <Name extends Part>(
   part: Name,
   question: StoreQueries[Name],
 ) => Promise<Reply<Name>>;
 
-/** What the panels need of the page. */
+/** The services that the page provides to its panels. */
 export interface StoreContext {
   readonly ask: Ask;
   readonly isShown: () => boolean;
-  /** With a question, the person has to confirm it. */
+  /**
+   * Sends a command that changes the store. If `question` is given, the user must confirm it first.
+   */
   readonly change: (order: StoreOrder, question?: string) => void;
   readonly showText: (title: string, text: string) => void;
 }
 
 export interface PanelPlan<Name extends Part> {
   readonly part: Name;
-  /** `undefined`: there is nothing to ask now. */
+  /** Returns the query to send, or `undefined` to skip this poll. */
   readonly question: () => StoreQueries[Name] | undefined;
-  /** Returns a remark for below the table. */
+  /** Renders a response, and returns a footnote to show below the table. */
   readonly show: (answer: Answers[Name], page: { readonly isFirst: boolean }) => string;
 }
 
 export type Refreshable = Pick<Panel<Part>, 'refresh'>;
 
 const everyMs = 1_000;
-/** After a slow answer, it waits so many times as long. */
+/**
+ * The delay before the next poll is this many times the last response time, but at least `everyMs`
+ * and at most `restMsMax`.
+ */
 const restFactor = 10;
 const restMsMax = 15_000;
 
@@ -39,7 +52,7 @@ export class Panel<Name extends Part> {
   readonly #remark = make('span', '', 'note');
   readonly #back = makeButton('Previous', () => this.#turn(this.#starts.slice(0, -1)));
   readonly #forth = makeButton('Next', () => this.#turn([...this.#starts, this.#next]));
-  /** Where each page up to the present one begins. */
+  /** The start cursor of each page after the first, up to the current one. */
   #starts: readonly (string | undefined)[] = [];
   #next: string | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -56,12 +69,12 @@ export class Panel<Name extends Part> {
     this.#section.append(foot);
   }
 
-  /** Shows the first page of another question. */
+  /** Returns to the first page and reloads. Call this when the query has changed. */
   reset(): void {
     this.#turn([]);
   }
 
-  /** Asks now. An answer that is still on its way is dropped. */
+  /** Polls immediately and schedules the next poll. A response still in flight is discarded. */
   async refresh(): Promise<void> {
     clearTimeout(this.#timer);
     this.#asked += 1;
@@ -82,13 +95,14 @@ export class Panel<Name extends Part> {
 
   #turn(starts: readonly (string | undefined)[]): void {
     this.#starts = starts;
-    // It belongs to the page before, until the answer is there.
+    // The old `#next` belongs to the previous page, so it must not be used until the response
+    // arrives.
     this.#next = starts.at(-1);
     this.#forth.disabled = true;
     void this.refresh();
   }
 
-  /** Without an answer the last one stays, and looks stale. */
+  /** Renders a reply. If the query failed, the previous content remains and is styled as stale. */
   #show(reply: Reply<Name>): void {
     this.#section.classList.toggle('stale', !reply.isDone);
     const page = { isFirst: this.#starts.length === 0 };

@@ -1,4 +1,8 @@
-/** The queues of the store: their counts, workers and limits. A count leads to its jobs. */
+/**
+ * The job queues panel in the web dashboard's store view. It polls the server and lists each queue
+ * with its job counts, throughput, workers and limits, and buttons to pause it or retry its failed
+ * jobs. It also owns the schedules panel and the jobs panel, which opens when a count is clicked.
+ */
 import type { JobState, QueueRow } from '../../../src/lab/recording/store-view.js';
 import { counted } from '../../shared/words.js';
 import { clockText, countText, durationText, visible } from './figures.js';
@@ -8,7 +12,9 @@ import { SchedulePanel } from './schedule-panel.js';
 import { type Action, type Cell, type Column, Table } from './table.js';
 
 const states = ['waiting', 'delayed', 'active', 'failed'] as const;
-/** Of a shorter time, one job more or less would make a wild rate. */
+/**
+ * The shortest period over which a rate is shown. Below it, a single job would distort the rate.
+ */
 const measuredMsMin = 5_000;
 
 export class QueuePanel {
@@ -100,7 +106,7 @@ function oldestText({ oldestDueMs }: QueueRow): string {
   return oldestDueMs > 0 ? durationText(oldestDueMs) : '–';
 }
 
-/** `≈` marks a rate from less than a minute. */
+/** Formats the jobs completed per minute. `≈` marks a rate extrapolated from less than a minute. */
 function rateText({ recentlyCompleted: { by, withinMs } }: QueueRow): string {
   if (withinMs < measuredMsMin) return '…';
   return `${withinMs < 60_000 && by > 0 ? '≈ ' : ''}${countText((by * 60_000) / withinMs)}`;
@@ -114,7 +120,9 @@ function limitsOf({ isPaused, limits: { activeMax, startsMax, windowMs = 0 } }: 
   return isPaused ? { warning: ['paused', ...texts].join(', ') } : texts.join(', ') || '–';
 }
 
-/** `durationText` would show 1,500 ms as one second. */
+/**
+ * Formats a rate limit's window exactly, since `durationText` would show 1,500 ms as one second.
+ */
 function windowText(windowMs: number): string {
   return windowMs % 1_000 === 0 ? durationText(windowMs) : `${countText(windowMs)} ms`;
 }

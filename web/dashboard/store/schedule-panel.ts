@@ -1,11 +1,17 @@
-/** The schedules of the queues that are in view. The card is hidden while they have none. */
+/**
+ * The schedules panel in the web dashboard's store view. It lists the cron schedules of the job
+ * queues currently displayed, with their last and next due times, and warns if one is overdue. The
+ * panel is hidden if those queues have no schedules.
+ */
 import type { ScheduleRow } from '../../../src/lab/recording/store-view.js';
 import { element } from '../elements.js';
 import { clockText, durationText, visible } from './figures.js';
 import { Panel, type StoreContext } from './panel.js';
 import { type Cell, Table } from './table.js';
 
-/** A worker adds the job of a due time within this time. */
+/**
+ * A worker normally adds a scheduled job within this long of its due time. Later counts as overdue.
+ */
 const lateMs = 5_000;
 
 export class SchedulePanel {
@@ -33,6 +39,7 @@ export class SchedulePanel {
     });
   }
 
+  /** Sets the queues whose schedules are shown. */
   follow(queues: readonly string[]): void {
     if (JSON.stringify(queues) === JSON.stringify(this.#queues)) return;
     this.#queues = queues;

@@ -1,4 +1,12 @@
-/** The view of the store on a live page, and the switch between it and the view of the cluster. */
+/**
+ * The live web dashboard's store view, which shows the store's data rather than its Raft nodes, and
+ * the switch between those two views.
+ *
+ * `StorePage` creates the panels for processes, keys, queues, caches and locks. Each is a `Panel`
+ * (`panel.ts`) that polls the server and renders into a `Table` (`table.ts`). Buttons that change
+ * data call back into this class, which asks for confirmation, sends the command (`StoreOrder`),
+ * shows the result and refreshes all panels.
+ */
 import type { OrderResult, StoreOrder } from '../../../src/lab/recording/live.js';
 import type { LoadEvent } from '../../../src/lab/recording/recording.js';
 import type { Overview } from '../../../src/lab/recording/store-view.js';
@@ -15,12 +23,16 @@ import { QueuePanel } from './queue-panel.js';
 export interface StoreParts {
   readonly ask: Ask;
   readonly order: (order: StoreOrder) => Promise<OrderResult>;
-  /** Hears what the server allows, which changes when a program takes the directory. */
+  /**
+   * Receives the page's current permissions, which change when an application takes over the data
+   * directory.
+   */
   readonly onRights: (rights: Pick<Overview, 'access' | 'isAttached'>) => void;
+  /** Whether the page opens on this view if the URL does not select one. */
   readonly isFirst: boolean;
 }
 
-/** So long the result of a change stays in sight. */
+/** How long the result of a change stays on screen. */
 const resultMs = 8_000;
 
 export class StorePage {
@@ -56,7 +68,7 @@ export class StorePage {
     ];
     for (const view of ['store', 'nodes']) {
       element(`show-${view}`).addEventListener('click', () => {
-        // A reload stays in this view.
+        // Keep the view in the URL, so that it survives a reload.
         history.replaceState(null, '', `#${view}-view`);
         this.#switch();
       });
@@ -67,7 +79,9 @@ export class StorePage {
     this.#switch();
   }
 
-  /** The page shows a recording from now on. */
+  /**
+   * Hides this view and stops querying the server, because the page now shows a saved recording.
+   */
   close(): void {
     this.#isLive = false;
     this.#switch();
@@ -100,7 +114,7 @@ export class StorePage {
     if (question !== undefined && !confirm(question)) return;
     const result = element('store-result');
     clearTimeout(this.#result);
-    // Thousands of failed jobs take their time.
+    // Show progress, because retrying thousands of failed jobs takes a while.
     put(result, 'Working…');
     result.classList.remove('refused');
     const { isDone, text } = await this.#parts.order(order);

@@ -1,14 +1,21 @@
-/** A table whose rows keep their elements, so that the focus and a selection outlast an update. */
+/**
+ * The HTML table used by the panels of the web dashboard's store view. Columns are declared once,
+ * and `show` updates the rows in place, matched by id, so that the focus and any text selection
+ * survive the frequent refreshes.
+ */
 import { element, make, put } from '../elements.js';
 
 export interface Action {
   readonly text: string;
-  /** What a screen reader says, if the text is not enough. */
+  /** The label for screen readers, if `text` alone is ambiguous. */
   readonly label?: string;
   readonly act: () => void;
 }
 
-/** Text, text that calls for attention, a bar from 0 to 1, a link, or buttons that change the store. */
+/**
+ * A cell's content: plain text, a warning, a meter from 0 to 1, a link, or a list of buttons that
+ * change the store.
+ */
 export type Cell =
   | string
   | { readonly warning: string }
@@ -19,7 +26,7 @@ export type Cell =
 export interface Column<Row> {
   readonly head: string;
   readonly kind?: 'number' | 'code' | 'wide' | 'bar' | 'for-changes';
-  /** It is hidden while all its cells are empty. */
+  /** Whether to hide the column while all its cells are empty. */
   readonly isOptional?: boolean;
   readonly of: (row: Row) => Cell;
 }
