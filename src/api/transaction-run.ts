@@ -55,10 +55,7 @@ export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
   readonly keyBytesMax: number;
   readonly options: MethodOptions;
   readonly readPage: ReadPage;
-  /**
-   * Reads a key synchronously, or returns `undefined` if the engine cannot. Revision 0 means the
-   * latest.
-   */
+  /** Reads a key synchronously, if the engine can. Revision 0 means the latest. */
   readonly observe: (key: Key, revision: number, call: CheckedCall) => Observation | undefined;
 }
 
@@ -104,10 +101,7 @@ export class TransactionRun implements BalsaTransaction {
   isProven = true;
   /** Whether a read failed because the run's revision has been compacted. */
   isOutdated = false;
-  /**
-   * Set when a write exceeds a limit. The other writes must then not be committed, even if the
-   * callback catches the error.
-   */
+  /** Set when a write exceeds a limit. Nothing may then commit, even if the callback catches it. */
   refusal: RaftError | undefined;
   /** Whether `resolveTtls` must be called before the commit. */
   hasOpenTtls = false;
@@ -281,10 +275,7 @@ export class TransactionRun implements BalsaTransaction {
     this.#write(nameOf(key, bytes), () => write);
   }
 
-  /**
-   * Resolves each `set` that has both `keepTtl` and `ttlMs` (see `Write`), by reading whether its
-   * key exists.
-   */
+  /** Resolves each `set` with both `keepTtl` and `ttlMs` (see `Write`) by reading its key. */
   async resolveTtls(): Promise<void> {
     for (const [name, write] of this.writes) {
       if (write.kind !== 'set' || !write.keepTtl || write.ttlMs === undefined) continue;
@@ -304,10 +295,7 @@ export class TransactionRun implements BalsaTransaction {
     return hadWrites;
   }
 
-  /**
-   * Drops the optional reads from a commit that is too large. Returns whether any check was
-   * removed.
-   */
+  /** Drops the optional reads from a commit that is too large. Returns whether there were any. */
   dropOptionalReads(): boolean {
     // Optional writes may depend on these reads.
     this.dropOptionalWrites();
@@ -322,10 +310,7 @@ export class TransactionRun implements BalsaTransaction {
     this.#hold?.[Symbol.dispose]();
   }
 
-  /**
-   * Stops counting the writes as outstanding, because they are being discarded or handed to the
-   * engine, which counts them itself.
-   */
+  /** Stops counting the writes as outstanding. If they are sent, the engine counts them itself. */
   release(): void {
     this.#engine.outstanding.count(-this.#bytes);
     this.#bytes = 0;
@@ -419,10 +404,7 @@ export class TransactionRun implements BalsaTransaction {
     return value && (decodeAt(this.#engine.codec, value, name) as T);
   }
 
-  /**
-   * The fast path for a read: no other transaction has locked the key, and the engine can read it
-   * synchronously.
-   */
+  /** The fast path for a read: the key is not locked, and the engine can read it synchronously. */
   #lookAtOnce(name: string): Observation | undefined {
     if (this.#known.observations.has(name) || !this.#locker.takeIfFree(name)) return undefined;
     const observation = this.#engine.observe(name, this.#revision, this.#call);
@@ -451,10 +433,7 @@ export class TransactionRun implements BalsaTransaction {
     }
   }
 
-  /**
-   * Returns whether an observation overlaps the run's revision interval, and if so narrows the
-   * interval to the overlap.
-   */
+  /** If an observation overlaps the run's interval, narrows the interval and returns true. */
   #agrees({ since, seenAt }: Pick<Observation, 'since' | 'seenAt'>): boolean {
     if (since > this.#to || seenAt < this.#from) return false;
     this.#from = Math.max(this.#from, since);
@@ -508,9 +487,7 @@ function needsStore(written: Write | undefined): boolean {
   return written === undefined || written.kind === 'increment';
 }
 
-/**
- * Returns the key as a string, so that the same key given as a string and as bytes is one entry.
- */
+/** Returns the key as a string, so that its string and byte forms map to the same entry. */
 function nameOf(key: Key, bytes: Uint8Array): string {
   return typeof key === 'string' ? key : keyText(bytes);
 }
