@@ -1,4 +1,7 @@
-/** The thread of the gateway, through which other processes reach a cluster. */
+/**
+ * Worker thread entry point for the gateway, the actor that listens on a local socket so that other
+ * processes can use this process's cluster.
+ */
 import { runGateway } from '../src/sharing/gateway/gateway.js';
 
 runGateway();

@@ -1,2 +1,5 @@
-/** A thread of a pool that puts load on a cluster. */
+/**
+ * Worker thread entry point for the load generator's pool. Each task opens a client in this thread
+ * and runs a benchmark workload against the cluster.
+ */
 export { runLoadTask as default } from '../src/lab/load/load-task.js';

@@ -1,4 +1,7 @@
-/** The other thread of the mailbox benchmark. */
+/**
+ * Worker thread entry point for the peer in the benchmark of mailboxes, the shared-memory ring
+ * buffers between threads. The peer counts the messages that it receives and echoes pings.
+ */
 import { runMailboxPeer } from '../benchmarks/harness/mailbox-peer.js';
 
 await runMailboxPeer();

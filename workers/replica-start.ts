@@ -1,10 +1,15 @@
-/** The thread of one node, from its script. `balsa/worker` does the same in a single file. */
+/**
+ * Worker thread entry point for one Raft node. It loads the node's code from a separate bundled
+ * script, so that V8 bytecode can be reused, and runs the node. The `balsa/worker` export does the
+ * same job as a single file.
+ */
 import { loadNode } from '../src/replica/node/node-script.js';
 
 loadNode((url) => import(url))
   .runNode()
   .catch((error: unknown) => {
-    // A program may ignore rejections, but an exception ends the thread.
+    // Rethrow as an uncaught exception, which terminates the thread. The application may be
+    // configured to ignore unhandled rejections.
     queueMicrotask(() => {
       throw error;
     });

@@ -1,4 +1,8 @@
-/** The thread in which the supervisor's router applies network faults. */
+/**
+ * Worker thread entry point for the router, which applies injected network faults, such as delay
+ * and loss, to messages between nodes. It has its own thread so that a busy application cannot hold
+ * messages up.
+ */
 import { workerData } from 'node:worker_threads';
 import { RouterLoop } from '../src/network/live/router-loop.js';
 import { decodeMessage, frameName } from '../src/replica/wire.js';

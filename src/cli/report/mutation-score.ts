@@ -31,6 +31,10 @@ export interface MutationScore {
 export interface ScoredBug {
   /** The id of the bug's mutant. */
   readonly id: string;
+  /**
+   * The bug's number in the list of known Raft pitfalls (`test/mutation/pitfalls.ts`), if it is
+   * listed.
+   */
   readonly pitfall: number | null;
   readonly title: string;
   /** Where this bug has been seen in practice. */
