@@ -74,7 +74,7 @@ export interface HistoryEvent extends StoreFields {
    * under a new process number. Default: `process N`.
    */
   readonly client?: string;
-  /** Whether this is the invocation, or else the outcome. */
+  /** Whether the operation starts, or with which outcome it completes. */
   readonly type: EventType;
   /** The operation. */
   readonly op: OperationName;

@@ -36,8 +36,8 @@ import type { Exhausted, Verdict } from './search.js';
 /** Options for `checkHistory`. */
 export interface HistoryCheckOptions extends Partial<CheckLimits> {
   /**
-   * The maximum number of worker threads for slow parts. An integer from 1; default: 1.5 for each
-   * core.
+   * The maximum number of worker threads for slow parts. A whole number from 1; default: 1.5 for
+   * each core.
    */
   readonly threads?: number;
   /** Aborts the check, which then rejects with the signal's reason. */
@@ -84,7 +84,7 @@ export interface HistoryResult {
   readonly verdict: Verdict;
   /** The result for each key, in the order of the keys' first invocations. */
   readonly keys: readonly KeyResult[];
-  /** Present if there was nothing to check, because no operation is known to have had an effect. */
+  /** Present if there was nothing to check: no operation is known to have had an effect. */
   readonly reason?: string;
 }
 
