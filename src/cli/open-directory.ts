@@ -3,12 +3,12 @@
  * cluster, the command connects to it as a client. Otherwise the directory is "closed", and the
  * command's `Use` decides what happens:
  *
- *     use     commands                                   if the directory is closed
- *     ask     status, member list                        nothing starts; the command reads the files
- *     read    get, keys, watch, export, dashboard, …     like `hold` if that is harmless, else a copy
- *     hold    lock, --control                            a child process runs it (`host-process.ts`)
- *     write   set, delete, membership changes            this process runs it
- *     try     the target of migrate --dry-run            a copy; a running cluster is rejected
+ *     use    commands                                if the directory is closed
+ *     ask    status, member list                     nothing starts; the command reads the files
+ *     read   get, keys, watch, export, dashboard, …  like `hold` if that is harmless, else a copy
+ *     hold   lock, --control                         a child process runs it (`host-process.ts`)
+ *     write  set, delete, membership changes         this process runs it
+ *     try    the target of migrate --dry-run         a copy; a running cluster is rejected
  *
  * "A copy" means that the nodes run on a temporary copy of the files, which takes no lock on the
  * original. A command that runs the real directory releases it when the user's application wants to
