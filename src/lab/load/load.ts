@@ -93,7 +93,7 @@ export interface LoadOptions extends Partial<LoadSize> {
   readonly signal?: AbortSignal;
   /** Default: the system clock. */
   readonly clock?: Clock;
-  /** Whether `clock` is virtual, so that the load must not wait for the event loop. Default false. */
+  /** Whether `clock` is virtual, which rules out waiting for the event loop. Default false. */
   readonly isVirtual?: boolean;
 }
 
