@@ -1,15 +1,24 @@
-/** Estimates how long writes queue at the leader when the bandwidth or the window limits them. */
+/**
+ * Estimates how long writes queue at the Raft leader when the link bandwidth or the in-flight
+ * window (the limit on unacknowledged entries per follower) cannot keep up with the load.
+ *
+ * The estimate is computed from a `Point`, one configuration of `balsa bench`, before anything
+ * runs. It is used to size the request timeout, and to reject configurations whose queue would take
+ * too long to drain.
+ */
 import { inflightBytesMax, inflightEntriesMax } from '../../src/cluster/inflight-window.js';
 import { warmupOf } from '../harness/settings.js';
 import { heartbeatOf, type Point } from './point.js';
 import { knownBytesOf, sendMs, slowTripMs } from './theory.js';
 
-/** Roughly the bytes of a write besides its value: the key, and the header of its command. */
+/** The approximate size of a write apart from its value: the key and the command header. */
 const overheadBytes = 20;
-/** Roughly the bytes of a heartbeat and the empty AppendEntries that accompanies it. */
+/** The approximate size of a heartbeat plus the empty AppendEntries that accompanies it. */
 const heartbeatBytes = 92;
 
-/** The share of a busy link that heartbeats use. It is below 1 for all valid flags. */
+/**
+ * The fraction of a busy link's bandwidth that heartbeats use. It is below 1 for all valid flags.
+ */
 export function heartbeatShareOf(point: Point): number {
   return sendMs(point, heartbeatBytes) / heartbeatOf(point);
 }
@@ -33,12 +42,13 @@ function writesPerWindow(point: Point, writeBytes: number): number {
   return Math.max(perEntry, Math.min(perEntry * Number(entriesMax), Number(bytesMax) / writeBytes));
 }
 
-/** The time to replicate all writes that can be waiting at once, in milliseconds. */
+/** The estimated time to replicate the longest queue of writes in a run, in milliseconds. */
 export function backlogMs(point: Point): number {
   const { outstanding, rate, readRatio, seconds } = point;
   if (readRatio === 1) return 0;
   const writeMs = writeCostMs(point);
-  // Reads finish sooner, so in a closed loop nearly all outstanding calls end up being writes.
+  // In a closed loop, where each response triggers the next call, reads finish sooner, so nearly
+  // all outstanding calls end up being writes.
   if (rate === undefined) return outstanding * writeMs;
   const excessMsPerSecond = Math.max(0, rate * (1 - readRatio) * writeMs - 1_000);
   const growthMs = excessMsPerSecond * Math.max(seconds, warmupOf(point));

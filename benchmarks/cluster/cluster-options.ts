@@ -1,4 +1,9 @@
-/** Translates a point into cluster and client options, for real threads and virtual time alike. */
+/**
+ * Translates a `Point`, one configuration of `balsa bench`, into cluster options and client
+ * timeouts. Runs on real threads and runs on the simulator both use these functions, so they
+ * measure the same setup. Timeouts scale with the election timeout and the expected queue of
+ * writes.
+ */
 import type { ClusterOptions } from '../../src/cluster/options.js';
 import { backlogMs } from './backlog.js';
 import { electionTimeoutOf, heartbeatOf, type Point, usualTimeoutMsMin } from './point.js';
@@ -14,7 +19,7 @@ export function clusterOptionsOf(point: Point): ClusterOptions {
     preVote: point.preVote !== 'off',
     checkQuorum: point.checkQuorum !== 'off',
     requestTimeoutMs: requestTimeoutOf(point),
-    // The same proportion as the defaults, 20 ms of 150 ms.
+    // Scale the lease drift down in the same proportion as the defaults, 20 ms of 150 ms.
     ...(minMs < usualTimeoutMsMin && { leaseDriftMs: Math.floor((minMs * 20) / 150) }),
     ...(threads !== undefined && { threads }),
     ...(entryBytesMax !== undefined && { entryBytesMax }),
@@ -36,7 +41,10 @@ export function resendIntervalOf(point: Point): number {
   return Math.max(500, 2 * electionTimeoutOf(point));
 }
 
-/** Nodes count time in ticks, so the tick must divide the heartbeat interval. */
+/**
+ * Returns the interval of the Raft clock in milliseconds. Nodes count time in these ticks, so the
+ * tick must divide the heartbeat interval.
+ */
 export function tickOf(point: Point): number {
   if (electionTimeoutOf(point) < usualTimeoutMsMin) return 1;
   return [10, 5, 2].find((tickMs) => heartbeatOf(point) % tickMs === 0) ?? 1;

@@ -1,4 +1,11 @@
-/** Carries out the faults of a point during a load, and makes a timeline of both. */
+/**
+ * Injects the faults of `balsa bench --fault` while a load is being measured, and builds the run's
+ * timeline.
+ *
+ * A nemesis (fault injector) follows the plan from `fault-steps.ts`. The timeline divides the
+ * measured time into equal steps, each with its throughput and latency, and lists the faults, heals
+ * and elections that happened.
+ */
 
 import { Prng } from '../../src/base/prng.js';
 import { nextTurn } from '../../src/base/time/clock.js';
@@ -11,12 +18,12 @@ import type { Point } from './point.js';
 import type { Testbed } from './testbed.js';
 
 export interface TimelineEvent {
-  /** From the start of the measured time. */
+  /** The time since the start of the measurement. */
   readonly atMs: number;
-  /** `missed`: the fault found nobody, such as a leader during an election. */
+  /** `missed` means that no node matched the fault, such as "the leader" during an election. */
   readonly kind: 'fault' | 'heal' | 'missed' | 'election';
   readonly name: string;
-  /** A sentence with the names of the nodes. */
+  /** A description of the event that names the nodes involved. */
   readonly text: string;
 }
 
@@ -26,7 +33,11 @@ export interface Timeline {
   readonly events: readonly TimelineEvent[];
 }
 
-/** When it resolves, all faults of the plan have ended. Other faults of the cluster stay. */
+/**
+ * Runs `measure` concurrently with the point's fault plan, and resolves to the timeline. By then
+ * all planned faults have been lifted. Other faults, such as the point's network delays, stay
+ * active.
+ */
 export async function underFaults(
   testbed: Testbed,
   point: Point,
@@ -53,7 +64,8 @@ export async function underFaults(
   });
   const [reports] = await Promise.all([
     measure().finally(() => end.abort()),
-    // The load draws its keys before its time begins.
+    // On real threads, wait one event-loop iteration, because the load generates its keys before
+    // its clock starts.
     virtual ? nemesis.run(end.signal) : nextTurn().then(() => nemesis.run(end.signal)),
   ]);
   const counts = reports.flatMap(({ timeline }) => timeline ?? []);
@@ -82,12 +94,13 @@ function targetOf({ cluster, setSyncMs }: Testbed, point: Point, signal: AbortSi
     crash: (ids, options) => cluster.crash(ids, { ...options, announce: point.announceCrashes }),
     restart: async (ids) => {
       await cluster.restart(ids);
-      // A restart clears the disk faults of a node.
+      // A restart clears a node's disk faults, so set the sync latency again.
       if (point.syncMs) await setSyncMs(point.syncMs);
     },
-    // `--fault` has no steps for disks.
+    // `--fault` does not support disk faults.
     disk: () => {},
-    // The next step must not wait for it. The timeline shows whether an election follows.
+    // Not awaited, so that the next step is not delayed. The timeline shows whether an election
+    // follows.
     transferLeadership: (to) => void cluster.transferLeadership(to, { signal }).catch(() => {}),
   };
 }

@@ -1,4 +1,10 @@
-/** Reads `--fault isolate-leader@3s,heal@6s` into a plan for the nemesis. */
+/**
+ * Parses the `--fault` flag of `balsa bench` into a plan for the nemesis (fault injector).
+ *
+ * The flag is a list of timed steps, such as `isolate-leader@3s,heal@6s`. A step either starts a
+ * fault, or ends earlier ones (`heal`, `restart` or `resume`). A fault that no step ends lasts
+ * until the end of the run.
+ */
 import { isRaftError } from '../../src/base/errors.js';
 import { invalidOption } from '../../src/base/options/options.js';
 import { Prng } from '../../src/base/prng.js';
@@ -8,14 +14,14 @@ import { resolve, roles } from '../../src/network/selector.js';
 import { delayMsMax, msOf, nodeIdsOf, type Point } from './point.js';
 
 export interface NamedFault extends PlannedFault {
-  /** The step that begins it, without its time. */
+  /** The step that starts the fault, without its time, such as `isolate-leader`. */
   readonly name: string;
-  /** The step that ends it. Absent: none does. */
+  /** The step that ends the fault, if there is one. */
   readonly endName?: string;
 }
 
 const stepsMax = 100;
-/** No run is so long. */
+/** The end time of a fault that no step ends. It is later than the end of any run. */
 const neverMs = 2 ** 30;
 const shapes = ['halves', 'majority-minority', 'bridge', 'majorities-ring'] as const;
 const vocabulary =
@@ -23,14 +29,17 @@ const vocabulary =
   `${shapes.map((shape) => `partition-${shape}`).join(', ')}, loss-RATE (up to 1), ` +
   'delay-TIME (up to 1s), heal, restart or resume';
 
-/** The kinds of fault that a step ends. */
+/** The steps that end faults, each with the kinds of fault that it ends. */
 const endings: Readonly<Record<string, readonly FaultSpec['kind'][]>> = {
   heal: ['partition', 'link', 'crash', 'pause'],
   restart: ['crash'],
   resume: ['pause'],
 };
 
-/** Throws `RAFT_INVALID_OPTION` for a step that this point cannot take. */
+/**
+ * Returns the point's faults in order of their start. Throws `RAFT_INVALID_OPTION` for a step that
+ * is malformed, or impossible with the point's nodes or duration.
+ */
 export function faultPlanOf(point: Point): NamedFault[] {
   const words = point.fault?.split(',') ?? [];
   if (words.length > stepsMax) {
@@ -86,6 +95,7 @@ function faultOf(name: string): FaultSpec {
   throw refusal(name, vocabulary);
 }
 
+/** Throws unless the fault would affect at least one node or link of the point's cluster. */
 function checkVictims(name: string, fault: FaultSpec, point: Point): void {
   const nodes = nodeIdsOf(point);
   const context = { nodes, leaderId: point.leader, prng: new Prng(0) };

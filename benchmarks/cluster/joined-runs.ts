@@ -1,4 +1,8 @@
-/** Joins the runs of a point: rates and percentiles by their median, and counts by their sum. */
+/**
+ * Aggregates the repeated runs of one `balsa bench` configuration (a "point") into a single result.
+ * Rates and latency percentiles are combined by their median, counts by their sum, and peaks by
+ * their maximum. `spread` keeps the range across the runs.
+ */
 import { type Spread, spreadOf } from '../../src/base/format/spread.js';
 import type { Downtime } from '../../src/lab/load/downtime.js';
 import type { LatencyMicros } from '../../src/lab/load/latency.js';
@@ -9,9 +13,15 @@ type Range = Pick<Spread, 'min' | 'median' | 'max'>;
 
 export interface JoinedRuns extends Throughput {
   readonly runs: number;
-  /** How long writes were unavailable, over the runs. Absent without faults or without writes. */
+  /**
+   * The distribution, across the runs, of how long writes were unavailable. Absent without faults
+   * or without writes.
+   */
   readonly downtimeMs?: Readonly<Record<'p50' | 'p99' | 'max', number>>;
-  /** The runs that ended before writes recovered. If there are any, `downtimeMs` is a lower bound. */
+  /**
+   * The number of runs that ended before writes recovered. If there are any, `downtimeMs` is a
+   * lower bound.
+   */
   readonly unrecoveredRuns?: number;
   readonly spread: {
     readonly opsPerSecond: Range;
@@ -25,7 +35,10 @@ const median: Join = (values) => spreadOf(values).median;
 const largest: Join = (values) => Math.max(...values);
 const smallest: Join = (values) => Math.min(...values);
 
-/** What is not joined, such as the timeline, is that of the first run. */
+/**
+ * Aggregates one or more runs. Fields that are not aggregated, such as the timeline, come from the
+ * first run.
+ */
 export function joinRuns(runs: readonly Throughput[]): JoinedRuns {
   const first = runs[0] as Throughput;
   const all = <Name extends keyof Throughput>(name: Name): Throughput[Name][] =>
@@ -82,7 +95,10 @@ function joinDowntimes(samples: readonly Downtime[]): Partial<JoinedRuns> {
   };
 }
 
-/** Joins each numeric field. Another field has the last value that any record gives it. */
+/**
+ * Merges records by applying `join` to each numeric field. Any other field takes its value from the
+ * last record that has it.
+ */
 function fieldsBy<T>(join: Join, records: readonly T[]): T {
   const joined = Object.assign({}, ...records);
   for (const name of Object.keys(joined)) {

@@ -1,15 +1,25 @@
-/** The network of a point, as faults of a cluster's links. */
+/**
+ * Turns the network flags of a `balsa bench` configuration (a `Point`) into rules for
+ * `cluster.link`. All nodes run in one process, so delay, jitter, loss and limited bandwidth are
+ * emulated by injecting faults into the links between them.
+ */
 
 import { invalidOption } from '../../src/base/options/options.js';
 import type { LinkOptions } from '../../src/network/rule.js';
 import { delayMsMax, nodeIdsOf, type Point } from './point.js';
 
-/** Larger than any in-flight window, so that a narrow link delays messages without losing them. */
+/**
+ * The queue size of a link with limited bandwidth. It exceeds any in-flight window, so that the
+ * link delays messages without dropping them.
+ */
 const queueBytesMax = 2 ** 26;
 
 type DelayOf = (one: string, other: string) => number;
 
-/** The shortest one-way delay between two nodes, in ms. Throws `RAFT_INVALID_OPTION`. */
+/**
+ * Returns a function that gives the one-way delay between two nodes in milliseconds, excluding
+ * jitter. Throws `RAFT_INVALID_OPTION` if `--pair-delay-ms` is invalid.
+ */
 export function delaysOf(point: Point): DelayOf {
   const ids = nodeIdsOf(point);
   const named = new Set<string>();
@@ -29,7 +39,8 @@ export function delaysOf(point: Point): DelayOf {
     named.add(name);
     return { ends, ms: Number(ms) };
   });
-  // A pair overrides a node. Among equals, the later one holds.
+  // A delay for a pair overrides one for a node. Between entries of the same kind, the later one
+  // wins.
   pairs.sort((one, other) => one.ends.length - other.ends.length);
   return (one, other) => {
     const pair = pairs.findLast(({ ends }) => ends.every((end) => end === one || end === other));
@@ -37,7 +48,7 @@ export function delaysOf(point: Point): DelayOf {
   };
 }
 
-/** What to give to `cluster.link`. Links without any effect are left out. */
+/** Returns the options for each `cluster.link` call. Links without any effect are omitted. */
 export function linksOf(point: Point): LinkOptions[] {
   const { jitterMs = 0, lossRate = 0, bytesPerSecond, clientDelayMs = 0 } = point;
   const [ids, delayOf] = [nodeIdsOf(point), delaysOf(point)];

@@ -1,29 +1,37 @@
-/** What the measured windows of a run cost: messages and bytes between the nodes, and CPU time. */
+/**
+ * Measures the resources that a `balsa bench` run uses: messages and bytes between the nodes, and
+ * CPU time.
+ *
+ * `Meter` reads cumulative counters before and after each measurement window and adds up the
+ * differences, so the warm-up and the baseline measurement are excluded.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism, cpus } from 'node:os';
 import { sum } from '../../src/lab/load/windows.js';
 import type { Testbed } from './testbed.js';
 
-/** All that the nodes sent each other, also heartbeats and what was lost. */
+/** Everything that the nodes sent each other, including heartbeats and lost messages. */
 export interface Traffic {
   readonly messages: number;
   readonly bytes: number;
-  /** Absent without writes. Each call of a workload counts as one. */
+  /**
+   * Absent if there were no writes. With a custom workload, each of its calls counts as one write.
+   */
   readonly messagesPerWrite?: number;
   readonly bytesPerWrite?: number;
   readonly busiestLinkBytesPerSecond: number;
 }
 
-/** Shares of the measured time, from 0 to 1. */
+/** CPU utilization during the measured time, as fractions from 0 to 1. */
 export interface CpuUse {
-  /** Of all cores, by this process. */
+  /** This process's share of the capacity of all cores. */
   readonly allCores: number;
-  /** Of all cores. 0 where that cannot be told. */
+  /** Other processes' share of the capacity of all cores, or 0 if it cannot be determined. */
   readonly otherProcesses: number;
   readonly busiestThread: number;
 }
 
-/** Counters that only rise, by what they belong to. */
+/** Monotonic counters, each keyed by the link, thread or kind of time that it counts. */
 type Readings = Record<'messages' | 'bytes' | 'threadMs' | 'timeMs', Record<string, number>>;
 
 export class Meter {
@@ -34,6 +42,7 @@ export class Meter {
     this.#testbed = testbed;
   }
 
+  /** Runs `work`, and adds the resources used in the meantime to the totals. */
   async during<T>(work: () => Promise<T>): Promise<T> {
     const before = this.#read();
     const result = await work();
@@ -76,14 +85,18 @@ export class Meter {
     if (virtual) return { ...traffic, threadMs: {}, timeMs: { wall: clock.nowMs() } };
     const { user, system } = process.cpuUsage();
     const busy = cpus().map(({ times }) => times.user + times.nice + times.sys + times.irq);
-    // In a container, most cores may belong to others.
+    // If this process may use only some cores, as in a container, the load of the whole machine
+    // says nothing about them.
     const machine = busy.length === availableParallelism() ? sum(busy) : 0;
     const timeMs = { wall: clock.nowMs(), own: (user + system) / 1_000, machine };
     return { ...traffic, threadMs: threadTimes(), timeMs };
   }
 }
 
-/** How long each thread has run or waited for a core, in ms. Only Linux tells this of all threads. */
+/**
+ * Returns how long each thread has run or waited for a core, in milliseconds. Only Linux reports
+ * this for all threads. The main thread's event loop is included on every system.
+ */
 function threadTimes(): Record<string, number> {
   const times: Record<string, number> = {};
   for (const id of attempt(() => readdirSync('/proc/self/task')) ?? []) {
@@ -93,7 +106,7 @@ function threadTimes(): Record<string, number> {
   return { ...times, main: performance.eventLoopUtilization?.().active ?? 0 };
 }
 
-/** A thread may end at any moment. */
+/** Returns `undefined` if the read fails, since a thread may exit at any moment. */
 function attempt<T>(read: () => T): T | undefined {
   try {
     return read();

@@ -1,4 +1,11 @@
-/** Loads and checks the modules of `--machine` and `--workload`. */
+/**
+ * Loads and validates the user's modules for `balsa bench`: a custom state machine (`--machine`)
+ * and a custom workload (`--workload`).
+ *
+ * Each module is resolved to a URL that any thread can import. If Node.js cannot run a TypeScript
+ * module directly, it is bundled with esbuild into a temporary directory, which is removed when the
+ * `Modules` object is disposed of.
+ */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -13,7 +20,10 @@ const kinds = {
   workload: { load: importWorkload, expected: 'a module whose default export makes one call' },
 };
 
-/** With these, Node.js may refuse sound TypeScript: an enum, or an import of `./a.js` for `a.ts`. */
+/**
+ * The error codes with which Node.js may reject valid TypeScript, such as an enum, or an import of
+ * `./a.js` that means `a.ts`.
+ */
 const compilerCodes = /^ERR_(UNKNOWN_FILE_EXTENSION|UNSUPPORTED_|MODULE_NOT_FOUND)/;
 
 interface Compiler {
@@ -21,11 +31,14 @@ interface Compiler {
 }
 
 export class Modules implements Disposable {
-  /** What any thread can import, and the machine's own `name` (empty if it has none). */
+  /** The modules' URLs, and the state machine's `name` property (empty if it has none). */
   readonly urls: { machine?: string; workload?: string; machineName?: string } = {};
   #directory: ScratchDirectory | undefined;
 
-  /** Rejects with `RAFT_INVALID_OPTION`. */
+  /**
+   * Loads the modules that the point names and fills in `urls`. Rejects with `RAFT_INVALID_OPTION`
+   * if one is missing or invalid.
+   */
   async load(point: Point): Promise<void> {
     for (const kind of ['machine', 'workload'] as const) {
       const file = point[kind];
@@ -72,7 +85,10 @@ function isFile(path: string): boolean {
   }
 }
 
-/** That of the user's project, or else one beside balsa. tsx brings one along. */
+/**
+ * Loads esbuild from the user's project, or otherwise from alongside balsa. It is often present as
+ * a dependency of tsx.
+ */
 function findEsbuild(url: string): Compiler | undefined {
   const { createRequire } = process.getBuiltinModule('node:module');
   for (const base of [url, pathToFileURL('./'), import.meta.url]) {

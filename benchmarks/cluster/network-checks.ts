@@ -1,4 +1,11 @@
-/** Rejects networks on which a cluster cannot commit the writes of a run. */
+/**
+ * Validates the emulated network of each `balsa bench` configuration (a `Point`) before anything
+ * runs, and rejects one on which the cluster could not commit the load's writes.
+ *
+ * There are three such cases: the election timeout is too short for the delay or loss, heartbeats
+ * use most of the bandwidth, or writes would queue for too long. Each error suggests flags that fix
+ * it.
+ */
 import { count, ms } from '../../src/base/format/figures.js';
 import { invalidOption } from '../../src/base/options/options.js';
 import { backlogMs, heartbeatShareOf, writeCostMs } from './backlog.js';
@@ -12,16 +19,22 @@ import {
   timeoutAdvice,
 } from './theory.js';
 
-/** A run waits for its last write, so a longer queue would make it take minutes. */
+/**
+ * The longest accepted queue of writes. A run waits for its last write, so a longer queue would
+ * make it take minutes.
+ */
 const backlogMsMax = 30_000;
-/** Elections and writes need the rest of a link. */
+/** The largest fraction of a link that heartbeats may use. Elections and writes need the rest. */
 const heartbeatShareMax = 0.75;
 /** Up to this loss rate, a cluster that loses its leader soon elects another. */
 const electableLossRateMax = 0.5;
 /** The highest accepted chance that the leader gets no response for a whole election timeout. */
 const silenceChanceMax = 0.025;
 
-/** Throws `RAFT_INVALID_OPTION`, with advice that suits all the points. */
+/**
+ * Throws `RAFT_INVALID_OPTION` if a point's network is unusable. The error describes the worst
+ * point, so that its advice suits all of them.
+ */
 export function checkNetworks(points: readonly Point[]): void {
   const unstable = points.filter((point) => timeoutProblemOf(point) !== undefined);
   const [worst] = unstable.sort((one, other) => advisedTimeoutMs(other) - advisedTimeoutMs(one));
@@ -32,7 +45,7 @@ export function checkNetworks(points: readonly Point[]): void {
   if (slowest !== undefined) throw backlogError(slowest);
 }
 
-/** Says why the election timeout is too short for the network, if it is. */
+/** Returns why the election timeout is too short for the network, or `undefined` if it suffices. */
 function timeoutProblemOf(point: Point): string | undefined {
   const { nodes, lossRate = 0 } = point;
   const timeoutMs = electionTimeoutOf(point);
@@ -42,7 +55,8 @@ function timeoutProblemOf(point: Point): string | undefined {
   if (slowCallMs(point) >= resendIntervalOf(point)) {
     return `needs up to ${ms(slowCallMs(point))} to respond to a client`;
   }
-  // Larger clusters have more followers, but also need more of them.
+  // Count at most two followers. A larger cluster has more of them, but also needs more for a
+  // majority.
   const roundTrips = (Math.min(2, nodes - 1) * timeoutMs) / heartbeatOf(point);
   const silenceChance = roundTripLossOf(point) ** roundTrips;
   const losesLeader = lossRate > electableLossRateMax && silenceChance > silenceChanceMax;
@@ -58,7 +72,10 @@ function timeoutError(point: Point): Error {
   );
 }
 
-/** A long election timeout shows that the user is prepared to wait longer. */
+/**
+ * Whether writes would queue for too long. A long election timeout raises the limit, because it
+ * shows that the user is prepared to wait longer.
+ */
 function isCongested(point: Point): boolean {
   return backlogMs(point) > Math.max(backlogMsMax, 5 * electionTimeoutOf(point));
 }

@@ -1,4 +1,9 @@
-/** What a reader must know to judge the figures of a point. */
+/**
+ * Generates the explanatory notes that `balsa bench` prints below its results. Given one
+ * configuration (a `Point`) and its measurements, it identifies the bottleneck and warns about
+ * anything that could make the numbers misleading, such as a busy machine or an understated
+ * downtime.
+ */
 import { faultPlanOf } from './fault-steps.js';
 import { electionTimeoutOf, hasNetwork, type Point } from './point.js';
 import type { Throughput } from './run.js';
@@ -6,15 +11,15 @@ import { timeoutAdvice } from './theory.js';
 
 export type Limit = 'cpu' | 'bandwidth' | 'outstanding';
 
-/** From this share on, a resource counts as used up. */
+/** The utilization at which a resource counts as saturated. */
 const busy = 0.85;
 
-/** What has held the throughput down, as far as that can be seen. */
+/** Returns the bottleneck that limited throughput, or `undefined` if none is evident. */
 export function limitOf(point: Point, run: Throughput): Limit | undefined {
   const { bytesPerSecond = Infinity, rate = Infinity, outstanding } = point;
   if (run.traffic.busiestLinkBytesPerSecond >= busy * bytesPerSecond) return 'bandwidth';
   if (!point.virtualTime && Math.max(run.cpu.allCores, run.cpu.busiestThread) >= busy) return 'cpu';
-  // Little's law: so many calls were waiting for the network alone.
+  // By Little's law, this many calls were on average waiting for the network alone.
   const waiting = (run.opsPerSecond * (run.boundMicros?.call ?? 0)) / 1e6;
   return waiting >= outstanding / 2 && run.opsPerSecond < busy * rate ? 'outstanding' : undefined;
 }
@@ -60,7 +65,7 @@ function setupNotes(point: Point): Note[] {
 function loadNotes(point: Point, run: Throughput): Note[] {
   const { rate, seconds, fault } = point;
   const limit = limitOf(point, run);
-  // The time of a run includes the wait for its last call.
+  // Correct for the run's duration, which includes the wait for its last call.
   const tail = 1 + (run.boundMicros?.write ?? 0) / 1e6 / seconds;
   const isBehind = rate !== undefined && run.opsPerSecond * tail + 1 / seconds < 0.9 * rate;
   const hasErrors = Object.keys(run.errors).length > 0;

@@ -1,4 +1,8 @@
-/** Rejects points that cannot be measured, before the first one runs. */
+/**
+ * Validates all configurations ("points") of a `balsa bench` sweep before the first one runs, so
+ * that a bad combination of flags does not fail midway. This file has the general checks, and calls
+ * those for Raft parameters, the network, faults and virtual time.
+ */
 import { invalidOption } from '../../src/base/options/options.js';
 import { assertFits } from '../harness/settings.js';
 import { faultPlanOf } from './fault-steps.js';
@@ -7,7 +11,7 @@ import { nodeIdsOf, type Point } from './point.js';
 import { checkRaftFlags } from './raft-checks.js';
 import { checkVirtualPoint } from './virtual/checks.js';
 
-/** Throws `RAFT_INVALID_OPTION`. */
+/** Throws `RAFT_INVALID_OPTION` if any of the points cannot be measured. */
 export function checkPoints(points: readonly Point[]): void {
   for (const point of points) checkPoint(point);
   checkNetworks(points);

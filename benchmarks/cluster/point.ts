@@ -1,4 +1,12 @@
-/** A point: one cluster, one network and one load, as the flags of `balsa bench` describe them. */
+/**
+ * Defines a "point", one complete configuration of `balsa bench`: the cluster and its Raft
+ * parameters, the emulated network and disk, the load, and the faults. A parameter sweep measures
+ * several points.
+ *
+ * `pointSettings` declares the flag for each option, with its help text and range. `pointOf` turns
+ * the given options into a `Point` by filling in the defaults, several of which depend on other
+ * options.
+ */
 import {
   checkOption,
   decimal,
@@ -50,7 +58,7 @@ export interface PointOptions extends settings.Durability {
   readonly warmup: number | undefined;
 }
 
-/** With the defaults that depend on other options. */
+/** The options of a point, after the defaults that depend on other options are filled in. */
 export interface Point extends PointOptions {
   readonly outstanding: number;
   readonly readMode: ReadMode;
@@ -59,7 +67,10 @@ export interface Point extends PointOptions {
 
 export const delayMsMax = 1_000;
 export const electionTimeoutMsMax = 600_000;
-/** The default heartbeat, tick and lease drift are too coarse for shorter election timeouts. */
+/**
+ * Below this election timeout, the default heartbeat, tick and lease drift are too coarse and are
+ * scaled down.
+ */
 export const usualTimeoutMsMin = 100;
 const delay = optional(decimal({ min: 0, max: delayMsMax }));
 const onOrOff = optional(oneOf<Switch>(['on', 'off']));
@@ -178,11 +189,18 @@ const networkNames = [
   'clientDelayMs',
 ] as const;
 
-/** A delay of 0 describes a network, too. So the points of a sweep can be compared. */
+/**
+ * Whether the point emulates a network. An explicit delay of 0 counts too, so that all points of a
+ * sweep get the same defaults and can be compared.
+ */
 export function hasNetwork(point: PointOptions): boolean {
   return point.virtualTime || networkNames.some((name) => point[name] !== undefined);
 }
 
+/**
+ * Applies the defaults to the given options. A point in a sweep defaults to a shorter run, unless
+ * it has faults.
+ */
 export function pointOf(
   given: Partial<PointOptions>,
   { isInSweep = false }: { isInSweep?: boolean } = {},
@@ -200,27 +218,30 @@ export function pointOf(
     outstanding: checkOption(settings.outstanding, '--outstanding', point.outstanding),
     leader: point.leader ?? (isDistributed ? 'n1' : undefined),
     readMode: point.readMode ?? (isDistributed ? 'read-index' : 'memory'),
-    // The store without consensus knows only sets and gets.
+    // The baseline (the store without consensus) supports only sets and gets, not custom workloads.
     baseline: point.baseline && point.workload === undefined,
     seconds,
     warmup: point.warmup ?? (isBrief ? Math.min(2, seconds / 2) : undefined),
   };
 }
 
-/** A simulation costs real time for each call, so runs are short, and light when they have faults. */
+/**
+ * Applies the defaults for virtual time. Simulating a call costs real time, so runs are short, and
+ * runs with faults have a light load.
+ */
 function withVirtualDefaults(point: PointOptions): PointOptions {
   const { fault, outstanding, readRatio } = point;
   // With 100 writes per second, a write waits soon after an outage begins.
   const lightRate = readRatio === 1 ? 100 : Math.min(10_000, Math.round(100 / (1 - readRatio)));
   const stepTimes = fault?.split(',').map((step) => msOf(step.trim().replace(/.*@/, '')) || 0);
-  // Four of the shortest timeouts leave time for two elections.
+  // Continue after the last fault for four minimum election timeouts, enough for two elections.
   const runMs = stepTimes ? Math.max(...stepTimes) + 1_000 + 4 * electionTimeoutOf(point) : 2_000;
   return {
     ...point,
     baseline: false,
     rate: point.rate ?? (fault !== undefined && outstanding === undefined ? lightRate : undefined),
     seconds: point.seconds ?? Math.min(3_600, runMs / 1_000),
-    // Nothing needs compiling, but the clients have to open their sessions.
+    // Virtual time needs no JIT warm-up, but the clients have to open their sessions.
     warmup: point.warmup ?? 0.1,
   };
 }

@@ -1,4 +1,8 @@
-/** Rejects Raft and disk parameters that contradict each other, in terms of their flags. */
+/**
+ * Validates the Raft and disk flags of a `balsa bench` configuration (a `Point`), and rejects
+ * combinations that contradict each other, such as a heartbeat interval that is too long for the
+ * election timeout. The errors name command-line flags rather than cluster options.
+ */
 
 import { invalidOption, invalidValue } from '../../src/base/options/options.js';
 import { inflightBytesMax, inflightEntriesMax } from '../../src/cluster/inflight-window.js';
@@ -7,7 +11,7 @@ import { electionTimeoutOf, heartbeatOf, type Point } from './point.js';
 /** An upper bound for the bytes that the codec adds to a value. */
 const encodingBytes = 8;
 
-/** Throws `RAFT_INVALID_OPTION`. */
+/** Throws `RAFT_INVALID_OPTION` if the point's flags conflict. */
 export function checkRaftFlags(point: Point): void {
   const { readMode, checkQuorum, syncMs, syncPolicy = 'always' } = point;
   const [heartbeatMs, timeoutMs] = [heartbeatOf(point), electionTimeoutOf(point)];

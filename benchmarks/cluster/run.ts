@@ -1,3 +1,15 @@
+/**
+ * Performs one run of `balsa bench`: it measures one configuration (a `Point`) on a `Testbed`,
+ * which is a real or a simulated cluster.
+ *
+ * A run opens the clients, installs the emulated network, warms up, and measures the load in one or
+ * more time windows, with faults if requested. It then heals the network, reads the writes back and
+ * compares the nodes.
+ *
+ * A run may also measure a baseline: the same load on the same store without consensus. Windows of
+ * the cluster and of the baseline alternate, so that a slow phase of the machine affects both.
+ */
+
 import { setMaxListeners } from 'node:events';
 import type { Store } from '../../src/api/store.js';
 import { untilAborted } from '../../src/base/time/call-deadline.js';
@@ -22,18 +34,19 @@ import type { Testbed } from './testbed.js';
 import { type Bounds, boundsOf } from './theory.js';
 import { bounded } from './workload-checks.js';
 
+/** The measurements of one run. */
 export interface Throughput extends WindowsSummary {
   readonly baseline: Baseline | undefined;
   readonly machine: { readonly roundTripMicros: number; readonly ringMessagesPerSecond: number };
   readonly disk: DiskFigures | undefined;
   readonly verified: LoadVerdict;
-  /** Elections won, that of the run's first leader included. */
+  /** The number of elections won, including that of the run's first leader. */
   readonly elections: number;
-  /** Who led under load, the warm-up included. */
+  /** The nodes that were the leader under load, including during the warm-up. */
   readonly leaders: readonly string[];
   /** How often a leader stepped down under load. */
   readonly stepDowns: number;
-  /** Absent without a network or `syncMs`. */
+  /** The theoretical minimum latencies. Absent without an emulated network or `syncMs`. */
   readonly boundMicros: Bounds | undefined;
   readonly traffic: Traffic;
   readonly cpu: CpuUse;
@@ -41,23 +54,38 @@ export interface Throughput extends WindowsSummary {
   readonly timeline: Timeline | undefined;
 }
 
-/** The same load without consensus. `ratio` is the speed of the cluster divided by this one. */
+/**
+ * The results for the same load without consensus. `ratio` is the cluster's throughput divided by
+ * the baseline's.
+ */
 export interface Baseline
   extends Pick<WindowsSummary, 'opsPerSecond' | 'latencyMicros' | 'windows'> {
   readonly ratio: number;
 }
 
 export interface RunContext extends Context, Pick<Modules, 'urls'>, Pick<Throughput, 'machine'> {
-  /** The loads of the run have this id and the next ones. No earlier run had these. */
+  /**
+   * The first of the load ids that this run uses. A load id tells apart loads that write the same
+   * keys, so no earlier run on this cluster may have used these ids.
+   */
   readonly loadId: number;
 }
 
-/** The windows without consensus are shorter: they only give the measure. */
+/**
+ * The length of a baseline window relative to a cluster window. It is shorter because the baseline
+ * only serves as a reference.
+ */
 export const baselineShare = 0.5;
-/** Alternating more often measures the change more than the thing. */
+/**
+ * The minimum length of a window. With shorter ones, the effect of switching between the cluster
+ * and the baseline would dominate the measurement.
+ */
 const windowSecondsMin = 2;
 const windowsMax = 4;
-/** Any warm-up starts the threads of the clients, which must run before the first fault. */
+/**
+ * The minimum warm-up of a run with faults. Any warm-up starts the clients' threads, which must be
+ * running before the first fault.
+ */
 const startSeconds = 0.01;
 
 export async function runPoint(
@@ -67,7 +95,7 @@ export async function runPoint(
 ): Promise<Throughput> {
   const { keys, valueBytes, leader } = point;
   const { cluster, clock, disk, signal } = testbed;
-  // Each client listens to the signal.
+  // Every client adds a listener to the signal, so lift the limit on listeners.
   setMaxListeners(0, signal);
   const context = { ...outer, signal };
   const { seed, machine, urls, loadId } = context;
@@ -80,14 +108,15 @@ export async function runPoint(
   const measured = new Windows(calls, clock);
   const without = solo && new Windows(clientHere(solo.client, load, context));
   if (urls.workload === undefined && point.readRatio > 0) {
-    // A missing key would cost less to read.
+    // Write all keys first, because reading a missing key is cheaper and would skew the result.
     const all = { keys, valueBytes, calls: keys, signal, clock, isVirtual: point.virtualTime };
     await writeKeys({ ...all, store: cluster.client, loadId });
     if (solo) await writeKeys({ ...all, store: solo.client });
   }
   if (leader !== undefined) await cluster.transferLeadership(leader, { signal, timeoutMs });
   const before = await cluster.metrics();
-  // Under a fault, the last calls of a load may wait for their timeout. Ctrl-C does not.
+  // Stop waiting as soon as Ctrl-C is pressed. Under a fault, the load's last calls may otherwise
+  // block until they time out.
   const seen = await untilAborted(
     alternate({ testbed, measured, without }, point, context),
     signal,
@@ -103,7 +132,7 @@ export async function runPoint(
   return { ...summary, baseline, machine, disk, verified, elections, boundMicros, ...seen };
 }
 
-/** All of a point that its clients know. */
+/** Extracts the options of a point that describe the load of its clients. */
 export function loadOf(
   { outstanding, rate, valueBytes, keys, zipf = 0, readRatio, readMode, fault }: Point,
   urls: Modules['urls'] = {},
@@ -118,13 +147,17 @@ export function loadOf(
   };
 }
 
+/** The two loads to compare: `measured` runs on the cluster, and `without` on the baseline. */
 interface Contest {
   readonly testbed: Testbed;
   readonly measured: Windows;
   readonly without: Windows | undefined;
 }
 
-/** Installs the network, and runs the windows of both in turn. */
+/**
+ * Installs the emulated network, warms up, and then measures the cluster and the baseline in
+ * alternating windows.
+ */
 async function alternate(
   { testbed, measured, without }: Contest,
   point: Point,
@@ -136,18 +169,20 @@ async function alternate(
   const { currentTerm: firstTerm } = cluster.status();
   let [stepDowns, writes] = [0, 0];
   using _ = cluster.onAny((event) => {
-    // The events of the transfer to the first leader may arrive only now.
+    // Check the term, because events from the initial leadership transfer may still arrive.
     if (event.kind === 'leader-elected' && event.term > firstTerm) leaders.add(event.nodeId);
     if (event.kind === 'leader-stepped-down' && leaders.has(event.nodeId)) stepDowns += 1;
   });
-  // The first fault of a link starts a thread. The load would see that as a stall.
+  // The first link fault starts the router's thread. Trigger that now, or the load would see a
+  // stall.
   if (faultPlanOf(point).some((step) => step.fault.kind === 'link')) {
     cluster.link({ delayMs: 0.01 }).release();
   }
   for (const link of linksOf(point)) cluster.link(link);
   if (point.syncMs) await testbed.setSyncMs(point.syncMs);
   tell(0.1, 'warming up');
-  // The cluster comes last. After a pause, its timeline would begin with a peak.
+  // Warm up the cluster last. If it had been idle just before, its timeline would begin with a
+  // spike.
   await without?.warmUp(warmupOf(point) * baselineShare);
   await measured.warmUp(Math.max(warmupOf(point), fault === undefined ? 0 : startSeconds));
   const count = Math.max(1, Math.floor(seconds / windowSecondsMin));
@@ -171,7 +206,10 @@ async function alternate(
   return { leaders: [...leaders], stepDowns, traffic, cpu: meter.cpu(), timeline };
 }
 
-/** On a sound network, so that a slow one neither delays nor fails the check. */
+/**
+ * Reads the writes back and compares the nodes. All faults are removed first, so that a slow
+ * network neither delays nor fails the check.
+ */
 async function verify(
   { cluster, setSyncMs }: Testbed,
   point: Point,
@@ -181,7 +219,8 @@ async function verify(
   const { signal, urls } = context;
   cluster.heal();
   if (point.syncMs) await setSyncMs(0);
-  // The corruption check stops a node that differs, and `verifyRun` compares only those that run.
+  // Look for stopped nodes too. The corruption check stops a node that has diverged, and
+  // `verifyRun` compares only the running ones.
   const stopped = (): string[] =>
     cluster
       .status()
@@ -193,7 +232,7 @@ async function verify(
   return problem === undefined ? verdict : { ...verdict, digestsEqual: false, problem };
 }
 
-/** A measure that loses writes is none. */
+/** Throws if the baseline has lost writes, which would make it worthless as a reference. */
 async function assertKept(
   store: Store,
   writeRecords: Windows['writeRecords'],

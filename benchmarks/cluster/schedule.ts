@@ -1,7 +1,11 @@
 /**
- * The order of the runs of a sweep. Points take turns, round after round, so that a slow phase of the
- * machine meets all of them. Their clusters stay open meanwhile, without links, and so fall asleep.
- * A sweep with many clusters is divided into groups, which run one after the other.
+ * Plans the order of the runs in a `balsa bench` sweep.
+ *
+ * The sweep's configurations ("points") run round-robin, once per round, so that a slow phase of
+ * the machine affects all of them alike. Warming up a cluster is expensive, so each testbed (a
+ * cluster with its client threads) stays open between its runs. Its link faults are removed
+ * meanwhile, so it goes idle. If too many clusters would be open at the same time, the points are
+ * divided into groups that run one after the other.
  */
 import { sum } from '../../src/lab/load/windows.js';
 import { warmupOf } from '../harness/settings.js';
@@ -12,28 +16,34 @@ import { testbedKey } from './testbed.js';
 export interface PlannedRun {
   readonly point: Point;
   readonly round: number;
-  /** The first point with this load. The store without consensus is measured only beside that. */
+  /**
+   * The first point with the same load. The baseline (the store without consensus) is measured only
+   * for that point, and its result is shared.
+   */
   readonly twin: Point;
   readonly baseline: boolean;
-  /** How long its testbed is warmed up, if that is new. */
+  /** How long to warm up the testbed, if this run opens a new one. */
   readonly primeSeconds: number;
-  /** Whether its testbed is closed after it. */
+  /** Whether to close the testbed after this run. */
   readonly isLast: boolean;
-  /** An estimate of all its time. */
+  /** The estimated duration of the run, including setup and verification. */
   readonly seconds: number;
 }
 
-/** Of all open clusters together, unless there is only one. */
+/**
+ * Limits on the threads and data of all open clusters together. A single cluster may exceed them.
+ */
 const openThreadsMax = 20;
 const openBytesMax = 2 ** 28;
 const primeSecondsMax = 10;
-/** About the time to prepare a load, and to verify it. */
+/** The approximate time to prepare a load and to verify it. */
 const overheadSeconds = 0.4;
-/** A first guess at the real time of a run in virtual time. */
+/** An initial estimate of how much real time a run in virtual time takes. */
 const simulatedRunSeconds = 0.2;
 
+/** Returns `rounds` runs for each point, in the order of execution. */
 export function scheduleOf(points: readonly Point[], rounds: number): PlannedRun[] {
-  // No simulated cluster stays open between runs.
+  // Simulated clusters do not stay open between runs, so they need no grouping.
   const groups = points[0]?.virtualTime ? [points] : groupsOf(points);
   const ordered = groups.flat();
   const loads = ordered.map((point) => JSON.stringify(loadOf(point)));
@@ -42,7 +52,8 @@ export function scheduleOf(points: readonly Point[], rounds: number): PlannedRun
     const runOf = (point: Point, at: number, round: number): PlannedRun => {
       const twin = ordered[loads.indexOf(JSON.stringify(loadOf(point)))] ?? point;
       const baseline = point.baseline && round === 0 && twin === point;
-      // A crash leaves a cold node behind, and a simulated run must not depend on earlier ones.
+      // These runs get a fresh testbed: a crash leaves a node that is no longer warmed up, and a
+      // simulated run must not depend on earlier ones.
       const isAlone = point.virtualTime || point.fault !== undefined;
       const isFirst = isAlone || (round === 0 && keys.indexOf(testbedKey(point)) === at);
       const isLast =
@@ -60,7 +71,10 @@ export function scheduleOf(points: readonly Point[], rounds: number): PlannedRun
   });
 }
 
-/** A short benchmark stays short, and a single run without a network has only its own warm-up. */
+/**
+ * Returns how long to warm up a new testbed. The time is proportional to the run, so that a short
+ * benchmark stays short. A single run without an emulated network gets only its own warm-up.
+ */
 function primeSecondsOf(point: Point, runs: number): number {
   const factor = runs > 1 ? 5 : hasNetwork(point) ? 1 : 0;
   return point.warmup === 0 ? 0 : Math.min(primeSecondsMax, factor * point.seconds);

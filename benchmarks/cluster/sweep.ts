@@ -1,4 +1,16 @@
-/** Measures points, each in several runs. A single run is a sweep of one point and one round. */
+/**
+ * The engine of `balsa bench`, and the entry point of this directory. `Sweep` measures a list of
+ * configurations ("points", see `point.ts`), each for a number of rounds. A single run is a sweep
+ * with one point and one round.
+ *
+ * 1. `point-checks.ts` validates the points, and `schedule.ts` orders their runs.
+ * 2. Each run gets a `Testbed`: a cluster on real threads, or a simulated one in virtual time
+ *    (`virtual/`). Compatible points share a warmed-up testbed.
+ * 3. `run.ts` measures one run, with an emulated network (`links.ts`) and faults (`fault-run.ts`).
+ * 4. `joined-runs.ts` aggregates the runs of each point, and `notes.ts` adds explanatory notes.
+ *
+ * The resulting `MeasuredPoint`s are printed and plotted by `src/cli/commands/bench/sweep/`.
+ */
 
 import { Prng } from '../../src/base/prng.js';
 import { untilAborted } from '../../src/base/time/call-deadline.js';
@@ -20,6 +32,7 @@ import { openThreadedTestbed } from './threaded-testbed.js';
 import { openSimulatedTestbed } from './virtual/simulated-testbed.js';
 import { tryWorkload } from './workload-checks.js';
 
+/** The aggregated results of a point, with its bottleneck, explanatory notes and any failure. */
 export interface Figures extends JoinedRuns {
   readonly limitedBy: Limit | undefined;
   readonly notes: readonly string[];
@@ -33,28 +46,35 @@ export interface MeasuredPoint {
 
 export interface SweepProgress {
   readonly point: Point;
-  /** Counted from 1, over all points and rounds. */
+  /** The number of the run that is starting, counted from 1 across all points and rounds. */
   readonly run: number;
   readonly secondsLeft: number;
 }
 
-/** More than the windows of all clients of a run. */
+/**
+ * The number of load ids reserved for each run, which is more than all its clients' windows need.
+ */
 const loadsPerRun = 100;
 
 export class Sweep {
   readonly #runs: ReadonlyMap<Point, Throughput[]>;
   readonly #rounds: number;
-  /** Those that are open, by their keys. */
+  /** The open testbeds, by `testbedKey`. */
   readonly #testbeds = new Map<string, Testbed>();
 
-  /** Throws `RAFT_INVALID_OPTION`. All points have the same modules. */
+  /**
+   * Throws `RAFT_INVALID_OPTION` if a point cannot be measured. All points must have the same
+   * `machine` and `workload`.
+   */
   constructor(points: readonly Point[], rounds: number) {
     checkPoints(points);
     this.#runs = new Map(points.map((point) => [point, []]));
     this.#rounds = rounds;
   }
 
-  /** The points with at least one finished run, also after `run` has rejected. */
+  /**
+   * The results of the points that have at least one finished run. Still valid after `run` rejects.
+   */
   get measured(): MeasuredPoint[] {
     return [...this.#runs].flatMap(([point, runs]) => {
       if (runs.length === 0) return [];
@@ -67,10 +87,12 @@ export class Sweep {
     });
   }
 
+  /** Executes all planned runs, calling `onRun` before each. The results are in `measured`. */
   async run(context: Context, onRun?: (progress: SweepProgress) => void): Promise<void> {
     const points = [...this.#runs.keys()];
     const first = points[0] as Point;
-    // A module may keep a reference to `Math.random` or `Date.now` when it is loaded.
+    // Load `user-code.ts` first, because a user's module may capture `Math.random` or `Date.now`
+    // when it is imported.
     const hasSimulatedCode = first.virtualTime && first.workload !== undefined;
     const userCode = hasSimulatedCode ? await import('./virtual/user-code.js') : undefined;
     using modules = new Modules();
@@ -113,7 +135,8 @@ export class Sweep {
     // Only the timeline of the first run is reported.
     const timeline = planned.round === 0 ? run.timeline : undefined;
     this.#runs.get(point)?.push({ ...run, timeline, baseline: measure.baseline });
-    // What has gone wrong in one run must not fail the next.
+    // Close the testbed after its last run, or after a failed verification, so that the damage does
+    // not fail the next run too.
     if (!isLast && run.verified.problem === undefined) return;
     this.#testbeds.delete(key);
     await testbed[Symbol.asyncDispose]();
@@ -144,14 +167,17 @@ export class Sweep {
   }
 }
 
-/** In virtual time, consecutive values of `--seed` must not share runs: these would be identical. */
+/**
+ * Derives a run's seed. In virtual time, consecutive values of `--seed` must not share run seeds,
+ * because those runs would be identical.
+ */
 function seedOf({ point, round }: PlannedRun, { seed }: Context): number {
   return point.virtualTime
     ? new Prng(seed).fork(round).int(0, 2 ** 31 - 1)
     : (seed + round) % 2 ** 32;
 }
 
-/** One run of one point. */
+/** Measures a single run of one point. */
 export async function measurePoint(
   options: Partial<PointOptions>,
   context: Context,
@@ -161,6 +187,9 @@ export async function measurePoint(
   return { ...(sweep.measured[0] as MeasuredPoint).figures };
 }
 
+/**
+ * Measures the computer's thread round-trip time and ring buffer throughput, as reference values.
+ */
 async function measureMachine(
   point: Point,
   { tell, signal }: Context,

@@ -1,6 +1,8 @@
 /**
- * What a run needs from the system under test. `threaded-testbed.ts` implements it on real threads,
- * and `virtual/simulated-testbed.ts` in virtual time.
+ * Defines `Testbed`, the system under test in `balsa bench`: a cluster, a clock, and a way to open
+ * clients. The measuring code (`run.ts`) uses only this interface, so it works unchanged on real
+ * threads (`threaded-testbed.ts`) and on the simulator in virtual time
+ * (`virtual/simulated-testbed.ts`). A `Point` is one benchmark configuration.
  */
 
 import type { Clock } from '../../src/base/time/clock.js';
@@ -41,18 +43,21 @@ export interface RunLoad {
 export interface Testbed extends AsyncDisposable, Pick<Subject, 'disk' | 'signal'> {
   readonly cluster: TestedCluster;
   readonly clock: Clock;
-  /** Absent on real threads. */
+  /** What a load needs in order to run in virtual time. Absent on real threads. */
   readonly virtual?: VirtualLoad;
   /** Runs work that uses the cluster or the clock. Virtual time advances only during this call. */
   run<T>(work: () => Promise<T>): Promise<T>;
   /** Warms up the JIT compiler for these points. */
   prime?(points: readonly Point[], seconds: number): Promise<void>;
   openClients(point: Point, load: RunLoad): Promise<{ readonly calls: Clients } & AsyncDisposable>;
-  /** Sets the sync latency of all running nodes. */
+  /** Sets the emulated disk sync latency of all running nodes. */
   setSyncMs(syncMs: number): Promise<void>;
 }
 
-/** Points with the same key can share a testbed. */
+/**
+ * Returns a key made of the options that are fixed once a testbed is open. Points with the same key
+ * can share a testbed.
+ */
 export function testbedKey(point: Point): string {
   const { syncPolicy, clients, keys, valueBytes } = point;
   return JSON.stringify([clusterOptionsOf(point), syncPolicy, clients, keys, valueBytes]);

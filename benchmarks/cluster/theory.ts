@@ -1,4 +1,11 @@
-/** What the network of a point allows at best, and which election timeout it needs. */
+/**
+ * An analytical latency model for a `balsa bench` configuration (a `Point`), based on its network
+ * delays, bandwidth and disk sync time.
+ *
+ * `boundsOf` gives the best case, the theoretical minimum latency that is shown alongside the
+ * measurements. The `slow…` functions give the worst case, which is used to check the election
+ * timeout and to recommend a better one.
+ */
 import { majorityOf } from '../../src/raft/quorum.js';
 import { delaysOf } from './links.js';
 import {
@@ -9,15 +16,17 @@ import {
   type Point,
 } from './point.js';
 
-/** Lower bounds of latency, in µs. Jitter, loss, queues and the CPU only add to them. */
+/**
+ * Lower bounds on latency, in microseconds. Jitter, loss, queueing and CPU time only add to them.
+ */
 export interface Bounds {
   readonly write: number;
   readonly read: number;
-  /** The smaller one of the kinds that the load has. */
+  /** The bound for any call: `read` if the load includes reads, and otherwise `write`. */
   readonly call: number;
 }
 
-/** The best that any of these leaders can do. */
+/** Returns the minimum latencies, assuming the best placed of the given leaders. */
 export function boundsOf(point: Point, leaders: readonly string[]): Bounds {
   const { readMode, readRatio, syncMs = 0, clientDelayMs = 0 } = point;
   const tripMs = Math.min(...leaders.map((leader) => majorityTripMs(point, leader)));
@@ -36,7 +45,10 @@ function majorityTripMs(point: Point, leader: string): number {
   return trips.sort((one, other) => one - other)[majorityOf(point.nodes) - 1] ?? 0;
 }
 
-/** The bytes that each write is known to contain. A workload may ignore the value. */
+/**
+ * The number of bytes that each write is known to contain. It is 0 for a custom workload, which may
+ * ignore the generated value.
+ */
 export function knownBytesOf({ workload, valueBytes }: Point): number {
   return workload === undefined ? valueBytes : 0;
 }
@@ -47,8 +59,8 @@ export function sendMs({ nodes, bytesPerSecond = Infinity }: Point, bytes: numbe
 }
 
 /**
- * How long a leader may wait for a majority to respond to a heartbeat. Heartbeats do not queue behind
- * entries, so bandwidth does not count. After a fault, any node may be the leader.
+ * The longest that a leader may wait for a majority to respond to a heartbeat. Heartbeats do not
+ * queue behind entries, so bandwidth does not count. With faults, any node may become the leader.
  */
 export function slowTripMs(point: Point): number {
   const { nodes, jitterMs = 0, syncMs = 0, leader = 'n1', fault } = point;
@@ -58,7 +70,7 @@ export function slowTripMs(point: Point): number {
   return nodes === 1 ? 0 : tripMs + 2 * (jitterMs + syncMs);
 }
 
-/** How long a client may wait for one write, if bandwidth is not limited. */
+/** The longest that a client may wait for one write, if bandwidth is not limited. */
 export function slowCallMs(point: Point): number {
   const { clientDelayMs = 0, syncMs = 0 } = point;
   return 2 * clientDelayMs + Math.max(syncMs, slowTripMs(point));
@@ -69,9 +81,12 @@ export function roundTripLossOf({ lossRate = 0 }: Point): number {
   return 1 - (1 - lossRate) ** 2;
 }
 
-/** An election timeout that keeps the leader in office. It is at least twice the current one. */
+/**
+ * Returns an election timeout that is long enough to keep the leader stable. It is at least twice
+ * the current one.
+ */
 export function advisedTimeoutMs(point: Point): number {
-  // This many round trips in a row are lost only once in a million times.
+  // The number of consecutive heartbeat round trips that are all lost only once in a million times.
   const heartbeats = Math.log(1e-6) / Math.log(roundTripLossOf(point));
   const heartbeatMs = heartbeatOf({ ...point, electionTimeoutMs: undefined });
   const neededMs = 5 * slowCallMs(point) + heartbeats * heartbeatMs;
@@ -79,7 +94,10 @@ export function advisedTimeoutMs(point: Point): number {
   return Math.min(electionTimeoutMsMax, Math.ceil(timeoutMs / 100) * 100);
 }
 
-/** A command refuses a flag that it gets twice. */
+/**
+ * Phrases the recommended election timeout as advice. If the flag is already set, the advice is to
+ * change it, because the CLI rejects a repeated flag.
+ */
 export function timeoutAdvice(point: Point): string {
   const verb = point.electionTimeoutMs === undefined ? 'add' : 'change the flag to';
   return `${verb} --election-timeout-ms ${advisedTimeoutMs(point)}`;

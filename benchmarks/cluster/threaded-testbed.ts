@@ -1,6 +1,9 @@
 /**
- * A cluster with the threads of its clients, which several runs use one after the other. Each thread
- * compiles its own code, so a new cluster needs some ten seconds of load to reach its speed.
+ * The `Testbed` of `balsa bench` on real threads: a cluster, plus a pool of client threads if there
+ * are several clients.
+ *
+ * Consecutive runs reuse a testbed. Each thread JIT-compiles its own code, so a new cluster needs
+ * about ten seconds of load to reach full speed.
  */
 import { tmpdir } from 'node:os';
 import { Preloads } from '../../src/actor/supervisor/preloads.js';
@@ -29,7 +32,8 @@ export async function openThreadedTestbed(
   const { clients } = point;
   const { machine, workload } = context.urls;
   const preloads = Preloads.ofThisThread();
-  // The slow-disk fault needs files. Unless the user asks for a real disk, it replaces the fsync.
+  // `--sync-ms` uses the slow-disk fault, which needs files. Unless the user requests a real disk,
+  // the files go to a temporary directory and the injected stall replaces the fsync.
   const isDiskEmulated = point.syncMs !== undefined && point.dataDir === undefined;
   const subject = new Subject(
     isDiskEmulated ? { dataDir: tmpdir(), syncPolicy: 'none' } : point,
@@ -61,7 +65,7 @@ export async function openThreadedTestbed(
     run: (work) => work(),
     prime: (points, seconds) => prime(threads, points, seconds),
     openClients: (one, load) => openClients(threads, one, load),
-    // The fault stalls both the write and the fsync, if there is one.
+    // On a real disk the fault stalls both the write and the fsync, so each gets half the time.
     setSyncMs: (syncMs) => stallDisks(threads, isDiskEmulated ? syncMs : syncMs / 2),
     [Symbol.asyncDispose]: close,
   };
@@ -90,8 +94,9 @@ async function stallDisks({ cluster }: Threads, stallMs: number): Promise<void> 
 }
 
 /**
- * Warms a new testbed up for these points. Their own load would not: at a low rate or with a long
- * delay, too few messages pass. This one has many, on links with hardly any delay.
+ * Warms up the JIT compiler of a new testbed for these points. Their own load would not, because
+ * too few messages pass at a low rate or with a long delay. This load sends many messages, over
+ * links with almost no delay.
  */
 async function prime(
   { cluster, signal }: Threads,

@@ -1,4 +1,8 @@
-/** Finds a workload whose calls always fail, or never end. */
+/**
+ * Guards `balsa bench` against a broken `--workload`, the user's module whose default export makes
+ * one call. `tryWorkload` detects a workload that always fails, before the measurement starts.
+ * `bounded` detects calls that never settle during it.
+ */
 
 import { invalidOption } from '../../src/base/options/options.js';
 import { Prng } from '../../src/base/prng.js';
@@ -13,13 +17,18 @@ interface Trial extends LoadSpec {
   readonly store: LoadTarget;
   readonly seed: number;
   readonly virtual?: VirtualLoad | undefined;
-  /** Of one request. */
+  /** The timeout of a single store request. */
   readonly timeoutMs: number;
 }
 
-/** Some calls of a sound workload may fail. */
+/**
+ * The number of trial calls. There are several, because some calls of a correct workload may fail.
+ */
 const trials = 10;
-/** A call may make several requests, one after the other. */
+/**
+ * How many request timeouts a workload call may take, since it may make several requests in
+ * sequence.
+ */
 const timeoutsPerCall = 6;
 
 /** Calls the workload until a call succeeds. Rejects with `RAFT_INVALID_OPTION` if none does. */
@@ -49,7 +58,10 @@ function machineAdvice({ machineName }: Trial): string {
   return `store.machine('${machineName}'), store.submit or store.query`;
 }
 
-/** These clients, which reject with `RAFT_INVALID_OPTION` instead of waiting for ever. */
+/**
+ * Wraps the clients with a time limit, so that they reject with `RAFT_INVALID_OPTION` instead of
+ * waiting forever for a call.
+ */
 export function bounded(clients: Clients, clock: Clock, timeoutMs: number): Clients {
   return (seconds) =>
     within(clock, 1_000 * seconds + timeoutsPerCall * timeoutMs, clients(seconds));

@@ -1,4 +1,11 @@
-/** The simulator with the settings of a production cluster, and without its own random delays. */
+/**
+ * The simulated cluster behind `balsa bench --virtual-time`.
+ *
+ * balsa's deterministic simulator is built to find bugs, so it normally adds random delays and
+ * checks invariants. `BenchWorld` turns both off and uses the settings of a production cluster, so
+ * that latency depends only on the network, disk and timers of the benchmark configuration (the
+ * `Point`). It also emits leadership events, as a real `Cluster` does.
+ */
 import {
   forwardsMax,
   partialBytesMin,
@@ -21,7 +28,10 @@ import type { Point } from '../point.js';
 
 /** How long a node or client takes to wake up. It is not 0, so a busy node cannot stop the clock. */
 const wakeMs = 0.001;
-/** On real threads, delayed frames wait in the router and take no room in the ring of their link. */
+/**
+ * The ring buffer size of each link, large enough not to be a bottleneck. On real threads, delayed
+ * frames wait in the router and take no space in the ring.
+ */
 const linkBytes = 2 ** 26;
 
 export class BenchWorld extends SimulatedCluster {
@@ -57,7 +67,10 @@ export class BenchWorld extends SimulatedCluster {
     for (const { disk } of this.nodes) (disk as BlockingDisk).slowMs = syncMs;
   }
 
-  /** Tells the running nodes that a term has no leader, and lets one of them campaign at once. */
+  /**
+   * Notifies the running nodes that `endedTerm` has no leader, and has one of them start an
+   * election immediately.
+   */
   callElection(endedTerm: number, candidate?: string): void {
     const running = this.nodes.filter(({ isUp, isPaused }) => isUp && !isPaused);
     const id =
@@ -67,13 +80,20 @@ export class BenchWorld extends SimulatedCluster {
     }
   }
 
-  /** The simulator delays or drops some announcements in order to find bugs. A supervisor does not. */
+  /**
+   * Announces a node's death promptly, as a real supervisor does. The base class delays or drops
+   * some announcements in order to find bugs.
+   */
   override tellDeath(endedTerm: number | undefined): void {
     super.tellDeath(undefined);
     for (const node of this.#leaders) if (!node.isUp) this.#leaders.delete(node);
     if (endedTerm !== undefined) this.time.setTimer(wakeMs, () => this.callElection(endedTerm));
   }
 
+  /**
+   * Called after each loop iteration of a node. Emits an event if the node gained or lost
+   * leadership.
+   */
   override turned(node: SimNode): void {
     super.turned(node);
     const { role, currentTerm: term = 0 } = node.booted?.raft ?? {};

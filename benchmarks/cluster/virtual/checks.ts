@@ -1,16 +1,24 @@
 /**
- * Rejects what cannot be measured in virtual time. CPU time is not modelled, so a loop of calls that
- * wait for neither the network nor a disk would never reach the end of its run.
+ * Rejects the configurations ("points") that `balsa bench --virtual-time` cannot measure.
+ *
+ * The simulator does not model CPU time, so a call that waits for neither the network nor a disk
+ * takes no virtual time, and a loop of such calls would never reach the end of its run.
+ * `checkVirtualPoint` detects this from the flags, and `instantCallGuard` at run time.
  */
 import { invalidOption } from '../../../src/base/options/options.js';
 import type { Point } from '../point.js';
 import { boundsOf } from '../theory.js';
 
-/** Shorter calls count as instant: on real threads, CPU time would dominate their latency. */
+/**
+ * Calls shorter than this count as instant. On real threads, CPU time would dominate their latency.
+ */
 const callMsMin = 0.1;
 const tooFast = `take no time (less than ${callMsMin} ms), because CPU time is not modelled`;
 
-/** Throws `RAFT_INVALID_OPTION`. */
+/**
+ * Throws `RAFT_INVALID_OPTION` if the point has a flag that applies only to real threads, or if its
+ * calls would be instant.
+ */
 export function checkVirtualPoint(point: Point): void {
   const {
     threads,
@@ -49,8 +57,9 @@ export function checkVirtualPoint(point: Point): void {
 }
 
 /**
- * Returns a listener for successful calls, which fails a closed loop of instant ones. A workload, or
- * a new leader that is close to a majority, can cause such a loop even though the flags are valid.
+ * Returns a listener for successful calls, which invokes `fail` after a long streak of instant
+ * calls in a closed loop (no `--rate`). A custom workload, or a new leader that is close to a
+ * majority, can cause such a streak even though the flags are valid.
  */
 export function instantCallGuard(
   point: Point,

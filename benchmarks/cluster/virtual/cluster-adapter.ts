@@ -1,4 +1,8 @@
-/** Gives a simulated cluster the methods of `Cluster` that a run uses. */
+/**
+ * Adapts a simulated cluster (`BenchWorld`) to `TestedCluster`, the subset of the `Cluster` API
+ * that a `balsa bench` run uses. This lets the same measuring code run in virtual time. Methods
+ * that wait for a condition poll it once per Raft tick on the virtual clock.
+ */
 import { RaftError } from '../../../src/base/errors.js';
 import { type Clock, sleep } from '../../../src/base/time/clock.js';
 import { leaderOf } from '../../../src/lab/sim/checks/agreement.js';

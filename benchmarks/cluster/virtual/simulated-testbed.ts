@@ -1,4 +1,12 @@
-/** A testbed in virtual time. Each run gets a new one, so runs share only the user's modules. */
+/**
+ * The `Testbed` of `balsa bench --virtual-time`, and the entry point of this directory. The cluster
+ * and its clients run on balsa's deterministic simulator, so the results depend only on the flags
+ * and the seed.
+ *
+ * `bench-world.ts` configures the simulator, `cluster-adapter.ts` gives it the `Cluster` API, and
+ * `user-code.ts` puts a custom workload on the virtual clock. Virtual time advances only inside
+ * `Testbed.run`. Each run gets a new testbed, so runs share nothing but the user's modules.
+ */
 import { RaftError } from '../../../src/base/errors.js';
 import { type Clock, nextTurn, sleep, systemClock } from '../../../src/base/time/clock.js';
 import { clientsInVirtualTime } from '../../../src/lab/load/clients.js';
@@ -51,7 +59,10 @@ export async function openSimulatedTestbed(
   return testbed;
 }
 
-/** The world must let promises settle after each timer of this clock. */
+/**
+ * Returns a clock in virtual time. Each timer calls `stir`, so that the simulator lets promise
+ * callbacks run before its next event.
+ */
 function clockOf(world: BenchWorld): Clock {
   return {
     nowMs: () => world.time.nowMs(),
@@ -63,7 +74,10 @@ function clockOf(world: BenchWorld): Clock {
   };
 }
 
-/** The seed decides the phase of each node's ticks, and that of the run between two heartbeats. */
+/**
+ * Starts the nodes and elects the first leader. The seed determines the phase of each node's ticks,
+ * and where between two heartbeats the run begins.
+ */
 async function start(world: BenchWorld, clock: Clock, point: Point): Promise<void> {
   const { tickMs } = world.setup.options;
   const prng = world.prng.fork('phases');
@@ -73,7 +87,9 @@ async function start(world: BenchWorld, clock: Clock, point: Point): Promise<voi
   await sleep(clock, tickMs + heartbeatOf(point) * prng.next());
 }
 
-/** Advances virtual time until the work has settled. The work must not wait for anything real. */
+/**
+ * Advances virtual time until the work has settled. The work must not wait for real I/O or timers.
+ */
 async function drive<T>(
   world: BenchWorld,
   work: () => Promise<T>,

@@ -1,6 +1,10 @@
 /**
- * Makes the timers, clocks and random numbers of a workload and a machine follow the simulation.
- * Importing this module wraps some globals, so it is loaded on demand, before the user's modules.
+ * Runs the user's workload and state machine under the simulator in `balsa bench --virtual-time`.
+ * Their timers, clocks and `Math.random` are redirected to the simulation, so that runs are
+ * deterministic.
+ *
+ * Importing this module wraps some globals, so it is loaded only on demand, and before the user's
+ * modules.
  */
 
 import { invalidOption } from '../../../src/base/options/options.js';
@@ -20,18 +24,24 @@ import type { Testbed } from '../testbed.js';
 interface Simulation {
   readonly world: World;
   readonly clock: Clock;
-  /** Ends the run with this error. */
+  /** Aborts the run with this error. */
   readonly fail: (error: unknown) => void;
 }
 
-/** An immediate takes some time, or else a loop of them would stop the clock. */
+/**
+ * The virtual delay of a timer with no delay, such as an immediate. If it were 0, a loop of them
+ * would stop the clock.
+ */
 const immediateMs = 0.05;
 
-/** Loads the user's modules, so that the random numbers of their top level follow from the seed. */
+/**
+ * Calls `load` with a seeded `Math.random`, so that the top-level code of the user's modules is
+ * deterministic too.
+ */
 export async function loadSeeded(seed: number, load: () => Promise<void>): Promise<void> {
   const usual = Math.random;
   let prng: Prng | undefined = new Prng(seed).fork('modules');
-  // A module may keep this function, so it has to work after the loading, too.
+  // A module may keep a reference to this function, so it must still work after loading.
   Math.random = () => prng?.next() ?? usual();
   try {
     await load();
