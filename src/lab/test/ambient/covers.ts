@@ -1,17 +1,17 @@
 /**
  * Installs and removes proxies over global functions such as `Date.now` and `setTimeout`, so that
- * code running inside `simulate` gets simulated results. Such a proxy is called a cover.
+ * code running inside `simulate` gets simulated results.
  *
- * A cover wraps whichever function it finds, whether that is the real one or a test's fake. It
+ * A proxy wraps whichever function it finds, whether that is the real one or a test's fake. It
  * redirects only calls from simulated code, and passes all others through. It is therefore harmless
- * if someone saves a cover, or puts one back after the simulation has ended.
+ * if someone saves a proxy, or puts one back after the simulation has ended.
  */
 import { promisify } from 'node:util';
 import { coveredKey, simulations } from '../../../base/time/real-timers.js';
 import { current, type SimulationContext } from './context.js';
 import type { Callback } from './timers.js';
 
-/** A function to cover: the property that holds it, and what simulated code calls instead. */
+/** A function to proxy: the property that holds it, and what simulated code calls instead. */
 export interface Place {
   /**
    * Returns the object that holds the function. It is looked up each time, because fake timers
@@ -28,7 +28,7 @@ export interface Place {
   readonly construct?: (simulationContext: SimulationContext, args: unknown[]) => unknown[];
   /** The replacement for the function's `util.promisify` variant. */
   readonly promisified?: Place['call'];
-  /** Whether the function that was found needs no cover. */
+  /** Whether the function that was found needs no proxy. */
   readonly isFine?: (found: Callback) => boolean;
 }
 
@@ -42,7 +42,7 @@ interface Placed {
 
 const coverOf = new WeakMap<Callback, Callback>();
 
-/** A group of covers that are installed and removed together. */
+/** A group of proxies that are installed and removed together. */
 export class CoverSet {
   readonly #places: readonly Place[];
   /** The value of each property when it was last checked. */
@@ -54,7 +54,7 @@ export class CoverSet {
   }
 
   /**
-   * Covers every function that has no cover, or has lost it. This is cheap if nothing has changed.
+   * Wraps every function that has no proxy, or has lost it. This is cheap if nothing has changed.
    */
   put(): void {
     for (let index = 0; index < this.#places.length; index += 1) {
@@ -70,7 +70,7 @@ export class CoverSet {
     }
   }
 
-  /** Removes the covers. A function that a test has installed in the meantime is left in place. */
+  /** Removes the proxies. A function that a test has installed in the meantime is left in place. */
   remove(): void {
     if (this.#placed.length === 0) return;
     for (const { owner, name, isOwn } of this.#placed) {
@@ -85,7 +85,7 @@ export class CoverSet {
 }
 
 /**
- * Covers these functions permanently. Replaces any covers from other copies of balsa, which under
+ * Wraps these functions permanently. Replaces any proxies from other copies of balsa, which under
  * Jest belong to an earlier test file.
  */
 export function coverForGood(places: readonly Place[]): void {
@@ -98,14 +98,14 @@ export function coverForGood(places: readonly Place[]): void {
 }
 
 /**
- * Adapts a permanently covered place for a `CoverSet`, which then leaves the existing cover alone
- * and covers only a function that has replaced it.
+ * Adapts a permanently proxied function for a `CoverSet`, which then leaves the existing proxy
+ * alone and wraps only a function that has replaced it.
  */
 export function unlessCovered(place: Place): Place {
   return { ...place, isFine: (found) => covered(found) !== undefined };
 }
 
-/** Returns the wrapped function if `found` is a cover, and otherwise `undefined`. */
+/** Returns the wrapped function if `found` is one of these proxies, and otherwise `undefined`. */
 function covered(found: Callback | undefined): Callback | undefined {
   return (found as Owner | undefined)?.[coveredKey];
 }
@@ -115,7 +115,7 @@ function cover(found: Callback, { call, construct, promisified }: Place): Callba
   if (known !== undefined) return known;
   const proxy: Callback = new Proxy(found, {
     get(target, key, receiver): unknown {
-      // A subclass of a covered class inherits this property, but is not itself a cover.
+      // A subclass of a proxied class inherits this property, but is not itself a proxy.
       if (key === coveredKey) return receiver === proxy ? target : undefined;
       const simulationContext = key === promisify.custom && simulations() && current();
       if (!simulationContext || !promisified) return Reflect.get(target, key);

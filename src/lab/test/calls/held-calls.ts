@@ -54,7 +54,7 @@ export class HeldCalls {
     });
   }
 
-  /** Cancels all delays, and sends the held calls that no earlier write blocks. */
+  /** Sends all held calls immediately, in order. */
   readonly flush = (): void => {
     for (const held of this.#held) held.isDue = true;
     this.#sendDue();
