@@ -1,18 +1,25 @@
 /**
- * A thread that does only what no node can avoid: it is woken, passes that on, and syncs a record.
+ * A minimal stand-in for a Raft node, with which `floor.ts` measures the lowest possible latency of
+ * a replicated write. The thread does only the work that no real node can avoid: it wakes up,
+ * signals the next thread, and syncs one record to disk.
  *
  *     caller ──> leader ──> follower        both sync at the same time
  *     caller <── leader <── follower
+ *
+ * Each arrow is a counter in shared memory, which one thread increments and the next waits on.
  */
 import { fdatasyncSync, openSync, writeSync } from 'node:fs';
 
-/** Each counts the writes that have come so far. They lie in different cache lines. */
+/**
+ * The indexes of the four counters, in the order of a write's stages. Each counts the writes that
+ * have reached its stage. They are spaced apart so that they are in different cache lines.
+ */
 export const counter = { asked: 0, sent: 32, stored: 64, answered: 96 } as const;
 
 export interface BareNode {
   readonly counters: Int32Array;
   readonly isLeader: boolean;
-  /** Absent in memory. */
+  /** The file to sync records to, or `undefined` to measure without a disk. */
   readonly file: string | undefined;
 }
 
@@ -24,11 +31,11 @@ export function raise(counters: Int32Array, at: number): void {
   Atomics.notify(counters, at);
 }
 
-/** Ends only with the thread, which also closes the file. */
+/** Runs the node's loop until the thread is terminated, which also closes the file. */
 export function runBareNode({ counters, isLeader, file }: BareNode): never {
   const descriptor = file === undefined ? undefined : openSync(file, 'w');
   const record = Buffer.alloc(recordBytes, 1);
-  // As a segment of the log, the file has its blocks before it is used.
+  // Preallocate the file's blocks, as a real log segment does.
   if (descriptor !== undefined) writeSync(descriptor, Buffer.alloc(fileBytes));
   const waitBeyond = (at: number, count: number): void => {
     while (Atomics.load(counters, at) === count) Atomics.wait(counters, at, count);

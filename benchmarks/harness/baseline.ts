@@ -1,6 +1,7 @@
 /**
- * The store on one thread without consensus, with the same client and the same limits: what a
- * benchmark divides by to say what consensus costs.
+ * Starts the baseline of the throughput benchmark: the store's state machine on a single thread
+ * without Raft (`solo.ts`), with the same client and the same limits as a cluster. Comparing a
+ * cluster with this baseline shows what consensus costs.
  */
 
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
@@ -18,7 +19,10 @@ export interface Baseline extends AsyncDisposable {
 
 const soloWorker = builtFile('workers/solo.js');
 
-/** Starts the thread and opens a client. Rejects as `createCluster` does. */
+/**
+ * Starts the baseline's thread and opens a client to it. Rejects with the same errors as
+ * `createCluster`.
+ */
 export async function createBaseline(options: ClusterOptions = {}): Promise<Baseline> {
   const resolved = resolveOptions(options);
   const { sessionsMax, requestTimeoutMs, outstandingMax, entryBytesMax, valueBytesMax, seed } =

@@ -1,9 +1,10 @@
 /**
- * What a benchmark is: one question, and all that is needed to answer it.
+ * Defines what a benchmark is, and is the entry point of the harness that the benchmarks share.
  *
- * The command `balsa bench NAME` with its help, its table and its JSON, and its section of
- * `balsa bench report` follow from this record. A new benchmark is one file, and a line in
- * `catalogue.ts`:
+ * A benchmark answers one question. Its definition holds the help text, the options, a `run`
+ * function and the table columns. The command `balsa bench NAME`, with its help, table and JSON
+ * output, and the benchmark's section in `balsa bench report` are all derived from that definition.
+ * To add a benchmark, write one file and list it in `catalogue.ts`:
  *
  *     export const start: Benchmark = benchmark({
  *       name: 'start',
@@ -12,9 +13,13 @@
  *       options: { nodes, rounds: setting('how often', whole({ min: 1, default: 9 })) },
  *       examples: { '3 nodes': '', '1 node': '--nodes 1' },
  *       tiny: '--rounds 1',
- *       run: async ({ nodes, rounds }, { seed, signal, tell }) => { … return { firstWriteMs }; },
+ *       run: async ({ nodes, rounds }, { seed, signal }) => { … return { firstWriteMs }; },
  *       columns: [{ head: 'first write', show: ms, of: (row) => row.firstWriteMs }],
  *     });
+ *
+ * The rest of the harness provides common flags (`settings.ts`), clusters to measure
+ * (`subject.ts`), child processes (`job-process.ts`, `participant-process.ts`), and systems to
+ * compare with (`baseline.ts`, `redis-server.ts`, `etcd/`).
  */
 
 import { fixed, micros } from '../../src/base/format/figures.js';
@@ -28,29 +33,34 @@ import type { DiskFigures } from './disk.js';
 import { type Drawing, type DrawnExample, plotOf } from './drawing.js';
 import { assertFits } from './settings.js';
 
-/** What a run has around it. */
+/** The environment that the command passes to a benchmark run. */
 export interface Context {
-  /** Fixes what is drawn. */
+  /** The seed for all random choices. */
   readonly seed: number;
-  /** Aborted when the command is to end. A run rejects with its reason then. */
+  /** Aborts when the command is interrupted. The run must then reject with the signal's reason. */
   readonly signal: AbortSignal;
-  /** Says to a person what goes on now, and which share of it all is done, 0 to 1. */
+  /**
+   * Reports progress: the completed fraction from 0 to 1, and a description of the current step.
+   */
   readonly tell: (done: number, what: string) => void;
 }
 
-/** What any result may have, and the command tells below the table. */
+/**
+ * A benchmark's result. The fields named here are common to all benchmarks, and the command reports
+ * them separately from the table.
+ */
 export interface Result {
-  /** What reading all writes back came to. If anything is wrong, the command fails. */
+  /** The outcome of reading all writes back. The command fails if it shows a problem. */
   readonly verified?: LoadVerdict;
-  /** Anything else that was found wrong. The command fails then, too. */
+  /** Any other problem that the run found. It also makes the command fail. */
   readonly problem?: string | undefined;
-  /** The disk by itself, if the cluster was on one. */
+  /** The raw performance of the disk, if the cluster used one. */
   readonly disk?: DiskFigures | undefined;
-  /** Calls that failed, by code. */
+  /** The number of failed calls, by error code. */
   readonly errors?: Readonly<Record<string, number>>;
-  /** What threads can do here by themselves. */
+  /** The raw performance of communication between threads on this computer. */
   readonly machine?: object;
-  /** Why nothing was measured. */
+  /** The reason why the benchmark was skipped, if it was. */
   readonly skipped?: string;
   readonly [figure: string]: unknown;
 }
@@ -58,18 +68,18 @@ export interface Result {
 export interface Column<Row> {
   readonly head: string;
   /**
-   * A figure is a number, never a text. The cell stays empty for `undefined`, and so does the
-   * column if all are.
+   * Returns the cell's value for a row. Return a measurement as a number, not as text, so that runs
+   * can be aggregated. `undefined` leaves the cell empty, and a column of empty cells is not shown.
    */
   of(row: Row): number | string | undefined;
-  /** A number of this row as text. Default: with so many digits behind the point, or none. */
+  /** Formats a number of this column. Default: with `digits` decimal places, or with none. */
   show?(value: number, row: Row): string;
   readonly digits?: number;
-  /** Whether docs/benchmarks.md has the smallest and the largest of the runs, too. */
+  /** Whether docs/benchmarks.md shows the minimum and maximum across runs next to the median. */
   readonly hasRange?: true;
 }
 
-/** Of anything that has latencies. */
+/** The standard latency columns, for any row that has `latencyMicros`. */
 export const latencyColumns: readonly Column<{ readonly latencyMicros: LatencyMicros }>[] = [
   { head: 'p50', show: micros, of: ({ latencyMicros }) => latencyMicros.p50 },
   { head: 'p99', show: micros, of: ({ latencyMicros }) => latencyMicros.p99 },
@@ -79,38 +89,50 @@ export const latencyColumns: readonly Column<{ readonly latencyMicros: LatencyMi
 
 interface Definition<Values, R extends Result, Row> {
   readonly name: string;
-  /** One line: the summary of the command, and the title of its section. */
+  /**
+   * The question that the benchmark answers, in one line. It is used as the command's summary and
+   * as the title of its report section.
+   */
   readonly question: string;
-  /** How the answer is found, and what the columns mean where that is not plain. */
+  /** How the benchmark measures, and what its columns mean where that is not obvious. */
   readonly method: string;
   readonly options: { readonly [Name in keyof Values]: Setting<Values[Name]> };
-  /** Options by what they stand for: for the help, and for a report. */
+  /**
+   * Example flags, keyed by a description. The help lists them, and `balsa bench report` runs them.
+   */
   readonly examples: Readonly<Record<string, string>>;
-  /** Options for the smallest run that still shows that everything works. */
+  /** The flags for the smallest run that still exercises everything, as a smoke test. */
   readonly tiny: string;
-  /** The limit for keys times the length of a value. Each node holds it all. Default: 256 MiB. */
+  /**
+   * The limit on the number of keys times the value size. Every node holds all of that data.
+   * Default: 256 MiB.
+   */
   readonly dataBytesMax?: number;
-  /** Whether a run reads its writes back and compares all nodes. Its result has `verified` then. */
+  /**
+   * Whether a run reads its writes back and compares all nodes. If so, its result has `verified`.
+   */
   readonly readsBack?: true;
   readonly run: (options: Values, context: Context) => Promise<R>;
-  /** Default: the result is the only row. */
+  /** Extracts the table rows from a result. Default: the result is the only row. */
   readonly rows?: (result: R) => readonly Row[];
   readonly columns: readonly Column<NoInfer<Row>>[];
-  /** What is drawn of the rows, for docs/benchmarks.md and `balsa report`. Default: nothing. */
+  /** The charts to draw from the rows, for docs/benchmarks.md and `balsa report`. Default: none. */
   readonly drawings?: readonly Drawing<NoInfer<Row>>[];
 }
 
-/** A benchmark whatever its options and its result are. */
+/**
+ * A benchmark with its option and result types erased, so that all benchmarks can be handled alike.
+ */
 export interface Benchmark
   extends Omit<Definition<object, Result, never>, 'options' | 'rows' | 'columns' | 'drawings'> {
   readonly options: Readonly<Record<string, Setting<unknown>>>;
-  /** The rows of several runs with the same options, joined to one table. */
+  /** Aggregates several runs with the same options into one table. */
   readonly table: (runs: readonly Result[]) => Table;
-  /** The drawings of several examples, each with its runs. */
+  /** Builds the charts from the runs of several examples. */
   readonly plots: (examples: readonly DrawnExample<Result>[]) => readonly Plot[];
 }
 
-/** Gives a record the form that the command and the page need. */
+/** Turns a typed definition into the `Benchmark` that the command and the report use. */
 export function benchmark<Values, R extends Result, Row = R>({
   columns,
   dataBytesMax,
@@ -120,7 +142,7 @@ export function benchmark<Values, R extends Result, Row = R>({
   run,
   ...rest
 }: Definition<Values, R, Row>): Benchmark {
-  /** Each row with the same row of the other runs. */
+  /** Groups the rows by position, so that each group has the same row from every run. */
   const sameRows = (runs: readonly Result[]): (readonly Row[])[] => {
     const [first = [], ...others] = runs.map((result) => rows(result as R));
     return first.map((row, at) => [row, ...others.flatMap((all) => all.slice(at, at + 1))]);
@@ -145,7 +167,10 @@ export function benchmark<Values, R extends Result, Row = R>({
   };
 }
 
-/** One cell, from the same row of each run: the median of numbers, or the most frequent text. */
+/**
+ * Formats one cell from the same row of every run: the median of numbers, or the most frequent
+ * text.
+ */
 function cellOf<Row>(
   { of, digits = 0, show = (value) => fixed(value, digits), hasRange }: Column<Row>,
   same: readonly Row[],
@@ -159,7 +184,7 @@ function cellOf<Row>(
   return isRanged ? `${textOf(median)} (${textOf(min)}–${textOf(max)})` : textOf(median);
 }
 
-/** Of equally frequent values, the first. */
+/** Returns the most frequent value. In a tie, the first one wins. */
 function mostFrequent<Value>(values: readonly Value[]): Value | undefined {
   const countOf = (value: Value): number => values.filter((other) => other === value).length;
   return values.toSorted((one, other) => countOf(other) - countOf(one))[0];

@@ -1,4 +1,8 @@
-/** What the disk itself can do, so that a reader can judge what is made of it. */
+/**
+ * Measures the raw write-and-sync latency of a disk. Benchmarks that run on disk report it with
+ * their results, so that a reader can tell the disk's cost from balsa's. This file also measures
+ * the size of a directory.
+ */
 import {
   closeSync,
   fdatasyncSync,
@@ -21,21 +25,21 @@ import {
 import type { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
 
 export interface DiskFigures {
-  /** `ext4`, `tmpfs`, …; on the latter nothing is durable. */
+  /** The file system type, such as `ext4`, or `tmpfs`, on which nothing is durable. */
   readonly fileSystem: string;
-  /** The time of one write of 4 KiB into a file that has its length, and one fdatasync. */
+  /** The latency of one 4 KiB write into a preallocated file, plus one fdatasync. */
   readonly syncMicros: LatencyMicros;
 }
 
 const pageBytes = 4_096;
-/** As long as a segment of the log. */
+/** The size of the test file, the same as a log segment. */
 const fileBytes = 2 ** 24;
-/** A disk that takes its time is measured for a while, and then it is enough. */
+/** The maximum number of samples. A slow disk reaches the time limit first and yields fewer. */
 const samplesMax = 1_000;
 
 /**
- * Measures for a time, in s, on a disk that has nothing else to do for us. Throws
- * `RAFT_STORAGE_FAILED` if the disk is full or says anything else but yes.
+ * Measures the disk for at most `seconds`. Call it while no cluster is using the disk. Throws
+ * `RAFT_STORAGE_FAILED` if the disk is full or reports any other error.
  */
 export function measureDisk(directory: ScratchDirectory, seconds: number): DiskFigures {
   const path = join(directory.path, 'sync');
@@ -56,7 +60,10 @@ export function measureDisk(directory: ScratchDirectory, seconds: number): DiskF
   }
 }
 
-/** The sizes of all files below a directory. A running store may remove some meanwhile. */
+/**
+ * Returns the total size of all files under a directory. Files that a running store removes in the
+ * meantime are ignored.
+ */
 export function bytesBelow(directory: string): number {
   return readdirSync(directory, { recursive: true, encoding: 'utf8' })
     .map((name) => statSync(join(directory, name), { throwIfNoEntry: false }))

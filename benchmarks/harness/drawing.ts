@@ -1,17 +1,28 @@
-/** What a benchmark draws of its rows: which numbers, on which scale. */
+/**
+ * Turns benchmark results into charts for the reports. A `Drawing` is a benchmark's specification
+ * of one chart: which numbers of each result row to show, and on which scale. `plotOf` applies it
+ * to the runs of the benchmark's examples (its predefined sets of flags), and produces a `Plot`
+ * with the median and range of each number.
+ */
 import type { Plot, PlotMark, PlotRow } from '../../src/base/format/plot/plot.js';
 import { spreadOf } from '../../src/base/format/spread.js';
 
 export interface Drawing<Row> extends Omit<Plot, 'rows'> {
-  /** By series. Several numbers have a spread of their own, and `undefined` is not drawn. */
+  /**
+   * Returns a row's values, by series name. A `PlotMark` summarizes several numbers with their own
+   * median and range. `undefined` is not drawn.
+   */
   marks(row: Row): Readonly<Record<string, number | PlotMark | undefined>>;
-  /** Default: the name of the example. */
+  /** Returns a row's label. Default: the name of the example. */
   readonly label?: (row: Row, example: string) => string;
-  /** For a drawing with `panels`: what the marks of the row grow with. */
+  /** For a drawing with `panels`: returns the size parameter that the row's values grow with. */
   readonly size?: (row: Row) => number;
 }
 
-/** An example of a benchmark with its runs, or with the same row of each run. */
+/**
+ * The runs of one example of a benchmark. An element of `runs` is either the result of a run, or a
+ * group with the same row from every run.
+ */
 export interface DrawnExample<Run> {
   readonly label: string;
   readonly runs: readonly Run[];
@@ -32,7 +43,9 @@ export function plotOf<Row>(
   return { ...plot, rows: rows.filter((row) => Object.keys(row.marks).length > 0) };
 }
 
-/** One mark for each series: the median of the medians of all runs, and their extremes. */
+/**
+ * Merges the runs into one mark per series: the median of their medians, and the overall extremes.
+ */
 function joined(runs: readonly ReturnType<Drawing<never>['marks']>[]): Record<string, PlotMark> {
   const names = new Set(runs.flatMap((marks) => Object.keys(marks)));
   return Object.fromEntries(

@@ -1,4 +1,10 @@
-/** The floor of a single write to three nodes with their own threads: see `bare-node.ts`. */
+/**
+ * Measures the "floor" for the single-write benchmark: the lowest latency that a write could have
+ * in a three-node cluster with one thread per node.
+ *
+ * A write needs a majority, so `Floor` starts two threads, a leader and a follower. They do nothing
+ * but wake each other and sync a record (`bare-node.ts`).
+ */
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { builtFile } from '../../src/built-file.js';
@@ -10,7 +16,10 @@ export class Floor implements AsyncDisposable {
   readonly #threads: readonly Worker[];
   #failure: PeerFailure | undefined;
 
-  /** `directory` is empty for data in memory. */
+  /**
+   * Starts the threads, with their files in `directory`. Pass an empty string to measure without a
+   * disk.
+   */
   constructor(directory: string) {
     const counters = this.#counters;
     this.#threads = ['leader', 'follower'].map((role) => {
@@ -23,7 +32,10 @@ export class Floor implements AsyncDisposable {
     });
   }
 
-  /** One at a time. Rejects with a `PeerFailure`. */
+  /**
+   * Performs one write. Calls must not overlap. Rejects with a `PeerFailure` if a thread has
+   * failed.
+   */
   async write(): Promise<void> {
     const counters = this.#counters;
     const done = Atomics.load(counters, counter.asked);

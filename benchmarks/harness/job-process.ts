@@ -1,4 +1,10 @@
-/** Runs a job (`../jobs/jobs.ts`) in a fresh process, on this build of balsa or on another one. */
+/**
+ * Runs a benchmark job in a fresh Node.js process and returns its result.
+ *
+ * A job is a named measurement function in `../jobs/jobs.ts`, unrelated to the job queue. It
+ * receives the balsa build to measure, which may be this one or another (`--against`). The input is
+ * passed as JSON on the command line, and the result comes back as JSON on standard output.
+ */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { builtFile } from '../../src/built-file.js';
@@ -7,21 +13,21 @@ import { PeerFailure } from './peer-failure.js';
 
 export interface JobOptions {
   readonly signal: AbortSignal;
-  /** The URL of the public entry of a build. Default: this build. */
+  /** The URL of the public entry module of the build to measure. Default: this build. */
   readonly entry?: string | undefined;
 }
 
 const program = fileURLToPath(builtFile('workers/job.js'));
 const ownEntry = builtFile('src/index.js').href;
 
-/** The arguments of Node.js that run a job. */
+/** Returns the Node.js command-line arguments that run a job. */
 export function jobWords(name: keyof Jobs, input: object, entry: string = ownEntry): string[] {
   return [program, entry, name, JSON.stringify(input)];
 }
 
 /**
- * Resolves to the result of the job. Rejects with a `PeerFailure`, or with the signal's reason.
- * Either way its process is gone by then, so its directory can be removed.
+ * Resolves to the result of the job. Rejects with a `PeerFailure` if the job fails, or with the
+ * signal's reason. In every case the process has exited by then, so its directory can be removed.
  */
 export async function runJob<Name extends keyof Jobs>(
   name: Name,
@@ -39,7 +45,8 @@ export async function runJob<Name extends keyof Jobs>(
     kill = () => void child.kill('SIGKILL');
   });
   signal.addEventListener('abort', kill);
-  // A second signal ends this process at once. The job must end before its directory is removed.
+  // A second Ctrl-C makes this process exit immediately. Kill the job in the first exit listener,
+  // before another one removes its directory.
   process.prependListener('exit', kill);
   const { failure, stdout } = await ended;
   signal.removeEventListener('abort', kill);

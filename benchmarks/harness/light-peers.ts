@@ -1,4 +1,8 @@
-/** The share of a core that etcd and Redis use under a light load, without their caller. */
+/**
+ * Measures how much CPU etcd and Redis use under a light write load, for comparison with balsa in
+ * the idle benchmark. Each function starts a temporary server and resolves to the fraction of a
+ * core that the server uses, excluding its client.
+ */
 import { join } from 'node:path';
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
@@ -15,7 +19,9 @@ export interface Place {
   readonly signal: AbortSignal;
 }
 
-/** `undefined` without etcd, or where the system does not tell its CPU time. */
+/**
+ * Measures etcd. Resolves to `undefined` if etcd is not installed or its CPU time is unavailable.
+ */
 export async function coresOfEtcd(load: LightLoad, place: Place): Promise<number | undefined> {
   if ((await etcdVersion()) === undefined) return undefined;
   await using members = await EtcdMembers.start(place);
@@ -26,13 +32,13 @@ export async function coresOfEtcd(load: LightLoad, place: Place): Promise<number
   return await coresUnder({ set: (key) => store.set(key, value), cpuSeconds }, load, signal);
 }
 
-/** `undefined` without Redis or ioredis. */
+/** Measures Redis. Resolves to `undefined` if Redis or ioredis is not installed. */
 export async function coresOfRedis(
   load: LightLoad,
   { directory, signal }: Place,
 ): Promise<number | undefined> {
   if (!(await isRedisInstalled())) return undefined;
-  // The path of a socket must be short, whatever `--data-dir` is.
+  // The path of a Unix socket must be short, so keep it out of `--data-dir`, which may be long.
   using sockets = new ScratchDirectory();
   const socket = join(sockets.path, 'redis');
   await using _server = await startRedis({ directory, socket }, signal);

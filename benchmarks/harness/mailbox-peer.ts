@@ -1,14 +1,15 @@
 /**
- * The other thread of the mailbox benchmark: it counts what floods in and sends back what asks for
- * it.
+ * The receiving thread of the mailbox benchmark, which measures the shared-memory ring buffers
+ * between actors (threads). It counts "flood" frames, which measure throughput, and echoes "ping"
+ * frames, which measure round-trip time.
  */
 import { type ActorContext, type Behavior, type Frame, runActor } from '../../src/actor/index.js';
 
-/** The frames that both threads know. */
+/** The kinds of frame (message) that the two threads exchange. */
 export const floodKind = 1;
 export const pingKind = 2;
 
-/** Ends only with the thread. */
+/** Runs the actor until its thread is terminated. */
 export function runMailboxPeer(): Promise<void> {
   return runActor((context: ActorContext): Behavior => {
     const { mailbox } = context;

@@ -1,4 +1,8 @@
-/** Another build of balsa, which `--against` names. */
+/**
+ * Defines the `--against` flag, which names a second build of balsa for a benchmark to compare
+ * with, and locates that build's entry module. The build is either a Git clone or an installed
+ * package.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -7,9 +11,9 @@ import { type Setting, setting } from '../../src/base/options/setting.js';
 import { describeCommit } from '../../src/lab/measure/machine.js';
 
 export interface OtherBuild {
-  /** Its commit, or its version if it is no clone. */
+  /** The build's commit, or its version if it is not a Git clone. */
   readonly name: string;
-  /** The URL of its public entry. */
+  /** The URL of the build's public entry module. */
   readonly entry: string;
 }
 
@@ -18,7 +22,10 @@ export const against: Setting<string | undefined> = setting(
   optional(text('a folder')),
 );
 
-/** Throws `RAFT_INVALID_OPTION` if the folder has no balsa that is built. */
+/**
+ * Finds the build in `folder`. Rejects with `RAFT_INVALID_OPTION` if there is no built copy of
+ * balsa.
+ */
 export async function findBuild(folder: string): Promise<OtherBuild> {
   const refusal = (why: string, expected: string): Error =>
     invalidOption('--against', `is '${folder}', ${why}`, expected);

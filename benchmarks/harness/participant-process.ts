@@ -1,4 +1,11 @@
-/** Starts participants (`../jobs/participant.ts`), gives them orders, and ends them. */
+/**
+ * Starts and controls "participants", the child processes of benchmarks that need several
+ * processes, such as those for a shared store, queues and caches.
+ *
+ * A participant (`../jobs/participant.ts`) stays alive and executes method calls ("orders") that it
+ * receives over IPC. `ParticipantProcess` is the typed proxy for one of them, and
+ * `ParticipantGroup` makes sure that all of them are killed in the end.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { CacheDriver } from '../jobs/caches.js';
 import type { Participant, ParticipantReply } from '../jobs/participant.js';
@@ -9,14 +16,15 @@ import { PeerFailure } from './peer-failure.js';
 export class ParticipantProcess {
   readonly #child: ChildProcess;
   readonly #signal: AbortSignal;
-  /** Resolves when the process is gone. */
+  /** Resolves when the process has exited. */
   readonly #closed: Promise<void>;
   #failure: string | undefined;
   #onAnswer: (answer: ParticipantReply) => void = () => {};
 
   constructor(signal: AbortSignal) {
     this.#signal = signal;
-    // In a group of its own, so that Ctrl-C reaches only the benchmark, which then ends it.
+    // Use a separate process group, so that Ctrl-C reaches only the benchmark, which then kills the
+    // child.
     this.#child = spawn(process.execPath, jobWords('participate', {}), {
       stdio: ['pipe', 'ignore', 'pipe', 'ipc'],
       detached: true,
@@ -43,7 +51,10 @@ export class ParticipantProcess {
     return this.#child.pid;
   }
 
-  /** One order at a time. Rejects with a `PeerFailure`, or with the signal's reason. */
+  /**
+   * Calls a method of the participant and resolves to its result. Calls must not overlap. Rejects
+   * with a `PeerFailure` if the call fails or the process exits, or with the signal's reason.
+   */
   async ask<Order extends keyof Participant>(
     order: Order,
     ...input: Parameters<Participant[Order]>
@@ -58,7 +69,7 @@ export class ParticipantProcess {
     return result as Awaited<ReturnType<Participant[Order]>>;
   }
 
-  /** The same for the queue that it has opened. */
+  /** Calls a method of the queue driver that the participant has opened. */
   askQueue<Order extends keyof QueueDriver>(
     order: Order,
     ...input: Parameters<QueueDriver[Order]>
@@ -66,7 +77,7 @@ export class ParticipantProcess {
     return this.ask('queue', order, input) as ReturnType<QueueDriver[Order]>;
   }
 
-  /** The same for its caches. */
+  /** Calls a method of the participant's cache driver. */
   askCaches<Order extends keyof CacheDriver>(
     order: Order,
     ...input: Parameters<CacheDriver[Order]>
@@ -74,14 +85,14 @@ export class ParticipantProcess {
     return this.ask('caches', order, input) as ReturnType<CacheDriver[Order]>;
   }
 
-  /** Sends SIGKILL, and resolves when the process is gone. */
+  /** Sends SIGKILL, and resolves when the process has exited. */
   async kill(): Promise<void> {
     this.#child.kill('SIGKILL');
     await this.#closed;
   }
 }
 
-/** Participants that end together: when this is disposed of, or when the signal is aborted. */
+/** A set of participants that are all killed when the group is disposed of or the signal aborts. */
 export class ParticipantGroup implements AsyncDisposable {
   readonly #all: ParticipantProcess[] = [];
   readonly #signal: AbortSignal;
@@ -90,11 +101,12 @@ export class ParticipantGroup implements AsyncDisposable {
   constructor(signal: AbortSignal) {
     this.#signal = signal;
     signal.addEventListener('abort', this.#killAll);
-    // A second signal ends this process at once. They must end before their directory is removed.
+    // A second Ctrl-C makes this process exit immediately. Kill the participants in the first exit
+    // listener, before another one removes their directory.
     process.prependListener('exit', this.#killAll);
   }
 
-  /** A process that has loaded balsa, and has done nothing else. */
+  /** Starts a participant, and resolves once it has loaded balsa and responds to calls. */
   async start(): Promise<ParticipantProcess> {
     this.#signal.throwIfAborted();
     const one = new ParticipantProcess(this.#signal);

@@ -1,4 +1,12 @@
-/** The parts of `balsa bench ratios`. Each gives rows of a figure and its reference. */
+/**
+ * The individual measurements ("parts") of `balsa bench ratios`, such as memory, disk usage, call
+ * latency and failover time.
+ *
+ * Each part returns rows that pair a measured figure with a reference from the same run, for
+ * example peak memory with the size of the data, or this build with another one (`--against`). The
+ * benchmark reports their ratio. Every measurement runs as a job in a fresh process
+ * (`job-process.ts`).
+ */
 
 import { count } from '../../src/base/format/figures.js';
 import { spreadOf } from '../../src/base/format/spread.js';
@@ -12,9 +20,12 @@ import { runJob } from './job-process.js';
 import type { OtherBuild } from './other-build.js';
 import type { Figure } from './ratio-row.js';
 
-/** One line of the table, as a part has measured it. */
+/** One row of the table, before its ratio is computed. */
 interface Ratio extends Figure {
-  /** What the figure is divided by, in the same unit. Absent: no other build was named. */
+  /**
+   * The divisor of the figure, in the same unit. `undefined` if the row compares builds and no
+   * other build was given.
+   */
   readonly reference: { readonly what: string; readonly figure: number } | undefined;
 }
 
@@ -28,6 +39,7 @@ interface Run
 export const smallKeys = 10_000;
 export const passes = 3;
 
+/** The parts, by name. */
 export const parts: Readonly<Record<string, (run: Run) => Promise<Ratio[]>>> = {
   memory,
   disk,
@@ -79,7 +91,10 @@ async function disk({ nodes, keys, dataDir, signal, tell }: Run): Promise<Ratio[
   return [...rows, rowOf('the same store, emptied', many, copies)];
 }
 
-/** The mean speed in two slices of a young cluster, which are seconds unless the run is shorter. */
+/**
+ * Measures a new cluster's throughput in consecutive time slices of one second, or less in a
+ * shorter run. Resolves to a function that gives the mean of the slice `first` and the next one.
+ */
 async function youngSpeeds(
   { nodes, seconds, signal }: Run,
   load: { readonly outstanding: number; readonly slices: number },
@@ -121,7 +136,7 @@ const callTexts: Readonly<Record<CallName, string>> = {
   keyedSubmits: '1,000 submits with once',
 };
 
-/** Each call with its reference. */
+/** Each call to measure, paired with the simpler call that serves as its reference. */
 const callPairs: readonly (readonly [CallName, CallName])[] = [
   ['getWithTimeout', 'get'],
   ['getWithSignal', 'get'],
@@ -138,7 +153,8 @@ async function calls({ nodes, seconds, seed, signal, tell }: Run): Promise<Ratio
   tell(0, 'in turn');
   const all = Object.keys(callTexts) as CallName[];
   const times = {} as Record<CallName, number>;
-  // The records of `once` would slow other calls down, so each such pair has a cluster of its own.
+  // The idempotency records that `once` leaves would slow down other calls, so each pair that uses
+  // `once` gets its own cluster.
   const keyed = callPairs.filter(([name]) => name.startsWith('keyed'));
   for (const names of [all.filter((name) => !keyed.flat().includes(name)), ...keyed]) {
     const input = { names, nodes, keys: smallKeys, seconds, seed };
@@ -176,7 +192,7 @@ async function tail(run: Run): Promise<Ratio[]> {
     rows.push(row(`${count(many)} keys`, large.store, 'no store', large.loop));
   }
   rows.push(row('cold start', small.cold, 'after the warm-up', small.store));
-  // A single node has nothing to compare.
+  // The corruption check compares replicas, so it does not apply to a single node.
   if (nodes === 1) return rows;
   const checked = await measure(2, smallKeys, { corruptionCheckMs: 1_000 });
   const unchecked = await measure(3, smallKeys, { corruptionCheckMs: 0 });
@@ -202,7 +218,7 @@ async function speed(run: Run): Promise<Ratio[]> {
 
 async function failover(run: Run): Promise<Ratio[]> {
   const { nodes, seconds, signal } = run;
-  // Fewer nodes do not survive the loss of one.
+  // A cluster of fewer than three nodes does not survive the loss of one.
   if (nodes < 3) return [];
   const input = { nodes, keys: 1_000, kills: Math.ceil(2 * seconds) };
   const measure = async (build?: OtherBuild): Promise<number[]> => [
@@ -213,7 +229,7 @@ async function failover(run: Run): Promise<Ratio[]> {
 
 async function opening(run: Run): Promise<Ratio[]> {
   const { nodes, keys, dataDir, other, signal, tell } = run;
-  // Each build opens what it has written itself: a conversion of the format is no opening.
+  // Each build opens a directory that it wrote itself, so that no format upgrade is measured.
   using own = new ScratchDirectory(dataDir);
   using others = new ScratchDirectory(dataDir);
   const inputOf = (build?: OtherBuild) => ({ nodes, keys, dataDir: (build ? others : own).path });
@@ -230,11 +246,13 @@ async function opening(run: Run): Promise<Ratio[]> {
 interface Comparison {
   readonly whats: readonly string[];
   readonly unit: Ratio['unit'];
-  /** A figure for each of `whats`: of the other build, or by default of this one. */
+  /** Measures `build`, or by default this build, and returns a figure for each label in `whats`. */
   readonly measure: (build?: OtherBuild) => Promise<readonly number[]>;
 }
 
-/** Measures both builds in each round. They also take turns in going first. */
+/**
+ * Measures both builds in every round, alternating which goes first, and compares their medians.
+ */
 async function inTurns(
   { whats, unit, measure }: Comparison,
   { other, rounds, tell }: Run,

@@ -1,4 +1,8 @@
-/** A figure beside a reference from the same run: the rows of `ratios`, `queue` and others. */
+/**
+ * Defines the table row of benchmarks that report ratios, such as `ratios`, `queue` and `cache`. A
+ * row has a measured value (its "figure"), a reference value from the same run, such as that of
+ * another library, and their quotient.
+ */
 import { count, fixed, mebibytes, micros, ms, ratioText } from '../../src/base/format/figures.js';
 import type { Column } from './benchmark.js';
 
@@ -9,7 +13,10 @@ export interface Figure {
 }
 
 export interface RatioRow extends Figure {
-  /** What the figure is divided by, in the same unit. It has no figure if it is not installed. */
+  /**
+   * The divisor of the figure, in the same unit. Its own `figure` is `undefined` if the software to
+   * compare with is not installed.
+   */
   readonly reference?: { readonly what: string; readonly figure: number | undefined } | undefined;
   readonly ratio?: number | undefined;
 }
@@ -25,6 +32,7 @@ export function inUnit(figure: number, { unit }: Figure): string {
   return units[unit](figure);
 }
 
+/** Adds a reference with the label `what` to a measurement, and computes their ratio. */
 export function beside<Own extends Figure>(
   own: Own,
   what: string,

@@ -1,4 +1,8 @@
-/** What a node does with its log when it starts, step by step on this thread, with the times. */
+/**
+ * Breaks down, for the recovery benchmark, where a node spends its time when it starts from a log
+ * on disk. It replays the log on the current thread with the real storage and state machine code,
+ * and times each step.
+ */
 import { readFileSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
@@ -11,17 +15,22 @@ import { DiskLog } from '../../src/storage/wal/disk-log.js';
 import { segmentPath } from '../../src/storage/wal/wal-segment.js';
 
 /**
- * `read`: from the disk or its cache. `crc`: the checksums. `decode`: the rest of finding the
- * records. `copy`: their rows into memory. `apply`: reading each entry again, and applying it.
+ * The steps of recovery:
+ *
+ * - `read`: reading the log from the disk or the page cache.
+ * - `crc`: computing the checksums.
+ * - `decode`: the rest of the work of finding the records.
+ * - `copy`: copying the records' rows into the in-memory log.
+ * - `apply`: reading each entry again and applying it to the state machine.
  */
 export const stepNames = ['read', 'crc', 'decode', 'copy', 'apply'] as const;
 
 export type RecoverySteps = Readonly<Record<(typeof stepNames)[number], Elapsed>>;
 
-/** Entries that are applied before the signal is looked at. */
+/** The number of entries to apply between checks of the abort signal. */
 const entriesPerTurn = 512;
 
-/** Measures the directory of a node that has a log and no snapshot. Changes nothing in it. */
+/** Times the recovery of a node directory that has a log and no snapshot, without modifying it. */
 export async function measureSteps(
   directory: string,
   { logBytesMax, signal }: { readonly logBytesMax: number; readonly signal: AbortSignal },

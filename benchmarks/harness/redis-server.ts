@@ -1,12 +1,18 @@
-/** A redis on a Unix socket that syncs each write before it answers, or saves nothing. */
+/**
+ * Starts a temporary Redis server on a Unix socket, for benchmarks that compare balsa with Redis.
+ * The server either syncs each write to disk before it responds, or persists nothing.
+ */
 import { execFile, spawn } from 'node:child_process';
 import { loadInstalled } from './installed-package.js';
 import { PeerFailure } from './peer-failure.js';
 
-/** The shell ends redis when its input closes. So redis ends with this process, even if killed. */
+/**
+ * A wrapper script that kills Redis when its standard input closes. Redis therefore never outlives
+ * this process, even if this process is killed.
+ */
 const script = 'redis-server "$@" 2>&1 & exec >&-; read _; kill -9 $!; wait';
 
-/** Whether both the server and its client are there. */
+/** Whether both `redis-server` and the ioredis client are installed. */
 export async function isRedisInstalled(): Promise<boolean> {
   if (loadInstalled('ioredis') === undefined) return false;
   return await new Promise((resolve) => {
@@ -17,11 +23,14 @@ export async function isRedisInstalled(): Promise<boolean> {
 interface RedisOptions {
   readonly directory: string;
   readonly socket: string;
-  /** Default true. */
+  /** Whether every write is synced to the append-only file. Default true. */
   readonly isSaved?: boolean;
 }
 
-/** Resolves when it listens. Rejects with a `PeerFailure`, or with the signal's reason. */
+/**
+ * Starts Redis, and resolves once it accepts connections. Disposing of the result stops it. Rejects
+ * with a `PeerFailure` if it does not start, or with the signal's reason.
+ */
 export async function startRedis(
   { directory, socket, isSaved = true }: RedisOptions,
   signal: AbortSignal,

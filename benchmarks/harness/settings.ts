@@ -1,4 +1,8 @@
-/** Options that several benchmarks have. Who needs another range or default spreads one. */
+/**
+ * The command-line options that several benchmarks share, each with its help text, range and
+ * default. A benchmark that needs a different range or default spreads one of these and overrides
+ * the field.
+ */
 import { tmpdir } from 'node:os';
 import { mebibytes } from '../../src/base/format/figures.js';
 import {
@@ -14,7 +18,7 @@ import { clusterSize } from '../../src/cluster/options.js';
 
 export const nodes: Setting<number> = setting('nodes of the cluster', clusterSize);
 
-/** For a cluster that loses one. */
+/** The cluster size for a benchmark that takes down a node, so at least 3. */
 export const survivors: Setting<number> = setting(
   'nodes of the cluster',
   whole({ min: 3, max: 9, default: 3, why: 'fewer do not survive the loss of one' }),
@@ -25,7 +29,7 @@ export const keys: Setting<number> = setting(
   whole({ min: 1, max: 2_000_000, default: 10_000 }),
 );
 
-/** So many keys with values of 100 bytes fit into a store with the default limits. */
+/** The number of keys with 100-byte values that fit into a store with the default limits. */
 export const keysMax = 8_000_000;
 
 export const valueBytes: Setting<number> = setting(
@@ -43,7 +47,7 @@ export const readRatio: Setting<number> = setting(
   decimal({ min: 0, max: 1, default: 0 }),
 );
 
-/** Of an open loop. */
+/** The write rate of an open-loop load, which sends writes without waiting for responses. */
 export const rate: Setting<number> = setting(
   'writes a second',
   whole({ min: 1, max: 1_000_000, default: 20_000 }),
@@ -54,16 +58,21 @@ export const seconds: Setting<number> = setting(
   decimal({ min: 0.1, max: 3_600, default: 10 }),
 );
 
-/** For `warmupOf`. */
+/** The warm-up time in seconds. `warmupOf` supplies the default. */
 export const warmup: Setting<number | undefined> = setting(
   'warm-up before the measurement; by default equally long, but at most 4 s',
   optional(decimal({ min: 0, max: 600 })),
 );
 
-/** It takes several seconds until the compiler has seen enough of what runs on every thread. */
+/**
+ * The longest default warm-up. The JIT compiler needs several seconds to optimize the code on every
+ * thread.
+ */
 const warmupSecondsMax = 4;
 
-/** How long to warm up before so many seconds are measured. */
+/**
+ * Returns the warm-up time in seconds: `warmup` if given, or else the measured time, up to a limit.
+ */
 export function warmupOf(time: {
   readonly seconds: number;
   readonly warmup: number | undefined;
@@ -71,13 +80,13 @@ export function warmupOf(time: {
   return time.warmup ?? Math.min(warmupSecondsMax, time.seconds);
 }
 
-/** Several of something, with commas in between. */
+/** Turns a numeric option into one that accepts a comma-separated list. */
 export function listOf<Value>(one: Option<Value>): Option<readonly Value[]> {
   return {
     expected: `${one.expected}, or several with commas`,
     accept: (given, name) => {
       const words = String(given).split(',');
-      // `1,024` is not 1 and 24.
+      // Reject thousands separators: `1,024` does not mean 1 and 24.
       if (/,0\d\d\b/.test(String(given)) || words.some(hasThousandsDot)) return undefined;
       const values = words.map((word) => one.accept(Number(word), name));
       const accepted = values.filter((value) => value !== undefined);
@@ -88,7 +97,7 @@ export function listOf<Value>(one: Option<Value>): Option<readonly Value[]> {
 
 const units: Readonly<Record<string, number>> = { '': 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };
 
-/** A number of bytes: `65536`, `64KiB`, `1.5GiB`. */
+/** An option for a size in bytes, such as `65536`, `64KiB` or `1.5GiB`. */
 export function byteSize({ min, max }: Record<'min' | 'max', number>): Option<number> {
   return {
     expected: `a size from ${mebibytes(min)} to ${mebibytes(max)}`,
@@ -100,9 +109,12 @@ export function byteSize({ min, max }: Record<'min' | 'max', number>): Option<nu
   };
 }
 
-/** Where a cluster has its data. */
+/** The options for where a cluster keeps its data, and when it syncs. */
 export interface Durability {
-  /** A directory on the disk that is meant; what is made in it is removed again. */
+  /**
+   * A directory on the disk to measure, or `undefined` to run in memory. Everything that the
+   * benchmark creates in it is removed afterwards.
+   */
   readonly dataDir: string | undefined;
   readonly syncPolicy: 'always' | 'interval' | 'none' | undefined;
 }
@@ -125,7 +137,7 @@ export const durability: { readonly [Name in keyof Durability]: Setting<Durabili
   ),
 };
 
-/** For what has no answer in memory. */
+/** The `--data-dir` option for benchmarks that always need a disk. */
 export const dataDir: Setting<string> = {
   help: 'where to make a temporary directory',
   ...directory,
@@ -133,7 +145,10 @@ export const dataDir: Setting<string> = {
   defaultInWords: 'the temporary directory of the system',
 };
 
-/** Throws `RAFT_INVALID_OPTION` for more data than a benchmark should put into memory. */
+/**
+ * Throws `RAFT_INVALID_OPTION` if the number of keys times the value size exceeds `dataBytesMax`,
+ * the amount of data that a benchmark may put into memory.
+ */
 export function assertFits(
   data: { readonly keys?: number; readonly valueBytes?: number },
   dataBytesMax: number = 2 ** 28,

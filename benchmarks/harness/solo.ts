@@ -1,6 +1,10 @@
 /**
- * The same store on one thread without consensus: what the benchmark compares with. The client,
- * its frames, the state machine and the answers are those of a replica; only Raft is not there.
+ * The server side of the benchmark baseline (`baseline.ts`): the store on a single thread, without
+ * consensus.
+ *
+ * This actor poses as a Raft leader to a regular client, and applies each write to the state
+ * machine as soon as it arrives. The client, the frames (messages), the state machine and the
+ * responses are the same as with a real replica. Only Raft and its log are missing.
  */
 
 import { runActor } from '../../src/actor/actor.js';
@@ -12,10 +16,10 @@ import { answerRead } from '../../src/replica/read-answer.js';
 import { originOf, Replies } from '../../src/replica/replies.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 
-/** Its links have the rings of the actor runtime's default. */
+/** The entry size limit, which matches the actor runtime's default ring buffer size. */
 const entryBytesMax = 2 ** 20;
 
-/** Ends only with the thread. */
+/** Runs the actor until its thread is terminated. */
 export function runSolo(): Promise<void> {
   return runActor<StoreOptions>((context) => new Solo(context));
 }
@@ -46,6 +50,7 @@ class Solo implements Behavior {
     return frames > 0;
   }
 
+  /** Sends a new client a leader hint that names this actor as the leader. */
   linkAttached(peer: number): void {
     const body = Buffer.alloc(leaderHintBytes);
     body.writeUInt32LE(this.#context.id, 0);

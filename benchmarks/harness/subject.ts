@@ -1,8 +1,10 @@
 /**
- * What is measured: clusters that are made for it, one after the other on the same data.
+ * Creates the clusters that a benchmark measures (its "subject"), in memory or in a temporary data
+ * directory. On disk, a benchmark can open several clusters in succession on the same data.
  *
- * A minority whose disk fails does not stop a cluster, but figures of it would be about something
- * else: the measurement ends with what the disk said.
+ * A cluster survives disk failures on a minority of its nodes, but its measurements would then be
+ * misleading. `Subject` therefore aborts its signal with the storage error as soon as any node's
+ * disk fails.
  */
 
 import { RaftError } from '../../src/base/errors.js';
@@ -18,11 +20,11 @@ import type { Durability } from './settings.js';
 const diskSeconds = 0.25;
 
 export class Subject implements Disposable {
-  /** That of the context, or aborted when the disk of a node fails. */
+  /** Aborts when the context's signal does, or when a node's disk fails. */
   readonly signal: AbortSignal;
-  /** Where the data is. Empty: in memory, where it goes with each cluster. */
+  /** The data directory. Empty if the data is in memory, where it is lost when a cluster closes. */
   readonly path: string;
-  /** Of that disk, before a cluster uses it. */
+  /** The raw performance of the disk, measured before any cluster uses it. */
   readonly disk: DiskFigures | undefined;
   readonly #directory: ScratchDirectory | undefined;
   readonly #failure = new AbortController();
@@ -45,7 +47,10 @@ export class Subject implements Disposable {
     };
   }
 
-  /** Resolves when the cluster has a leader. Rejects as `createCluster` does. */
+  /**
+   * Creates a cluster and resolves once it has a leader. Rejects with the same errors as
+   * `createCluster`.
+   */
   async open(options: ClusterOptions, onCreated?: () => void): Promise<Cluster> {
     const cluster = await createCluster({ ...this.#options, ...options });
     onCreated?.();

@@ -1,4 +1,8 @@
-/** Participants take turns in short slices, so that a slow phase of the machine meets all of them. */
+/**
+ * Compares the speed of several contestants, such as balsa and another library, by interleaving
+ * their measurements. Each is measured in many short time slices, round-robin, so that a slow phase
+ * of the machine affects all of them alike.
+ */
 import { spreadOf } from '../../src/base/format/spread.js';
 import type { ParticipantProcess } from './participant-process.js';
 
@@ -7,7 +11,10 @@ export type Speeds<All> = {
   [Name in keyof All]: undefined extends All[Name] ? number | undefined : number;
 };
 
-/** Measures each contestant that is there in so many slices. They take turns in going first. */
+/**
+ * Measures each contestant `slices` times and resolves to its median. The order is reversed after
+ * every round. A contestant that is `undefined` is skipped.
+ */
 export async function medians<All extends Readonly<Record<string, unknown>>>(
   contestants: All,
   slices: number,

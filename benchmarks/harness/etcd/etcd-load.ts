@@ -1,4 +1,10 @@
-/** Load on the members of an etcd, from h2load or else from this thread, and its verdict. */
+/**
+ * Generates write load on an etcd cluster for the benchmark that compares balsa with etcd, and
+ * verifies afterwards that etcd applied the acknowledged writes.
+ *
+ * The load comes from the external tool h2load (`h2load.ts`) if it is installed, and otherwise from
+ * balsa's own etcd client on this thread. This file also reads the CPU time of the etcd processes.
+ */
 import { readFileSync } from 'node:fs';
 import { openEtcdStore } from '../../../src/etcd/store.js';
 import { type Clients, clientHere } from '../../../src/lab/load/clients.js';
@@ -13,24 +19,24 @@ import type { EtcdMembers } from './etcd-members.js';
 import { h2load, h2loadKey } from './h2load.js';
 
 export interface EtcdVerdict extends Omit<Verification, 'samples'> {
-  /** Writes that etcd has done, by its own count. */
+  /** The number of writes that etcd applied, according to its key versions. */
   readonly done: number;
-  /** @deprecated Repeats both numbers, if h2load made the load. */
+  /** @deprecated Duplicates `acknowledged` and `done` if h2load generated the load. */
   readonly h2load?: { readonly acknowledged: number; readonly done: number };
-  /** What is wrong. Absent: nothing is. */
+  /** A description of what is wrong. Absent if verification passed. */
   readonly problem?: string;
 }
 
 export interface EtcdLoad extends AsyncDisposable {
   clients(size: Pick<LoadSize, 'keys' | 'valueBytes' | 'outstanding'>, loadId: number): Clients;
-  /** Compares the ledgers of all loads with what etcd has. */
+  /** Compares the write records of all loads with the contents of etcd. */
   verifyRun(writeRecords: readonly WriteRecord[]): Promise<EtcdVerdict>;
 }
 
 interface EtcdLoadOptions extends Pick<Context, 'seed' | 'signal'> {
-  /** For the files of h2load. */
+  /** The directory for h2load's temporary files. */
   readonly directory: string;
-  /** The version of h2load. `undefined`: it is not installed. */
+  /** The version of h2load, or `undefined` if it is not installed. */
   readonly generator: string | undefined;
 }
 
@@ -52,7 +58,7 @@ export async function openEtcdLoad(
       const lost = Math.max(0, acknowledged - done);
       return {
         ...{ acknowledged, done, lost, h2load: { acknowledged, done } },
-        // A call that fails ends the measurement.
+        // These counts are always 0, because any failed call aborts the measurement.
         ...{ rejected: 0, ghosts: 0, unknown: 0, unknownDone: 0 },
         ...(lost > 0 && { problem: `etcd did ${done} writes and acknowledged ${acknowledged}` }),
       };
@@ -80,12 +86,12 @@ async function fromThisThread(members: EtcdMembers, options: EtcdLoadOptions): P
 /** The unit of times in /proc. */
 const ticksPerSecond = 100;
 
-/** The CPU time of all members so far. `NaN` where the system does not tell. */
+/** Returns the total CPU time of all members so far, or `NaN` on a system without `/proc`. */
 export function cpuSecondsOf({ processIds }: EtcdMembers): number {
   try {
     return processIds.reduce((sum, id) => {
       const stat = readFileSync(`/proc/${id}/stat`, 'utf8');
-      // User and system time are the 12th and 13th field after the name of the program.
+      // User and system time are the 12th and 13th fields after the command name.
       const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
       return sum + (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
     }, 0);

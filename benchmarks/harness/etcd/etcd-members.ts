@@ -1,6 +1,9 @@
 /**
- * A cluster of etcd: one process for each member, on free ports of this machine, in a directory of
- * its own; nothing of it is left however this process ends.
+ * Starts and controls a temporary etcd cluster, for benchmarks that compare balsa with etcd.
+ *
+ * Each member is a separate process on free local ports, with its own directory. Members can be
+ * killed and restarted. They are queried through etcd's JSON gateway. No member outlives this
+ * process, however it exits.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:fs';
@@ -12,17 +15,19 @@ import { systemClock } from '../../../src/base/time/clock.js';
 import { PeerFailure } from '../peer-failure.js';
 
 export interface EtcdMembersOptions {
-  /** Members. */
+  /** The number of members. */
   readonly size: number;
-  /** Empty; removed by whoever made it, after the members have ended. */
+  /**
+   * An empty directory for the members' files. The caller removes it after the members have exited.
+   */
   readonly directory: string;
   readonly signal: AbortSignal;
-  /** More flags for each member. Default: none. */
+  /** Additional flags for each member. Default: none. */
   readonly flags?: readonly string[];
 }
 
 export interface EtcdLeader {
-  /** Where it serves clients. */
+  /** The leader's client port. */
   readonly port: number;
 }
 
@@ -31,19 +36,25 @@ interface Member {
   readonly plan: MemberPlan;
   readonly directory: string;
   process: ChildProcess;
-  /** Resolves when the process has ended. */
+  /** Resolves when the process has exited. */
   ended: Promise<void>;
   isKilled: boolean;
 }
 
 const startTimeoutMs = 20_000;
 const pollMs = 50;
-/** A port that was free may be taken when etcd wants it. */
+/**
+ * The maximum number of start attempts. A port that was free may be taken by the time etcd binds
+ * it.
+ */
 const attemptsMax = 3;
 const portTaken = /address already in use/;
 const whyItEnded = / C \| |^panic: |"level":"(?:fatal|panic)"/;
 
-/** What is installed, such as `3.4.23`; `undefined` if nothing is. Rejects with a `PeerFailure`. */
+/**
+ * Resolves to the installed etcd version, such as `3.4.23`, or to `undefined` if etcd is not
+ * installed. Rejects with a `PeerFailure` if it cannot be run.
+ */
 export async function etcdVersion(): Promise<string | undefined> {
   try {
     const { stdout } = await promisify(execFile)('etcd', ['--version'], {
@@ -58,7 +69,10 @@ export async function etcdVersion(): Promise<string | undefined> {
   }
 }
 
-/** etcd takes options from variables, too; the ones of this machine are not about this cluster. */
+/**
+ * Returns the environment for etcd. etcd reads options from `ETCD_` variables too, so those that
+ * the user has set for other purposes are removed.
+ */
 function environment(): NodeJS.ProcessEnv {
   const isOurs = (name: string): boolean =>
     !name.startsWith('ETCD_') || name === 'ETCD_UNSUPPORTED_ARCH';
@@ -72,11 +86,15 @@ export class EtcdMembers implements AsyncDisposable {
   #isStopping = false;
 
   private constructor() {
-    // Before the directory is removed, so that nobody writes into it meanwhile.
+    // Kill the members in the first exit listener, so that none is writing to the directory while a
+    // later listener removes it.
     process.prependListener('exit', this.#kill);
   }
 
-  /** Resolves when all members know a leader. Leaves nothing behind when it rejects. */
+  /**
+   * Starts a cluster, and resolves once all members agree on a leader. If it rejects, no member is
+   * left running.
+   */
   static async start(options: EtcdMembersOptions): Promise<EtcdMembers> {
     const tried = new Set<number>();
     for (let attempt = 1; ; attempt += 1) {
@@ -95,17 +113,17 @@ export class EtcdMembers implements AsyncDisposable {
     }
   }
 
-  /** Aborted with a `PeerFailure` when a member has ended, or has been given up. */
+  /** Aborts with a `PeerFailure` when a member exits unexpectedly or cannot be started. */
   get signal(): AbortSignal {
     return this.#failure.signal;
   }
 
-  /** Gives the members up. Only the first reason counts. */
+  /** Marks the cluster as failed, unless it is being stopped. Only the first reason is kept. */
   #fail(why: string, cause?: unknown): void {
     if (!this.#isStopping) this.#failure.abort(new PeerFailure(why, { cause }));
   }
 
-  /** Where the members serve clients, as `HOST:PORT`. */
+  /** The members' client addresses, as `HOST:PORT`. */
   get addresses(): readonly string[] {
     return this.#members.map(({ port }) => `127.0.0.1:${port}`);
   }
@@ -114,12 +132,12 @@ export class EtcdMembers implements AsyncDisposable {
     return this.#members.flatMap(({ process: child }) => child.pid ?? []);
   }
 
-  /** Where a member keeps its data. */
+  /** Returns the data directory of the member with this client port. */
   dataDirectoryOf(port: number): string {
     return join(this.#memberAt(port).directory, 'data');
   }
 
-  /** Ends a member as a loss of power would. Resolves when it has ended. */
+  /** Kills a member with SIGKILL, and resolves when it has exited. */
   async kill(port: number): Promise<void> {
     const member = this.#memberAt(port);
     member.isKilled = true;
@@ -127,7 +145,10 @@ export class EtcdMembers implements AsyncDisposable {
     await member.ended;
   }
 
-  /** Starts a killed member with what it has stored. Resolves when all members know a leader. */
+  /**
+   * Restarts a killed member with its existing data, and resolves once all members agree on a
+   * leader.
+   */
   async restart(port: number): Promise<void> {
     const member = this.#memberAt(port);
     Object.assign(member, this.#spawn(member.plan, member.directory), { isKilled: false });
@@ -141,8 +162,8 @@ export class EtcdMembers implements AsyncDisposable {
   }
 
   /**
-   * Whom all running members take for the leader. Rejects with a `PeerFailure` after 20 s without
-   * one.
+   * Waits until all running members agree on a leader, and resolves to it. Rejects with a
+   * `PeerFailure` after 20 s without one.
    */
   async leader(stop?: AbortSignal): Promise<EtcdLeader> {
     const signals = stop === undefined ? [this.signal] : [stop, this.signal];
@@ -160,7 +181,7 @@ export class EtcdMembers implements AsyncDisposable {
     throw new PeerFailure(`etcd has no leader after ${startTimeoutMs / 1_000} s`);
   }
 
-  /** How often a key was written. */
+  /** Resolves to a key's etcd version, which is the number of times it was written. */
   async version(key: string, signal: AbortSignal): Promise<number> {
     const { port } = await this.leader(signal);
     const { kvs } = await ask(port, 'kv/range', { key: Buffer.from(key).toString('base64') });
@@ -169,7 +190,7 @@ export class EtcdMembers implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isStopping = true;
-    // What they have stored is of no use to anybody.
+    // The data is no longer needed, so there is no point in a graceful shutdown.
     this.#killAll();
     await Promise.all(this.#members.map(({ ended }) => ended));
     process.off('exit', this.#kill);
@@ -203,7 +224,8 @@ export class EtcdMembers implements AsyncDisposable {
     const { name } = plan;
     const logFile = join(directory, 'log');
     const log = openSync(logFile, 'a');
-    // A group of its own: Ctrl-C is for us, and we end it.
+    // Use a separate process group, so that Ctrl-C reaches only this process, which then kills
+    // etcd.
     const child = spawn('sh', ['-c', guard, 'balsa', 'etcd', ...flagsOf(plan)], {
       cwd: directory,
       env: environment(),
@@ -211,7 +233,7 @@ export class EtcdMembers implements AsyncDisposable {
       stdio: ['pipe', log, log],
     });
     closeSync(log);
-    // Nobody writes into the pipe; it may break.
+    // The pipe is never written to, so errors on it can be ignored.
     child.stdin?.on('error', () => {});
     const ended = new Promise<void>((resolve) => {
       child.once('error', (error) => {
@@ -246,12 +268,16 @@ interface MemberPlan {
 }
 
 /**
- * Ends etcd when the pipe to this process closes, for whatever reason: `kill -9` included. The
- * reader is a child of what becomes etcd, whose process id is that of the shell.
+ * A wrapper script that kills etcd when the pipe from this process closes for any reason, including
+ * `kill -9`. The shell starts a background reader and then replaces itself with etcd, so etcd has
+ * the shell's pid (`$$`).
  */
 const guard = 'exec 3<&0; (read -r _ <&3; kill -KILL $$ 2>/dev/null) & exec "$@" </dev/null 3<&-';
 
-/** All that differs from the defaults: names, directories, and the flags of the caller. */
+/**
+ * Returns a member's flags. Apart from names, URLs, the directory and the caller's flags, etcd runs
+ * with its defaults.
+ */
 function flagsOf({ name, port, peerUrl, cluster, flags }: MemberPlan): string[] {
   const clientUrl = `http://127.0.0.1:${port}`;
   return [
@@ -263,7 +289,7 @@ function flagsOf({ name, port, peerUrl, cluster, flags }: MemberPlan): string[] 
   ];
 }
 
-/** Ports that nobody listened to a moment ago. None of them is in `tried`. */
+/** Finds ports that were free a moment ago and are not in `tried`. */
 async function freePorts(count: number, tried: ReadonlySet<number>): Promise<number[]> {
   const servers = await Promise.all(
     Array.from({ length: count + tried.size }, () => {
@@ -279,7 +305,7 @@ async function freePorts(count: number, tried: ReadonlySet<number>): Promise<num
   return ports.filter((port) => !tried.has(port)).slice(0, count);
 }
 
-/** The parts of an answer of etcd's JSON gateway that are used. Numbers are strings. */
+/** The fields that are used from a response of etcd's JSON gateway. Numbers arrive as strings. */
 interface Answer {
   readonly header?: { readonly member_id: string };
   readonly leader?: string;
@@ -297,7 +323,7 @@ async function ask(port: number, path: string, question: object): Promise<Answer
 
 type Told = { readonly port: number; readonly id?: string; readonly leaderId?: string };
 
-/** The status of a member; empty if it does not answer. */
+/** Queries a member for its id and its leader's id. Both are absent if it does not respond. */
 async function statusAt({ port }: Member): Promise<Told> {
   const { header, leader } = await ask(port, 'maintenance/status', {}).catch((): Answer => ({}));
   return { port, ...(header && { id: header.member_id }), ...(leader && { leaderId: leader }) };
@@ -314,15 +340,15 @@ function killGroup({ pid }: ChildProcess): void {
   try {
     process.kill(-pid, 'SIGKILL');
   } catch {
-    // It has ended already.
+    // The process has already exited.
   }
 }
 
-/** What a member said at last: the line that tells why, if there is one, or the last one. */
+/** Extracts from a member's log why it exited: the last fatal message, or else the last line. */
 function lastWordsOf(file: string): string {
   const text = existsSync(file) ? readFileSync(file, 'utf8').trim() : '';
   const lines = text === '' ? ['it said nothing'] : text.split('\n');
-  // Behind it stands the stack of a panic.
+  // After a panic, the last lines are the stack trace, so search for the message before it.
   return oneLine(lines.findLast((line) => whyItEnded.test(line)) ?? lines.at(-1) ?? '');
 }
 

@@ -1,9 +1,10 @@
 /**
- * Writes to etcd with `h2load` of nghttp2, which is written in C. A generator in Node.js would take
- * much of the CPU time that the members need.
+ * Generates write load on etcd with `h2load`, the HTTP/2 load generator of nghttp2, for the
+ * benchmark that compares balsa with etcd. h2load is native code. A generator in Node.js would take
+ * much of the CPU time that the etcd members need.
  *
- * It writes one key, and counts each successful HTTP status as an acknowledgement. The version of
- * the key shows how many writes were really done.
+ * h2load sends the same gRPC `Put` for one key again and again, and each successful HTTP status
+ * counts as an acknowledged write. The key's version shows how many writes etcd really applied.
  */
 import { execFile } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -15,22 +16,27 @@ import { emptyWriteRecord } from '../../../src/lab/load/write-record.js';
 import { PeerFailure } from '../peer-failure.js';
 
 export interface H2loadOptions {
-  /** Where its files may be. */
+  /** The directory for the request body and the latency log. */
   readonly directory: string;
   readonly valueBytes: number;
   readonly outstanding: number;
-  /** Gives that of the member that leads. */
+  /** Resolves to the client port of the current leader. */
   readonly port: () => Promise<number>;
   readonly signal: AbortSignal;
 }
 
-/** The key that it writes. */
+/** The only key that h2load writes. */
 export const h2loadKey = 'h2load';
-/** 16 MiB: no answer ever waits for leave to be sent. */
+/**
+ * The HTTP/2 flow-control window is 2 ** 24 bytes (16 MiB), so that no response ever waits for it.
+ */
 const windowBits = 24;
 const endMsMax = 20_000;
 
-/** What is installed, such as `nghttp2/1.52.0`; `undefined` if nothing is, or nothing that runs. */
+/**
+ * Resolves to the installed version, such as `nghttp2/1.52.0`, or to `undefined` if h2load is
+ * missing or does not run.
+ */
 export async function h2loadVersion(): Promise<string | undefined> {
   try {
     const { stdout } = await promisify(execFile)('h2load', ['--version'], { timeout: endMsMax });
@@ -40,7 +46,10 @@ export async function h2loadVersion(): Promise<string | undefined> {
   }
 }
 
-/** Rejects with a `PeerFailure` if it fails, or a call does; with the signal's reason. */
+/**
+ * Returns a function that runs h2load for a given time. That function rejects with a `PeerFailure`
+ * if h2load or any request fails, or with the signal's reason.
+ */
 export function h2load({ port, signal, ...options }: H2loadOptions): Clients {
   const { directory, valueBytes, outstanding } = options;
   const body = join(directory, 'h2load-request');
@@ -73,14 +82,18 @@ export function h2load({ port, signal, ...options }: H2loadOptions): Clients {
   };
 }
 
-/** What it said itself, or else what is said of it, in one line. */
+/** Returns h2load's error output, or else the error's message, as one line. */
 function whyOf(error: unknown): string {
   const { stderr = '', message = String(error) } = error as { stderr?: string; message?: string };
   const words = stderr.trim() === '' ? message : stderr;
   return words.trim().replace(/\s+/g, ' ').slice(0, 300);
 }
 
-/** `requests: 100 total, 110 started, 100 done, 99 succeeded, 1 failed, 0 errored, 0 timeout`. */
+/**
+ * Returns the number of successful requests, and throws if any failed. It parses this line of
+ * h2load's output: `requests: 100 total, 110 started, 100 done, 99 succeeded, 1 failed, 0 errored,
+ * 0 timeout`.
+ */
 function succeededIn(report: string): number {
   const found = /^requests: .* (\d+) succeeded, (\d+) failed, /m.exec(report);
   if (found === null) throw new Error(`it said nothing of its requests: ${report}`);
@@ -88,7 +101,10 @@ function succeededIn(report: string): number {
   return Number(found[1]);
 }
 
-/** A call of gRPC with a `PutRequest` in protocol buffers: the fields key 1 and value 2. */
+/**
+ * Encodes a gRPC message with a protobuf `PutRequest`, whose fields are the key (1) and the value
+ * (2).
+ */
 function putRequest(key: string, value: Uint8Array): Buffer {
   const message = Buffer.concat([...field(1, Buffer.from(key)), ...field(2, value)]);
   const prefix = Buffer.alloc(5);
