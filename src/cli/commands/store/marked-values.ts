@@ -24,7 +24,7 @@ const bufferOfBase64 = (text: string): ArrayBuffer => {
 
 /**
  * The constructor for each type tag. Errors and cycles are not supported, because their JSON form
- * is lossy.
+ * is lossy. Neither are the tags `Array` (a sparse array), `Repeated` and `Unreadable`.
  */
 const makers: ReadonlyMap<unknown, (value: never) => unknown> = new Map(
   Object.entries({

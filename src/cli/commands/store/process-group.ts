@@ -1,10 +1,10 @@
 /**
- * Runs the command of `balsa lock` on POSIX systems, so that the command and its descendants (the
- * "job") do not outlive the lock.
+ * Runs the command of `balsa lock` on POSIX systems, and ties the lifetime of the command and its
+ * descendants (the "job") to the lock.
  *
- * The command runs in its own process group. This process forwards signals to the job, waits for
- * all of it to exit, and kills it if the lock is lost. A watchdog shell (`Guard`) kills the job if
- * this process dies first.
+ * The command runs in its own process group. This process forwards signals to the job, by default
+ * waits for all of it to exit, and kills it if the lock is lost. A watchdog shell (`Guard`) kills
+ * the job if this process dies first.
  *
  * Node.js can create a process group only together with a session. The command therefore inherits
  * the standard streams but has no controlling terminal, and it receives Ctrl-C exactly once,

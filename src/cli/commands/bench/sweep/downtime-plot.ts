@@ -1,6 +1,6 @@
 /**
  * Builds the downtime charts of `balsa bench --html`, for runs with injected faults. The downtime
- * of a run is the longest period in which no write succeeded.
+ * of a run is the longest period in which writes were waiting or failing and none succeeded.
  *
  * A chart shows the cumulative distribution of downtime over repeated runs, with one line for each
  * point (combination of flag values) of the sweep. If a run never recovered, its downtime is only a

@@ -47,7 +47,8 @@ interface Flags extends SweepFlags {
 
 /**
  * Runs the sweep, writes its outputs and resolves to the exit code. `pointers` are hints about
- * other benchmarks, which are printed last unless the flags vary an option or choose a leader.
+ * other benchmarks. They end the text output of a single point that has no emulated network, faults
+ * or `--leader`.
  */
 export async function runSweep(
   flags: Flags,
