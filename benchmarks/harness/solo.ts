@@ -16,7 +16,7 @@ import { answerRead } from '../../src/replica/read-answer.js';
 import { originOf, Replies } from '../../src/replica/replies.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 
-/** The entry size limit, which matches the actor runtime's default ring buffer size. */
+/** The entry size limit, the same as a cluster's default. */
 const entryBytesMax = 2 ** 20;
 
 /** Runs the actor until its thread is terminated. */
