@@ -65,7 +65,7 @@ const program = `
   };
   const ask = (machine) => {
     hasDrawn = false;
-    const answers = read().questions.map((one) => {
+    const answers = read().queries.map((one) => {
       queryRandom = sequence();
       return reply(() => machine.query(one));
     });
