@@ -61,7 +61,7 @@ export function virtualize({ world, clock, fail }: Simulation): Testbed['run'] {
   };
   const simulationContext: SimulationContext = {
     nowMs: clock.nowMs,
-    wallClockMs: () => world.host.wallClockMs,
+    calendarMs: () => world.host.wallClockMs,
     random: () => prng.next(),
     setTimer: (delayMs, callback) =>
       clock.setTimer(delayMs || immediateMs, () => {

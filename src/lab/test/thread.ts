@@ -177,7 +177,7 @@ export class SimThread extends SimClient implements SimulationContext {
     return Math.round(this.#host.world.time.nowMs() * partsPerMs) / partsPerMs;
   }
 
-  wallClockMs(): number {
+  calendarMs(): number {
     if (this.skewMs === undefined) {
       this.skewMs = 0;
       this.#host.faults.firstUse(this, 'clock-skew');

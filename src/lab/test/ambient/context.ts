@@ -19,7 +19,7 @@ export interface SimulationContext {
    */
   nowMs(): number;
   /** Returns the wall-clock time for `Date`. It may have a fractional part. */
-  wallClockMs(): number;
+  calendarMs(): number;
   /**
    * Returns a number in [0, 1), for `Math.random` and for `crypto` functions such as `randomUUID`.
    */

@@ -55,7 +55,7 @@ export const readings: readonly Place[] = [
 ];
 
 function dateMs(simulationContext: SimulationContext): number {
-  return Math.floor(simulationContext.wallClockMs());
+  return Math.floor(simulationContext.calendarMs());
 }
 
 function nanoseconds(simulationContext: SimulationContext): bigint {

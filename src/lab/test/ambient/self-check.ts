@@ -72,7 +72,7 @@ class Trial implements SimulationContext {
   }
 
   readonly nowMs = (): number => 0;
-  readonly wallClockMs = (): number => 0;
+  readonly calendarMs = (): number => 0;
   readonly random = (): number => 0;
   readonly stir = (): void => {};
   readonly outside = (): Disposable => ({ [Symbol.dispose]: () => {} });

@@ -82,7 +82,7 @@ export class Environment implements SimulationContext {
     return this.#logTimeMs - firstWallClockMs + Math.max(0, this.#offsetMs());
   }
 
-  wallClockMs(): number {
+  calendarMs(): number {
     return this.#logTimeMs + this.#offsetMs();
   }
 

@@ -33,7 +33,7 @@ export function withRandom<T>(random: () => number, call: () => T): T {
     {
       random,
       nowMs: () => outer.nowMs(),
-      wallClockMs: () => outer.wallClockMs(),
+      calendarMs: () => outer.calendarMs(),
       setTimer: (delayMs, callback, isRef) => outer.setTimer(delayMs, callback, isRef),
       stir: () => outer.stir(),
       fail: (error) => outer.fail(error),

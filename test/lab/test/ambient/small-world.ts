@@ -33,7 +33,7 @@ export class SmallWorld implements SimulationContext {
   }
 
   nowMs = (): number => this.#nowMs;
-  wallClockMs = (): number => startMs + this.#nowMs + 0.5;
+  calendarMs = (): number => startMs + this.#nowMs + 0.5;
   random = (): number => this.#prng.next();
   fail = (error: unknown): void => void this.failures.push(error);
 
