@@ -49,7 +49,7 @@ test('an error keeps its code, its details and its cause', async (t) => {
   t.is(error?.cause instanceof Error && error.cause.name, 'TypeError');
 });
 
-test('an unknown method is refused, and so is one that every object has', async (t) => {
+test('calling an unknown method or one inherited from Object is rejected', async (t) => {
   using ends = connect({});
 
   for (const name of ['nothing', 'toString', '__proto__']) {
@@ -124,7 +124,7 @@ test('an aborted call rejects with the reason of the signal', async (t) => {
   await t.throwsAsync(late, { message: 'enough' });
 });
 
-test('only so many calls may wait, but news comes through', async (t) => {
+test('the number of pending calls is limited, but updates still get through', async (t) => {
   using ends = connect({ never, now: () => 1 });
   const waiting = Array.from({ length: 1_024 }, () => ends.client.call('never'));
 

@@ -12,7 +12,7 @@ for (const [from, args] of [
   // Threads inherit these options.
   ['a text', ['--input-type=module', '--eval', `import ${JSON.stringify(program.href)}`]],
 ] as const) {
-  test(`the example, run from ${from}, supervises an actor of its own through a crash`, async (t) => {
+  test(`the example, run from ${from}, supervises a custom actor through a crash`, async (t) => {
     const { stdout } = await run(process.execPath, args, { timeout: 20_000 });
 
     t.deepEqual(stdout.trimEnd().split('\n'), [

@@ -16,7 +16,7 @@ test('a disposed supervisor leaves no thread, timer, port or listener behind @sl
   t.is(stderr, '');
 });
 
-test('no thread has an open waitAsync when it ends, which could crash Node.js 20 @slow', async (t) => {
+test('no thread exits with a pending waitAsync, which could crash Node.js 20 @slow', async (t) => {
   const program = fileURLToPath(new URL('./fixtures/open-waits.js', import.meta.url));
 
   const { stdout } = await run(process.execPath, [program], { timeout: 60_000 });

@@ -42,7 +42,7 @@ class GuestThread {
   }
 }
 
-test.serial('a guest on the thread of its supervisor tells and asks', async (t) => {
+test.serial("a guest on its supervisor's thread can use tell and ask", async (t) => {
   await using supervisor = new Supervisor();
   const { actor } = await supervisor.start({ id: 'a', worker });
   await using guest = await openGuest(supervisor.openPort(['a']));
@@ -53,7 +53,7 @@ test.serial('a guest on the thread of its supervisor tells and asks', async (t) 
   t.deepEqual(guest.context.peers(), [actor]);
 });
 
-test.serial('the questions of a guest time out by the clock that it was given', async (t) => {
+test.serial("a guest's requests time out according to the clock it was given", async (t) => {
   await using supervisor = new Supervisor();
   const { actor } = await supervisor.start({ id: 'a', worker });
   const clock = new ManualClock();
@@ -79,7 +79,7 @@ class WatchingSupervisor extends Supervisor {
   }
 }
 
-test.serial('a guest has its incarnation before its peers hear of it', async (t) => {
+test.serial('a guest has its incarnation before its peers are notified of it', async (t) => {
   await using supervisor = new WatchingSupervisor();
   await supervisor.start({ id: 'a', worker });
   await using guest = await openGuest(supervisor.openPort(['a']));
@@ -150,7 +150,7 @@ test.serial(
 );
 
 test.serial(
-  'the sudden death of a guest thread takes its links down and tells who watches',
+  'the sudden death of a guest thread takes its links down and notifies its monitors',
   async (t) => {
     await using supervisor = new Supervisor();
     const { actor } = await supervisor.start({ id: 'a', worker });
@@ -246,30 +246,33 @@ test.serial(
   },
 );
 
-test.serial('a behavior hears of links that come and go, and of deaths', async (t) => {
-  await using supervisor = new Supervisor({ backoff: { initialMs: 0 } });
-  await supervisor.start({ id: 'a', worker });
-  const heard: string[] = [];
-  await using guest = await openGuest(supervisor.openPort([]), () => ({
-    turn: () => false,
-    linkAttached: (peer) => heard.push(`attached ${peer}`),
-    linkDetached: (peer) => heard.push(`detached ${peer}`),
-    peerDown: ({ actor, incarnation, reason }) => {
-      heard.push(`down ${actor} ${incarnation} ${reason}`);
-    },
-  }));
-  const { id } = guest.context;
-  const { actor } = supervisor.child('a');
+test.serial(
+  'a behavior is notified of attached and detached links, and of peer deaths',
+  async (t) => {
+    await using supervisor = new Supervisor({ backoff: { initialMs: 0 } });
+    await supervisor.start({ id: 'a', worker });
+    const heard: string[] = [];
+    await using guest = await openGuest(supervisor.openPort([]), () => ({
+      turn: () => false,
+      linkAttached: (peer) => heard.push(`attached ${peer}`),
+      linkDetached: (peer) => heard.push(`detached ${peer}`),
+      peerDown: ({ actor, incarnation, reason }) => {
+        heard.push(`down ${actor} ${incarnation} ${reason}`);
+      },
+    }));
+    const { id } = guest.context;
+    const { actor } = supervisor.child('a');
 
-  await supervisor.connect(id, 'a');
-  const link = guest.context.link(actor);
-  await supervisor.crash('a', { restart: false });
-  await supervisor.disconnect(id, 'a');
+    await supervisor.connect(id, 'a');
+    const link = guest.context.link(actor);
+    await supervisor.crash('a', { restart: false });
+    await supervisor.disconnect(id, 'a');
 
-  t.deepEqual(heard, [`attached ${actor}`, `down ${actor} 1 crashed`, `detached ${actor}`]);
-  t.is(guest.context.link(actor), undefined);
-  t.false(link?.send('bulk', 1, Buffer.alloc(0)));
-});
+    t.deepEqual(heard, [`attached ${actor}`, `down ${actor} 1 crashed`, `detached ${actor}`]);
+    t.is(guest.context.link(actor), undefined);
+    t.false(link?.send('bulk', 1, Buffer.alloc(0)));
+  },
+);
 
 test.serial('an idle guest keeps no thread alive', async (t) => {
   await using supervisor = new Supervisor();
@@ -298,7 +301,7 @@ test.serial('a port takes no actor id before a thread opens it', async (t) => {
 });
 
 for (const order of ['exit', 'throw', 'idle', 'terminate'] as const) {
-  soak(`a thread that ends by '${order}' gives its actor id back`, async (t) => {
+  soak(`a thread that exits by '${order}' releases its actor id`, async (t) => {
     await using supervisor = new Supervisor({ actorsMax: 2 });
     const port = supervisor.openPort([]);
 
@@ -314,7 +317,7 @@ for (const order of ['exit', 'throw', 'idle', 'terminate'] as const) {
   });
 }
 
-test.serial('a thread that ends while it opens a port keeps no actor id', async (t) => {
+test.serial('a thread that exits while opening a port holds no actor id', async (t) => {
   await using supervisor = new Supervisor({ actorsMax: 2 });
   const hasCalled = new Int32Array(new SharedArrayBuffer(4));
   const worker = new Worker(new URL('./fixtures/guest-call.js', import.meta.url), {
@@ -330,7 +333,7 @@ test.serial('a thread that ends while it opens a port keeps no actor id', async 
 });
 
 test.serial(
-  'a port of a supervisor that has ended is refused at once, in any thread',
+  'opening a port of a stopped supervisor fails immediately, in any thread',
   async (t) => {
     const supervisor = new Supervisor();
     await using _other = new Supervisor();

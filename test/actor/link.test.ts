@@ -75,7 +75,7 @@ test('a ring grows under frames, for a reader and a writer that saw it small', (
   t.true(buffers.memory.byteLength > small);
 });
 
-test('the ring to a dead actor refuses at once', (t) => {
+test('the ring buffer to a dead actor rejects frames immediately', (t) => {
   const { space, writer } = pair();
   space.setIncarnation(2, 0);
 
@@ -83,7 +83,7 @@ test('the ring to a dead actor refuses at once', (t) => {
   t.is(writer.refusal, 'dead');
 });
 
-test('a detached writer refuses even when its id lives again', (t) => {
+test('a detached writer rejects frames even when its actor id is live again', (t) => {
   const { writer } = pair();
   writer.detach();
 
@@ -91,7 +91,7 @@ test('a detached writer refuses even when its id lives again', (t) => {
   t.is(writer.refusal, 'dead');
 });
 
-test('a pushed back producer is rung once when room is given back', (t) => {
+test('a producer under backpressure gets one doorbell ring when space is freed', (t) => {
   const { space, writer, mailbox } = pair({ bulkBytes: 256 });
   while (writer.send('bulk', 1, Buffer.alloc(32)));
 

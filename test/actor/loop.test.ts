@@ -41,7 +41,7 @@ test('a frame that comes after the drain and before sleep is not slept over', as
   t.deepEqual(seen, ['late']);
 });
 
-test('room that is given back after the turn and before sleep is not slept over', async (t) => {
+test('space freed between a loop iteration and sleep does not cause a lost wakeup', async (t) => {
   const { space, writer, mailbox } = pair({ bulkBytes: 256 });
   const { turns, turn } = counted(() => {
     if (turns() === 1) {
@@ -260,7 +260,7 @@ test('a pause stops one actor of a thread, until it is resumed', async (t) => {
   await until(() => turns() === 2);
 });
 
-test('waiting for a pause ends when the actor is resumed before it has stopped', async (t) => {
+test('waiting for a pause returns if the actor is resumed before it has stopped', async (t) => {
   const space = livingSpace();
   space.pause(1);
   const stopped = space.waitForPause(1);

@@ -35,7 +35,7 @@ test('a control frame that comes between two drains is first in the next one (pi
   t.is(received(mailbox, { framesMax: 5 })[0], 'ack');
 });
 
-test('a drain stops after so many frames, or bytes, of bulk', (t) => {
+test('a drain of bulk frames stops at its frame limit or byte limit', (t) => {
   const { writer, mailbox } = pair();
   for (let count = 0; count < 20; count += 1) writer.send('bulk', 1, Buffer.alloc(968));
 

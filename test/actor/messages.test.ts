@@ -81,7 +81,7 @@ test.serial(
   },
 );
 
-test.serial('a told message is done and not answered', async (t) => {
+test.serial('a message sent with tell is processed without a response', async (t) => {
   const { supervisor, ref } = await one();
   await using _supervisor = supervisor;
 
@@ -91,7 +91,7 @@ test.serial('a told message is done and not answered', async (t) => {
   t.is(await supervisor.ask(ref, { kind: 'read' }), 7, 'in the order in which they were sent');
 });
 
-test.serial('an error that nobody waits for ends the actor', async (t) => {
+test.serial('an error that no caller is waiting for terminates the actor', async (t) => {
   const { supervisor, ref } = await one();
   await using _supervisor = supervisor;
   const death = deathOf(supervisor, 'a');
@@ -103,18 +103,15 @@ test.serial('an error that nobody waits for ends the actor', async (t) => {
   t.is(error?.message, 'by design');
 });
 
-test.serial(
-  'a frame that is no message is dropped by those who live on messages, and counted',
-  async (t) => {
-    const { supervisor, child, ref } = await one();
-    await using _supervisor = supervisor;
+test.serial('a message-based actor drops and counts a frame that is not a message', async (t) => {
+  const { supervisor, child, ref } = await one();
+  await using _supervisor = supervisor;
 
-    supervisor.linkTo('a')?.send('control', 5, Buffer.alloc(8));
+  supervisor.linkTo('a')?.send('control', 5, Buffer.alloc(8));
 
-    t.is(await supervisor.ask(ref, { kind: 'read' }), 0);
-    t.is((await child.counters()).messenger.unhandled, 1);
-  },
-);
+  t.is(await supervisor.ask(ref, { kind: 'read' }), 0);
+  t.is((await child.counters()).messenger.unhandled, 1);
+});
 
 test.serial('a handler knows who sent the message, and can send one back', async (t) => {
   const { supervisor, ref } = await one();
@@ -151,7 +148,7 @@ test.serial('actors ask each other', async (t) => {
   });
 });
 
-test.serial('an ask rejects after its time limit, and a late answer is ignored', async (t) => {
+test.serial('an ask rejects after its timeout, and a late response is ignored', async (t) => {
   const { supervisor, ref } = await one();
   await using _supervisor = supervisor;
 
@@ -166,7 +163,7 @@ test.serial('an ask rejects after its time limit, and a late answer is ignored',
   t.is(supervisor.messenger.counters.asksPending, 0);
 });
 
-test.serial('a time limit that is not ms > 0 is refused', async (t) => {
+test.serial('a timeout that is not a positive number of milliseconds is rejected', async (t) => {
   const { supervisor, ref } = await one();
   await using _supervisor = supervisor;
 
@@ -201,7 +198,7 @@ test.serial(
   },
 );
 
-test.serial('an ask rejects at once when the actor is down, and when it dies', async (t) => {
+test.serial('an ask rejects immediately when the actor is down or dies', async (t) => {
   const { supervisor, ref } = await one();
   await using _supervisor = supervisor;
 
@@ -233,7 +230,7 @@ test.serial(
   },
 );
 
-test.serial('a restarted actor answers what is asked of its new incarnation', async (t) => {
+test.serial('a restarted actor responds to requests sent to its new incarnation', async (t) => {
   const { supervisor, ref } = await one();
   await using _supervisor = supervisor;
   await supervisor.ask(ref, { kind: 'add', by: 5 });
@@ -247,7 +244,7 @@ test.serial('a restarted actor answers what is asked of its new incarnation', as
 });
 
 test.serial(
-  'an answer for a dead incarnation does not reach its successor (pitfall 41) @slow',
+  'a response for a dead incarnation does not reach its successor (pitfall 41) @slow',
   async (t) => {
     const { supervisor, ref } = await one();
     await using _supervisor = supervisor;
@@ -280,7 +277,7 @@ test.serial(
 );
 
 test.serial(
-  'a full ring refuses a tell and rejects an ask; both work again afterwards',
+  'tell and ask fail while the ring buffer is full, and work again afterwards',
   async (t) => {
     const { supervisor, ref } = await one({ linkOptions: { bulkBytes: 2 ** 12 } });
     await using _supervisor = supervisor;
@@ -322,25 +319,28 @@ test.serial(
   },
 );
 
-test.serial('answers that find their ring full wait, keep their order, and arrive', async (t) => {
-  const { supervisor, ref } = await one({ linkOptions: { bulkBytes: 2 ** 14 } });
-  await using _supervisor = supervisor;
+test.serial(
+  'responses wait while their ring buffer is full, and then arrive in order',
+  async (t) => {
+    const { supervisor, ref } = await one({ linkOptions: { bulkBytes: 2 ** 14 } });
+    await using _supervisor = supervisor;
 
-  // The questions are small; all answers together are many times the ring.
-  const numbers = Array.from({ length: 40 }, (_, number) => number);
-  const order: (number | undefined)[] = [];
-  const asks = numbers.map(async (number) => {
-    const [first] = await supervisor.ask(ref, { kind: 'large', number });
-    order.push(first);
-  });
-  // Nothing is read on this thread until the actor has found the ring full.
-  while (supervisor.linkMemory('a', 0)?.counters.refusedFull === 0);
-  await Promise.all(asks);
+    // The questions are small; all answers together are many times the ring.
+    const numbers = Array.from({ length: 40 }, (_, number) => number);
+    const order: (number | undefined)[] = [];
+    const asks = numbers.map(async (number) => {
+      const [first] = await supervisor.ask(ref, { kind: 'large', number });
+      order.push(first);
+    });
+    // Nothing is read on this thread until the actor has found the ring full.
+    while (supervisor.linkMemory('a', 0)?.counters.refusedFull === 0);
+    await Promise.all(asks);
 
-  t.deepEqual(order, numbers);
-});
+    t.deepEqual(order, numbers);
+  },
+);
 
-test.serial('an answer too large for the way back rejects the ask @slow', async (t) => {
+test.serial('an ask rejects if its response is too large to send back @slow', async (t) => {
   const { supervisor, ref } = await one();
   await using _supervisor = supervisor;
   const b = await supervisor.start({ id: 'b', worker });

@@ -19,7 +19,7 @@ for (const [type, reason, expected] of [
   ['temporary', 'error', false],
   ['temporary', 'crashed', false],
 ] as const) {
-  test(`a ${type} child that ended '${reason}' is ${expected ? '' : 'not '}restarted (OTP)`, (t) => {
+  test(`a ${type} child that exited with '${reason}' is ${expected ? '' : 'not '}restarted (OTP)`, (t) => {
     t.is(isRestarted(type, reason), expected);
   });
 }

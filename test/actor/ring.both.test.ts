@@ -85,7 +85,7 @@ for (const [name, start] of [
   });
 }
 
-test('a full ring refuses, and takes frames again once room was released', (t) => {
+test('a full ring buffer rejects frames, and accepts them again once space is released', (t) => {
   const subject = ring(256);
   let pushed = 0;
   while (push(subject, 32, pushed)) pushed += 1;
@@ -197,16 +197,22 @@ soak(
   },
 );
 
-soak('frames come out whole and in order while the memory grows under both ends', (t) => {
-  const step = fc.record({ size: fc.integer({ min: 8, max: 250_000 }), pulls: fc.nat({ max: 2 }) });
-  const property = fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
-    const buffers = allocateLink(1, 2, { bulkBytes: 2 ** 19 });
-    const [near, far] = [new LinkMemory(buffers), new LinkMemory(buffers)];
-    const ends = {
-      writer: new RingWriter(near, near.bulk),
-      reader: new RingReader(far, far.bulk),
-    };
-    return behavesAsQueue({ ...ends, memory: near, layout: near.bulk }, steps);
-  });
-  t.notThrows(() => fc.assert(property, { numRuns: 200 }));
-});
+soak(
+  'frames arrive intact and in order while the memory grows under the reader and writer',
+  (t) => {
+    const step = fc.record({
+      size: fc.integer({ min: 8, max: 250_000 }),
+      pulls: fc.nat({ max: 2 }),
+    });
+    const property = fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
+      const buffers = allocateLink(1, 2, { bulkBytes: 2 ** 19 });
+      const [near, far] = [new LinkMemory(buffers), new LinkMemory(buffers)];
+      const ends = {
+        writer: new RingWriter(near, near.bulk),
+        reader: new RingReader(far, far.bulk),
+      };
+      return behavesAsQueue({ ...ends, memory: near, layout: near.bulk }, steps);
+    });
+    t.notThrows(() => fc.assert(property, { numRuns: 200 }));
+  },
+);

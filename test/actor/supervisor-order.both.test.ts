@@ -116,7 +116,7 @@ test.serial('a stop lets the actor close, and does not restart it', async (t) =>
   await supervisor.stop('a');
 });
 
-soak('an actor that does not close is ended after its shutdown time', async (t) => {
+soak('an actor that does not close is terminated after its shutdown timeout', async (t) => {
   await using supervisor = supervise();
   await supervisor.start(spec('a', { shutdownTimeoutMs: 20 }, { neverCloses: true }));
   const death = deathOf(supervisor, 'a');
@@ -126,7 +126,7 @@ soak('an actor that does not close is ended after its shutdown time', async (t) 
   t.is((await death).error?.code, 'RAFT_TIMEOUT');
 });
 
-soak('links outlive a restart, at both ends', async (t) => {
+soak('links survive a restart, at both ends', async (t) => {
   await using supervisor = supervise();
   const [a, b] = await supervisor.startAll([spec('a'), spec('b')]);
   if (!a || !b) return t.fail();
@@ -218,7 +218,7 @@ test.serial('ids are not endless', async (t) => {
 });
 
 soak(
-  'a dispose stops the children in reverse, is idempotent, and refuses what comes',
+  'dispose stops the children in reverse order, is idempotent, and rejects later calls',
   async (t) => {
     const closes = new SharedArrayBuffer(16);
     const supervisor = supervise();
@@ -237,7 +237,7 @@ soak(
   },
 );
 
-soak('a dispose during a start, and during the wait for a restart, ends both', async (t) => {
+soak('dispose cancels both a start in progress and a pending restart', async (t) => {
   const supervisor = supervise({ backoff: { initialMs: 60_000, maxMs: 60_000 } });
   await supervisor.start(spec('waiting'));
   const restarting = eventOf(supervisor, 'restarting', 'waiting');

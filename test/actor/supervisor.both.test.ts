@@ -98,7 +98,7 @@ test.serial('a crash during the start rejects it', async (t) => {
   t.deepEqual(supervisor.children, []);
 });
 
-test.serial('a name is taken once; unknown names are refused by every method', async (t) => {
+test.serial('a duplicate name is rejected, and every method rejects an unknown name', async (t) => {
   await using supervisor = supervise();
   await supervisor.start(spec('a'));
 
@@ -126,7 +126,7 @@ for (const options of [
   { linkOptions: { bulkBytes: 1_000 } },
   { linkOptions: { controlBytes: 64 } },
 ]) {
-  test.serial(`the options ${JSON.stringify(options)} are refused`, (t) => {
+  test.serial(`the options ${JSON.stringify(options)} are rejected`, (t) => {
     t.throws(() => new Supervisor(options), { code: 'RAFT_INVALID_OPTION' });
   });
 }
@@ -139,7 +139,7 @@ for (const [option, more] of [
   ['shutdownTimeoutMs', { shutdownTimeoutMs: -1 }],
   ['actor', { actor: 7 }],
 ] as const) {
-  test.serial(`a child spec with a wrong ${option} is refused`, async (t) => {
+  test.serial(`a child spec with an invalid ${option} is rejected`, async (t) => {
     await using supervisor = supervise();
 
     const error = await t.throwsAsync<RaftError>(supervisor.start(spec('a', more)));
@@ -156,7 +156,7 @@ test.serial('one actor id is for one child', async (t) => {
   await t.throwsAsync(supervisor.start(spec('b', { actor })), { code: 'RAFT_INVALID_OPTION' });
 });
 
-test.serial('only the supervisor hears of an unannounced crash @slow', async (t) => {
+test.serial('only the supervisor is notified of an unannounced crash @slow', async (t) => {
   await using supervisor = supervise();
   const watcher = obligingRef((await supervisor.start(spec('a'))).actor);
   const { actor: peer } = await supervisor.start(spec('b'));
@@ -222,7 +222,7 @@ test.serial(
   },
 );
 
-test.serial('a crash ends the thread at whatever instruction it is', async (t) => {
+test.serial('a crash terminates the thread at whatever instruction it is executing', async (t) => {
   await using supervisor = supervise();
   const { actor } = await supervisor.start(spec('a'));
   supervisor.tell(obligingRef(actor), { kind: 'spin' });
@@ -285,7 +285,7 @@ for (const [type, kind, isBack] of [
   ['temporary', 'fail', false],
 ] as const) {
   test.serial(
-    `a ${type} child that ends by '${kind}' ${isBack ? 'comes back' : 'stays down'}`,
+    `a ${type} child that terminates by '${kind}' ${isBack ? 'comes back' : 'stays down'}`,
     async (t) => {
       await using supervisor = supervise();
       const events = recorded(supervisor);
@@ -322,7 +322,7 @@ test.serial(
 );
 
 test.serial(
-  'a child that dies too often is given up, and its monitors are told (OTP intensity) @slow',
+  'a child that dies too often stays down, and its monitors are notified (OTP intensity) @slow',
   async (t) => {
     await using supervisor = supervise({ intensity: 2, periodMs: 60_000 });
     const events = recorded(supervisor);

@@ -9,7 +9,7 @@ import { pingKind } from './fixtures/kinds.js';
 import { eventOf, floodingWorker as worker } from './fixtures/waits.js';
 
 test.serial(
-  'a flood through a small ring arrives whole and in order, both ways at once @slow',
+  'a flood in both directions through a small ring buffer arrives intact and in order @slow',
   async (t) => {
     await using supervisor = new Supervisor({ linkOptions: { bulkBytes: 2 ** 14 } });
     const [a, b] = await supervisor.startAll([
