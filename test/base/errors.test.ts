@@ -103,7 +103,7 @@ test('a foreign error keeps its name and code across a thread', (t) => {
   t.throws(() => RaftError.fromJSON(packError(foreign)), { code: 'RAFT_BROKEN_INVARIANT' });
 });
 
-test('what is no error at all can be packed too', (t) => {
+test('a thrown value that is not an Error can be packed too', (t) => {
   t.is(unpackError(packError('just text')).message, 'just text');
   t.is(unpackError(packError(undefined)).message, 'a thrown undefined: undefined');
   t.is(unpackError(packError(Symbol('s'))).message, 'a thrown symbol: Symbol(s)');

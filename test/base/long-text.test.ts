@@ -31,7 +31,7 @@ for (const [name, isRead] of Object.entries(cases)) {
   });
 }
 
-test.serial('large numbers are read beside any strings', (t) => {
+test.serial('large numbers are parsed correctly alongside arbitrary strings', (t) => {
   const strings = [':'.repeat(200_000), '0:1', '1:12345678901234567890'];
   const numbers = Array(5_000).fill(12_345_678_901_234_567_890n);
 
@@ -40,7 +40,7 @@ test.serial('large numbers are read beside any strings', (t) => {
   t.deepEqual(read, [strings, '2:7', numbers]);
 });
 
-test.serial('sets and keys of EDN whose text doubles at each level are refused', (t) => {
+test.serial('EDN sets and keys whose text doubles at each level are rejected', (t) => {
   for (const [open, close] of [
     ['#{', '}'],
     ['{', ' 1}'],

@@ -78,7 +78,7 @@ const refused: readonly (readonly [given: unknown, message: string])[] = [
 ];
 
 for (const [given, message] of refused) {
-  test(`a refusal has the full name, what came and what was expected: ${message}`, (t) => {
+  test(`an option error gives the full name, the actual value and the expected one: ${message}`, (t) => {
     const error = refusalOf(() => checkOptions(boat, given));
 
     t.is(error.message, message);
@@ -101,7 +101,7 @@ test('a number can be asked to be more than nothing', (t) => {
   }
 });
 
-test('an option that cannot be read is refused, with what was thrown as the cause', (t) => {
+test('an option that throws when read is rejected, with the thrown value as the cause', (t) => {
   const boom = new Error('boom');
   const given = {
     get crew(): number {
@@ -142,7 +142,7 @@ const strange: readonly unknown[] = [
   5n,
 ];
 
-test('whatever a value is, it can be described in one short line, and refused', (t) => {
+test('any value can be described in one short line and rejected', (t) => {
   for (const value of strange) {
     const found = describe(value);
 
@@ -153,7 +153,7 @@ test('whatever a value is, it can be described in one short line, and refused', 
   }
 });
 
-test('an address is told from a path, also a wrong one', (t) => {
+test('an address, even a malformed one, is distinguished from a path', (t) => {
   const hosts = ['127.0.0.1', 'localhost', '[::1]', '::1', 'h:2379', 'ann@h:2379', ' 10.0.0.1/'];
   const urls = ['etcd://h', 'ETCD:/h', 'etcd//h', 'http://h', '', 'undefined'];
   const paths = ['data', './127.0.0.1', '/a/h:2379', 'C:\\data', 'c:data', '1.2.3', 'localhost2'];

@@ -61,7 +61,7 @@ test('different seeds give different draws', (t) => {
   t.is(new Set(first).size, near.length);
 });
 
-test('a seed that is no safe integer is refused', (t) => {
+test('a seed that is not a safe integer is rejected', (t) => {
   for (const seed of [0.5, Number.NaN, 2 ** 53, Number.POSITIVE_INFINITY]) {
     t.throws(() => new Prng(seed), { instanceOf: RangeError });
     t.throws(() => new Prng(1).fork(seed), { instanceOf: RangeError });
@@ -124,7 +124,7 @@ test('int stays between its bounds, whatever they are', (t) => {
   t.is(new Prng(1).int(5, 5), 5);
 });
 
-test('what cannot be drawn is refused', (t) => {
+test('a request for a random value that cannot be generated is rejected', (t) => {
   const prng = new Prng(1);
 
   t.throws(() => prng.int(2, 1), { instanceOf: RangeError });

@@ -29,7 +29,7 @@ test('the spread of an odd and of an even number of values', (t) => {
   t.throws(() => spreadOf([]), { instanceOf: RangeError });
 });
 
-test('a table lines up: text to the left, figures to the right', (t) => {
+test('a table aligns text to the left and numbers to the right', (t) => {
   const table = {
     head: ['load', 'ops/s', 'command'],
     rows: [

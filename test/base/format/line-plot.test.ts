@@ -9,7 +9,7 @@ const seriesOf = (...ys: (number | undefined)[]) => [
 ];
 const curveOf = (svg: string) => /curve solid" d="([^"]*)"/.exec(svg)[1];
 
-test('a line rises equally for each factor on a logarithmic axis', (t) => {
+test('on a logarithmic axis, a line rises by equal steps for equal factors', (t) => {
   const svg = draw({ y: { ...axis, scale: 'log' }, series: seriesOf(1, 10, 100) });
 
   const ys = [...curveOf(svg).matchAll(/ ([\d.]+)/g)].map(([, y]) => Number(y));
@@ -20,7 +20,7 @@ test('a point without a value leaves a gap in its line', (t) => {
   t.is(curveOf(draw({ series: seriesOf(1, 2, undefined, 3, 4) })).replace(/[^ML]/g, ''), 'MLML');
 });
 
-test('a line plot of nothing, of zeros or of one tick has only finite places', (t) => {
+test('a line plot with no data, only zeros or a single tick has only finite coordinates', (t) => {
   for (const scale of ['linear', 'log'] as const) {
     for (const ticks of [undefined, [1], [1, 2]]) {
       const both = { ...axis, scale, ticks };

@@ -32,7 +32,7 @@ function textsIn(svg: string): Text[] {
   return Array.from(all, ([, x, y, text = '']) => ({ x: Number(x), y: Number(y), text }));
 }
 
-test('a linear axis begins at 0, a logarithmic one at a power of ten, and both have room', (t) => {
+test('a linear axis starts at 0, a logarithmic one at a power of ten, and both fit all values', (t) => {
   const linear = scaleOf('linear', [3, 13]);
   const log = scaleOf('log', [0, 20, 1_500]);
 
@@ -51,7 +51,7 @@ test('a linear axis begins at 0, a logarithmic one at a power of ten, and both h
   }
 });
 
-test('every value stands beside its mark, and none covers another', (t) => {
+test('every value is labelled next to its marker, and no labels overlap', (t) => {
   for (const width of [plotWidth.wide, plotWidth.narrow]) {
     const texts = textsIn(String(drawPlot(plot, width)));
     const close = texts.filter(({ text }) => ['100 µs', '101 µs'].includes(text));

@@ -70,7 +70,7 @@ test('memory does not pile up in a busy thread', (t) => {
   t.is(thread.clock.timers, 0);
 });
 
-test('with a limited address space, even a little memory is collected at once', (t) => {
+test('with a limited address space, even a small amount of memory is collected immediately', (t) => {
   const { collector, thread } = setUp({ isTight: true });
 
   collector.atRest(1);

@@ -37,7 +37,7 @@ test('each fence is a change that a load follows', (t) => {
   });
 });
 
-test('a reader of a seqlock notices that the writer has moved on', (t) => {
+test('a seqlock reader detects that the writer has moved on', (t) => {
   const words = new Int32Array(new SharedArrayBuffer(4));
   t.true(fences.isSequenceKept(words, 0, 0));
 

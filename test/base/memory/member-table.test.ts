@@ -48,7 +48,7 @@ test('every view sees a new version, in which those who stay keep their slots', 
   t.deepEqual(view.bySlots(view.configuration), { voters: [0, 2], outgoing: [], learners: [3] });
 });
 
-test('a version that does not fit is refused, and changes nothing', (t) => {
+test('a version that does not fit is rejected and changes nothing', (t) => {
   const table = createMemberTable([n1]);
   const members = [n1, { ...n2, id: 'n'.repeat(100_000) }];
 

@@ -6,7 +6,7 @@ import test from 'ava';
 
 const run = promisify(execFile);
 
-test('in a context of its own, as Jest gives one, a cluster can be disposed', async (t) => {
+test("a cluster can be disposed in a separate VM context, such as Jest's", async (t) => {
   const program = fileURLToPath(new URL('./fixtures/context-of-its-own.js', import.meta.url));
   const args = ['--experimental-vm-modules', '--no-warnings', program];
 

@@ -10,7 +10,7 @@ const kinds = ['node-started', 'leader-elected'] as const;
 const started: Event = { kind: 'node-started', node: 'n1' };
 const elected = (term: number): Event => ({ kind: 'leader-elected', node: 'n1', term });
 
-test('a listener hears its kind only, in order, until it is disposed of', (t) => {
+test('a listener receives only its kind of event, in order, until it is disposed', (t) => {
   const hub = new EventHub<Event>(kinds);
   const terms: number[] = [];
   const registration = hub.on('leader-elected', ({ term }) => terms.push(term));
@@ -26,7 +26,7 @@ test('a listener hears its kind only, in order, until it is disposed of', (t) =>
   t.is(hub.listenerCount, 0);
 });
 
-test('the same function may listen twice, and each registration ends by itself', (t) => {
+test('the same function can be registered twice, and each registration is disposed separately', (t) => {
   const hub = new EventHub<Event>(kinds);
   let heard = 0;
   const listener = (): void => {
@@ -42,7 +42,7 @@ test('the same function may listen twice, and each registration ends by itself',
   t.is(heard, 3);
 });
 
-test('who listens to all hears after those who asked for the kind', (t) => {
+test('listeners for all events are called after the listeners for the specific kind', (t) => {
   const hub = new EventHub<Event>(kinds);
   const heard: string[] = [];
   hub.onAny(({ kind }) => heard.push(`any ${kind}`));
@@ -103,7 +103,7 @@ test('once resolves to the next event that passes its filter, and stops listenin
   t.is(hub.listenerCount, 0);
 });
 
-test('once ends with the reason of its signal and takes its listeners with it', async (t) => {
+test("once rejects with its signal's abort reason and removes its listeners", async (t) => {
   const hub = new EventHub<Event>(kinds);
   const controller = new AbortController();
   const waiting = hub.once('node-started', { signal: controller.signal });
@@ -130,7 +130,7 @@ test('once takes its listener from the signal when the event came first', async 
   t.is(getEventListeners(signal, 'abort').length, 0);
 });
 
-test('a filter that throws ends the wait and harms nobody else', async (t) => {
+test('a filter that throws fails its own wait and affects no other listener', async (t) => {
   const hub = new EventHub<Event>(kinds);
   const failure = new Error('in the filter');
   const waiting = hub.once('node-started', {
@@ -161,7 +161,7 @@ test('close rejects the waits, forgets the listeners, and lasts', async (t) => {
   t.is(hub.listenerCount, 0);
 });
 
-test('what cannot be heard, or cannot hear, is refused at the call', async (t) => {
+test('an unknown event kind or an invalid listener is rejected at the call', async (t) => {
   const hub = new EventHub<Event>(kinds);
   const refused = { code: 'RAFT_INVALID_OPTION' };
   const misspelt = 'leader-electd' as 'leader-elected';

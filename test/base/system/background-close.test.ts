@@ -43,20 +43,23 @@ test.serial('backgroundCloses also waits for descriptors that are added later', 
   t.deepEqual([first.stillOpen(), second.stillOpen()], [[], []]);
 });
 
-test.serial('closeWaitingDescriptors closes each descriptor at once, and only once', async (t) => {
-  t.timeout(30_000);
-  const first = openMany();
-  const closed = first.descriptors.map(closeInBackground);
+test.serial(
+  'closeWaitingDescriptors closes each descriptor immediately and only once',
+  async (t) => {
+    t.timeout(30_000);
+    const first = openMany();
+    const closed = first.descriptors.map(closeInBackground);
 
-  closeWaitingDescriptors();
+    closeWaitingDescriptors();
 
-  t.deepEqual(first.stillOpen(), []);
-  // These reuse the numbers, and the requests that are still in the pool must not close them.
-  const second = openMany();
-  await Promise.all([...closed, closeInBackground(openSync(import.meta.filename, 'r'))]);
-  t.deepEqual(second.stillOpen(), second.descriptors);
-  for (const descriptor of second.descriptors) closeSync(descriptor);
-});
+    t.deepEqual(first.stillOpen(), []);
+    // These reuse the numbers, and the requests that are still in the pool must not close them.
+    const second = openMany();
+    await Promise.all([...closed, closeInBackground(openSync(import.meta.filename, 'r'))]);
+    t.deepEqual(second.stillOpen(), second.descriptors);
+    for (const descriptor of second.descriptors) closeSync(descriptor);
+  },
+);
 
 test.serial('the descriptor of a removed file is closed with the others', async (t) => {
   t.timeout(30_000);

@@ -47,17 +47,20 @@ onBoth('bytes arrive whole and in order, and then the end', async (t, system, fo
   t.true(read.equals(bytes));
 });
 
-onBoth('a socket that has ended differs from one that is gone', async (t, system, folder) => {
-  const path = join(folder, 's');
-  (await system.listen(path, () => {}))[Symbol.dispose]();
+onBoth(
+  'connecting to a closed socket and to a removed one gives different errors',
+  async (t, system, folder) => {
+    const path = join(folder, 's');
+    (await system.listen(path, () => {}))[Symbol.dispose]();
 
-  t.deepEqual(system.files.list(folder), [{ name: 's', kind: 'socket' }]);
-  await t.throwsAsync(system.connect(path), { code: 'ECONNREFUSED' });
-  system.files.remove(path);
-  await t.throwsAsync(system.connect(path), { code: 'ENOENT' });
-  system.files.create(path);
-  await t.throwsAsync(system.connect(path), { code: 'ECONNREFUSED' });
-});
+    t.deepEqual(system.files.list(folder), [{ name: 's', kind: 'socket' }]);
+    await t.throwsAsync(system.connect(path), { code: 'ECONNREFUSED' });
+    system.files.remove(path);
+    await t.throwsAsync(system.connect(path), { code: 'ENOENT' });
+    system.files.create(path);
+    await t.throwsAsync(system.connect(path), { code: 'ECONNREFUSED' });
+  },
+);
 
 test('a simulated process accepts while it is frozen, and its sockets end with it', async (t) => {
   const kernel = newKernel();

@@ -35,7 +35,7 @@ test('a timer that was disposed of does not fire, and may be disposed of again',
   t.pass();
 });
 
-test('a delay beyond 2^31 ms does not fire at once (pitfall 32)', async (t) => {
+test('a delay beyond 2^31 ms does not fire immediately (pitfall 32)', async (t) => {
   const fail = (): void => t.fail();
   process.on('warning', fail);
   const timer = systemClock.setTimer(2 ** 31 + 1_000, fail);
@@ -46,7 +46,7 @@ test('a delay beyond 2^31 ms does not fire at once (pitfall 32)', async (t) => {
   t.pass();
 });
 
-test('a delay that is no time is refused', (t) => {
+test('a delay that is not a valid duration is rejected', (t) => {
   for (const delayMs of [-1, Number.NaN]) {
     t.throws(() => systemClock.setTimer(delayMs, () => {}), { instanceOf: RangeError });
   }
