@@ -45,7 +45,7 @@ test('of texts that differ between runs, a cell has the most frequent one', (t) 
   t.is(record.table(runs).rows[0]?.[0], 'snapshot');
 });
 
-test('a benchmark has a name of its own, an example, and options that its commands name', (t) => {
+test('a benchmark has a unique name, an example, and options that its commands name', (t) => {
   t.is(new Set(benchmarks.map(({ name }) => name)).size, benchmarks.length);
   for (const { name, examples } of benchmarks) t.true(Object.keys(examples).length > 0, name);
 });

@@ -36,7 +36,7 @@ test('the plot of growth marks the step that is steeper than the data, and no ot
   t.is(svg.match(/<line class="s0"/g)?.length, 11);
 });
 
-test('a single size has a plot of growth without lines', (t) => {
+test('the growth plot for a single size has no lines', (t) => {
   const svg = plotOf(sizeOf(10_000, 100));
 
   t.true(svg.includes('get: 10K 1.0 µs.'));

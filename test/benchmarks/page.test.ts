@@ -88,7 +88,7 @@ test('the table of the README is the one that follows from docs/benchmarks.md', 
   t.is(withSpeeds(readme, page), readme, 'balsa bench report renews both');
 });
 
-test('a sweep has a row for each point, and a line for each load', (t) => {
+test('a parameter sweep has a table row for each point and a plot line for each load', (t) => {
   const point = (delayMs, outstanding, median) => ({
     config: { delayMs, outstanding },
     opsPerSecond: median,
@@ -103,7 +103,7 @@ test('a sweep has a row for each point, and a line for each load', (t) => {
   t.regex(plots['sweep.svg'], /64 in flight: 9,000 at 0 ms, 6,000 at 5 ms\./);
 });
 
-test('one node and three each stand beside their own Redis, and the commands below', (t) => {
+test('one-node and three-node results each appear next to their Redis run, above the commands', (t) => {
   const speeds = (figure: number, theirs: number): Result =>
     runOf({ 'sets, 16 in flight': [1, 1], 'sets, 64 in flight': [figure, theirs] });
 
@@ -162,7 +162,7 @@ test('a section replaces the one with its title, and the others stay in their or
   t.is(withSection(page, renewed), page.replace(single, renewed));
 });
 
-test('a section goes if it names no commit, or if no benchmark asks its question', (t) => {
+test('a section is dropped if it names no commit, or if no benchmark covers its question', (t) => {
   const idle = section('idle', 'Measured at b.');
   const page = `# Benchmarks\n\n${section('single', '')}\n\n## Why?\n\nMeasured at a.\n`;
 

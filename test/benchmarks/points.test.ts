@@ -10,7 +10,7 @@ import { advisedTimeoutMs, boundsOf } from '../../benchmarks/cluster/theory.js';
 import { csvOf } from '../../src/base/format/csv.js';
 import { Prng } from '../../src/base/prng.js';
 
-test('a network, even without a delay, and a fault take the short cut of reads away', (t) => {
+test('a simulated network, even without delay, or a fault disables the fast path for reads', (t) => {
   const modes = [{}, { delayMs: 0 }, { fault: 'crash-n1@1s' }].map((one) => pointOf(one).readMode);
 
   t.deepEqual(modes, ['memory', 'read-index', 'read-index']);
@@ -23,7 +23,7 @@ test('the delay of a pair overrides that of a node, which overrides that of all'
   t.deepEqual([delayOf('n1', 'n2'), delayOf('n3', 'n1'), delayOf('n2', 'n3')], [1, 40, 7]);
 });
 
-test('the bound is that of the best of all majorities, and the advice is accepted', (t) => {
+test('the latency bound is that of the fastest majority, and the advised timeout is accepted', (t) => {
   const prng = new Prng(1);
   for (let trial = 0; trial < 30; trial += 1) {
     const nodes = prng.int(2, 7);
@@ -43,7 +43,7 @@ test('the bound is that of the best of all majorities, and the advice is accepte
   }
 });
 
-test('bandwidth bounds a write, and the mode a read', (t) => {
+test('the latency bound depends on bandwidth for a write, and on the read mode for a read', (t) => {
   const network = { delayMs: 5, bytesPerSecond: 100_000, readRatio: 0.5 };
   const of = (more: object) => Object.values(boundsOf(pointOf({ ...network, ...more }), ['n1']));
 
@@ -52,7 +52,7 @@ test('bandwidth bounds a write, and the mode a read', (t) => {
   t.deepEqual(of({ nodes: 1 }), [0, 0, 0]);
 });
 
-test('a step ends only the earlier faults that it names', (t) => {
+test('a step clears only the earlier faults that it names', (t) => {
   const fault = 'heal@4s,crash-n2@1s,crash-n3@1s,pause-leader@1.5s,restart-n2@2s,resume@2500ms';
 
   t.deepEqual(
@@ -74,7 +74,7 @@ test('the limit of a run is the resource that it has used up', (t) => {
   );
 });
 
-test('a big sweep opens each cluster once, and only a few at a time', (t) => {
+test('a large parameter sweep opens each cluster once, and only a few at a time', (t) => {
   const sizes = [3, 5, 7, 8, 9];
   const points = sizes.flatMap((nodes) => [0, 5].map((delayMs) => pointOf({ nodes, delayMs })));
 
@@ -85,6 +85,6 @@ test('a big sweep opens each cluster once, and only a few at a time', (t) => {
   t.is(plan.filter(({ baseline }) => baseline).length, 1);
 });
 
-test('a text in CSV stays one cell, and is no formula', (t) => {
+test('a string in CSV stays in one cell and is not interpreted as a formula', (t) => {
   t.is(csvOf([{ a: '=1', b: 'x,"y"\n', c: undefined, d: -1 }]), `a,b,c,d\n'=1,"x,""y""\n",,-1\n`);
 });

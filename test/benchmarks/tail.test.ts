@@ -27,7 +27,7 @@ test('a stall that stops the loop, too, counts for every set that was due meanwh
   t.true(p50 >= 190_000, `${p50}`);
 });
 
-test('a tail with a set that failed is no figure', async (t) => {
+test('a tail latency measurement fails if one of its sets fails', async (t) => {
   const store = storeWith(() => Promise.reject(new Error('full')));
 
   await t.throwsAsync(latenciesAtRate(store, input), { message: 'sets failed with Error: full' });

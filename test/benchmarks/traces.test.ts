@@ -32,7 +32,7 @@ test('a trace file has big-endian keys, of which the first ones are read', (t) =
   t.deepEqual(readTrace(path, 1).keys, [1]);
 });
 
-test('a file that is no trace is refused, with the reason', (t) => {
+test('a file that is not a trace is rejected with the reason', (t) => {
   const directory = directoryOf(t);
   const refuses = (path: string, why: string): void => {
     const message = RegExp(`^--trace is .*, which ${why}; expected a file of 32-bit`);
