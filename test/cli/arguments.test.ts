@@ -138,7 +138,7 @@ const refused: readonly Refusal[] = [
 ];
 
 for (const { args, says } of refused) {
-  test(`balsa ${args} is one clear line and exit code 2`, async (t) => {
+  test(`balsa ${args} prints a clear one-line error and exits with code 2`, async (t) => {
     const ended = await run(args.split(' '));
 
     t.is(ended.exitCode, 2);
@@ -185,7 +185,7 @@ test('balsa help COMMAND is balsa COMMAND --help', async (t) => {
   t.deepEqual(long, short);
 });
 
-test('the process itself ends with the exit code, and says why on standard error @slow', async (t) => {
+test('the process itself exits with the exit code, and prints the reason to standard error @slow', async (t) => {
   const ended = await balsa(['bench', '--nodes', '0']);
 
   t.is(ended.exitCode, 2);

@@ -33,14 +33,14 @@ test('every listed transcript can be shown with its messages', async (t) => {
   }
 });
 
-test('another name is refused with the list', async (t) => {
+test('an unknown name is rejected with the list of valid names', async (t) => {
   const { stdout, stderr, exitCode } = await balsaHere(['explain', '../transcripts/figure-8']);
 
   t.deepEqual([stdout, exitCode], ['', 2]);
   t.regex(stderr, /RAFT_INVALID_OPTION.*split-vote/);
 });
 
-test('a refused vote has its reason, also without the messages', async (t) => {
+test('a denied vote is shown with its reason, even when messages are hidden', async (t) => {
   const { stdout } = await balsaHere(['explain', 'figure-8']);
 
   t.regex(stdout, /n2 refuses n5 a vote in term 3: n5's log is behind/);
@@ -65,6 +65,6 @@ test('in a terminal, b goes back and q quits @slow', (t) => {
   t.deepEqual(shown, ['(a)', '(b)', '(a)']);
 });
 
-test('the end of the input leaves the shell a new line @slow', (t) => {
+test('at the end of input, the output ends with a newline for the shell @slow', (t) => {
   t.true(stepThrough('').endsWith('\n'));
 });

@@ -22,7 +22,7 @@ for (const [fifo, args] of [
   ['page', ['check', 'empty.jsonl', '--html', 'page']],
   ['page', ['chaos', '--html', 'page']],
 ] as const) {
-  onUnix(`balsa ${args.join(' ')} ends although ${fifo} is a FIFO`, async (t) => {
+  onUnix(`balsa ${args.join(' ')} exits instead of hanging when ${fifo} is a FIFO`, async (t) => {
     const cwd = directoryOf(t);
     writeFileSync(join(cwd, 'script.chi'), 'start -n a\n');
     writeFileSync(join(cwd, 'empty.jsonl'), '');

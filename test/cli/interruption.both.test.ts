@@ -44,7 +44,7 @@ const benchmarks = [
 ];
 
 for (const args of benchmarks) {
-  soak(`SIGINT ends balsa ${args.join(' ')} with 130 and without a report`, async (t) => {
+  soak(`on SIGINT, balsa ${args.join(' ')} exits with 130 and prints no report`, async (t) => {
     const running = start(args, { preload: 'tells-of-leaders' });
     await lineWith(running, 'a leader is there');
 
@@ -102,7 +102,7 @@ soak('a cluster that does not close in time is left to the end of the process', 
   assertGone(t, running);
 });
 
-soak('a reader that goes away ends the command without a word', async (t) => {
+soak('the command exits silently when the reader closes the pipe', async (t) => {
   const running = await startedUntil('elected');
 
   running.process.stdout?.destroy();

@@ -2,7 +2,7 @@ import { soak, test } from '../support/soak.js';
 import { forgetFirstKeys } from './fixtures/forgetful.js';
 import { balsaHere } from './in-process.js';
 
-test.serial('balsa start tells the whole story, and ends with its sum', async (t) => {
+test.serial('balsa start prints every step of its demo and ends with a summary', async (t) => {
   const ended = await balsaHere(['start', '--seconds', '0.2', '--seed', '7']);
   t.is(ended.stderr, '');
   t.is(ended.exitCode, 0);

@@ -20,7 +20,7 @@ test.serial('a cluster on disk is measured, with the disk, and leaves nothing', 
   t.deepEqual(readdirSync(folder), []);
 });
 
-test.serial('the sync policy is that of the option, and the table tells it', async (t) => {
+test.serial('the sync policy follows the option, and the table shows it', async (t) => {
   const folder = directoryOf(t);
   const args = ['--nodes', '1', '--seconds', '0.2', '--no-baseline', '--sync-policy', 'none'];
 
@@ -46,7 +46,7 @@ test.serial('a second Ctrl-C, which waits for nothing, leaves no directory eithe
   t.deepEqual(readdirSync(folder), []);
 });
 
-test.serial('a disk that fails ends the measurement with what it said', async (t) => {
+test.serial("a disk failure aborts the measurement with the disk's error", async (t) => {
   const folder = directoryOf(t);
   const args = ['bench', '--data-dir', folder, '--seconds', '40'];
 
@@ -58,20 +58,23 @@ test.serial('a disk that fails ends the measurement with what it said', async (t
   t.deepEqual(readdirSync(folder), []);
 });
 
-test.serial('a disk without room for a long log is said before it is written', async (t) => {
-  const folder = directoryOf(t);
-  const args = ['bench', 'recovery', '--bytes', '32MiB', '--data-dir', folder];
+test.serial(
+  'a disk without space for a long log is reported before the log is written',
+  async (t) => {
+    const folder = directoryOf(t);
+    const args = ['bench', 'recovery', '--bytes', '32MiB', '--data-dir', folder];
 
-  const { exitCode, stdout, stderr } = await balsa(args, { preload: 'low-capacity' });
+    const { exitCode, stdout, stderr } = await balsa(args, { preload: 'low-capacity' });
 
-  t.deepEqual({ exitCode, stdout }, { exitCode: 2, stdout: '' });
-  t.regex(
-    stderr,
-    /^balsa: RAFT_INVALID_OPTION: --data-dir is on a disk with 0 MiB free; [^\n]*\n$/,
-  );
-  t.regex(stderr, /; expected 96 MiB at least\n$/);
-  t.deepEqual(readdirSync(folder), []);
-});
+    t.deepEqual({ exitCode, stdout }, { exitCode: 2, stdout: '' });
+    t.regex(
+      stderr,
+      /^balsa: RAFT_INVALID_OPTION: --data-dir is on a disk with 0 MiB free; [^\n]*\n$/,
+    );
+    t.regex(stderr, /; expected 96 MiB at least\n$/);
+    t.deepEqual(readdirSync(folder), []);
+  },
+);
 
 test.serial('bench recovery measures its default size, which is the largest', async (t) => {
   t.timeout(600_000);

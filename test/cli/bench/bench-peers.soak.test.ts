@@ -78,7 +78,7 @@ test.serial('balsa bench report says that etcd was not measured, and why', async
   t.notRegex(page, /Measured at/);
 });
 
-test.serial('an etcd that cannot be run is told from one that is not there', async (t) => {
+test.serial('an etcd that cannot be run is distinguished from one that is missing', async (t) => {
   const ended = await withScript(t, 'echo no such luck >&2; exit 7');
 
   t.is(ended.exitCode, 1);
@@ -176,7 +176,7 @@ withEtcd('what was acknowledged has to be in etcd', async (t) => {
   t.like(JSON.parse(stdout).etcd, { done: 0 });
 });
 
-withEtcd('an h2load that fails, or whose calls do, ends the comparison', async (t) => {
+withEtcd('the comparison is aborted if h2load or its requests fail', async (t) => {
   const broken = await withH2load(t, 'echo no such option >&2; exit 1');
   const refused = await withH2load(t, 'FAILED=4');
 
@@ -229,7 +229,7 @@ async function connectionTo(pid: number): Promise<Socket> {
   return socket;
 }
 
-withEtcd('Ctrl-C ends the comparison, and no member and no directory is left', async (t) => {
+withEtcd('Ctrl-C aborts the comparison and leaves no member or directory behind', async (t) => {
   const running = await inTheMiddle(t);
 
   running.process.kill('SIGINT');
@@ -240,7 +240,7 @@ withEtcd('Ctrl-C ends the comparison, and no member and no directory is left', a
   t.deepEqual(readdirSync(running.folder), []);
 });
 
-withEtcd('a member that is killed ends the comparison with its name', async (t) => {
+withEtcd('a killed member aborts the comparison with an error that names it', async (t) => {
   const running = await inTheMiddle(t);
 
   process.kill(running.members.get('m2') as number, 'SIGKILL');

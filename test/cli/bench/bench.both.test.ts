@@ -91,7 +91,7 @@ soak('values of the longest and the shortest length are taken', async (t) => {
   }
 });
 
-soak('off a terminal the table is plain, and there is no progress bar', async (t) => {
+soak('without a terminal, the table is plain text and there is no progress bar', async (t) => {
   const ended = await balsa(['bench', '--nodes', '1', '--seconds', '0.1']);
 
   t.is(ended.exitCode, 0);

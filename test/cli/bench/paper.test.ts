@@ -24,7 +24,7 @@ test('the chapter on the paper has its figures and four plots, and repeats @slow
   t.is(String((await paper(laboratory())).body), String(chapter.body));
 });
 
-test('an interruption ends the trials', async (t) => {
+test('an interruption stops the trials', async (t) => {
   await t.throwsAsync(paper(laboratory(AbortSignal.abort(new Error('stop')))), { message: 'stop' });
 });
 

@@ -70,16 +70,19 @@ for (const [values, label, places] of [
   });
 }
 
-test.serial('a sweep with faults prints no timelines and few progress lines @slow', async (t) => {
-  const flags =
-    '--delay-ms 1,2,5 --fault crash-leader@0.1s --seconds 0.2 --keys 10 --runs 8 --seed 1';
+test.serial(
+  'a parameter sweep with faults prints no timelines and few progress lines @slow',
+  async (t) => {
+    const flags =
+      '--delay-ms 1,2,5 --fault crash-leader@0.1s --seconds 0.2 --keys 10 --runs 8 --seed 1';
 
-  const { stdout, stderr } = await balsaHere(['bench', '--virtual-time', ...flags.split(' ')]);
+    const { stdout, stderr } = await balsaHere(['bench', '--virtual-time', ...flags.split(' ')]);
 
-  t.regex(stdout, /downtime p50.*operations\/s.*CPU time is not modelled/s);
-  t.notRegex(stdout, /slowest call|Node\.js/);
-  t.true(stderr.match(/^run /gm).length <= 20);
-});
+    t.regex(stdout, /downtime p50.*operations\/s.*CPU time is not modelled/s);
+    t.notRegex(stdout, /slowest call|Node\.js/);
+    t.true(stderr.match(/^run /gm).length <= 20);
+  },
+);
 
 const notes: [Partial<PointOptions>, RegExp][] = [
   [{ delayMs: 5 }, /^$/],

@@ -91,7 +91,7 @@ test.serial('SIGINT leaves neither redis nor a directory', async (t) => {
 });
 
 test.serial(
-  '--only takeovers has the takeovers and their openings, and no other row',
+  '--only takeovers reports only the host failovers and the corresponding store openings',
   async (t) => {
     const ended = await balsa([...tiny, '--only', 'takeovers', '--json']);
 
@@ -107,7 +107,7 @@ test.serial(
   },
 );
 
-test('a participant notices a key that has an earlier value', async (t) => {
+test('a participant detects a key that has a stale value', async (t) => {
   const kept = new Map<string, Buffer>();
   const participant = new Participant({ openStore: async () => kept });
   await participant.open({ dataDir: '', shared: false, key: 'first' });

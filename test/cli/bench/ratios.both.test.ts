@@ -134,7 +134,7 @@ const wrongFolders = [
   [JSON.stringify(manifest), /', which lacks \.\/index\.mjs; expected a build: run npm ci there/],
 ] as const;
 
-test.serial('a folder without a build of balsa is refused before any measurement', async (t) => {
+test.serial('a directory without a balsa build is rejected before any measurement', async (t) => {
   for (const [text, says] of wrongFolders) {
     const folder = directoryOf(t);
     if (text !== undefined) writeFileSync(join(folder, 'package.json'), text);
@@ -198,7 +198,7 @@ soak('SIGINT leaves neither the process of a job nor its directory', async (t) =
   t.deepEqual(readdirSync(dataDir), []);
 });
 
-soak('a job ends when the benchmark is killed', async (t) => {
+soak('a job exits when the benchmark is killed', async (t) => {
   const { running, notes } = await stuckRun(t);
 
   running.process.kill('SIGKILL');

@@ -47,7 +47,7 @@ test('a browser prints the PDF, and leaves nothing else @slow', async (t) => {
   t.deepEqual(files, ['paper.pdf']);
 });
 
-test('without a browser there is no PDF, and one sentence about it', async (t) => {
+test('without a browser, no PDF is written and a one-sentence message says so', async (t) => {
   const { said, error, files } = await printWith(t, undefined);
 
   t.is(error, undefined);
@@ -63,7 +63,7 @@ test('a browser that fails is quoted, and leaves no half PDF', async (t) => {
   t.deepEqual(files, []);
 });
 
-test('an interruption ends the browser, and leaves no half PDF', async (t) => {
+test('an interruption terminates the browser and leaves no partial PDF', async (t) => {
   const { error, files } = await printWith(t, 'exec tail -f /dev/null', AbortSignal.timeout(50));
 
   t.truthy(error);

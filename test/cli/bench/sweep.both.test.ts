@@ -59,34 +59,44 @@ const refused: Record<string, RegExp> = {
   '--html /nowhere/a.html': /--html cannot be written/,
 };
 
-test.serial('a wrong flag of a sweep is one line, before anything runs @slow', async (t) => {
-  for (const [flags, says] of Object.entries(refused)) {
-    const ended = await bench(flags);
+test.serial(
+  'an invalid parameter sweep flag gives a one-line error before anything runs @slow',
+  async (t) => {
+    for (const [flags, says] of Object.entries(refused)) {
+      const ended = await bench(flags);
 
-    t.like(ended, { exitCode: 2, stdout: '' }, flags);
-    t.regex(ended.stderr, /^balsa: RAFT_INVALID_OPTION: .*\n$/);
-    t.regex(ended.stderr, says);
-  }
-});
+      t.like(ended, { exitCode: 2, stdout: '' }, flags);
+      t.regex(ended.stderr, /^balsa: RAFT_INVALID_OPTION: .*\n$/);
+      t.regex(ended.stderr, says);
+    }
+  },
+);
 
-test.serial('a sweep runs its points in turn, and none beats its bound @slow', async (t) => {
-  const [csv, html] = [fileWith(t, 'a.csv', ''), fileWith(t, 'a.html', '')];
+test.serial(
+  'a parameter sweep runs its points round-robin, and none beats its theoretical bound @slow',
+  async (t) => {
+    const [csv, html] = [fileWith(t, 'a.csv', ''), fileWith(t, 'a.html', '')];
 
-  const flags = '--delay-ms 0,5 --loss-rate 0.0001 --read-ratio 0.7 --runs 2';
-  const { stdout, stderr } = await bench(flags, '--csv', csv, '--html', html);
+    const flags = '--delay-ms 0,5 --loss-rate 0.0001 --read-ratio 0.7 --runs 2';
+    const { stdout, stderr } = await bench(flags, '--csv', csv, '--html', html);
 
-  t.deepEqual(stderr.match(/(?<=left {2}delay-ms )\d/g), ['0', '5', '0', '5']);
-  const [, far] = JSON.parse(stdout).points;
-  t.like(far, { config: { delayMs: 5, lossRate: 0.0001 }, runs: 2, boundMicros: { call: 10_000 } });
-  t.like(far.verified, { lost: 0, digestsEqual: true });
-  t.true(far.spread.latencyMicros.p50.min >= 10_000);
-  t.regex(far.notes.join(), /Reads use ReadIndex/);
-  t.regex(readFileSync(csv, 'utf8'), /^nodes,.*\n3,.*,true\n3,.*,true\n$/);
-  t.regex(readFileSync(html, 'utf8'), /<svg.*theoretical bound.*<\/html>\n$/s);
-  t.notRegex(readFileSync(html, 'utf8'), /NaN|undefined|<script|href=|src=/);
-});
+    t.deepEqual(stderr.match(/(?<=left {2}delay-ms )\d/g), ['0', '5', '0', '5']);
+    const [, far] = JSON.parse(stdout).points;
+    t.like(far, {
+      config: { delayMs: 5, lossRate: 0.0001 },
+      runs: 2,
+      boundMicros: { call: 10_000 },
+    });
+    t.like(far.verified, { lost: 0, digestsEqual: true });
+    t.true(far.spread.latencyMicros.p50.min >= 10_000);
+    t.regex(far.notes.join(), /Reads use ReadIndex/);
+    t.regex(readFileSync(csv, 'utf8'), /^nodes,.*\n3,.*,true\n3,.*,true\n$/);
+    t.regex(readFileSync(html, 'utf8'), /<svg.*theoretical bound.*<\/html>\n$/s);
+    t.notRegex(readFileSync(html, 'utf8'), /NaN|undefined|<script|href=|src=/);
+  },
+);
 
-soak('heal leaves the network, and a crash that never ends is verified', async (t) => {
+soak('heal keeps the network delay, and a run with a permanent crash is verified', async (t) => {
   const fault = '--fault isolate-n3@0s,heal@0.1s,crash-leader@0.4s --election-timeout-ms 500';
 
   const { timeline, verified } = await reportOf(`--delay-ms 5 --rate 100 --seconds 1 ${fault}`);
@@ -155,7 +165,7 @@ soak('a machine that is not deterministic fails the run', async (t) => {
   t.false(JSON.parse(stdout).verified.digestsEqual);
 });
 
-soak('a workload that cannot make a call is refused', async (t) => {
+soak('a workload that cannot make a call is rejected', async (t) => {
   const modules = {
     'export const call = 1': /default export is no function/,
     'export default (': /Unexpected end/,
@@ -207,7 +217,7 @@ for (const [what, text, says] of [
   ['never loads', 'await new Promise(() => {})', /never settles/],
   ['forgets an await', 'export default async (store) => { store.submit(1) }', /an await/],
 ] as const) {
-  soak(`a module that ${what} gets one line`, async (t) => {
+  soak(`a module that ${what} gives a one-line error`, async (t) => {
     const { exitCode, stderr } = await withWorkload(t, text);
 
     t.is(exitCode, 2);
@@ -217,18 +227,21 @@ for (const [what, text, says] of [
 }
 
 for (const flags of ['--delay-ms 5', '--delay-ms 5 --fault isolate-n3@0s']) {
-  soak(`a module whose calls fail shows in the notes and the CSV, with ${flags}`, async (t) => {
-    const text = 'let n = 0; export default async () => { if (n++) throw new Error() }';
-    const [workload, csv] = [fileWith(t, 'w.mjs', text), fileWith(t, 'a.csv', '')];
+  soak(
+    `a workload module's failed calls show in the notes and the CSV, with ${flags}`,
+    async (t) => {
+      const text = 'let n = 0; export default async () => { if (n++) throw new Error() }';
+      const [workload, csv] = [fileWith(t, 'w.mjs', text), fileWith(t, 'a.csv', '')];
 
-    const { stdout } = await balsa([...wordsOf(flags), '--workload', workload, '--csv', csv]);
+      const { stdout } = await balsa([...wordsOf(flags), '--workload', workload, '--csv', csv]);
 
-    t.regex(readFileSync(csv, 'utf8'), /^.*,verified\n(.*,false\n)+$/);
-    t.regex(JSON.parse(stdout).notes.join(), /percentiles include failed calls/);
-  });
+      t.regex(readFileSync(csv, 'utf8'), /^.*,verified\n(.*,false\n)+$/);
+      t.regex(JSON.parse(stdout).notes.join(), /percentiles include failed calls/);
+    },
+  );
 }
 
-soak('the JSON of one point says that Ctrl-C has ended its runs', async (t) => {
+soak('the JSON for a single point reports that Ctrl-C interrupted its runs', async (t) => {
   const running = start(wordsOf('--runs 20'));
   await lineWith(running, 'run 2 of', 'stderr');
 

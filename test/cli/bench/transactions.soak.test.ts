@@ -22,29 +22,32 @@ function withLmdb(t: ExecutionContext, put: string) {
   return { PATH: folder, NODE_PATH: folder, SEEN: join(folder, 'seen'), TMPDIR: directoryOf(t) };
 }
 
-test.serial('transactions on lmdb stand beside balsa on disk, and redis is missed', async (t) => {
-  const env = withLmdb(t, 'map.set(key, value)');
+test.serial(
+  'lmdb transactions are compared with balsa on disk, and Redis is reported as not installed',
+  async (t) => {
+    const env = withLmdb(t, 'map.set(key, value)');
 
-  const ended = await balsa(tiny, { env });
+    const ended = await balsa(tiny, { env });
 
-  checkFigures(t, transactions, ended);
-  const { stores } = JSON.parse(ended.stdout);
-  const named = (start: string) => stores.filter(({ name }) => name.startsWith(start));
-  t.deepEqual(named('Redis'), [
-    { name: 'Redis, without files (not installed)' },
-    { name: 'Redis, `appendfsync always` (not installed)' },
-  ]);
-  t.is(named('balsa').filter(({ perSecond, guarantee }) => perSecond > 0 && guarantee).length, 4);
-  for (const lmdb of named('lmdb')) {
-    const ratios = { '1 node': lmdb.oneNodeRatio, '3 nodes': lmdb.threeNodesRatio };
-    for (const [nodes, ratio] of Object.entries(ratios)) {
-      const [{ perSecond }] = named(`balsa, ${nodes} on disk`);
-      t.true(Math.abs(ratio - perSecond / lmdb.perSecond) <= 0.001, ended.stdout);
+    checkFigures(t, transactions, ended);
+    const { stores } = JSON.parse(ended.stdout);
+    const named = (start: string) => stores.filter(({ name }) => name.startsWith(start));
+    t.deepEqual(named('Redis'), [
+      { name: 'Redis, without files (not installed)' },
+      { name: 'Redis, `appendfsync always` (not installed)' },
+    ]);
+    t.is(named('balsa').filter(({ perSecond, guarantee }) => perSecond > 0 && guarantee).length, 4);
+    for (const lmdb of named('lmdb')) {
+      const ratios = { '1 node': lmdb.oneNodeRatio, '3 nodes': lmdb.threeNodesRatio };
+      for (const [nodes, ratio] of Object.entries(ratios)) {
+        const [{ perSecond }] = named(`balsa, ${nodes} on disk`);
+        t.true(Math.abs(ratio - perSecond / lmdb.perSecond) <= 0.001, ended.stdout);
+      }
     }
-  }
-  t.is(readFileSync(env.SEEN, 'utf8'), '{"overlappingSync":false}{}');
-  t.deepEqual(readdirSync(env.TMPDIR), []);
-});
+    t.is(readFileSync(env.SEEN, 'utf8'), '{"overlappingSync":false}{}');
+    t.deepEqual(readdirSync(env.TMPDIR), []);
+  },
+);
 
 test.serial('a store that loses a transaction fails the run, and is named', async (t) => {
   const env = withLmdb(t, 'map.set(key, 0)');

@@ -54,17 +54,20 @@ sized('generated clusters have the latencies of a model @slow', async (t) => {
   }
 });
 
-test.serial('the same seed gives the same results, alone and in a sweep @slow', async (t) => {
-  const flags = '--jitter-ms 3 --loss-rate 0.1 --rate 100 --outstanding 64 --runs 2 --seconds 1';
-  const run = (more: string) => reportOf(`${flags} --fault crash-leader@0.2s ${more}`);
-  const figuresOf = ({ latencyMicros, downtimeMs, traffic, timeline }) =>
-    JSON.stringify([latencyMicros, downtimeMs, traffic, timeline]);
+test.serial(
+  'the same seed gives the same results, alone and in a parameter sweep @slow',
+  async (t) => {
+    const flags = '--jitter-ms 3 --loss-rate 0.1 --rate 100 --outstanding 64 --runs 2 --seconds 1';
+    const run = (more: string) => reportOf(`${flags} --fault crash-leader@0.2s ${more}`);
+    const figuresOf = ({ latencyMicros, downtimeMs, traffic, timeline }) =>
+      JSON.stringify([latencyMicros, downtimeMs, traffic, timeline]);
 
-  const alone = await run('--delay-ms 5');
+    const alone = await run('--delay-ms 5');
 
-  t.is(figuresOf((await run('--delay-ms 1,5')).points[1]), figuresOf(alone));
-  t.not(figuresOf(await run('--delay-ms 5 --seed 2')), figuresOf(alone));
-});
+    t.is(figuresOf((await run('--delay-ms 1,5')).points[1]), figuresOf(alone));
+    t.not(figuresOf(await run('--delay-ms 5 --seed 2')), figuresOf(alone));
+  },
+);
 
 test.serial(
   'downtime follows the election timeout, and PreVote adds a round trip @slow',
@@ -149,17 +152,20 @@ test.serial('a latency of several minutes is reported in full @slow', async (t) 
   t.true(Math.abs(latencyMicros.max / 1_000 - downtimeMs.max) <= 1_000);
 });
 
-test.serial('reads do not hide downtime, and a note says when rare writes may @slow', async (t) => {
-  const flags = '--virtual-time --json --seed 1 --keys 10 --delay-ms 5 --fault crash-leader@0.1s';
-  const run = async (more: string) =>
-    JSON.parse((await balsaHere(`bench ${flags} --seconds 1 ${more}`.split(' '))).stdout);
+test.serial(
+  'reads do not hide downtime, and a note warns when infrequent writes might @slow',
+  async (t) => {
+    const flags = '--virtual-time --json --seed 1 --keys 10 --delay-ms 5 --fault crash-leader@0.1s';
+    const run = async (more: string) =>
+      JSON.parse((await balsaHere(`bench ${flags} --seconds 1 ${more}`.split(' '))).stdout);
 
-  const [mostlyReads, rare] = [await run('--read-ratio 0.95'), await run('--rate 1')];
+    const [mostlyReads, rare] = [await run('--read-ratio 0.95'), await run('--rate 1')];
 
-  t.true(mostlyReads.downtimeMs.p50 > 150);
-  t.notRegex(mostlyReads.notes.join(), /understate/);
-  t.regex(rare.notes.join(), /infrequent writes understate/);
-});
+    t.true(mostlyReads.downtimeMs.p50 > 150);
+    t.notRegex(mostlyReads.notes.join(), /understate/);
+    t.regex(rare.notes.join(), /infrequent writes understate/);
+  },
+);
 
 /** Flags that cannot work, and the part of the error that fixes them. */
 const hopeless: Record<string, RegExp> = {

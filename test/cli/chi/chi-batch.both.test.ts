@@ -72,27 +72,30 @@ soak('the report is a table for people, and TAP or JUnit on request', async (t) 
   t.regex(xml, /<testcase classname="good" name="good, run 1" time="\d+\.\d{3}"\/>/);
 });
 
-soak('nodes come from the configuration beside the script, or of the folder', async (t) => {
-  await using folder = await folderOf({
-    'chistributed.conf': 'nodes: b\n',
-    'one.chi': 'get -n a\nget -n b\n',
-    'one.conf': 'nodes: a\n',
-    'one.expected': 'No such node: b\n',
-    'two.chi': 'get -n a\nget -n b\n',
-    'two.expected': 'No such node: a\n',
-    'wrong.chi': 'quit\n',
-    'wrong.conf': 'nodes: 5\n',
-  });
+soak(
+  "nodes come from the configuration next to the script, or else from the directory's",
+  async (t) => {
+    await using folder = await folderOf({
+      'chistributed.conf': 'nodes: b\n',
+      'one.chi': 'get -n a\nget -n b\n',
+      'one.conf': 'nodes: a\n',
+      'one.expected': 'No such node: b\n',
+      'two.chi': 'get -n a\nget -n b\n',
+      'two.expected': 'No such node: a\n',
+      'wrong.chi': 'quit\n',
+      'wrong.conf': 'nodes: 5\n',
+    });
 
-  const ended = await balsa(['chi', 'batch', folder.path, '--json']);
+    const ended = await balsa(['chi', 'batch', folder.path, '--json']);
 
-  const { scripts, failures } = JSON.parse(ended.stdout);
-  t.deepEqual(
-    scripts.map(({ passed }: { passed: number }) => passed),
-    [1, 1, 0],
-  );
-  t.regex(failures[0].failure, /^exit code 255: ERROR: Option nodes must be one string/);
-});
+    const { scripts, failures } = JSON.parse(ended.stdout);
+    t.deepEqual(
+      scripts.map(({ passed }: { passed: number }) => passed),
+      [1, 1, 0],
+    );
+    t.regex(failures[0].failure, /^exit code 255: ERROR: Option nodes must be one string/);
+  },
+);
 
 soak('live scripts: transcripts are stored, elections and errors counted', async (t) => {
   await using folder = await folderOf({
@@ -154,7 +157,7 @@ soak('a run that does not end in time fails, with what it had printed until then
   t.is(await readFile(join(out, 'slow.1.out'), 'utf8'), printed);
 });
 
-soak('Ctrl-C in the middle ends all runs and leaves no process behind', async (t) => {
+soak('Ctrl-C during a batch stops all runs and leaves no process behind', async (t) => {
   await using folder = await folderOf({
     'slow.chi': 'start -n a\nstatus\nwait -t 1000\nquit\n',
     'fast.chi': 'quit\n',
@@ -184,7 +187,7 @@ for (const [args, says] of [
   ['x --nope', "unknown option '--nope'; see balsa --help"],
   ['', "missing required argument 'dir'; see balsa --help"],
 ] as const) {
-  test(`balsa chi batch ${args} is one line and exit code 2`, async (t) => {
+  test(`balsa chi batch ${args} prints a one-line error and exits with code 2`, async (t) => {
     const words = ['chi', 'batch', ...args.split(' ')].filter((word) => word !== '');
 
     const { exitCode, stdout, stderr } = await inProcess(runCommandLine, words);
@@ -197,7 +200,7 @@ for (const [args, says] of [
 }
 
 for (const option of ['--junit', '--transcripts']) {
-  test(`a ${option} that cannot be written is refused before anything runs`, async (t) => {
+  test(`a ${option} that cannot be written is rejected before anything runs`, async (t) => {
     await using folder = await folderOf({ 'a.chi': 'start -n a\nquit\n' });
     const below = join(folder.path, 'a.chi', 'out');
     const args = ['chi', 'batch', folder.path, option, below];
@@ -210,7 +213,7 @@ for (const option of ['--junit', '--transcripts']) {
   });
 }
 
-test('an expectation that is none is refused before anything runs', async (t) => {
+test('an invalid expectation is rejected before anything runs', async (t) => {
   await using folder = await folderOf({ 'a.chi': 'quit\n', 'a.expected': '%% perhaps\n' });
 
   const { exitCode, stderr } = await inProcess(runCommandLine, ['chi', 'batch', folder.path]);

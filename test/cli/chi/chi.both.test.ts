@@ -80,7 +80,7 @@ const configurations: readonly (readonly [name: string, content: string, says: s
 ];
 
 for (const [name, content, says] of configurations) {
-  test(`a configuration ${name} is one line on standard output, status 255 (§1)`, async (t) => {
+  test(`a configuration ${name} gives one line on standard output and status 255 (§1)`, async (t) => {
     await using folder = await temporaryFolder();
     await folder.write('chistributed.conf', content);
 
@@ -96,7 +96,7 @@ for (const [name, content, says] of configurations) {
   });
 }
 
-soak('the tool wants its configuration file, whatever else it is told (§1)', async (t) => {
+soak('the tool requires its configuration file, regardless of other arguments (§1)', async (t) => {
   await using folder = await temporaryFolder();
   const { path: cwd } = folder;
   const missing = (file: string): string =>
@@ -125,7 +125,7 @@ soak('the tool wants its configuration file, whatever else it is told (§1)', as
 });
 
 test.serial(
-  'the script runs first, then standard input, whose end prints an empty line (§0, §3) @slow',
+  'the script runs first, then standard input, and EOF prints an empty line (§0, §3) @slow',
   async (t) => {
     await using folder = await temporaryFolder();
     await folder.write('chistributed.conf', 'node-executable: none\nnodes: b a\n');
@@ -149,7 +149,7 @@ test.serial(
 );
 
 soak(
-  'a script that cannot be run is told, and standard input is read all the same (§4)',
+  'a script that cannot be run is reported, and standard input is still read (§4)',
   async (t) => {
     await using folder = await temporaryFolder();
     await folder.write('chistributed.conf', 'nodes: a\n');
@@ -196,23 +196,28 @@ test('an installation gets both programs', async (t) => {
   t.true(existsSync(new URL(bin.balsa, root)));
 });
 
-soak('balsa chi takes the configuration beside the script before that of the folder', async (t) => {
-  await using folder = await temporaryFolder();
-  const { path: cwd } = folder;
-  await folder.write('one.chi', 'get -n only\nget -n default\nquit\n');
-  await folder.write('two.chi', 'start -n own\nget -n only\nget -n default\nquit\n');
-  await folder.write('one.conf', 'nodes: only\n');
-  const runs = ['one', 'two'].map((name) => () => balsa(['chi', '--run', `${name}.chi`], { cwd }));
+soak(
+  'balsa chi prefers the configuration next to the script to that of the directory',
+  async (t) => {
+    await using folder = await temporaryFolder();
+    const { path: cwd } = folder;
+    await folder.write('one.chi', 'get -n only\nget -n default\nquit\n');
+    await folder.write('two.chi', 'start -n own\nget -n only\nget -n default\nquit\n');
+    await folder.write('one.conf', 'nodes: only\n');
+    const runs = ['one', 'two'].map(
+      (name) => () => balsa(['chi', '--run', `${name}.chi`], { cwd }),
+    );
 
-  const [one] = await Promise.all(runs.map((run) => run()));
-  const started = await balsa(['chi', '--run', 'two.chi'], { cwd });
-  await folder.write('chistributed.conf', 'nodes: default\n');
-  const two = await balsa(['chi', '--run', 'two.chi'], { cwd });
+    const [one] = await Promise.all(runs.map((run) => run()));
+    const started = await balsa(['chi', '--run', 'two.chi'], { cwd });
+    await folder.write('chistributed.conf', 'nodes: default\n');
+    const two = await balsa(['chi', '--run', 'two.chi'], { cwd });
 
-  t.is(one?.stdout, 'No such node: default\n');
-  t.is(started.stdout, 'No such node: only\nNo such node: default\n');
-  t.is(two.stdout, 'No such node: own\nNo such node: only\n');
-});
+    t.is(one?.stdout, 'No such node: default\n');
+    t.is(started.stdout, 'No such node: only\nNo such node: default\n');
+    t.is(two.stdout, 'No such node: own\nNo such node: only\n');
+  },
+);
 
 soak('balsa chi without any configuration says what is missing, as the tool does', async (t) => {
   await using folder = await temporaryFolder();
@@ -258,25 +263,28 @@ soak(
   },
 );
 
-soak('a message by hand reaches a node; one that it cannot read is told (§4)', async (t) => {
-  const vote = { type: 'requestVote', destination: 'b', source: 'a', term: 40, isTransfer: true };
-  const log = { lastLogIndex: 90, lastLogTerm: 39 };
-  const lines = [
-    ...['start -n a', 'start -n b', 'leader --wait'],
-    `send_msg ${JSON.stringify({ ...vote, ...log, term: 'x' })}`,
-    `send_msg ${JSON.stringify({ type: 'no such type', destination: 'b' })}`,
-    `send_msg ${JSON.stringify({ ...vote, ...log })}`,
-    ...['wait -t 0.5', 'set -n a -k x -v 1 --wait', 'leader', 'quit', ''],
-  ];
+soak(
+  'a manually sent message reaches a node, and an unreadable one is reported (§4)',
+  async (t) => {
+    const vote = { type: 'requestVote', destination: 'b', source: 'a', term: 40, isTransfer: true };
+    const log = { lastLogIndex: 90, lastLogTerm: 39 };
+    const lines = [
+      ...['start -n a', 'start -n b', 'leader --wait'],
+      `send_msg ${JSON.stringify({ ...vote, ...log, term: 'x' })}`,
+      `send_msg ${JSON.stringify({ type: 'no such type', destination: 'b' })}`,
+      `send_msg ${JSON.stringify({ ...vote, ...log })}`,
+      ...['wait -t 0.5', 'set -n a -k x -v 1 --wait', 'leader', 'quit', ''],
+    ];
 
-  const { stdout, stderr } = await balsa(['chi', '-c', 'nodes=a b'], { input: lines.join('\n') });
+    const { stdout, stderr } = await balsa(['chi', '-c', 'nodes=a b'], { input: lines.join('\n') });
 
-  t.is(stderr, 'WARNING: b cannot read this requestVote: term is "x"; expected a whole number\n');
-  const [, term = ''] = /SET id=1 OK: x = 1\nLeader: [ab] \(term (\d+)\)\n$/.exec(stdout) ?? [];
-  t.true(Number(term) > 40, stdout);
-});
+    t.is(stderr, 'WARNING: b cannot read this requestVote: term is "x"; expected a whole number\n');
+    const [, term = ''] = /SET id=1 OK: x = 1\nLeader: [ab] \(term (\d+)\)\n$/.exec(stdout) ?? [];
+    t.true(Number(term) > 40, stdout);
+  },
+);
 
-soak('Ctrl-C ends a run that waits, with a line and status 130 (§1)', async (t) => {
+soak('Ctrl-C stops a waiting run with a one-line message and status 130 (§1)', async (t) => {
   const running = start(['chi', '-c', 'nodes=a', '-v']);
   running.process.stdin?.write('start -n a\nstatus\nwait -t 1000\n');
   await new Promise((resolve) => running.lines.once('line', resolve));

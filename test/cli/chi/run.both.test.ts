@@ -18,7 +18,7 @@ for (const script of ['basic', 'tour']) {
   });
 }
 
-test.serial('balsa run - takes its lines from standard input', async (t) => {
+test.serial('balsa run - reads its script from standard input', async (t) => {
   const lines = ['start -n a', 'set -n a -k x -v 1 --wait', 'get -n a -k x --wait', ''];
 
   const ended = await balsa(['run', '-c', 'nodes=a', '-'], { input: lines.join('\n') });
@@ -27,7 +27,7 @@ test.serial('balsa run - takes its lines from standard input', async (t) => {
   t.is(ended.exitCode, 0);
 });
 
-soak('a node without a majority answers within its time limit that there is none', async (t) => {
+soak('a node without a majority reports that within its timeout', async (t) => {
   const lines = ['start -n a', 'set -n a -k x -v 1 --wait', 'get -n b -k x', 'quit', ''];
 
   const ended = await balsa(['run', '-c', 'nodes=a b', '-'], { input: lines.join('\n') });

@@ -39,7 +39,7 @@ for (const [line, said] of [
   ['set -n a -k k -v “two words”', /words” is ignored, because the line has the curly quote “/],
   ['set -n a –k k', /the dash –; write - instead/],
 ] as const) {
-  test(`balsa run does not pass the line ${line}, and says where it is`, async (t) => {
+  test(`balsa run fails on the line ${line} and reports its location`, async (t) => {
     const folder = folderWith(t, { 'a.chi': `start -n a\nstart -n b\n${line}\n` });
 
     const { exitCode, stderr } = await run(join(folder, 'a.chi'));
@@ -49,7 +49,7 @@ for (const [line, said] of [
   });
 }
 
-test('balsa chi ends with status 0 as the tool does, and says where the mistake is', async (t) => {
+test('balsa chi exits with status 0 like the original tool, and reports where the error is', async (t) => {
   const cwd = folderWith(t, { 'a.chi': 'start -n a\nfail_nod -n a\nquit\n' });
 
   const { exitCode, stdout, stderr } = await balsa(['chi', '--run', 'a.chi'], { cwd });
@@ -85,7 +85,7 @@ test('a batch fails for a fault that does less than it names', async (t) => {
   t.regex(stdout, /nobody\.chi:5: .* cuts no link\n.*stray\.chi:5: the node b belongs to no/);
 });
 
-test('an expectation with a misspelt name is refused', async (t) => {
+test('an expectation with a misspelt name is rejected', async (t) => {
   for (const name of ['basci.expected', 'basic.expected.txt']) {
     const ended = await batch(folderWith(t, { 'basic.chi': 'show_queue', [name]: 'x' }));
 
@@ -116,7 +116,7 @@ test('a difference that nobody can see is named', async (t) => {
   );
 });
 
-test('options of balsa migrate are read as they were saved, or refused with the line', async (t) => {
+test('balsa migrate reads options in their saved encoding, or rejects them with a line number', async (t) => {
   const saved = savings['UTF-16']?.('{\n"threads": 0,\n}') ?? '';
   const file = join(folderWith(t, { 'options.json': saved }), 'options.json');
 

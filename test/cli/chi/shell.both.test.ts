@@ -77,7 +77,7 @@ test.serial(
   },
 );
 
-soak('an answer appears above what is being typed, in its colour (§5)', async (t) => {
+soak('a response appears in its colour above the input being typed (§5)', async (t) => {
   const person = new Person('-c nodes=a');
   await person.sees(prompt);
   person.type('start -n a\r');
@@ -98,22 +98,25 @@ soak('an answer appears above what is being typed, in its colour (§5)', async (
   t.regex(stripVTControlCharacters(person.seen), /^\s*$/);
 });
 
-soak('a line that was begun during a command goes on at its end', async (t) => {
-  const person = new Person('-c nodes=a');
-  await person.sees(prompt);
-  person.type('show_queue\rshow_queu');
-  await person.sees('> show_queu');
+soak(
+  'input started during a command continues with the cursor at the end of the line',
+  async (t) => {
+    const person = new Person('-c nodes=a');
+    await person.sees(prompt);
+    person.type('show_queue\rshow_queu');
+    await person.sees('> show_queu');
 
-  // One key by itself: Node.js 20 appends pasted text wherever the cursor is.
-  person.type('e');
-  await person.sees('e');
-  person.type(`\r${controlD}`);
+    // One key by itself: Node.js 20 appends pasted text wherever the cursor is.
+    person.type('e');
+    await person.sees('e');
+    person.type(`\r${controlD}`);
 
-  t.is(await person.ended, 0);
-  t.regex(person.seen, /No messages in message queue/);
-});
+    t.is(await person.ended, 0);
+    t.regex(person.seen, /No messages in message queue/);
+  },
+);
 
-soak('Ctrl-C ends the shell, and the nodes with it (§1)', async (t) => {
+soak('Ctrl-C exits the shell and stops the nodes (§1)', async (t) => {
   const person = new Person('-c nodes=a');
   await person.sees(prompt);
   person.type('start -n a\r');

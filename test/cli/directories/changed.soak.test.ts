@@ -82,16 +82,19 @@ soak('migrate reads and writes a changed cluster, and a dry run leaves it alone'
   t.is(await contentsOf({ dataDir }), 'n2 n3 n4: back');
 });
 
-soak('the path of the first founder leads to the running cluster, also without it', async (t) => {
-  const [a, b, c] = [directoryOf(t), directoryOf(t), directoryOf(t)];
-  const options = { nodes: ['a', 'b'], dataDir: { a, b } };
-  await withCluster(options, (cluster) => cluster.replaceNode('a', { name: 'c', dataDir: c }));
+soak(
+  "the first initial member's path leads to the running cluster, even after its removal",
+  async (t) => {
+    const [a, b, c] = [directoryOf(t), directoryOf(t), directoryOf(t)];
+    const options = { nodes: ['a', 'b'], dataDir: { a, b } };
+    await withCluster(options, (cluster) => cluster.replaceNode('a', { name: 'c', dataDir: c }));
 
-  await withCluster(options, async (cluster) => {
-    await cluster.set('k', 'found');
-    await until(() => existsSync(join(a, '.sockets', 'host')));
+    await withCluster(options, async (cluster) => {
+      await cluster.set('k', 'found');
+      await until(() => existsSync(join(a, '.sockets', 'host')));
 
-    t.regex(await printed(t, 'get', 'k', '--data-dir', a, ...patience), /found/);
-    t.regex(await printed(t, 'member', 'list', '--data-dir', a, ...patience), /^c +voter/m);
-  });
-});
+      t.regex(await printed(t, 'get', 'k', '--data-dir', a, ...patience), /found/);
+      t.regex(await printed(t, 'member', 'list', '--data-dir', a, ...patience), /^c +voter/m);
+    });
+  },
+);

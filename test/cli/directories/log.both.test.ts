@@ -38,23 +38,26 @@ test.serial(
   },
 );
 
-test.serial('balsa log inspect prints every record, for people and as JSON lines', async (t) => {
-  const dataDir = await closedCluster(t);
-  const directory = join(dataDir, 'n1');
+test.serial(
+  'balsa log inspect prints every record, in human-readable form and as JSON lines',
+  async (t) => {
+    const dataDir = await closedCluster(t);
+    const directory = join(dataDir, 'n1');
 
-  const text = await balsaHere(['log', 'inspect', directory]);
-  const json = await balsaHere(['log', 'inspect', directory, '--json']);
+    const text = await balsaHere(['log', 'inspect', directory]);
+    const json = await balsaHere(['log', 'inspect', directory, '--json']);
 
-  t.regex(text.stdout, /^1:32 +head +previousEnd 0/);
-  t.regex(text.stdout, /entry +index 1, term \d+, kind noop/);
-  const lines = json.stdout
-    .trim()
-    .split('\n')
-    .map((line) => JSON.parse(line));
-  const entries = lines.filter(({ type }) => type === 'entry');
-  t.deepEqual(entries.map(({ fields }) => fields.index).slice(0, 3), [1, 2, 3]);
-  t.is(lines.at(-1).nodeId, 'n1');
-});
+    t.regex(text.stdout, /^1:32 +head +previousEnd 0/);
+    t.regex(text.stdout, /entry +index 1, term \d+, kind noop/);
+    const lines = json.stdout
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line));
+    const entries = lines.filter(({ type }) => type === 'entry');
+    t.deepEqual(entries.map(({ fields }) => fields.index).slice(0, 3), [1, 2, 3]);
+    t.is(lines.at(-1).nodeId, 'n1');
+  },
+);
 
 test.serial('a node whose directory was lost is rebuilt, and serves @slow', async (t) => {
   const dataDir = await closedCluster(t);

@@ -47,7 +47,7 @@ soak('a dry run makes no directory', async (t) => {
   t.false(existsSync(to));
 });
 
-soak('a target with keys is refused, unless it may be replaced', async (t) => {
+soak('a non-empty target is rejected unless replacing it is allowed', async (t) => {
   const { directory, from, to } = await places(t);
   const file = join(directory, 'backup');
   t.is((await balsaHere(['snapshot', 'export', file, '--data-dir', from])).exitCode, 0);

@@ -37,7 +37,7 @@ test.serial('nodes, brokers and ports do not meet', (t) => {
 });
 
 test.serial(
-  'names that are no file names, or almost the same, get directories of their own',
+  'node names that are invalid as file names or nearly identical get separate directories',
   (t) => {
     const long = 'ü'.repeat(63);
     const names = ['..', '.', '/etc', 'a/b', 'a\\b', 'a b', `${long}1`, `${long}2`, 'con'];

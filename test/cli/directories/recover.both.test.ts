@@ -43,24 +43,27 @@ soak('the survivor becomes a cluster only with the flag, and the lost stay out',
   t.is((await balsaHere(['status', '--data-dir', dataDir])).exitCode, 0);
 });
 
-test.serial('a cluster that runs, or has its majority, is refused and untouched', async (t) => {
-  const dataDir = directoryOf(t);
-  await withCluster({ dataDir }, async () => {
-    for (const flags of [[], [accept]]) {
-      t.regex((await recover(dataDir, ...flags)).stderr, /RAFT_STORAGE_LOCKED/);
-    }
-  });
-  rmSync(join(dataDir, 'n2'), { recursive: true });
-  const before = filesBelow(dataDir);
+test.serial(
+  'a cluster that is running or still has a majority is rejected and left untouched',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await withCluster({ dataDir }, async () => {
+      for (const flags of [[], [accept]]) {
+        t.regex((await recover(dataDir, ...flags)).stderr, /RAFT_STORAGE_LOCKED/);
+      }
+    });
+    rmSync(join(dataDir, 'n2'), { recursive: true });
+    const before = filesBelow(dataDir);
 
-  const { exitCode, stderr } = await recover(dataDir, accept);
+    const { exitCode, stderr } = await recover(dataDir, accept);
 
-  t.is(exitCode, 2);
-  t.regex(stderr, /still has its majority \(n1, n3\).*balsa member replace n2/);
-  t.deepEqual(filesBelow(dataDir), before);
-  t.regex((await recover(directoryOf(t), accept)).stderr, /no node has its files/);
-  t.regex((await balsaHere(['member', 'recover', dataDir])).stderr, /NAME=PATH/);
-});
+    t.is(exitCode, 2);
+    t.regex(stderr, /still has its majority \(n1, n3\).*balsa member replace n2/);
+    t.deepEqual(filesBelow(dataDir), before);
+    t.regex((await recover(directoryOf(t), accept)).stderr, /no node has its files/);
+    t.regex((await balsaHere(['member', 'recover', dataDir])).stderr, /NAME=PATH/);
+  },
+);
 
 soak('all survivors get the most advanced log, with its custom machine', async (t) => {
   const dataDir = directoryOf(t);
@@ -124,7 +127,7 @@ soak('with a path for each node, lost disks that come back never win', async (t)
   await t.throwsAsync(contentsOf(options), { code: 'RAFT_STORAGE_LOST' });
 });
 
-soak('the members come from the log if no roster is left', async (t) => {
+soak('the members are read from the log if no membership record is left', async (t) => {
   const dataDir = directoryOf(t);
   await withCluster({ dataDir, size: 1 }, async (cluster) => {
     await cluster.replaceNode('n1');

@@ -56,7 +56,7 @@ test.serial(
 );
 
 soak(
-  'of a process that offers no socket the newest saved state is exported, and it says so',
+  'if the process has no socket, the newest saved state is exported and the command says so',
   async (t) => {
     const { dataDir, file } = await closedCluster(t);
     const words = ['snapshot', 'export', file, '--data-dir', dataDir, '--timeout-ms', '300'];
@@ -193,7 +193,7 @@ soak('a closed cluster with machines is exported whole, or not at all', async (t
   t.like((await restored.submit({ kind: 'add', by: 1 })).result, { total: 15 });
 });
 
-soak('no command founds an empty cluster beside or within a node', async (t) => {
+soak("no command bootstraps an empty cluster next to or inside a node's directory", async (t) => {
   const directory = directoryOf(t);
   const [disks, links, file] = ['disks', 'links', 'backup'].map((name) => join(directory, name));
   const node = join(disks, 'first');

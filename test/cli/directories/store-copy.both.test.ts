@@ -131,19 +131,22 @@ test.serial('an interrupted copy goes on @slow', async (t) => {
   t.deepEqual(await textsIn(target), await textsIn(source));
 });
 
-test.serial('large values travel alone, and an error of the target ends the copy', async (t) => {
-  const source = await storeWith([
-    ['a', 'x'.repeat(400_000)],
-    ['b', 'x'.repeat(400_000)],
-  ]);
-  const target = await storeWith([]);
+test.serial(
+  'large values are copied one at a time, and an error from the target aborts the copy',
+  async (t) => {
+    const source = await storeWith([
+      ['a', 'x'.repeat(400_000)],
+      ['b', 'x'.repeat(400_000)],
+    ]);
+    const target = await storeWith([]);
 
-  await copy(source, target);
-  t.is((await target.entry('b'))?.revision, ((await target.entry('a'))?.revision ?? 0) + 1);
+    await copy(source, target);
+    t.is((await target.entry('b'))?.revision, ((await target.entry('a'))?.revision ?? 0) + 1);
 
-  await target.close();
-  await t.throwsAsync(copy(source, target), { code: 'RAFT_STOPPED' });
-});
+    await target.close();
+    await t.throwsAsync(copy(source, target), { code: 'RAFT_STOPPED' });
+  },
+);
 
 test.serial('digests differ if a key, a value or their border does', async (t) => {
   const stores = [[['a', '1']], [['a', '2']], [['b', '1']], [['a1', '']], []] as const;

@@ -102,7 +102,7 @@ test('a run with disks that fail cannot be recorded', async (t) => {
   t.regex(stderr, /--record works only with nodes in memory/);
 });
 
-soak('Ctrl-C ends a run soon, and leaves a history that can be read', async (t) => {
+soak('Ctrl-C stops a run promptly and leaves a readable history', async (t) => {
   await inFolder(async (folder) => {
     const history = join(folder, 'history.jsonl');
     const running = start([
@@ -124,7 +124,7 @@ soak('Ctrl-C ends a run soon, and leaves a history that can be read', async (t) 
   });
 });
 
-test('options that cannot be are refused before anything is started', async (t) => {
+test('invalid options are rejected before anything is started', async (t) => {
   for (const [flags, message] of [
     [['--nemesis', 'fire'], /--nemesis has 'fire'; expected all, none, or a list of partition/],
     [['--nemesis', 'member', '--record', 'inputs'], /--record works only with members that never/],

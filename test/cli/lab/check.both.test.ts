@@ -44,7 +44,7 @@ test('a linearizable history: exit code 0', async (t) => {
   });
 });
 
-test('a violation: exit code 1, and the operation for which there is no place', async (t) => {
+test('a violation gives exit code 1 and names the operation that cannot be linearized', async (t) => {
   const ended = await balsa(['check', '-'], { input: stale });
 
   t.is(ended.exitCode, 1);
@@ -55,7 +55,7 @@ test('a violation: exit code 1, and the operation for which there is no place', 
   );
 });
 
-test('bad input: exit code 2, one error with the line, and the other files are checked', async (t) => {
+test('bad input gives exit code 2 and one error with the line, and other files are still checked', async (t) => {
   await withFiles([good, `${good}nonsense\n`], async ([fine = '', bad = '']) => {
     const ended = await balsaHere(['check', bad, fine]);
 
@@ -76,7 +76,7 @@ test('a violation counts more than what cannot be read', async (t) => {
   });
 });
 
-test('a page that cannot be written is told, and hides no violation', async (t) => {
+test('a page that cannot be written is reported and does not hide a violation', async (t) => {
   await withFiles([stale, good], async ([bad = '', fine = '']) => {
     for (const [file, exitCode] of [
       [bad, 1],
@@ -128,7 +128,7 @@ soak('out of time: exit code 3, from threads that search in parallel', async (t)
   t.regex(ended.stdout, /^unknown -: key "a" \(and 1 other key\): out of time with \d+ of 202/);
 });
 
-test('a bad line among the faults is named, hides no other, and changes no verdict', async (t) => {
+test('a bad line in the faults file is reported, hides no other fault, and changes no verdict', async (t) => {
   await withFiles([good, ''], async ([file = '', page = '']) => {
     for (const faults of [
       '[{',

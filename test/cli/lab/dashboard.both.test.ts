@@ -28,7 +28,7 @@ for (const words of [
   });
 }
 
-soak('a port that cannot be used ends balsa dashboard with 2', async (t) => {
+soak('balsa dashboard exits with code 2 if its port cannot be used', async (t) => {
   const { exitCode, stderr } = await balsa(['dashboard', '--port', '70000']);
 
   t.is(exitCode, 2);

@@ -91,7 +91,7 @@ test('a role that few know is explained while a node has it', (t) => {
   );
 });
 
-test('the picture fits the terminal, and its last lines are always the keys', (t) => {
+test('the display fits the terminal, and its last lines always show the key bindings', (t) => {
   for (const columns of [20, 40, 79]) {
     for (const rows of [3, 8, 12]) {
       const lines = viewOf(recording).lines({ columns, rows }, colours, ['k kill', 'q quit']);
@@ -159,13 +159,13 @@ test('balsa top shows a learner, then both sides of the joint phase, then the ne
   t.true(linesAt(5_000).includes('    5.0 s  n2 is removed'));
 });
 
-test('a fault that reaches a new node is told once', (t) => {
+test('a fault that extends to a new node is reported once', (t) => {
   const lines = viewOf([...recording, { ...cut, at: 2_000, links: [] }]).lines(size, colours);
 
   t.is(lines.filter((line) => line.endsWith('s  n3 is cut off from n1')).length, 1);
 });
 
-test('a long name with an escape keeps the columns of the table in line', (t) => {
+test('a long name with an escape character keeps the table columns aligned', (t) => {
   const lines = viewOf(replacement(`\u001b[2J${'x'.repeat(40)}`)).lines(size, colours);
 
   t.is(new Set(lines.slice(3, 7).map(({ length }) => length)).size, 1);

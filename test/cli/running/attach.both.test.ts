@@ -79,7 +79,7 @@ const changes: readonly Order[] = [
   ...['set k 2', ' delete k', '\nincrement\tn'].map((line) => ({ order: 'call' as const, line })),
 ];
 
-test.serial('an attached page shows the cluster, and refuses every change', async (t) => {
+test.serial('an attached page shows the cluster and rejects every change', async (t) => {
   const { cluster, dataDir } = await runningCluster(t);
   const { revision } = await cluster.set('k', { n: 1 });
   cluster.link({ delayMs: 1 });
@@ -103,7 +103,7 @@ test.serial('an attached page shows the cluster, and refuses every change', asyn
 
 for (const start of ['running', 'closed']) {
   soak(
-    `with --write, a page on a ${start} directory changes data, and refuses every fault`,
+    `with --write, a page on a ${start} directory changes data but rejects every fault`,
     async (t) => {
       const { cluster, dataDir } = await runningCluster(t);
       await cluster.set('k', 1);
@@ -148,7 +148,7 @@ for (const [flags, access] of [
   );
 }
 
-soak('the replay of a log after a takeover is not counted as calls', async (t) => {
+soak('log replay after a host failover is not counted as calls', async (t) => {
   const { dataDir } = placeOf(t);
   const first = await startSharing(t, dataDir);
   await using store = await openStore({ dataDir, shared: true, retry: true });

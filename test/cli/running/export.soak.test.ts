@@ -123,7 +123,7 @@ soak('another node takes over when the exporting one dies', async (t) => {
   t.deepEqual(readdirSync(directory).sort(), ['backup', 'data']);
 });
 
-soak('an export whose cluster ends leaves the older file, and nothing else', async (t) => {
+soak('an export whose cluster closes leaves the older file and nothing else', async (t) => {
   const { cluster, directory, dataDir } = await runningCluster(t, { size: 1 });
   const file = join(directory, 'backup');
   await exportTo(file, dataDir);
@@ -139,7 +139,7 @@ soak('an export whose cluster ends leaves the older file, and nothing else', asy
   t.deepEqual(readdirSync(directory).sort(), ['backup', 'data']);
 });
 
-soak('exports whose readers have gone take no room from the next one', async (t) => {
+soak('exports abandoned by their readers do not block the next export', async (t) => {
   const { cluster, directory, dataDir } = await runningCluster(t, { size: 1 });
   await fill(cluster);
 

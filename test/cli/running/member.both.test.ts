@@ -40,7 +40,7 @@ test.serial('a learner is added, listed, promoted and removed in a running progr
   t.like(await member('remove', 'n1'), { exitCode: 2, stdout: '' });
 });
 
-test('an etcd, and a directory without a cluster, are refused', async (t) => {
+test('an etcd store and a directory without a cluster are both rejected', async (t) => {
   const { dataDir } = placeOf(t);
 
   for (const words of [['list'], ['add'], ['promote', 'a'], ['remove', 'a'], ['replace', 'a']]) {
@@ -81,7 +81,7 @@ soak('a change that is rejected says so, and changes nothing', async (t) => {
   t.deepEqual(await member('replace', 'n3'), done('replaced n3 by n4; voters: n1, n2, n4'));
 });
 
-soak('the outcome is unknown if the connection ends before the answer', async (t) => {
+soak('the outcome is unknown if the connection closes before the response', async (t) => {
   const { dataDir } = placeOf(t);
   const options = resolveOptions({ dataDir, size: 1 });
   const { assembly, client } = await startParts(options, 'shared', { isListed: false });
@@ -120,26 +120,29 @@ soak('the members of a program whose thread is blocked can be listed', async (t)
   t.like(JSON.parse(stdout), { state: 'running', configuration: { voters: ['n1', 'n2', 'n3'] } });
 });
 
-soak('a change goes on when its operator leaves, and a second one is refused', async (t) => {
-  const { dataDir, cluster } = await runningCluster(t, { size: 1 });
-  const operator = await openAsOperator(dataDir, { timeoutMs: 60_000 });
-  // The node is cut off before it starts, so it cannot catch up.
-  const cutOff = new Promise((resolve) => {
-    cluster.on('node-added', ({ nodeId }) => resolve(cluster.isolate(nodeId)));
-  });
-  const ordering = changeMembers(operator, { kind: 'add' }, { timeoutMs: 120_000 });
-  const refusal = t.throwsAsync(ordering, { code: 'RAFT_STOPPED' });
-  await cutOff;
+soak(
+  'a change continues when its operator disconnects, and a second change is rejected',
+  async (t) => {
+    const { dataDir, cluster } = await runningCluster(t, { size: 1 });
+    const operator = await openAsOperator(dataDir, { timeoutMs: 60_000 });
+    // The node is cut off before it starts, so it cannot catch up.
+    const cutOff = new Promise((resolve) => {
+      cluster.on('node-added', ({ nodeId }) => resolve(cluster.isolate(nodeId)));
+    });
+    const ordering = changeMembers(operator, { kind: 'add' }, { timeoutMs: 120_000 });
+    const refusal = t.throwsAsync(ordering, { code: 'RAFT_STOPPED' });
+    await cutOff;
 
-  await operator.close();
-  const second = await memberOf(dataDir)('add');
-  cluster.heal();
+    await operator.close();
+    const second = await memberOf(dataDir)('add');
+    cluster.heal();
 
-  await refusal;
-  t.is(second.exitCode, 1);
-  t.regex(second.stderr, /RAFT_CHANGE_IN_PROGRESS/);
-  await until(() => cluster.status().configuration.voters.includes('n2'));
-});
+    await refusal;
+    t.is(second.exitCode, 1);
+    t.regex(second.stderr, /RAFT_CHANGE_IN_PROGRESS/);
+    await until(() => cluster.status().configuration.voters.includes('n2'));
+  },
+);
 
 soak('an operator who has paused a node leaves after its removal', async (t) => {
   const { dataDir, cluster } = await runningCluster(t, { size: 1 });

@@ -25,7 +25,7 @@ function filesIn(dataDir: string): string[] {
     .map((name) => `${name} ${statSync(join(dataDir, name)).mtimeMs}`);
 }
 
-test.serial('balsa status notices a node that is down, and one that is lost', async (t) => {
+test.serial('balsa status detects a node that is down and one that is lost', async (t) => {
   const { cluster, dataDir } = await runningCluster(t);
   const words = ['--data-dir', dataDir, ...patient];
   const [follower = ''] = cluster.nodes.filter((id) => id !== cluster.leaderId);
@@ -82,7 +82,7 @@ soak('a node that is paused, cut off or has a failed disk is not healthy', async
   t.not(codesOf(cut)[one], null);
 });
 
-soak('a store that refuses new data is not healthy', async (t) => {
+soak('a store that rejects new data is not healthy', async (t) => {
   const { cluster, dataDir } = await runningCluster(t, { size: 1, storeBytesMax: 2 ** 20 });
   for (let at = 0; ; at += 1) {
     const error = await cluster.set(`k${at}`, 'v'.repeat(10_000)).then(
@@ -133,7 +133,7 @@ soak('damage in a closed directory is named, and its text stays text', async (t)
   t.notRegex(stdout.replaceAll('\n', ''), /\p{Cc}/u);
 });
 
-soak('a directory whose process offers no socket is not called closed', async (t) => {
+soak('a directory whose process has no socket is not reported as closed', async (t) => {
   const { cluster, dataDir } = await runningCluster(t, { size: 1 });
   await cluster.close();
   using _lock = await lockDirectories([join(dataDir, 'n1')]);
@@ -143,13 +143,16 @@ soak('a directory whose process offers no socket is not called closed', async (t
   t.like(status, { exitCode: 1, state: 'unreachable' });
 });
 
-test.serial('balsa status refuses a place without a cluster, and founds none', async (t) => {
-  const { directory, dataDir } = placeOf(t);
+test.serial(
+  'balsa status rejects a location without a cluster and does not create one',
+  async (t) => {
+    const { directory, dataDir } = placeOf(t);
 
-  for (const words of [[], ['--data-dir', dataDir], ['--data-dir', directory]]) {
-    const { exitCode, stderr } = await balsaHere(['status', ...words]);
-    t.is(exitCode, 2);
-    t.regex(stderr, /^balsa: RAFT_INVALID_OPTION: .*\n$/);
-  }
-  t.deepEqual(readdirSync(directory), []);
-});
+    for (const words of [[], ['--data-dir', dataDir], ['--data-dir', directory]]) {
+      const { exitCode, stderr } = await balsaHere(['status', ...words]);
+      t.is(exitCode, 2);
+      t.regex(stderr, /^balsa: RAFT_INVALID_OPTION: .*\n$/);
+    }
+    t.deepEqual(readdirSync(directory), []);
+  },
+);

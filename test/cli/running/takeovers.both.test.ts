@@ -45,7 +45,7 @@ function takeoversAfter(dataDir: string, { pid }: ChildProcess) {
 }
 
 test.serial(
-  'balsa status tells a crash of the host, and for how long the store was away @slow',
+  'balsa status reports a host crash and how long the store was unavailable @slow',
   async (t) => {
     const { dataDir } = placeOf(t);
     const host = await begin(t, dataDir);
@@ -89,7 +89,7 @@ soak('each way to end has its cause, which outlasts all processes that saw it', 
   t.false(existsSync(join(dataDir, '.sockets')));
 });
 
-soak('a dashboard tells the restarts of a program that shares nothing', async (t) => {
+soak('a dashboard reports the restarts of an application whose store is not shared', async (t) => {
   const { dataDir } = placeOf(t);
   let program = await begin(t, dataDir, 'private');
   const running = start(['dashboard', '--data-dir', dataDir]);

@@ -53,7 +53,7 @@ for (const codec of ['balsa', 'json', 'bytes'] as const) {
     await tour(t, ['--data-dir', place.dataDir], stats);
   });
 
-  soakWithEtcd(`balsa cache tells the codec ${codec} on etcd`, async (t) => {
+  soakWithEtcd(`balsa cache detects the codec ${codec} on etcd`, async (t) => {
     const [url, options] = [urlOf(await etcd()), { prefix: `cache-${codec}/` }];
     const file = join(directoryOf(t), 'options.json');
     writeFileSync(file, JSON.stringify(options));

@@ -26,7 +26,7 @@ test.serial(
   },
 );
 
-test.serial('a directory without a store is refused, and nothing is made', async (t) => {
+test.serial('a directory without a store is rejected, and nothing is created', async (t) => {
   const empty = directoryOf(t);
   const missing = join(empty, 'missing');
 
@@ -44,7 +44,7 @@ test.serial('a directory without a store is refused, and nothing is made', async
   t.deepEqual(readdirSync(empty), []);
 });
 
-soak('the directory of one node is refused, and a lost node does not matter', async (t) => {
+soak("a single node's directory is rejected, and a lost node is tolerated", async (t) => {
   const place = await closedPlace(t, (cluster) => cluster.set('a', 1), { size: 3 });
   rmSync(join(place.dataDir, 'n1'), { recursive: true });
 

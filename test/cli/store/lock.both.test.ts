@@ -46,7 +46,7 @@ soak('commands under one lock take turns, also on a closed directory', async (t)
   t.deepEqual([turns.length, tokens], [5, turns.flatMap((token) => [token, token])]);
 });
 
-soak('lock passes each signal on, and holds the lock until the command ends', async (t) => {
+soak('lock forwards each signal and holds the lock until the command exits', async (t) => {
   const place = newPlace(t);
   await using cluster = await place.open();
   const names = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
@@ -67,7 +67,7 @@ soak('lock passes each signal on, and holds the lock until the command ends', as
   t.deepEqual(await running.ended, { exitCode: 142, stdout, stderr: '' });
 });
 
-soak('a lock that is lost ends the command and its children', async (t) => {
+soak('losing the lock terminates the command and its children', async (t) => {
   const place = newPlace(t);
   await using cluster = await place.open();
   const running = start(place.words('lock', 'job', '--kill-after-ms', '100', ...stubborn));
@@ -163,40 +163,46 @@ for (const [where, words] of Object.entries(escapes)) {
   });
 }
 
-soak('the lock is held while a child cleans up after a signal that ended its shell', async (t) => {
-  const place = newPlace(t, { threads: 0 });
-  await using cluster = await place.open();
-  const file = join(dirname(place.dataDir), 'work');
-  const child = `trap 'sleep 0.5; echo done > "${file}"; exit' TERM
+soak(
+  'the lock is held while a child cleans up after a signal that terminated its shell',
+  async (t) => {
+    const place = newPlace(t, { threads: 0 });
+    await using cluster = await place.open();
+    const file = join(dirname(place.dataDir), 'work');
+    const child = `trap 'sleep 0.5; echo done > "${file}"; exit' TERM
     echo ready; while :; do sleep 0.1; done`;
-  const running = start(place.words('lock', 'job', ...shell('sh -c "$0"; echo'), child));
-  await lineWith(running, 'ready');
-
-  running.process.kill('SIGTERM');
-  await using _next = await cluster.lock('job');
-
-  t.is(readFileSync(file, 'utf8'), 'done\n');
-  t.like(await running.ended, { exitCode: 143 });
-});
-
-soak('a child that has left the session ends with the lock, and with balsa', async (t) => {
-  const place = newPlace(t, { threads: 0 });
-  await using cluster = await place.open();
-  const child = 'while kill -0 $0; do :; done; echo ready; sleep 60; echo survived';
-  const words = place.words('lock', 'job', ...shell('setsid sh -c "$0" $$ &'), child);
-
-  for (const [signal, exitCode] of [
-    [undefined, 5],
-    ['SIGTERM', 143],
-    ['SIGKILL', null],
-  ] as const) {
-    const running = start(words);
+    const running = start(place.words('lock', 'job', ...shell('sh -c "$0"; echo'), child));
     await lineWith(running, 'ready');
-    await (signal ? running.process.kill(signal) : cluster.breakLock('job'));
 
-    t.like(await running.ended, { exitCode, stdout: 'ready\n' });
-  }
-});
+    running.process.kill('SIGTERM');
+    await using _next = await cluster.lock('job');
+
+    t.is(readFileSync(file, 'utf8'), 'done\n');
+    t.like(await running.ended, { exitCode: 143 });
+  },
+);
+
+soak(
+  'a child that left the session is terminated when the lock is lost or balsa exits',
+  async (t) => {
+    const place = newPlace(t, { threads: 0 });
+    await using cluster = await place.open();
+    const child = 'while kill -0 $0; do :; done; echo ready; sleep 60; echo survived';
+    const words = place.words('lock', 'job', ...shell('setsid sh -c "$0" $$ &'), child);
+
+    for (const [signal, exitCode] of [
+      [undefined, 5],
+      ['SIGTERM', 143],
+      ['SIGKILL', null],
+    ] as const) {
+      const running = start(words);
+      await lineWith(running, 'ready');
+      await (signal ? running.process.kill(signal) : cluster.breakLock('job'));
+
+      t.like(await running.ended, { exitCode, stdout: 'ready\n' });
+    }
+  },
+);
 
 soak('--no-wait-children leaves a daemon running', async (t) => {
   const place = await closedPlace(t, async () => {}, { threads: 0 });

@@ -138,7 +138,7 @@ test.serial(
   },
 );
 
-soak('a pause that has outlasted a clear can be ended', async (t) => {
+soak('a paused queue can be resumed after it was cleared', async (t) => {
   const place = await closedPlace(t, async (cluster) => {
     await openQueue(cluster, 'q').pause();
     await openQueue(cluster, 'q').clear();
@@ -215,7 +215,7 @@ soak('a completed job shows its group, progress and result, and can be removed',
   t.deepEqual([await text('remove', 'q', 'c'), await queue.job('c')], ['1\n', undefined]);
 });
 
-test.serial('a command line of balsa queue that is wrong opens no store', async (t) => {
+test.serial('an invalid balsa queue command line opens no store', async (t) => {
   const run = commandOn(['--data-dir', join(directoryOf(t), 'none')]);
   const cases = [
     [['retry', 'mails'], /the ids are missing; expected either ids or --all-failed/],
@@ -317,29 +317,32 @@ soak('list counts the kept jobs, and --all-completed removes only those', async 
   t.is(await cluster.count({ prefix: 'balsa-queue/v1/q/id/' }), 1);
 });
 
-soak('pages list each job once, and --all-failed ends although the jobs fail again', async (t) => {
-  const place = newPlace(t);
-  await using cluster = await place.open();
-  const run = commandOn(['--data-dir', place.dataDir]);
-  const queue = openQueue(cluster, 'q');
-  const ids = await queue.addMany(Array(100).fill(0), { attemptsMax: 1 });
-  await failJobs(queue, 100);
+soak(
+  'pages list each job once, and --all-failed terminates even if the jobs fail again',
+  async (t) => {
+    const place = newPlace(t);
+    await using cluster = await place.open();
+    const run = commandOn(['--data-dir', place.dataDir]);
+    const queue = openQueue(cluster, 'q');
+    const ids = await queue.addMany(Array(100).fill(0), { attemptsMax: 1 });
+    await failJobs(queue, 100);
 
-  const listed: string[] = [];
-  for (let after: string[] | undefined = []; after; ) {
-    const page: Ended = await run('jobs', 'q', '--state', 'failed', '--limit', '40', ...after);
-    listed.push(...page.stdout.match(/^\S+-\S+/gm));
-    after = /--after \S+/.exec(page.stderr)?.[0].split(' ');
-  }
-  const again: string[] = [];
-  await using _ = queue.work(({ id }) => Promise.reject(again.push(id)), { concurrency: 16 });
-  const retried = await run('retry', 'q', '--all-failed');
-  await until(async () => (await queue.counts()).failed === 100);
+    const listed: string[] = [];
+    for (let after: string[] | undefined = []; after; ) {
+      const page: Ended = await run('jobs', 'q', '--state', 'failed', '--limit', '40', ...after);
+      listed.push(...page.stdout.match(/^\S+-\S+/gm));
+      after = /--after \S+/.exec(page.stderr)?.[0].split(' ');
+    }
+    const again: string[] = [];
+    await using _ = queue.work(({ id }) => Promise.reject(again.push(id)), { concurrency: 16 });
+    const retried = await run('retry', 'q', '--all-failed');
+    await until(async () => (await queue.counts()).failed === 100);
 
-  t.deepEqual(listed.sort(), ids.toSorted());
-  t.deepEqual(retried, { exitCode: 0, stdout: '100\n', stderr: '' });
-  t.deepEqual(again.sort(), ids.toSorted());
-});
+    t.deepEqual(listed.sort(), ids.toSorted());
+    t.deepEqual(retried, { exitCode: 0, stdout: '100\n', stderr: '' });
+    t.deepEqual(again.sort(), ids.toSorted());
+  },
+);
 
 soak('no name, id, error or data acts on the terminal, and --quoted reads them back', async (t) => {
   const odd = '\u001b[2J\n    at \u009b\u202e"';
@@ -393,30 +396,33 @@ for (const [at, codec] of (['balsa', 'json', 'bytes'] as const).entries()) {
     await checkTour(t, store);
   });
 
-  soakWithEtcd(`it tells the codec ${codec} on etcd, and after a migration`, async (t) => {
-    const [url, options] = [urlOf(await etcd()), { prefix: `queue-${codec}/` }];
-    const [file, dataDir] = ['options.json', 'data'].map((name) => join(directoryOf(t), name));
-    writeFileSync(file, JSON.stringify(options));
-    await using store = await openStore(url, { ...options, codec, requestTimeoutMs: 60_000 });
-    await fill(store);
-    const copied = await balsaHere([
-      'migrate',
-      '--from',
-      url,
-      '--from-options',
-      file,
-      '--to',
-      dataDir,
-    ]);
-    t.is(copied.exitCode, 0, copied.stderr);
+  soakWithEtcd(
+    `balsa queue detects the codec ${codec} on etcd and after a migration`,
+    async (t) => {
+      const [url, options] = [urlOf(await etcd()), { prefix: `queue-${codec}/` }];
+      const [file, dataDir] = ['options.json', 'data'].map((name) => join(directoryOf(t), name));
+      writeFileSync(file, JSON.stringify(options));
+      await using store = await openStore(url, { ...options, codec, requestTimeoutMs: 60_000 });
+      await fill(store);
+      const copied = await balsaHere([
+        'migrate',
+        '--from',
+        url,
+        '--from-options',
+        file,
+        '--to',
+        dataDir,
+      ]);
+      t.is(copied.exitCode, 0, copied.stderr);
 
-    await tour(t, commandOn(['--store', url, '--store-options', file]));
-    await tour(t, commandOn(['--data-dir', dataDir]));
+      await tour(t, commandOn(['--store', url, '--store-options', file]));
+      await tour(t, commandOn(['--data-dir', dataDir]));
 
-    await checkTour(t, store);
-    await using cluster = await createCluster({ dataDir, codec, requestTimeoutMs: 60_000 });
-    await checkTour(t, cluster);
-  });
+      await checkTour(t, store);
+      await using cluster = await createCluster({ dataDir, codec, requestTimeoutMs: 60_000 });
+      await checkTour(t, cluster);
+    },
+  );
 }
 
 soak('jobs and watch print values with shared parts one at a time, in a small heap', async (t) => {

@@ -26,29 +26,32 @@ test.serial('get, set, keys, watch and delete work while the program runs', asyn
   t.is(watched.stdout, '{"type":"delete","key":"a","revision":4}\n');
 });
 
-test.serial('a command line that names no store, or all keys to delete, is refused', async (t) => {
-  const cases = [
-    [['get', 'a'], /--data-dir is missing/],
-    [['get', 'a', '--data-dir', 'a', '--store', 'etcd://a'], /beside --store/],
-    [['delete', '--data-dir', 'a'], /the key is missing/],
-    [['delete', '--prefix', '', '--data-dir', 'a'], /not empty/],
-    [['delete', '--prefix', '""', '--quoted', '--data-dir', 'a'], /not empty/],
-    [['delete', '--prefix', '', '--lt', 'b', '--data-dir', 'a'], /not empty/],
-    [['delete', '--gt', '', '--data-dir', 'a'], /--gt/],
-    [['delete', '--gte', '""', '--quoted', '--data-dir', 'a'], /not empty/],
-    [['delete', 'a', '--lt', 'b', '--data-dir', 'a'], /--lt is given beside a key/],
-    [['delete', 'a', '--once-records', '--data-dir', 'a'], /--once-records is given beside/],
-    [['get', 'a\ufffd', '--data-dir', 'a'], /expected UTF-8/],
-    [['get', '-\u001b[2J'], /unknown option '-\\u001b\[2J'/],
-  ] as const;
+test.serial(
+  'a command line that names no store, or would delete all keys, is rejected',
+  async (t) => {
+    const cases = [
+      [['get', 'a'], /--data-dir is missing/],
+      [['get', 'a', '--data-dir', 'a', '--store', 'etcd://a'], /beside --store/],
+      [['delete', '--data-dir', 'a'], /the key is missing/],
+      [['delete', '--prefix', '', '--data-dir', 'a'], /not empty/],
+      [['delete', '--prefix', '""', '--quoted', '--data-dir', 'a'], /not empty/],
+      [['delete', '--prefix', '', '--lt', 'b', '--data-dir', 'a'], /not empty/],
+      [['delete', '--gt', '', '--data-dir', 'a'], /--gt/],
+      [['delete', '--gte', '""', '--quoted', '--data-dir', 'a'], /not empty/],
+      [['delete', 'a', '--lt', 'b', '--data-dir', 'a'], /--lt is given beside a key/],
+      [['delete', 'a', '--once-records', '--data-dir', 'a'], /--once-records is given beside/],
+      [['get', 'a\ufffd', '--data-dir', 'a'], /expected UTF-8/],
+      [['get', '-\u001b[2J'], /unknown option '-\\u001b\[2J'/],
+    ] as const;
 
-  for (const [words, message] of cases) {
-    const { exitCode, stderr } = await balsaHere(words);
+    for (const [words, message] of cases) {
+      const { exitCode, stderr } = await balsaHere(words);
 
-    t.is(exitCode, 2);
-    t.regex(stderr, message);
-  }
-});
+      t.is(exitCode, 2);
+      t.regex(stderr, message);
+    }
+  },
+);
 
 test.serial('a write that fails says so if it may have been done', async (t) => {
   const { signal } = new AbortController();
@@ -63,7 +66,7 @@ test.serial('a write that fails says so if it may have been done', async (t) => 
   }
 });
 
-soak('bounds narrow the prefix of keys, delete and watch', async (t) => {
+soak('range bounds narrow the prefix for keys, delete and watch', async (t) => {
   const place = newPlace(t);
   await using cluster = await place.open();
   await cluster.setMany(['a', 'b/1', 'b/2', 'b/3', 'c'].map((key) => [key, 1]));
@@ -166,7 +169,7 @@ soak('no key, value or name of a lock reaches a terminal as an escape', async (t
   t.is((await place.run('get', '--quoted', foreign)).stdout, '"foreign"\n');
 });
 
-soak('keys lists many keys, and ends well when its reader has gone', async (t) => {
+soak('keys lists many keys, and exits cleanly when the reader closes the pipe', async (t) => {
   const place = newPlace(t);
   await using cluster = await place.open();
   const keys = Array.from({ length: 100_000 }, (_, at) => `key/${100_000 + at}`);

@@ -72,7 +72,7 @@ test('get marks what JSON cannot hold', (t) => {
   t.throws(() => stored(printed(cycle)), { code: 'RAFT_INVALID_OPTION', message: /"Cycle"/ });
 });
 
-test('get ends for a value whose parts double at each level, and for the deepest one @slow', (t) => {
+test('get terminates on a value that doubles at each level, and at maximum nesting depth @slow', (t) => {
   let doubling: unknown = 'x'.repeat(1_000);
   for (let level = 0; level < 200; level += 1) doubling = [doubling, doubling];
   let deep: unknown = 1;
@@ -82,7 +82,7 @@ test('get ends for a value whose parts double at each level, and for the deepest
   t.is(printed(deep).split('"Map"').length, 1_000);
 });
 
-test('get prints the JSON of another program on one line, with all of its digits', (t) => {
+test("get prints another program's JSON on one line without losing digits", (t) => {
   const bytes = Buffer.from('{\n\t"id": 12345678901234567890, "a \\" b": "\u009b \\\\" }\r\n');
 
   t.is(jsonOfStored(bytes), '{"id":12345678901234567890,"a \\" b":"\\u009b \\\\"}');
@@ -110,7 +110,7 @@ test('set takes JSON as JSON, and other words as text', (t) => {
   t.deepEqual(stored('1\n', { isPiped: true }, 'bytes'), Uint8Array.of(49, 10));
 });
 
-test('set refuses a word that it would store as something else', (t) => {
+test('set rejects an argument that would be stored as a different value', (t) => {
   const words = [
     ...['{"a":1', '{a:1}', '1.10', '12e45', ' 1', '12345678901234567890', '[9007199254740993]'],
     ...['[1e999]', '{"$balsa":"Date","value":"2026-02-31"}', '{"$balsa":"Map","value":1}'],
@@ -122,7 +122,7 @@ test('set refuses a word that it would store as something else', (t) => {
   t.throws(() => stored('a', { form: 'bytes' }, 'json'), { message: /codec json/ });
 });
 
-test('a printed key is one harmless line, and --quoted reads it back', (t) => {
+test('a key is printed safely on one line, and --quoted reads it back', (t) => {
   const check = fc.property(anyText, (key) => {
     t.notRegex(wordOfKey(key), dangerous);
     t.is(keyOfWord('key', wordOfKey(key), { quoted: true }), key);

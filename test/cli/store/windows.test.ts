@@ -75,34 +75,37 @@ function isRunning(pid: string): boolean {
   return /\) [^Z]/.test(orNothing(() => readFileSync(`/proc/${pid}/stat`, 'utf8')) ?? '');
 }
 
-onLinux('a lost lock ends the descendants, but no older child of a reused number', async (t) => {
-  const root = directoryOf(t);
-  const pids = join(root, 'pids');
-  // The second process is older than the job, though its local time is later.
-  const lister = `#!/bin/sh
+onLinux(
+  'losing the lock terminates descendants, but not an older child of a reused process id',
+  async (t) => {
+    const root = directoryOf(t);
+    const pids = join(root, 'pids');
+    // The second process is older than the job, though its local time is later.
+    const lister = `#!/bin/sh
     read job older young <'${pids}'
     for pid in $PPID $job $older $young; do
       read _ _ state parent _ </proc/$pid/stat && [ $state != Z ] || continue
       [ $pid = $older ] && start=20260101123000.000000+060 || start=20260101120000.000000+000
       printf '%s  %s  %s  \\r\\n' $start $parent $pid
     done`;
-  write(join(root, 'System32/WindowsPowerShell/v1.0/powershell.exe'), lister);
-  setVariables(t, { SystemRoot: root });
-  const script = 'exec >&- 2>&-; sleep 99 & older=$!; sleep 99 & echo $$ $older $! >"$0"; wait';
-  const lock = new AbortController();
-  const options = { env: process.env, signal: lock.signal };
-  const ended = runOnWindows('sh', ['-c', script, pids], options);
-  await until(() => orNothing(() => readFileSync(pids, 'utf8'))?.endsWith('\n') === true);
-  const [job = '', older = '', young = ''] = readFileSync(pids, 'utf8').trim().split(' ');
-  t.teardown(() => orNothing(() => process.kill(Number(older))));
+    write(join(root, 'System32/WindowsPowerShell/v1.0/powershell.exe'), lister);
+    setVariables(t, { SystemRoot: root });
+    const script = 'exec >&- 2>&-; sleep 99 & older=$!; sleep 99 & echo $$ $older $! >"$0"; wait';
+    const lock = new AbortController();
+    const options = { env: process.env, signal: lock.signal };
+    const ended = runOnWindows('sh', ['-c', script, pids], options);
+    await until(() => orNothing(() => readFileSync(pids, 'utf8'))?.endsWith('\n') === true);
+    const [job = '', older = '', young = ''] = readFileSync(pids, 'utf8').trim().split(' ');
+    t.teardown(() => orNothing(() => process.kill(Number(older))));
 
-  lock.abort();
-  await ended;
+    lock.abort();
+    await ended;
 
-  t.deepEqual([job, older, young].map(isRunning), [false, true, false]);
-});
+    t.deepEqual([job, older, young].map(isRunning), [false, true, false]);
+  },
+);
 
-onLinux('without a table of processes, taskkill ends the tree', async (t) => {
+onLinux('without a process table, taskkill terminates the process tree', async (t) => {
   const root = directoryOf(t);
   write(join(root, 'System32/taskkill.exe'), `#!/bin/sh\necho "$@" >'${root}/words'`);
   setVariables(t, { SystemRoot: root });

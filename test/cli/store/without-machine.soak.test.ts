@@ -53,31 +53,41 @@ for (const size of [1, 3]) {
     t.is((await cluster.set('b', 1)).revision, Number(stdout) + 1);
   });
 
-  test.serial(`a kill within a burst is refused until the program has run (${size})`, async (t) => {
-    const place = killedPlace(t, burst, { size, killAt: 12 });
+  test.serial(
+    `a store killed during a burst is rejected until the application has run (${size})`,
+    async (t) => {
+      const place = killedPlace(t, burst, { size, killAt: 12 });
 
-    for (const words of [
-      ['get', 'sum'],
-      ['set', 'sum', '0'],
-    ]) {
-      const { stdout, stderr } = await place.run(...words);
-      t.is(stdout, '');
-      t.regex(stderr, /^balsa: RAFT_WRONG_MACHINE: .*start the program/);
-    }
-    await using cluster = await place.open();
-    t.like(await place.run('get', 'sum'), { stdout: '17\n', stderr: '' });
-    await cluster.close();
+      for (const words of [
+        ['get', 'sum'],
+        ['set', 'sum', '0'],
+      ]) {
+        const { stdout, stderr } = await place.run(...words);
+        t.is(stdout, '');
+        t.regex(stderr, /^balsa: RAFT_WRONG_MACHINE: .*start the program/);
+      }
+      await using cluster = await place.open();
+      t.like(await place.run('get', 'sum'), { stdout: '17\n', stderr: '' });
+      await cluster.close();
 
-    t.like(await place.run('get', 'sum'), { stdout: '17\n', stderr: '' });
-  });
+      t.like(await place.run('get', 'sum'), { stdout: '17\n', stderr: '' });
+    },
+  );
 }
 
-test.serial('the program keeps what a command has written beside recorded results', async (t) => {
-  const options = { stateMachine, storeBytesMax: 2 ** 18 };
-  const place = await closedPlace(t, (cluster) => cluster.submit(200_000, { once: 'k' }), options);
+test.serial(
+  'the application keeps what a command wrote to a store that holds recorded results',
+  async (t) => {
+    const options = { stateMachine, storeBytesMax: 2 ** 18 };
+    const place = await closedPlace(
+      t,
+      (cluster) => cluster.submit(200_000, { once: 'k' }),
+      options,
+    );
 
-  t.like(await place.run('set', 'a', 'x'.repeat(100_000)), { exitCode: 0 });
+    t.like(await place.run('set', 'a', 'x'.repeat(100_000)), { exitCode: 0 });
 
-  await using cluster = await place.open();
-  t.is((await cluster.get<string>('a'))?.length, 100_000);
-});
+    await using cluster = await place.open();
+    t.is((await cluster.get<string>('a'))?.length, 100_000);
+  },
+);
