@@ -59,7 +59,7 @@ test('values come back as they were when the call was made', async (t) => {
   ]);
 });
 
-test('the calls of one tick travel in one batch, also those that its answers set off', async (t) => {
+test('the calls of one tick are sent in one batch, as are the calls its responses trigger', async (t) => {
   await using cluster = new FakeCluster();
   const { client } = cluster;
   let calls = 0;
@@ -209,7 +209,7 @@ test('a value larger than a pooled batch travels alone, between its neighbours',
   t.is(client.counters.pendingCalls, 0);
 });
 
-test('a full store refuses each call that has a new key, and does no part of it', async (t) => {
+test('a full store rejects each call that adds a key, and applies no part of it', async (t) => {
   await using cluster = new FakeCluster({ store: { keysMax: 2 } });
   const { client } = cluster;
 
@@ -371,7 +371,7 @@ const badOptions: readonly ClientOptions[] = [
 ];
 
 for (const options of badOptions) {
-  test(`a client refuses ${JSON.stringify(options)}`, (t) => {
+  test(`a client rejects ${JSON.stringify(options)}`, (t) => {
     const error = t.throws(() => new FakeCluster({ client: options }), {
       code: 'RAFT_INVALID_OPTION',
     });

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { codecs } from '../../src/api/codec.js';
 
-test('the codec balsa tells the data of another codec from a value that it cannot read', (t) => {
+test("the balsa codec distinguishes another codec's data from an unreadable value", (t) => {
   const { decode } = codecs.balsa;
 
   t.throws(() => decode(codecs.json.encode({ a: 1 })), { code: 'RAFT_INVALID_OPTION' });
@@ -33,14 +33,14 @@ test('the codec json keeps every string and key', (t) => {
   }
 });
 
-test('the codec json refuses a text that is not UTF-8, and the data of another codec', (t) => {
+test("the json codec rejects invalid UTF-8 and another codec's data", (t) => {
   const { decode } = codecs.json;
 
   t.throws(() => decode(Buffer.from('"é"', 'latin1')), { code: 'RAFT_VALUE_UNREADABLE' });
   t.throws(() => decode(codecs.balsa.encode(1_000)), { code: 'RAFT_INVALID_OPTION' });
 });
 
-test('empty bytes are stored, and bytes whose buffer was transferred are refused', (t) => {
+test('an empty byte array is stored, and one whose buffer was transferred is rejected', (t) => {
   const moved = new Uint8Array(3);
   structuredClone(moved.buffer, { transfer: [moved.buffer] });
 

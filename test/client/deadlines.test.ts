@@ -34,7 +34,7 @@ test('each deadline comes when it is due, unless it was disposed, and then no ti
   t.is(time.nowMs(), 1_003);
 });
 
-test('the timer ends soon after the last time limit is disposed, beside a deadline without one', (t) => {
+test('the timer stops soon after the last timeout is disposed, even with an infinite deadline', (t) => {
   const { time, add } = arrange();
 
   add(Infinity);
@@ -44,7 +44,7 @@ test('the timer ends soon after the last time limit is disposed, beside a deadli
   t.is(time.nowMs(), 5);
 });
 
-test('closing ends the timer and all deadlines, also later ones and those without a limit', async (t) => {
+test('closing stops the timer and aborts all deadlines, including later and infinite ones', async (t) => {
   const { time, closing, ends, add } = arrange();
   const races = [add(100).race(never), add(Infinity).race(never)];
 
@@ -56,7 +56,7 @@ test('closing ends the timer and all deadlines, also later ones and those withou
   t.deepEqual([time.nowMs(), ends], [0, []]);
 });
 
-test('the first reason of a deadline stays, and a disposed one hears no signal', async (t) => {
+test('a deadline keeps its first abort reason, and a disposed deadline ignores signals', async (t) => {
   const { time, closing, ends, add } = arrange();
   const caller = new AbortController();
   const [aborted, disposed] = [add(10, caller.signal), add(10, caller.signal)];

@@ -15,7 +15,7 @@ function fail(cluster: FakeCluster, ...ids: readonly string[]): void {
   }
 }
 
-test('a board tells who is down for good, once that is too many to be a majority', (t) => {
+test('the failure board reports permanently failed nodes once no majority is possible', (t) => {
   const ids = ['n1', 'n2', 'n3', 'n4'];
   const members = createMemberTable(ids.map((id, at) => ({ id, actor: at + 1 })));
   const memory = allocateFailures(ids.length);
@@ -43,7 +43,7 @@ test('a board tells who is down for good, once that is too many to be a majority
   t.is(read.lostMajority(), undefined);
 });
 
-test('a call that no majority can ever answer is refused soon, unsent, with the cause', async (t) => {
+test('a call that no majority can ever serve is rejected promptly, unsent, with the cause', async (t) => {
   await using cluster = await ready();
   fail(cluster, 'n1', 'n2');
 
@@ -67,7 +67,7 @@ test('a call that no majority can ever answer is refused soon, unsent, with the 
   t.is(cluster.client.counters.pendingCalls, 0);
 });
 
-test('what was under way when the majority was lost is unknown, or rejected if unsent', async (t) => {
+test('a call in progress when the majority is lost is unknown, or rejected if unsent', async (t) => {
   await using cluster = await ready();
   reactions(cluster, 'hold');
   const sent = watch(cluster.client.set('sent', 1));
@@ -82,7 +82,7 @@ test('what was under way when the majority was lost is unknown, or rejected if u
   t.true(['done', 'RAFT_NO_QUORUM rejected'].includes(read.summary));
 });
 
-test('a node that lives on answers stale reads without the majority', async (t) => {
+test('a surviving node serves stale reads without a majority', async (t) => {
   await using cluster = await ready();
   fail(cluster, 'n1', 'n2');
 
@@ -97,7 +97,7 @@ test('a node that lives on answers stale reads without the majority', async (t) 
   t.is(late.summary, 'RAFT_NO_QUORUM rejected');
 });
 
-test('nodes that are started again serve, whoever was refused before', async (t) => {
+test('restarted nodes serve calls again, even though earlier calls were rejected', async (t) => {
   await using cluster = await ready();
   fail(cluster, 'n1', 'n2');
   const refused = watch(cluster.client.set('k', 1));

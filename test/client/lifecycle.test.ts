@@ -20,7 +20,7 @@ test('a call that is aborted before it left is not sent', async (t) => {
   t.is(cluster.requests.length, 0);
 });
 
-test('a call that is aborted under way rejects with the reason; its answer is not missed', async (t) => {
+test('a call aborted in flight rejects with the reason, and its late response is harmless', async (t) => {
   await using cluster = new FakeCluster();
   const controller = new AbortController();
   cluster.reaction = (request) => (serialsOf(request).clientId === 0 ? 'answer' : 'hold');
@@ -39,7 +39,7 @@ test('a call that is aborted under way rejects with the reason; its answer is no
   t.is(aborted.error, 'enough');
 });
 
-test('a signal ends all calls that hang on it, also after some of them have ended', async (t) => {
+test('a signal aborts all pending calls that use it, even after some others have settled', async (t) => {
   await using cluster = new FakeCluster();
   const controller = new AbortController();
   const { signal } = controller;
@@ -73,7 +73,7 @@ test('a write that was given up does not keep the serial window', async (t) => {
   t.is(waiting.summary, 'done');
 });
 
-test('no listener stays on a signal, however its calls ended', async (t) => {
+test('no listener is left on a signal, regardless of how its calls settled', async (t) => {
   await using cluster = new FakeCluster();
   const { signal } = new AbortController();
   cluster.reaction = ({ kind }) => (kind === 'read' ? 'lose' : 'answer');
@@ -128,7 +128,7 @@ test('a registration that nobody waits for any more is dropped', async (t) => {
   t.is(next.summary, 'done');
 });
 
-test('close settles everything that is under way, and says what is known of it', async (t) => {
+test('close settles every call in progress and reports what is known of its outcome', async (t) => {
   await using cluster = new FakeCluster({ client: { serialWindowMax: 1 } });
   void cluster.client.set('first', 0);
   await cluster.settle();
@@ -179,7 +179,7 @@ test('a client that is stopped from the other side settles its calls too', async
   t.false(cluster.hasLeft);
 });
 
-test('the calls that are refused in one tick share an error, so a flood costs little', async (t) => {
+test('calls rejected in the same tick share one error, so a flood is cheap', async (t) => {
   await using cluster = new FakeCluster({ client: { outstandingMax: 1 } });
   const { client } = cluster;
   const flood = async () => {
@@ -196,7 +196,7 @@ test('the calls that are refused in one tick share an error, so a flood costs li
   t.not(second[1], first[1]);
 });
 
-test('calls beyond outstandingMax are refused, and taken again when there is room', async (t) => {
+test('calls beyond outstandingMax are rejected, and accepted again when there is capacity', async (t) => {
   await using cluster = new FakeCluster({ client: { outstandingMax: 4 } });
   const { client } = cluster;
 
@@ -243,7 +243,7 @@ test('a full ring makes the client wait, and nothing is lost or doubled', async 
   t.is(cluster.client.counters.silences, 0);
 });
 
-test('a ring that stays full ends in an error that says so', async (t) => {
+test('a ring buffer that stays full causes an error that says so', async (t) => {
   await using cluster = new FakeCluster({ nodes: ['n1'], link: { bulkBytes: 2 ** 12 } });
   void cluster.client.set('first', 0);
   await cluster.settle();
@@ -262,7 +262,7 @@ test('a ring that stays full ends in an error that says so', async (t) => {
   t.true(filling.every(({ summary }) => summary === 'pending'));
 });
 
-test('a request that no ring can hold is refused', async (t) => {
+test('a request too large for any ring buffer is rejected', async (t) => {
   await using cluster = new FakeCluster({ link: { bulkBytes: 2 ** 12 } });
 
   const call = watch(cluster.client.set('k', 'x'.repeat(3_000)));
@@ -287,7 +287,7 @@ test('thousands of batches of one call wait in little memory @slow', async (t) =
   t.true(calls.every(({ summary }) => summary === 'done'));
 });
 
-test('a burst of batches is sent as the answers come, and not all at once @slow', async (t) => {
+test('a burst of batches is sent as responses arrive, not all together @slow', async (t) => {
   await using cluster = new FakeCluster();
   const { client } = cluster;
   void client.set('first', 0);

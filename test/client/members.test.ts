@@ -14,7 +14,7 @@ function replace(cluster: FakeCluster, id: string): void {
   cluster.add({ ...cluster.remove(id), id: 'n4' })();
 }
 
-test('a write that a removed node has done goes on elsewhere at once, and counts once', async (t) => {
+test('a write applied by a removed node is retried elsewhere immediately and takes effect once', async (t) => {
   await using cluster = await ready();
   reactions(cluster, 'lose-answer');
   const call = watch(cluster.client.increment('count'));
@@ -96,7 +96,7 @@ test('a call and a watch for a new node wait for the link to it', async (t) => {
   t.is(cluster.client.counters.readers, 0);
 });
 
-test('a new node is told of the history that is held, when its link arrives', async (t) => {
+test('a new node is notified of the held history when its link is attached', async (t) => {
   await using cluster = await ready();
   using _hold = cluster.client.hold(0);
   await cluster.advance(100);

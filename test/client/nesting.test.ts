@@ -25,7 +25,7 @@ const caller = fc.record({
 });
 
 test.serial(
-  'of many transactions at once, all nested ones are refused, and no others @slow',
+  'among many concurrent transactions, exactly the nested ones are rejected @slow',
   async (t) => {
     using world = new Simulated();
     const { reader: store, writer: other } = world;

@@ -95,7 +95,7 @@ soak('a cluster may live in any thread, and is forgotten when that is killed', a
   await t.throwsAsync(connect({ timeoutMs: 100 }), { code: 'RAFT_TIMEOUT' });
 });
 
-soak('ES modules and CommonJS share the client, and the process ends by itself', async (t) => {
+soak('ES modules and CommonJS share the client, and the process exits on its own', async (t) => {
   const program = `
     import { createRequire } from 'node:module';
     import { connect, createCluster } from 'balsa';

@@ -104,7 +104,7 @@ soak('all work of a client outlives 40 replacements', (t) =>
 );
 
 soak(
-  'a new leader ends the lock of a thread that died before it joined, and no other',
+  'a new leader releases the lock of a thread that died before it joined, and no other lock',
   async (t) => {
     await using cluster = await createCluster({ ...usual, size: 1 });
     const own = await cluster.lock('own');
@@ -124,7 +124,7 @@ soak(
 );
 
 soak(
-  'a watch of one node ends with its removal, and a new node can be named at once',
+  'a watch pinned to a node fails when it is removed, and a new node is usable immediately',
   async (t) => {
     await using cluster = await createCluster(usual);
     await using client = await connect(await cluster.port());

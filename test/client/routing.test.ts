@@ -2,7 +2,7 @@ import test from 'ava';
 import { isRegistration, reactions, ready, writes } from './conversation.js';
 import { messageOf, watch } from './watch.js';
 
-test('a refusal that names the leader is followed at once', async (t) => {
+test('a rejection that names the leader redirects the request immediately', async (t) => {
   await using cluster = await ready();
   reactions(cluster, { refuse: 'not-leader', leader: 'n3' });
 
@@ -42,7 +42,7 @@ test('a client that is cut from the leader is served by the others, without wait
   t.is(second.summary, 'done');
 });
 
-test('a node that answers again is asked again as the leader, and one batch finds that out', async (t) => {
+test('a node that responds again is used as the leader again, and only one batch probes it', async (t) => {
   await using cluster = await ready();
   cluster.reaction = ({ node }) => (node === 'n1' ? 'lose' : 'answer');
   void cluster.client.set('k', 1);
@@ -97,7 +97,7 @@ test('a pinned write goes to its node only', async (t) => {
   t.deepEqual(new Set(cluster.requests.map(({ node }) => node)), new Set(['n2']));
 });
 
-test('a pinned write fails at once when its node is down, or dies with it', async (t) => {
+test('a pinned write fails immediately if its node is down or dies during the write', async (t) => {
   await using cluster = await ready();
   cluster.node('n3').die();
   reactions(cluster, 'lose-answer');
@@ -160,7 +160,7 @@ test('a pinned write does not go to the next incarnation of its node', async (t)
   t.is(call.summary, 'RAFT_NODE_DOWN unknown');
 });
 
-test('nodes that were silent are asked again if the one that answers knows no leader', async (t) => {
+test('unresponsive nodes are retried if the only node that responds knows no leader', async (t) => {
   await using cluster = await ready();
   const refusal = { refuse: 'no-leader' };
   cluster.reaction = ({ node }) => (node === 'n1' ? refusal : 'lose');
@@ -173,7 +173,7 @@ test('nodes that were silent are asked again if the one that answers knows no le
   t.is(call.summary, 'done');
 });
 
-test('the client sends an empty write with a serial number again after a refusal', async (t) => {
+test('the client resends an empty write with a serial number after a rejection', async (t) => {
   await using cluster = await ready();
   reactions(cluster, { refuse: 'no-leader' });
 

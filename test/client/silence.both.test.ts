@@ -77,7 +77,7 @@ test('short silences cost nothing, and do not add up', async (t) => {
   t.deepEqual(await held(), ['job']);
 });
 
-test('a silent client loses its place in a line, and its lock() rejects', async (t) => {
+test('a silent client loses its place in a wait queue, and its lock() rejects', async (t) => {
   const { a, b, pass, finish, cut } = await open();
   await finish(b.store.lock('job'));
   const waiting = a.store.lock('job', { ttlMs: 500 });
@@ -90,7 +90,7 @@ test('a silent client loses its place in a line, and its lock() rejects', async 
   t.like(await finish(b.store.locks()), [{ name: 'job', waiters: 0 }]);
 });
 
-test('a lock() whose answer is held back beyond its ttlMs gets a lock that exists', async (t) => {
+test('a lock() whose response is delayed beyond its ttlMs still gets a valid lock', async (t) => {
   const { world, a, b, pass, finish } = await open();
   const fault = world.wiring.network.install({
     between: { from: 'nodes', to: a.id },
@@ -125,7 +125,7 @@ test('a stalled client loses its lock meanwhile, and learns so when it goes on',
   t.true(lock.signal.aborted);
 });
 
-test('a client learns of a silence that began and ended while its thread was busy', async (t) => {
+test('a client detects a disconnection that began and ended while its thread was busy', async (t) => {
   const { a, pass, finish, cut } = await open();
   const short = await finish(a.store.lease({ ttlMs: 500 }));
   const long = await finish(a.store.lease({ ttlMs: 700 }));

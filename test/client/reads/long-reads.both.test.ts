@@ -12,7 +12,7 @@ async function filled(): Promise<Simulated> {
   return cluster;
 }
 
-soak('gets that travel together are answered a few at a time, each with its value', async (t) => {
+soak('batched gets are returned a few at a time, each with its value', async (t) => {
   using cluster = await filled();
   const reader = cluster.writer;
   const { attempts } = reader.counters;
@@ -27,7 +27,7 @@ soak('gets that travel together are answered a few at a time, each with its valu
   t.like(reader.counters, { pendingCalls: 0, awaited: 0 });
 });
 
-soak('the rest of such gets is answered by the next leader', async (t) => {
+soak('the next leader serves the remaining gets of a partly served batch', async (t) => {
   using cluster = await filled();
   const reads = keys.map((key) => cluster.writer.get(key, { timeoutMs: 10_000 }));
 
@@ -78,7 +78,7 @@ test('many locks are listed in pages, each once and in order @slow', async (t) =
   t.is(reader.counters.attempts - attempts, 3);
 });
 
-test('a thread with many locks finds the one that was broken while it heard nothing', async (t) => {
+test('a thread with many locks finds the one that was broken while it received no messages', async (t) => {
   using cluster = new Simulated();
   const names = Array.from({ length: 300 }, (_, at) => `lock/${at}`);
   const locks = await cluster.run(Promise.all(names.map((name) => cluster.reader.lock(name))));
@@ -106,7 +106,7 @@ soak('a request that fits still does when its keys are asked for at a revision',
   t.deepEqual(values, [...keys.slice(0, 12).map(textOf), ...absent.map(() => undefined)]);
 });
 
-soak('getMany ends although the store is compacted all the time', async (t) => {
+soak('getMany completes even if the store is compacted continuously', async (t) => {
   using cluster = await filled();
   const { writer } = cluster;
   let isRead = false;

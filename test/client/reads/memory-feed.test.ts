@@ -39,7 +39,7 @@ function threeNodes(t: ExecutionContext) {
 const writeNew = (machine: StateMachine): unknown =>
   apply(machine, 2, { commands: [set('k', 'new')] });
 
-test('after three nodes became five, a deposed leader and one follower are no majority', (t) => {
+test('after growing from three nodes to five, a deposed leader and a follower are not a majority', (t) => {
   const { join, nodes, read } = threeNodes(t);
   const [deposed, , third] = nodes;
   const [fourth, fifth] = [join(3), join(4)];
@@ -98,7 +98,7 @@ test('the newest revision counts a node that has come since the last read', (t) 
   t.is(reader.newestRevision, fourth.revision);
 });
 
-test('a client that reads nothing hears of a removed node, and keeps none of its keys', async (t) => {
+test('an idle client is notified of a removed node and retains none of its keys', async (t) => {
   const { stores, feed } = threeNodes(t);
   let hasHeard = false;
   feed.onChange = () => {

@@ -57,7 +57,7 @@ test('reads go to the believed leader, and to the node that was asked for', asyn
   );
 });
 
-test('a read without keys gives the index that it was answered at', async (t) => {
+test('a read without keys returns the index at which it was served', async (t) => {
   await using cluster = await ready();
   const written = cluster.client.set('k1', 'new');
   await cluster.settle();
@@ -68,7 +68,7 @@ test('a read without keys gives the index that it was answered at', async (t) =>
   t.is(await read, (await written).index);
 });
 
-test('an answer in many parts is put together', async (t) => {
+test('a multi-part response is reassembled', async (t) => {
   await using cluster = await ready({ fragmentBytesMax: 64 });
   void cluster.client.set('text', 'abc'.repeat(1_000));
   await cluster.settle();
@@ -153,7 +153,7 @@ test('a read that fails had no effect, whatever became of it', async (t) => {
   t.regex(messageOf(read), /no answer within 100 ms; it was sent \d times; n\d did not answer/);
 });
 
-test('a read whose answer no node can write is told to ask for less', async (t) => {
+test('a read whose response is too large for any node fails and advises requesting less', async (t) => {
   await using cluster = await ready();
   cluster.reaction = () => ({ refuse: 'answer-too-large' });
 
@@ -164,7 +164,7 @@ test('a read whose answer no node can write is told to ask for less', async (t) 
   t.regex(messageOf(read), /the values of these keys are more than one answer can hold/);
 });
 
-test('a read that a node cannot make out is no matter of size', async (t) => {
+test('a read that a node cannot parse is not reported as too large', async (t) => {
   await using cluster = await ready();
   cluster.reaction = () => ({ refuse: 'malformed' });
 
@@ -175,7 +175,7 @@ test('a read that a node cannot make out is no matter of size', async (t) => {
   t.regex(messageOf(read), /do not understand each other/);
 });
 
-test('an answer that is on its way is not asked for again, however long it takes', async (t) => {
+test('a response that is still arriving is not requested again, however long it takes', async (t) => {
   await using cluster = await ready({ fragmentBytesMax: 64 });
   const text = 'abc'.repeat(100);
   void cluster.client.set('text', text);
@@ -197,7 +197,7 @@ test('an answer that is on its way is not asked for again, however long it takes
   return undefined;
 });
 
-test('a stale read is answered where no leader is known', async (t) => {
+test('a stale read is served even when no leader is known', async (t) => {
   await using cluster = await ready();
   cluster.node('n1').hint(undefined, 2);
   await cluster.settle();

@@ -50,7 +50,7 @@ test('no option but `node` makes a read of single keys send a message', async (t
   t.deepEqual(getEventListeners(signal, 'abort'), []);
 });
 
-test('a signal ends a read of shared memory, also if it is aborted right after the call', async (t) => {
+test('a signal aborts a shared-memory read, even if it fires right after the call', async (t) => {
   using cluster = await written();
   const { reader } = cluster;
   const reason = new Error('enough');

@@ -37,7 +37,7 @@ test('ttl counts the time since the last write of a host of 0.2.0, and changes n
   t.deepEqual(await done(cluster, client.entry('')), before);
 });
 
-test('so does a copy of the store, whose questions share one request that writes', async (t) => {
+test("a store copy also counts the time since an old host's last write, with one shared write", async (t) => {
   await using cluster = await idleSecond(3);
   const { client } = cluster;
   const { leaseId } = await done(cluster, client.entry('k'));
@@ -61,7 +61,7 @@ test('a stale ttl writes nothing, and neither does one on a later host', async (
   t.deepEqual([writesOf(old), writesOf(later)], [0, 0]);
 });
 
-test('if that write gets no answer, ttl ends in its own time, and as a read', async (t) => {
+test('if its write to an old host gets no response, ttl fails as a read at its own timeout', async (t) => {
   await using cluster = await idleSecond(3);
   const { client } = cluster;
   const { leaseId } = await done(cluster, client.entry('k'));

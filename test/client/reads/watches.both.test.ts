@@ -64,7 +64,7 @@ for (const next of ['the same node', 'another node']) {
   });
 }
 
-test('only the watch that lags beyond the limit ends @slow', async (t) => {
+test('only the watch that lags beyond the limit is terminated @slow', async (t) => {
   using cluster = new Simulated(short);
   const [unread, rare] = [cluster.reader.watch('busy'), cluster.reader.watch('rare')];
   const values = valuesOf(cluster.reader.watch('busy'), 64);
@@ -120,7 +120,7 @@ soak('a watch gets each change once while frames are lost, copied and overtaken'
   }
 });
 
-test('a watch leaves a node that does not answer', async (t) => {
+test('a watch switches away from an unresponsive node', async (t) => {
   using cluster = new Simulated();
   await cluster.run(cluster.writer.set('k', 0));
   const watch = cluster.reader.watch('k');
@@ -167,7 +167,7 @@ test('a watch at a node goes on when that node gets a snapshot of the leader @sl
   t.true(booted?.machine.records !== before);
 });
 
-test('however a watch ends, it leaves nothing in the client or in any node @slow', async (t) => {
+test('a watch leaves no state in the client or any node, however it terminates @slow', async (t) => {
   using cluster = new Simulated(short);
   const { revision } = await cluster.run(cluster.writer.set('k', 1));
   await cluster.run(cluster.writer.compact(revision));

@@ -17,7 +17,7 @@ async function begun(bytes: number, share?: BudgetShare): Promise<number> {
   return atOnce;
 }
 
-test('under a budget, 512 calls or 4 MiB are under way, and the others wait', async (t) => {
+test('under a budget, at most 512 calls or 4 MiB are in flight, and the other calls wait', async (t) => {
   const share = new BudgetShare({ bytesMax: 2 ** 29 }, 'writes');
 
   t.deepEqual([await begun(10, share), await begun(2 ** 18, share)], [512, 16]);

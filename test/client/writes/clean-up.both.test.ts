@@ -39,7 +39,7 @@ for (const [what, limit, expectedMs] of [
   });
 }
 
-test('a step tells its failure only to a caller that still waits', async (t) => {
+test('a cleanup step reports its failure only to a caller that is still waiting', async (t) => {
   const clock = new ManualClock();
   const limit = { clock, signal: AbortSignal.abort() };
   let fail = (_: unknown): void => {};
@@ -56,61 +56,67 @@ test('a step tells its failure only to a caller that still waits', async (t) => 
   t.is(clock.timers, 0);
 });
 
-test.serial('withLock and a scope end while no node answers, and release later', async (t) => {
-  await using cluster = await createCluster(patient);
-  const stop = new AbortController();
-  const { signal } = stop;
-  let holders = 0;
-  const stalled = until(() => holders === 6).then(() => cluster.pause(cluster.nodes));
-  const stall = async (): Promise<string> => {
-    holders += 1;
+test.serial(
+  'withLock and a using scope exit while no node responds, and release their locks later',
+  async (t) => {
+    await using cluster = await createCluster(patient);
+    const stop = new AbortController();
+    const { signal } = stop;
+    let holders = 0;
+    const stalled = until(() => holders === 6).then(() => cluster.pause(cluster.nodes));
+    const stall = async (): Promise<string> => {
+      holders += 1;
+      await stalled;
+      return 'done';
+    };
+    const calls = [
+      cluster.withLock('signal', stall, { signal }),
+      cluster.withLock('error', () => stall().then(() => Promise.reject(enough))).catch((e) => e),
+      cluster.withLock('write', (locked) => stall().finally(() => void locked.set('a', 1)), {
+        signal,
+      }),
+      (async () => {
+        await using _ = await cluster.lock('scope', { signal });
+        return await stall();
+      })(),
+      (async () => {
+        await using lease = await cluster.lease({ signal });
+        await cluster.set('leased', 1, { leaseId: lease.id });
+        return await stall();
+      })(),
+      (async () => {
+        await using _ = await cluster.lock('failing scope', { signal });
+        await stall();
+        throw enough;
+      })().catch((error) => error),
+    ];
+
     await stalled;
-    return 'done';
-  };
-  const calls = [
-    cluster.withLock('signal', stall, { signal }),
-    cluster.withLock('error', () => stall().then(() => Promise.reject(enough))).catch((e) => e),
-    cluster.withLock('write', (locked) => stall().finally(() => void locked.set('a', 1)), {
-      signal,
-    }),
-    (async () => {
-      await using _ = await cluster.lock('scope', { signal });
-      return await stall();
-    })(),
-    (async () => {
-      await using lease = await cluster.lease({ signal });
-      await cluster.set('leased', 1, { leaseId: lease.id });
-      return await stall();
-    })(),
-    (async () => {
-      await using _ = await cluster.lock('failing scope', { signal });
-      await stall();
+    stop.abort();
+
+    t.deepEqual(await Promise.all(calls), ['done', enough, 'done', 'done', 'done', enough]);
+    cluster.resume(cluster.nodes);
+    await until(async () => (await cluster.locks()).length === 0 && !(await cluster.has('leased')));
+    t.is(await cluster.get('a'), 1);
+  },
+);
+
+soak(
+  'while no node responds, withLock exits at its timeout, and a using scope needs no timeout',
+  async (t) => {
+    await using cluster = await createCluster(patient);
+    const scope = async (): Promise<void> => {
+      await using _ = await cluster.lock('scope');
+      await cluster.withLock('l', () => cluster.pause(cluster.nodes), { timeoutMs: 3_000 });
       throw enough;
-    })().catch((error) => error),
-  ];
+    };
 
-  await stalled;
-  stop.abort();
+    await t.throwsAsync(scope, { is: enough });
 
-  t.deepEqual(await Promise.all(calls), ['done', enough, 'done', 'done', 'done', enough]);
-  cluster.resume(cluster.nodes);
-  await until(async () => (await cluster.locks()).length === 0 && !(await cluster.has('leased')));
-  t.is(await cluster.get('a'), 1);
-});
-
-soak('a time limit ends withLock while no node answers, and a scope needs none', async (t) => {
-  await using cluster = await createCluster(patient);
-  const scope = async (): Promise<void> => {
-    await using _ = await cluster.lock('scope');
-    await cluster.withLock('l', () => cluster.pause(cluster.nodes), { timeoutMs: 3_000 });
-    throw enough;
-  };
-
-  await t.throwsAsync(scope, { is: enough });
-
-  cluster.resume(cluster.nodes);
-  await until(async () => (await cluster.locks()).length === 0);
-});
+    cluster.resume(cluster.nodes);
+    await until(async () => (await cluster.locks()).length === 0);
+  },
+);
 
 test.serial('close waits for a release that went on in the background', async (t) => {
   await using cluster = await createCluster({ ...patient, requestTimeoutMs: 60_000 });
@@ -150,20 +156,23 @@ function stallSyncs(t: ExecutionContext, paths: RegExp, onStall: () => void): ()
   return end;
 }
 
-test.serial('a signal ends an export whose disk stalls, and its file goes later', async (t) => {
-  const directory = directoryOf(t);
-  await using cluster = await createCluster({ size: 1, threads: 0 });
-  const stop = new AbortController();
-  const endStall = stallSyncs(t, /backup/, () => stop.abort(enough));
+test.serial(
+  'a signal aborts an export whose disk stalls, and its file is removed later',
+  async (t) => {
+    const directory = directoryOf(t);
+    await using cluster = await createCluster({ size: 1, threads: 0 });
+    const stop = new AbortController();
+    const endStall = stallSyncs(t, /backup/, () => stop.abort(enough));
 
-  const exporting = cluster.exportSnapshot(join(directory, 'backup'), { signal: stop.signal });
+    const exporting = cluster.exportSnapshot(join(directory, 'backup'), { signal: stop.signal });
 
-  await t.throwsAsync(exporting, { is: enough });
-  endStall();
-  await until(() => readdirSync(directory).length === 0);
-});
+    await t.throwsAsync(exporting, { is: enough });
+    endStall();
+    await until(() => readdirSync(directory).length === 0);
+  },
+);
 
-soak('a signal ends a change of members whose disk stalls while it is taken back', async (t) => {
+soak('a signal aborts a membership change whose disk stalls during the rollback', async (t) => {
   const dataDir = directoryOf(t);
   await using cluster = await createCluster({ dataDir, threads: 0, requestTimeoutMs: 60_000 });
   const stop = new AbortController();

@@ -67,7 +67,7 @@ test('a batch has no more expires than copy 16 MiB of the largest values', async
   );
 });
 
-test('each commit of a batch whose answer is lost learns its own outcome', async (t) => {
+test('each commit in a batch whose response is lost learns its own outcome', async (t) => {
   await using cluster = await ready();
   const { client } = cluster;
   const [{ revision }] = await done(cluster, client.set('a', 1, { once: 'earlier' }));
@@ -98,7 +98,7 @@ test('each commit of a batch whose answer is lost learns its own outcome', async
   ]);
 });
 
-test('a full store answers a repeat, and does no write without its record', async (t) => {
+test('a full store responds to a duplicate request, and applies no write that it cannot record', async (t) => {
   await using cluster = await ready({ store: { keysMax: 3 } });
   const { client } = cluster;
   await done(cluster, client.increment('n', 1, { once: 'a' }));

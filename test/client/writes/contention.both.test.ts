@@ -36,7 +36,7 @@ async function commitsOf(clients: number, inFlight: number, ms: number, slow: nu
   return { counts, isExact: seen.sort((a, b) => a - b).every((count, at) => count === at) };
 }
 
-test('a slow client gets its turn beside one that never pauses between transactions @slow', async (t) => {
+test('a slow client is not starved by one that never pauses between transactions @slow', async (t) => {
   const { counts, isExact } = await commitsOf(2, 2, 300, [1]);
 
   t.true(isExact);

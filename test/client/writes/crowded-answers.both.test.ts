@@ -61,7 +61,7 @@ function failLong(store) {
   return atomic.set('never', 1).commit();
 }
 
-test('beside a client that hangs, no write waits whose answer turns out short', async (t) => {
+test('a hung client does not delay writes whose responses turn out to be short', async (t) => {
   const { live } = await crowded(t);
   const { result: entry } = await live.start((store) => store.entry('long'));
 
@@ -77,7 +77,7 @@ test('beside a client that hangs, no write waits whose answer turns out short', 
   }
 });
 
-test('a long answer waits for a client that hangs, until its thread ends', async (t) => {
+test("a long response waits for a hung client until that client's thread exits", async (t) => {
   const { live, hung, pass } = await crowded(t);
   const failure = await live.start(failLong, 500);
   t.is(failure.result, 'waits');
@@ -88,7 +88,7 @@ test('a long answer waits for a client that hangs, until its thread ends', async
   t.like(failure.result, { succeeded: false });
 });
 
-test('a client that hangs keeps its answers when another one ends', async (t) => {
+test('a hung client keeps its responses when another client exits', async (t) => {
   const { live, pass, deafness, burst } = await crowded(t);
   await live.start((store) => Promise.all([store.cas('long', 0, 1), store.set('long', 0)]));
 
@@ -100,7 +100,7 @@ test('a client that hangs keeps its answers when another one ends', async (t) =>
   t.like(burst.result, Array(20).fill({ succeeded: false, entry: { value: long } }));
 });
 
-test('a move that passes the room of its session is answered, and not done again', async (t) => {
+test("a move that exceeds its session's response space gets a response and is not applied again", async (t) => {
   const { live } = await crowded(t);
   const keys = await many(9, (at) => `b/${at}`);
   await live.start((store) => many(9, (at) => store.set(`a/${at}`, long)));
@@ -114,7 +114,7 @@ test('a move that passes the room of its session is answered, and not done again
   t.deepEqual(result, keys);
 });
 
-test('settle() tells the calls that were done from the deferred rest of their batch', async (t) => {
+test('settle() distinguishes the applied calls from the deferred rest of their batch', async (t) => {
   const { live } = await crowded(t);
   const deafness = live.deafen();
   const limit = { timeoutMs: 50 };

@@ -76,7 +76,7 @@ test('a free lock whose write is too slow is rejected, and does not stay', async
   t.deepEqual(await cluster.run(cluster.writer.locks()), []);
 });
 
-test('closing a client ends its waits, and it leaves their lines', async (t) => {
+test('closing a client cancels its lock waits and removes it from the wait queues', async (t) => {
   using cluster = new Simulated();
   const { token } = await cluster.run(cluster.reader.lock('l'));
   const waiting = t.throwsAsync(cluster.writer.lock('l'), { code: 'RAFT_STOPPED' });

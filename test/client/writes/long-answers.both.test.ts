@@ -206,7 +206,7 @@ test('a write that times out while it is deferred was not done, and the next one
   t.is(await next, 1);
 });
 
-test('a client repeats no write while a long answer comes in, and then ever more rarely', async (t) => {
+test('a client retries no write while a long response is arriving, and then backs off', async (t) => {
   await using cluster = await ready({ client: { retry: true } });
   cluster.reaction = () => 'lose';
   const calls = [1, 2].map((at) => cluster.client.cas('long', 0, at, { timeoutMs: 600_000 + at }));

@@ -74,7 +74,7 @@ test('setMany that is longer than an entry, or has a wrong part, writes nothing'
   t.is(writer.counters.pendingCalls, 0);
 });
 
-test('a full store refuses a setMany that adds, and accepts one that does not', async (t) => {
+test('a full store rejects a setMany that adds data, and accepts one that does not', async (t) => {
   using cluster = new Simulated({}, { storeBytesMax: 16 * kibi });
   const { writer } = cluster;
   await cluster.run(writer.setMany([['a', 'x'.repeat(10 * kibi)]]));

@@ -12,7 +12,7 @@ async function done(cluster, call) {
 const take = ({ client }, limit = 2) =>
   client.atomic().move({ prefix: 'a/', limit }, 'b/').commit();
 
-test('a move is one request, and a repeat of it gets the first answer', async (t) => {
+test('a move is a single request, and a retry gets the original response', async (t) => {
   await using cluster = await ready();
   await done(cluster, cluster.client.setMany(Object.entries({ 'a/1': 1, 'a/2': 2, 'a/3': 3 })));
   cluster.requests.length = 0;
@@ -84,7 +84,7 @@ test('an old host gets no reserveBytes, because a later release may replay its l
   t.deepEqual(await lengthsOf({ reserveBytes: 200 }), await lengthsOf({}));
 });
 
-test('on an old host, a write with keepTtl beside a move keeps the TTL that its key has at the commit', async (t) => {
+test("on an old host, a keepTtl write combined with a move keeps the key's TTL as of the commit", async (t) => {
   await using cluster = await ready({ hostFormat: () => 4 });
   const { client } = cluster;
   await done(cluster, client.setMany(Object.entries({ 'a/1': 1, worker: 'idle' })));
@@ -107,7 +107,7 @@ test('on an old host, a write with keepTtl beside a move keeps the TTL that its 
   t.truthy(leaseId);
 });
 
-test('on an old host, a move leaves room for the values of the other writes', async (t) => {
+test('on an old host, a move leaves space for the values of the other writes', async (t) => {
   await using cluster = await ready({ hostFormat: () => 4, client: { batchBytesMax: 2 ** 14 } });
   const { client } = cluster;
   for (let at = 0; at < 9; at += 1) await done(cluster, client.set(`a/${at}`, 'x'.repeat(900)));

@@ -8,7 +8,7 @@ import { soak, test } from '../../support/soak.js';
 
 const name = (serial: number): { once: WriteName } => ({ once: { session: 'import', serial } });
 
-test('a repeat after a restart gets the first answer, and changes nothing @slow', async (t) => {
+test('a retry after a restart gets the original response and changes nothing @slow', async (t) => {
   const dataDir = mkdtempSync(join(tmpdir(), 'balsa-'));
   t.teardown(() => rmSync(dataDir, { recursive: true }));
   const before = await createCluster({ dataDir, threads: 0 });

@@ -6,7 +6,7 @@ import { reactions, ready } from '../conversation.js';
 import { FakeCluster, type Reaction } from '../fake-cluster.js';
 import { causeCode, messageOf, watch } from '../watch.js';
 
-test('a refused write is not tried again so late that it could only be in doubt', async (t) => {
+test('a rejected write is not retried so late that its outcome could only be unknown', async (t) => {
   await using cluster = await ready();
   const at: number[] = [];
   cluster.reaction = () => {
@@ -84,7 +84,7 @@ for (const [why, reaction, summary, text, cause] of ends) {
   });
 }
 
-test('an attempt that is under way at the deadline has been answered by nobody', async (t) => {
+test('an attempt still in flight at the deadline is reported as having had no response', async (t) => {
   await using cluster = await ready();
   cluster.reaction = () => (cluster.clock.nowMs() < 1_900 ? { refuse: 'overloaded' } : 'lose');
 
@@ -106,7 +106,7 @@ test('a write that waits for its registration says why it was never sent', async
   t.regex(messageOf(call), /it was never sent; n\d knows no leader: there is no quorum/);
 });
 
-test('a request that a node could not read fails at once', async (t) => {
+test('a request that a node could not parse fails immediately', async (t) => {
   await using cluster = await ready();
   reactions(cluster, { refuse: 'malformed' });
 
@@ -116,7 +116,7 @@ test('a request that a node could not read fails at once', async (t) => {
   t.is(call.summary, 'RAFT_BROKEN_INVARIANT rejected');
 });
 
-test('nonsense in an answer fails its batch and not the client', async (t) => {
+test('a malformed response fails its batch but not the client', async (t) => {
   await using cluster = await ready();
   reactions(cluster, 'lose');
 
@@ -155,7 +155,7 @@ test('without a node that lives, a write waits for one, and says so when it may 
   t.is(long.summary, 'done');
 });
 
-test('after a detour a refusal proves nothing: the network may have made a copy', async (t) => {
+test('a rejection of a routed request proves nothing, as the network may have duplicated it', async (t) => {
   await using cluster = await ready({ isRouted: true });
   cluster.reaction = () => ({ refuse: 'overloaded' });
 

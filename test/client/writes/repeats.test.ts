@@ -4,7 +4,7 @@ import { reactions, ready, writes } from '../conversation.js';
 import type { Reaction } from '../fake-cluster.js';
 import { watch } from '../watch.js';
 
-test('a write whose answer was lost is sent again and applied once (dissertation §6.3)', async (t) => {
+test('a write whose response was lost is resent and applied once (dissertation §6.3)', async (t) => {
   await using cluster = await ready();
   reactions(cluster, 'lose-answer');
 
@@ -16,7 +16,7 @@ test('a write whose answer was lost is sent again and applied once (dissertation
   t.deepEqual(writes(cluster), ['n1 2+1', 'n2 2+1']);
 });
 
-test('a copy of a write and a copy of its answer change nothing', async (t) => {
+test('a duplicated write and a duplicated response change nothing', async (t) => {
   await using cluster = await ready();
   reactions(cluster, 'copy', 'answer-twice');
 
@@ -30,7 +30,7 @@ test('a copy of a write and a copy of its answer change nothing', async (t) => {
   t.is(cluster.client.counters.pendingCalls, 0);
 });
 
-test('a late answer to the first attempt settles a write that was sent again', async (t) => {
+test('a late response to the first attempt settles a write that was resent', async (t) => {
   await using cluster = await ready();
   reactions(cluster, 'hold', 'hold');
 
@@ -68,7 +68,7 @@ for (const reason of passing) {
   });
 }
 
-test('the wait between refusals grows to 100 ms, with jitter', async (t) => {
+test('the backoff after rejections grows to 100 ms, with jitter', async (t) => {
   await using cluster = await ready();
   const at: number[] = [];
   cluster.reaction = () => {
@@ -118,7 +118,7 @@ test('a node that came back as another incarnation does not have what was sent t
   t.deepEqual(writes(cluster), ['n2 2+1']);
 });
 
-test('a hint makes a client look for what died', async (t) => {
+test('a leader hint makes a client check for requests sent to dead nodes', async (t) => {
   await using cluster = await ready();
   reactions(cluster, 'lose');
   const call = watch(cluster.client.set('k', 1));
@@ -160,7 +160,7 @@ test('what a node that stands still got after the death of the leader goes to th
   t.deepEqual(writes(cluster), ['n3 2+1']);
 });
 
-test('a new leader ends the wait for one (a leader killed under load)', async (t) => {
+test('a new leader wakes the calls that are waiting for one (a leader killed under load)', async (t) => {
   await using cluster = await ready();
   cluster.reaction = () => ({ refuse: 'no-leader' });
   const call = watch(cluster.client.set('k', 1));
@@ -175,7 +175,7 @@ test('a new leader ends the wait for one (a leader killed under load)', async (t
   t.deepEqual(writes(cluster), ['n3 2+1']);
 });
 
-test('many refusals at once make one wait', async (t) => {
+test('many simultaneous rejections cause a single backoff', async (t) => {
   await using cluster = await ready({ client: { batchMax: 1 } });
   reactions(cluster, ...Array.from({ length: 20 }, (): Reaction => ({ refuse: 'overloaded' })));
 
@@ -185,7 +185,7 @@ test('many refusals at once make one wait', async (t) => {
   t.true(calls.every(({ summary }) => summary === 'done'));
 });
 
-test('an answer ends the wait of those that were refused', async (t) => {
+test('a successful response cancels the backoff of rejected calls', async (t) => {
   await using cluster = await ready({ client: { batchMax: 1 } });
   reactions(
     cluster,
@@ -206,7 +206,7 @@ test('an answer ends the wait of those that were refused', async (t) => {
   t.is(writes(cluster).length, attempts + 1);
 });
 
-test('the late refusal of an attempt that was given up starts no other one', async (t) => {
+test('a late rejection of an abandoned attempt does not start another attempt', async (t) => {
   await using cluster = await ready();
   reactions(cluster, 'hold', 'hold');
   const call = watch(cluster.client.set('k', 1, { timeoutMs: 1_200 }));

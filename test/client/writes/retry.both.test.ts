@@ -28,7 +28,7 @@ test.serial('calls outlast a lost majority, and only their own limits end them',
   t.is((await late.settle()).done, await cluster.has('late'));
 });
 
-test.serial('close ends calls that would wait for ever, and does not wait itself', async (t) => {
+test.serial('close rejects calls that would wait forever, and does not wait itself', async (t) => {
   const cluster = await createCluster({ threads: 0, retry: true, requestTimeoutMs: 20 });
   await cluster.lock('l');
   await cluster.crash(['n1', 'n2'], { restart: false });
@@ -39,7 +39,7 @@ test.serial('close ends calls that would wait for ever, and does not wait itself
   await call;
 });
 
-test.serial('a waiter that has lost its place joins the line again', async (t) => {
+test.serial('a waiter that has lost its place rejoins the wait queue', async (t) => {
   await using cluster = await createCluster({ threads: 0, requestTimeoutMs: 60_000 });
   await using patient = await connect(await cluster.port(), { id: 'patient', retry: true });
   const first = await cluster.lock('l');
@@ -52,18 +52,21 @@ test.serial('a waiter that has lost its place joins the line again', async (t) =
   t.true((await second) > first.token + 1);
 });
 
-sized('a burst above outstandingMax waits, and one above its bytes is refused @slow', async (t) => {
-  const count = times(3_000, 200_000);
-  await using store = await openStore({ retry: true, outstandingMax: times(100, 65_536) });
+sized(
+  'a burst above outstandingMax waits, and one above the byte limit is rejected @slow',
+  async (t) => {
+    const count = times(3_000, 200_000);
+    await using store = await openStore({ retry: true, outstandingMax: times(100, 65_536) });
 
-  await Promise.all(Array.from({ length: count }, (_, at) => store.set(`key/${at}`, at)));
+    await Promise.all(Array.from({ length: count }, (_, at) => store.set(`key/${at}`, at)));
 
-  t.is(await store.count(), count);
-  await using small = await openStore({ retry: true, threads: 0, outstandingBytesMax: 4_096 });
-  const sets = Array.from({ length: 600 }, (_, at) => small.set(`key/${at}`, 'x'.repeat(100)));
-  const { reason } = (await Promise.allSettled(sets)).at(-1);
-  t.like(reason, { code: 'RAFT_OVERLOADED', retryable: true });
-});
+    t.is(await store.count(), count);
+    await using small = await openStore({ retry: true, threads: 0, outstandingBytesMax: 4_096 });
+    const sets = Array.from({ length: 600 }, (_, at) => small.set(`key/${at}`, 'x'.repeat(100)));
+    const { reason } = (await Promise.allSettled(sets)).at(-1);
+    t.like(reason, { code: 'RAFT_OVERLOADED', retryable: true });
+  },
+);
 
 sized('a lock outlasts a burst of writes under it, which keep their order @slow', async (t) => {
   const count = times(1_200, 30_000);
@@ -79,7 +82,7 @@ sized('a lock outlasts a burst of writes under it, which keep their order @slow'
   t.is(await store.get(`key/${(count - 1) % 7}`), count - 1);
 });
 
-test.serial('retry does not wait for what never passes by itself', async (t) => {
+test.serial('retry does not wait on an error that never clears on its own', async (t) => {
   await using store = await openStore({ retry: true, threads: 0, storeBytesMax: 2 ** 20 });
   await store.set('a', Buffer.alloc(500_000));
   await store.set('b', Buffer.alloc(500_000));

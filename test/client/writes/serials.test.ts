@@ -15,7 +15,7 @@ test('a pinned write that is stuck does not use up the serial window of the othe
   t.true(stuck.every(({ summary }) => summary === 'pending'));
 });
 
-test('no more serial numbers are under way than the nodes remember', async (t) => {
+test('no more serial numbers are in flight than the nodes remember', async (t) => {
   await using cluster = await ready({
     client: { serialWindowMax: 8, batchMax: 4 },
     store: { serialWindowMax: 8 },
@@ -74,7 +74,7 @@ test('a session that the nodes forgot is opened anew, and what was surely not do
   t.deepEqual(writes(cluster), ['n1 2+2', 'n1 1+2']);
 });
 
-test('one session follows one that expired, however many batches were under way', async (t) => {
+test('an expired session is replaced by one new session, however many batches were in flight', async (t) => {
   await using cluster = await ready({ client: { batchMax: 1 }, store: { sessionsMax: 1 } });
   cluster.apply(registration());
 
@@ -100,7 +100,7 @@ test('a write that was in doubt when its session expired is unknown, for ever', 
   t.is(next.summary, 'done');
 });
 
-test('batches of an expired session that were refused go into the next one', async (t) => {
+test('rejected batches of an expired session move to the next session', async (t) => {
   await using cluster = await ready({ client: { batchMax: 1 }, store: { sessionsMax: 1 } });
   reactions(cluster, 'answer', { refuse: 'overloaded' }, 'hold');
   cluster.apply(registration());
@@ -125,7 +125,7 @@ test('batches of an expired session that were refused go into the next one', asy
   t.is(cluster.requests.filter(isRegistration).length, 1);
 });
 
-test('each write tells the nodes from which serial number on an answer is awaited', async (t) => {
+test('each write carries the lowest serial number that still awaits a response', async (t) => {
   await using cluster = await ready({ client: { batchMax: 2 } });
   reactions(cluster, 'answer', 'hold', 'answer', 'answer');
 
@@ -144,7 +144,7 @@ test('each write tells the nodes from which serial number on an answer is awaite
   );
 });
 
-test('a write that was moved to a new session is rejected if it is refused there', async (t) => {
+test('a write that was moved to a new session fails as rejected if it is rejected there', async (t) => {
   await using cluster = await ready({ store: { sessionsMax: 1 } });
   cluster.apply(registration());
   let arrived = 0;

@@ -18,7 +18,7 @@ function verdictOf(option: Option<unknown>, given: object): string {
   }
 }
 
-test('each pair of options of a set is judged as its table says, also if it is inherited @slow', (t) => {
+test('each pair of set options is validated according to the table, even if inherited @slow', (t) => {
   const general = group(set.table as object);
   const singles = names.flatMap((name) => values.map((value) => ({ [name]: value })));
   const accepted = singles.filter((one) => verdictOf(general, one).startsWith('['));

@@ -36,7 +36,7 @@ const doneElsewhere = () =>
   });
 
 for (const end of ['throws', 'only reads']) {
-  test(`a transaction that ${end} is not done, even if its check gets no answer`, async (t) => {
+  test(`a transaction that ${end} is not applied, even if its check gets no response`, async (t) => {
     await using cluster = await ready();
     const { client } = cluster;
     const first = watch(
@@ -122,7 +122,7 @@ for (const [method, write] of Object.entries(writes)) {
     t.deepEqual((await settled(cluster, call)).value, notDone);
   });
 
-  test(`a ${method} that is under way at the close is unknown, and stays so`, async (t) => {
+  test(`the outcome of a ${method} in flight at close is unknown, and stays unknown`, async (t) => {
     await using cluster = await ready();
     reactions(cluster, 'lose-answer');
     const call = watch(write(cluster, new AbortController().signal));
@@ -181,7 +181,7 @@ test('the end of a lease is not called rejected, because the client asks for it 
   t.false(cluster.machine.entries().has('k'));
 });
 
-test('a repeat of a named write that reaches nobody is not called rejected', async (t) => {
+test('a retried idempotent write that reaches no node is not reported as rejected', async (t) => {
   await using cluster = await ready();
   const options = { once: { session: 'order 1', serial: 1 }, timeoutMs: 100 };
   await ended(cluster, cluster.client.increment('paid', 1, options));
@@ -194,7 +194,7 @@ test('a repeat of a named write that reaches nobody is not called rejected', asy
   t.deepEqual((await settled(cluster, repeat)).value, { done: true, revision: 3 });
 });
 
-test('a repeat of a named atomic write that settle has given up is told so', async (t) => {
+test('retrying an idempotent atomic write that settle abandoned reports an expired session', async (t) => {
   await using cluster = await ready();
   const options = { once: { session: 'order 1', serial: 1 }, timeoutMs: 100 };
   const write = () => cluster.client.atomic().set('a', 1).set('b', 1).commit(options);
@@ -206,7 +206,7 @@ test('a repeat of a named atomic write that settle has given up is told so', asy
   t.is((await ended(cluster, write())).summary, 'RAFT_SESSION_EXPIRED rejected');
 });
 
-test('the name of a write is refused for a write of another shape', async (t) => {
+test("reusing a write's session and serial number for a write of another shape is rejected", async (t) => {
   await using cluster = await ready();
   const options = { once: { session: 'order 1', serial: 1 } };
   await ended(cluster, cluster.client.set('a', 1, options));
@@ -216,7 +216,7 @@ test('the name of a write is refused for a write of another shape', async (t) =>
   t.is(other.summary, 'RAFT_INVALID_OPTION rejected');
 });
 
-test('a new name is refused at once when no more names can be remembered', async (t) => {
+test('a new session name is rejected immediately when no more names can be remembered', async (t) => {
   await using cluster = await ready({ store: { sessionsMax: 1, evictedNamesMax: 1 } });
   const pay = (session: string) =>
     ended(cluster, cluster.client.increment('paid', 1, { once: { session, serial: 1 } }));
