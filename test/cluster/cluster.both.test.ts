@@ -102,7 +102,7 @@ test.serial('leadership goes where it is sent (dissertation §3.10)', async (t) 
   await t.throwsAsync(cluster.transferLeadership('n9'), { code: 'RAFT_UNKNOWN_NODE' });
 });
 
-test.serial('events tell what happens to a node, in order', async (t) => {
+test.serial('events report what happens to a node, in order', async (t) => {
   // On a busy machine a thread may take longer to end than a short election timeout.
   await using cluster = await createCluster({
     electionTimeout: { minMs: 10_000, maxMs: 20_000 },
@@ -177,7 +177,7 @@ test.serial(
   },
 );
 
-soak('a transfer ends in time although the leader stands still', async (t) => {
+soak('a leadership transfer times out on schedule even if the leader hangs', async (t) => {
   const source = `import { getEnvironmentData } from 'node:worker_threads';
   export function createStateMachine() {
     return {

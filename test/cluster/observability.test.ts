@@ -26,7 +26,7 @@ test.serial('the metrics follow the text format of Prometheus', async (t) => {
   t.regex(text, /^balsa_node_commands_applied_total\{.*node="n1"\} [1-9]/m);
 });
 
-test.serial('diagnostics_channel tells of events and calls', async (t) => {
+test.serial('events and calls are published on diagnostics_channel', async (t) => {
   const events: { readonly event: ClusterEvent }[] = [];
   const calls: unknown[] = [];
   const hear = (message: unknown): unknown => events.push(message as (typeof events)[number]);

@@ -34,7 +34,7 @@ for (const threads of [0, 1]) {
     t.is(await cluster.get('k', { node: second as string, consistency: 'stale' }), 3);
   });
 
-  soak(`${where}, all nodes can die at once and lose nothing`, async (t) => {
+  soak(`${where}, all nodes can die simultaneously without losing data`, async (t) => {
     await using cluster = await createCluster({ ...quick, threads });
     for (let round = 1; round <= 5; round += 1) {
       await cluster.set('round', round);
@@ -215,7 +215,7 @@ for (const threads of [0, 1, 2]) {
   });
 }
 
-test.serial('more threads than nodes are refused', async (t) => {
+test.serial('a configuration with more threads than nodes is rejected', async (t) => {
   await t.throwsAsync(createCluster({ threads: 4 }), { code: 'RAFT_INVALID_OPTION' });
 });
 

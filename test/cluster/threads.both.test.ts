@@ -88,7 +88,7 @@ soak('clients that come and go leave no memory behind', async (t) => {
   t.true(grownMebibytes < 200, `${grownMebibytes} MiB for 100 clients`);
 });
 
-soak('a port of a cluster that was closed is refused at once', async (t) => {
+soak('a port of a closed cluster is rejected immediately', async (t) => {
   const cluster = await createCluster(quick);
   const port = await cluster.port();
   await cluster.close();
@@ -141,7 +141,7 @@ soak('a process that embeds a cluster does not exit before its work is done', as
   t.is(stdout, 'read 1\n');
 });
 
-soak('a process that fails with a cluster open ends, and its threads with it', async (t) => {
+soak('a process that fails with a cluster open exits, along with its threads', async (t) => {
   const failed = await t.throwsAsync(
     run(process.execPath, [fileURLToPath(fixture('embedding.js')), 'throws']),
   );

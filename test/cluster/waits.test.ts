@@ -22,7 +22,7 @@ const level = {
   nodes: ['n1', 'n2'].map((id) => ({ id, state: 'running', lastApplied: 7, lastLogIndex: 7 })),
 };
 
-test('waiting for nodes that never stand at one index ends in time', async (t) => {
+test('waiting for nodes that never converge on one index times out', async (t) => {
   let inspections = 0;
   // Under constant writes, two nodes are level at every look, and differ when they are asked.
   const waits = waitsFor(level, () => ({ ...same, lastApplied: ++inspections }));

@@ -73,7 +73,7 @@ test('every example that is a file has a test that runs it', (t) => {
   ]);
 });
 
-soak('the HTTP server keeps a session over a restart, and ends at SIGTERM', async (t) => {
+soak('the HTTP server keeps a session across a restart, and exits on SIGTERM', async (t) => {
   const project = projectOf(t);
   const first = await serve(t, project);
   const response = await first.visit();
@@ -87,7 +87,7 @@ soak('the HTTP server keeps a session over a restart, and ends at SIGTERM', asyn
   t.is(await second.stop(), 0);
 });
 
-soak('the pool counts every visit, and ends with the error of a job', async (t) => {
+soak('the pool counts every visit, and exits with the error of a failed job', async (t) => {
   const project = projectOf(t);
   t.is(await node(project, 'main.mjs'), 'hits/ 2\nhits/about 1\n');
 

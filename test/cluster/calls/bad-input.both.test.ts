@@ -61,7 +61,7 @@ const badFaults: readonly (readonly [string, DiskFaults])[] = [
   ['faults.stallMs', { stallMs: -1 }],
 ];
 
-test.serial('faults that no disk can have are refused by name', async (t) => {
+test.serial('invalid disk faults are rejected with an error that names the option', async (t) => {
   await using cluster = await createCluster({ ...quick, size: 1, threads: 0 });
 
   for (const [option, faults] of badFaults) {
@@ -71,13 +71,16 @@ test.serial('faults that no disk can have are refused by name', async (t) => {
 });
 
 for (const [option, options] of badOptions) {
-  test.serial(`createCluster(${JSON.stringify(options)}) is refused by name`, async (t) => {
-    const error = await t.throwsAsync(createCluster(options), { instanceOf: RaftError });
+  test.serial(
+    `createCluster(${JSON.stringify(options)}) rejects with an error that names the option`,
+    async (t) => {
+      const error = await t.throwsAsync(createCluster(options), { instanceOf: RaftError });
 
-    t.is((error as RaftError).code, 'RAFT_INVALID_OPTION');
-    t.is((error as RaftError).details.option, option);
-    t.regex(error?.message ?? '', /expected/);
-  });
+      t.is((error as RaftError).code, 'RAFT_INVALID_OPTION');
+      t.is((error as RaftError).details.option, option);
+      t.regex(error?.message ?? '', /expected/);
+    },
+  );
 }
 
 test.serial('every bad call is one clear rejection and leaves no trace', async (t) => {
@@ -177,7 +180,7 @@ test.serial(
 );
 
 test.serial(
-  'one call more than may be under way is refused at once, the others are done',
+  'one call beyond the in-flight limit is rejected immediately, and the others complete',
   async (t) => {
     await using cluster = await createCluster({ ...quick, outstandingMax: 10, threads: 0 });
 

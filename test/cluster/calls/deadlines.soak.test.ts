@@ -16,20 +16,23 @@ function calendarOf(t: ExecutionContext): (aheadMs: number) => void {
   return (aheadMs) => Object.assign(Date, { now: () => now() + aheadMs });
 }
 
-test.serial('a key ends although no leader lasts as long as its time, and not early', async (t) => {
-  await using cluster = await createCluster(patient);
-  const startMs = systemClock.nowMs();
-  await cluster.set('token', 1, { ttlMs: 1_500 });
+test.serial(
+  'a key expires, and not early, even if no leader lasts as long as its TTL',
+  async (t) => {
+    await using cluster = await createCluster(patient);
+    const startMs = systemClock.nowMs();
+    await cluster.set('token', 1, { ttlMs: 1_500 });
 
-  do {
-    const leader = await cluster.waitForLeader({ timeoutMs: 60_000 });
-    await cluster.crash(leader, { restart: false });
-    await cluster.restart(leader);
-    await cluster.set('other', 1);
-  } while ((await cluster.get('token')) !== undefined);
+    do {
+      const leader = await cluster.waitForLeader({ timeoutMs: 60_000 });
+      await cluster.crash(leader, { restart: false });
+      await cluster.restart(leader);
+      await cluster.set('other', 1);
+    } while ((await cluster.get('token')) !== undefined);
 
-  t.true(systemClock.nowMs() - startMs >= 1_500);
-});
+    t.true(systemClock.nowMs() - startMs >= 1_500);
+  },
+);
 
 test.serial('the time in which the store is closed counts, also for an export', async (t) => {
   const [dataDir, path] = [directoryOf(t), join(directoryOf(t), 'export')];
@@ -53,7 +56,7 @@ test.serial('the time in which the store is closed counts, also for an export', 
   }
 });
 
-test.serial('a correction ends no key, not even at the next start', async (t) => {
+test.serial('a wall clock correction expires no key, not even at the next start', async (t) => {
   const options = { ...patient, dataDir: directoryOf(t) };
   const setCalendar = calendarOf(t);
   {
@@ -68,22 +71,25 @@ test.serial('a correction ends no key, not even at the next start', async (t) =>
   t.is(await cluster.get('token'), 1);
 });
 
-test.serial('the time of a custom machine follows the calendar, but never back', async (t) => {
-  const setCalendar = calendarOf(t);
-  await using cluster = await createCluster({ ...patient, stateMachine });
-  await cluster.set('token', 1, { ttlMs: hourMs });
-  const hoursAhead: number[] = [];
-  const startMs = Date.now();
+test.serial(
+  "a custom state machine's time follows the wall clock, but never goes backwards",
+  async (t) => {
+    const setCalendar = calendarOf(t);
+    await using cluster = await createCluster({ ...patient, stateMachine });
+    await cluster.set('token', 1, { ttlMs: hourMs });
+    const hoursAhead: number[] = [];
+    const startMs = Date.now();
 
-  for (const hours of [0, 5, 2, 7]) {
-    setCalendar(hours * hourMs);
-    const { result } = await cluster.submit('now');
-    hoursAhead.push(Math.abs(Math.round(((result as number) - startMs) / hourMs)));
-  }
+    for (const hours of [0, 5, 2, 7]) {
+      setCalendar(hours * hourMs);
+      const { result } = await cluster.submit('now');
+      hoursAhead.push(Math.abs(Math.round(((result as number) - startMs) / hourMs)));
+    }
 
-  t.deepEqual(hoursAhead, [0, 5, 5, 7]);
-  t.is(await cluster.get('token'), 1);
-});
+    t.deepEqual(hoursAhead, [0, 5, 5, 7]);
+    t.is(await cluster.get('token'), 1);
+  },
+);
 
 test.serial('a key whose deadline has long passed is not read from a dead cluster', async (t) => {
   await using cluster = await createCluster(patient);

@@ -50,20 +50,23 @@ for (const [what, hurt] of [
     async (cluster: Cluster) => cluster.crash(await cluster.waitForLeader()),
   ],
 ] as const) {
-  test.serial(`a thread that dies${what} loses its lock and its keys at once @slow`, async (t) => {
-    await using cluster = await createCluster(quick);
-    const worker = await holder(t, cluster, dayMs);
-    const next = cluster.lock('report', { ttlMs: dayMs });
+  test.serial(
+    `a thread that dies${what} loses its lock and its keys immediately @slow`,
+    async (t) => {
+      await using cluster = await createCluster(quick);
+      const worker = await holder(t, cluster, dayMs);
+      const next = cluster.lock('report', { ttlMs: dayMs });
 
-    await Promise.all([worker.terminate(), hurt(cluster)]);
+      await Promise.all([worker.terminate(), hurt(cluster)]);
 
-    await using lock = await next;
-    t.is(lock.name, 'report');
-    await isGone(cluster, 'holder');
-  });
+      await using lock = await next;
+      t.is(lock.name, 'report');
+      await isGone(cluster, 'holder');
+    },
+  );
 }
 
-soak('what a thread of another run held ends with the time of its lease', async (t) => {
+soak('locks and keys held by a thread of an earlier run expire with its lease', async (t) => {
   const dataDir = directoryOf(t);
   {
     await using cluster = await createCluster({ ...quick, dataDir });

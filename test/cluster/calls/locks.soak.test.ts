@@ -5,7 +5,7 @@ import test from 'ava';
 import { createCluster } from '../../../src/index.js';
 import { until } from '../../support/until.js';
 
-test('a lock that was released while no node could hear it is free soon afterwards', async (t) => {
+test('a lock released while no node was reachable becomes free soon afterwards', async (t) => {
   await using cluster = await createCluster({ requestTimeoutMs: 300 });
   const lock = await cluster.lock('x');
   for (const id of cluster.nodes) await cluster.crash(id);
@@ -40,7 +40,7 @@ test.serial('10,000 waiters get a lock in their order, for two writes each', asy
   t.deepEqual(await cluster.locks(), []);
 });
 
-test('a waiter and a holder find out by themselves if the news for them is lost', async (t) => {
+test('a waiter and a holder discover a lock change on their own if its notification is lost', async (t) => {
   await using cluster = await createCluster({ requestTimeoutMs: 60_000 });
   const first = await cluster.lock('x');
   const waiting = cluster.lock('x');
@@ -55,7 +55,7 @@ test('a waiter and a holder find out by themselves if the news for them is lost'
   t.true(Number((await cluster.metrics()).network['dropped']) > 0);
 });
 
-test('a lock and its line outlive leaders', async (t) => {
+test('a lock and its wait queue survive leader changes', async (t) => {
   await using cluster = await createCluster({ requestTimeoutMs: 60_000 });
   const order: number[] = [];
 
@@ -74,7 +74,7 @@ test('a lock and its line outlive leaders', async (t) => {
 });
 
 for (const method of ['lock', 'lease'] as const) {
-  test(`a ${method} whose answer was lost does not stay behind`, async (t) => {
+  test(`a ${method} whose response was lost is not leaked`, async (t) => {
     await using cluster = await createCluster({ requestTimeoutMs: 60_000 });
     await cluster.set('session', 1);
     const leader = await cluster.waitForLeader();

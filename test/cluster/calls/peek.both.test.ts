@@ -82,22 +82,25 @@ for (const [what, hurt] of Object.entries(faults)) {
   });
 }
 
-test.serial('without a leader peek says so at once, and get waits for the next one', async (t) => {
-  await using cluster = await createCluster({ ...quick, autostart: false });
-  t.throws(() => cluster.peek('count'), tryGet);
-  await cluster.restart('all');
-  await cluster.set('count', 1);
-  t.is(cluster.peek('count'), 1);
+test.serial(
+  'without a leader, peek says so immediately and get waits for the next leader',
+  async (t) => {
+    await using cluster = await createCluster({ ...quick, autostart: false });
+    t.throws(() => cluster.peek('count'), tryGet);
+    await cluster.restart('all');
+    await cluster.set('count', 1);
+    t.is(cluster.peek('count'), 1);
 
-  const resigned = cluster.once('leader-stepped-down');
-  const fault = cluster.isolate('all');
-  await resigned;
+    const resigned = cluster.once('leader-stepped-down');
+    const fault = cluster.isolate('all');
+    await resigned;
 
-  t.throws(() => cluster.peek('count'), tryGet);
-  const late = cluster.get('count');
-  fault.release();
-  t.is(await late, 1);
-});
+    t.throws(() => cluster.peek('count'), tryGet);
+    const late = cluster.get('count');
+    fault.release();
+    t.is(await late, 1);
+  },
+);
 
 soak('what was on disk can be read without a message after a restart', async (t) => {
   const dataDir = directoryOf(t);

@@ -44,7 +44,7 @@ test('the empty key survives a snapshot, also if it was deleted in between', asy
   t.deepEqual(await heir.getMany(['', 'last']), ['again', 2]);
 });
 
-test('setMany accepts as many keys as fit into a log entry, and refuses more whole', async (t) => {
+test('setMany accepts as many keys as fit in a log entry, and rejects a larger call entirely', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0 });
   const pairs = (length: number) => Array.from({ length }, (_, at) => [`m${at}`, at] as const);
 

@@ -18,26 +18,29 @@ async function valuesOf(watch: AsyncIterable<RevisionChanges>, last: number): Pr
   return values;
 }
 
-test.serial('a watch goes on without a gap or a repeat, whatever happens to leaders', async (t) => {
-  await using cluster = await createCluster(quick);
-  await using client = await connect(await cluster.port());
-  const faults: readonly ((cluster: Cluster) => Promise<unknown>)[] = [
-    async () => cluster.crash(await cluster.waitForLeader()),
-    async () => cluster.isolate(await cluster.waitForLeader()),
-    async () => cluster.heal(),
-    () => cluster.restart('all'),
-  ];
-  const last = 25 * faults.length;
-  const seen = Promise.all([cluster, client].map((store) => valuesOf(store.watch('n'), last)));
+test.serial(
+  'a watch continues without gaps or duplicates, whatever happens to leaders',
+  async (t) => {
+    await using cluster = await createCluster(quick);
+    await using client = await connect(await cluster.port());
+    const faults: readonly ((cluster: Cluster) => Promise<unknown>)[] = [
+      async () => cluster.crash(await cluster.waitForLeader()),
+      async () => cluster.isolate(await cluster.waitForLeader()),
+      async () => cluster.heal(),
+      () => cluster.restart('all'),
+    ];
+    const last = 25 * faults.length;
+    const seen = Promise.all([cluster, client].map((store) => valuesOf(store.watch('n'), last)));
 
-  for (let n = 1; n <= last; n += 1) {
-    if (n % 25 === 5) await faults[Math.floor(n / 25)]?.(cluster);
-    await client.set('n', n);
-  }
+    for (let n = 1; n <= last; n += 1) {
+      if (n % 25 === 5) await faults[Math.floor(n / 25)]?.(cluster);
+      await client.set('n', n);
+    }
 
-  const all = Array.from({ length: last }, (_, at) => at + 1);
-  t.deepEqual(await seen, [all, all]);
-});
+    const all = Array.from({ length: last }, (_, at) => at + 1);
+    t.deepEqual(await seen, [all, all]);
+  },
+);
 
 test.serial(
   'a watch without changes outlives the history of the others, and a leader',
@@ -65,7 +68,7 @@ test.serial(
   },
 );
 
-test.serial('a cluster that closes in the middle of watches ends all of them', async (t) => {
+test.serial('closing a cluster terminates all of its active watches', async (t) => {
   const cluster = await createCluster({ ...quick, name: 'closing' });
   const [client, handle] = [
     await connect(await cluster.port()),
@@ -108,7 +111,7 @@ test.serial('a watch at a node has a change only when that node has it', async (
   t.deepEqual(await atNode, [1]);
 });
 
-test.serial('a watch at a node ends when that node dies', async (t) => {
+test.serial('a watch pinned to a node terminates when that node dies', async (t) => {
   await using cluster = await createCluster(quick);
   const next = cluster.watch('n', { node: 'n3' }).next();
   const ended = t.throwsAsync(next, { code: 'RAFT_NODE_DOWN' });

@@ -115,7 +115,7 @@ soak('writes in a restored cluster are not taken for those of older clients', as
   ]);
 });
 
-soak('a file that is damaged, foreign or newer founds nothing', async (t) => {
+soak('a damaged, foreign or newer file does not bootstrap a cluster', async (t) => {
   const directory = directoryOf(t);
   const file = join(directory, 'backup');
   {
@@ -198,7 +198,7 @@ soak('an export that is aborted while it is written leaves no file', async (t) =
   t.deepEqual(readdirSync(directory), ['again']);
 });
 
-soak('an export ends although the leader stands still, and leaves nothing', async (t) => {
+soak('an export terminates even if the leader hangs, and leaves nothing behind', async (t) => {
   t.timeout(hangMs);
   const directory = directoryOf(t);
   const goOn = join(directoryOf(t), 'go-on');
@@ -231,18 +231,21 @@ soak('an export ends although the leader stands still, and leaves nothing', asyn
   t.deepEqual(readdirSync(directory), ['backup']);
 });
 
-soak('an export removes what killed ones left beside it, and nothing else', async (t) => {
-  const directory = directoryOf(t);
-  await using cluster = await createCluster({ ...small, size: 1 });
-  // The number of no process: beyond what a system gives.
-  const left = markedName('backup.part').replace(/~\d+~/, '~4194305~');
-  const [underWay, other] = [markedName('backup.part'), 'backup.part'];
-  for (const name of [left, underWay, other]) writeFileSync(join(directory, name), '');
+soak(
+  'an export removes the partial files of killed exports next to it, and nothing else',
+  async (t) => {
+    const directory = directoryOf(t);
+    await using cluster = await createCluster({ ...small, size: 1 });
+    // The number of no process: beyond what a system gives.
+    const left = markedName('backup.part').replace(/~\d+~/, '~4194305~');
+    const [underWay, other] = [markedName('backup.part'), 'backup.part'];
+    for (const name of [left, underWay, other]) writeFileSync(join(directory, name), '');
 
-  await cluster.exportSnapshot(join(directory, 'backup'));
+    await cluster.exportSnapshot(join(directory, 'backup'));
 
-  t.deepEqual(readdirSync(directory).sort(), ['backup', other, underWay].sort());
-});
+    t.deepEqual(readdirSync(directory).sort(), ['backup', other, underWay].sort());
+  },
+);
 
 soak('an export that cannot be written fails alone: its node goes on', async (t) => {
   const directory = directoryOf(t);
@@ -262,7 +265,7 @@ soak('an export that cannot be written fails alone: its node goes on', async (t)
   t.true(existsSync(join(directory, 'backup')));
 });
 
-soak('an export works when no node can write a snapshot of its own', async (t) => {
+soak('an export works when no node can write its own snapshot', async (t) => {
   const restoreFrom = join(directoryOf(t), 'backup');
   const dataDir = directoryOf(t);
   await using cluster = await createCluster({ dataDir });

@@ -77,27 +77,30 @@ class CountingDisk extends SimulatedDisk {
   }
 }
 
-sized('a start that fails has a code and leaves no file open, whatever the disk refuses', (t) => {
-  const codes = new Map<string, number>();
-  for (const seed of seedsOf('failing disks', { quick: 40, full: 400, first: 0 })) {
-    const disk = new CountingDisk();
-    const faulty = new FaultyFileSystem(disk, () => {});
-    if (seed % 2 === 1) openAll(disk);
-    faulty.faults = { seed, errorChance: 0.03 };
-    let code = 'opened';
-    try {
-      openAll(faulty);
-    } catch (error) {
-      code = String((error as { code: string }).code);
+sized(
+  'a failed start has an error code and leaves no file open, whichever disk operation fails',
+  (t) => {
+    const codes = new Map<string, number>();
+    for (const seed of seedsOf('failing disks', { quick: 40, full: 400, first: 0 })) {
+      const disk = new CountingDisk();
+      const faulty = new FaultyFileSystem(disk, () => {});
+      if (seed % 2 === 1) openAll(disk);
+      faulty.faults = { seed, errorChance: 0.03 };
+      let code = 'opened';
+      try {
+        openAll(faulty);
+      } catch (error) {
+        code = String((error as { code: string }).code);
+      }
+      codes.set(code, (codes.get(code) ?? 0) + 1);
+      t.is(disk.opened.size, 0, `seed ${seed}: ${code}`);
     }
-    codes.set(code, (codes.get(code) ?? 0) + 1);
-    t.is(disk.opened.size, 0, `seed ${seed}: ${code}`);
-  }
 
-  t.deepEqual([...codes.keys()].sort(), ['RAFT_STORAGE_FAILED', 'opened']);
-});
+    t.deepEqual([...codes.keys()].sort(), ['RAFT_STORAGE_FAILED', 'opened']);
+  },
+);
 
-test('the directory of another cluster is refused for its node alone', (t) => {
+test('a directory from another cluster is rejected for that node only', (t) => {
   const disk = new SimulatedDisk();
   openAll(disk);
   const identity = readIdentity(disk, '/d/n2') as Identity;
@@ -164,7 +167,7 @@ soak(
 );
 
 sized(
-  'a restore that fails has a code and leaves no file open, whatever the disk refuses @slow',
+  'a failed restore has an error code and leaves no file open, whichever disk call fails @slow',
   (t) => {
     const outcomes = new Set<string>();
     for (const seed of seedsOf('failing disks', { quick: 40, full: 400, first: 0 })) {

@@ -74,7 +74,7 @@ soak('a node that crashes reads its directory and catches up', async (t) => {
   t.deepEqual(await cluster.getMany(['before', 'after']), [1, 2]);
 });
 
-soak('each node can have a directory of its own, and its own name for it', async (t) => {
+soak('each node can have its own directory with a custom name', async (t) => {
   const root = directoryOf(t);
   const dataDir = { a: join(root, 'disk-1'), b: join(root, 'disk-2'), c: join(root, 'disk-3') };
   {
@@ -196,7 +196,7 @@ soak('without a majority of directories a cluster does not open, and says why', 
   await t.throwsAsync(() => createCluster({ dataDir }), { code: 'RAFT_STORAGE_LOST' });
 });
 
-soak('a directory of another cluster, or of another node, is refused', async (t) => {
+soak('a directory of another cluster or another node is rejected', async (t) => {
   const dataDir = directoryOf(t);
   const other = directoryOf(t);
   await (await createCluster({ dataDir })).close();
@@ -214,15 +214,20 @@ soak('a directory of another cluster, or of another node, is refused', async (t)
   t.regex(failure?.message ?? '', /belongs to n3 of cluster/);
 });
 
-soak('a cluster is not opened with other nodes than it was founded with', async (t) => {
-  const dataDir = directoryOf(t);
-  await (await createCluster({ dataDir })).close();
+soak(
+  'a cluster cannot be opened with nodes other than those it was bootstrapped with',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await (await createCluster({ dataDir })).close();
 
-  const options = { dataDir, size: 5 };
-  const error = await t.throwsAsync(() => createCluster(options), { code: 'RAFT_INVALID_OPTION' });
+    const options = { dataDir, size: 5 };
+    const error = await t.throwsAsync(() => createCluster(options), {
+      code: 'RAFT_INVALID_OPTION',
+    });
 
-  t.like(error, { details: { option: 'nodes' } });
-});
+    t.like(error, { details: { option: 'nodes' } });
+  },
+);
 
 test.serial(
   'the second cluster on a data directory gets a clear error; the first one is unharmed @slow',
@@ -307,7 +312,7 @@ for (const [option, value] of [
   ['syncIntervalMs', 0],
   ['syncIntervalMs', 1.5],
 ] as const) {
-  test.serial(`createCluster refuses ${option} ${JSON.stringify(value)}`, async (t) => {
+  test.serial(`createCluster rejects ${option} ${JSON.stringify(value)}`, async (t) => {
     const options = { [option]: value } as object;
 
     const error = await t.throwsAsync(() => createCluster(options), {
@@ -318,7 +323,7 @@ for (const [option, value] of [
   });
 }
 
-test.serial('a name that would lead out of the data directory is refused', async (t) => {
+test.serial('a name that would escape the data directory is rejected', async (t) => {
   const options = { dataDir: directoryOf(t), nodes: ['..', 'n2', 'n3'] };
 
   await t.throwsAsync(() => createCluster(options), { code: 'RAFT_INVALID_OPTION' });

@@ -71,7 +71,7 @@ test.serial('a full disk leaves nothing behind, and what was there before', asyn
   t.true(reader.read().equals(Buffer.alloc(3 * 2 ** 19, 7)));
 });
 
-test.serial('more exports than a node runs at once wait for their turn', async (t) => {
+test.serial("exports beyond a node's concurrency limit are queued", async (t) => {
   const directory = directoryOf(t);
   await using cluster = await createCluster({ size: 1, threads: 0 });
   await cluster.set('k', 1);

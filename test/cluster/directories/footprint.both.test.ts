@@ -41,7 +41,7 @@ soak('one key takes a few MiB after many writes, and the store goes on from ther
   t.deepEqual(await cluster.get('longer than the segment'), longest);
 });
 
-soak('an emptied store gives its room back when it closes', async (t) => {
+soak('an emptied store frees its disk space when it closes', async (t) => {
   const dataDir = directoryOf(t);
   {
     await using cluster = await createCluster({ dataDir, ...patient });

@@ -78,27 +78,33 @@ test.serial('a full disk accepts the calls whose reserveBytes pay for them', asy
   t.like(await take({ reserveBytes: 1 }), { moved: [{ key: 'doing/1' }] });
 });
 
-test.serial('a disk that others have filled serves deletes, and gets room back', async (t) => {
-  const dataDir = directoryOf(t);
-  await using cluster = await createCluster({ ...patient, dataDir, threads: 0 });
-  for (let at = 0; at < 100; at += 1) await cluster.set(`file/${at}`, value);
-  await cluster.set('order', 'paid');
-  const before = bytesIn(join(dataDir, 'n1'));
+test.serial(
+  'a store on a disk that others have filled serves deletes and reclaims space',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await using cluster = await createCluster({ ...patient, dataDir, threads: 0 });
+    for (let at = 0; at < 100; at += 1) await cluster.set(`file/${at}`, value);
+    await cluster.set('order', 'paid');
+    const before = bytesIn(join(dataDir, 'n1'));
 
-  await cluster.disk(cluster.nodes, { freeBytes: 0 });
-  const [, error] = await fill(cluster);
-  const together = await Promise.allSettled([cluster.set('new', value), cluster.delete('file/0')]);
-  await t.throwsAsync(cluster.setMany([['new', 1]]), full);
-  await cluster.delete({ prefix: 'file/' });
-  await cluster.set('again', value);
+    await cluster.disk(cluster.nodes, { freeBytes: 0 });
+    const [, error] = await fill(cluster);
+    const together = await Promise.allSettled([
+      cluster.set('new', value),
+      cluster.delete('file/0'),
+    ]);
+    await t.throwsAsync(cluster.setMany([['new', 1]]), full);
+    await cluster.delete({ prefix: 'file/' });
+    await cluster.set('again', value);
 
-  t.like(error, full);
-  t.like(together, [{ reason: full }, { status: 'fulfilled' }]);
-  t.deepEqual(await cluster.getMany(['order', 'new', 'file/1']), ['paid', undefined, undefined]);
-  await cluster.waitForConverged();
-  await cluster.close();
-  t.true(bytesIn(join(dataDir, 'n1')) < before / 2);
-});
+    t.like(error, full);
+    t.like(together, [{ reason: full }, { status: 'fulfilled' }]);
+    t.deepEqual(await cluster.getMany(['order', 'new', 'file/1']), ['paid', undefined, undefined]);
+    await cluster.waitForConverged();
+    await cluster.close();
+    t.true(bytesIn(join(dataDir, 'n1')) < before / 2);
+  },
+);
 
 test.serial(
   'a store without a snapshot can keep half of its data when others fill the disk',
@@ -144,7 +150,7 @@ for (const megabytes of [3, 4, 5]) {
   );
 }
 
-test.serial('refused writes take no room, however many come', async (t) => {
+test.serial('rejected writes use no disk space, however many there are', async (t) => {
   await using cluster = await createCluster({ ...patient, dataDir: directoryOf(t), threads: 0 });
   await cluster.disk(cluster.nodes, { freeBytes: 0 });
   await fill(cluster);
@@ -155,7 +161,7 @@ test.serial('refused writes take no room, however many come', async (t) => {
   t.like(await cluster.waitForConverged(), { lastApplied });
 });
 
-test.serial('writes go on by themselves when the disk has room again', async (t) => {
+test.serial('writes resume automatically when the disk has space again', async (t) => {
   const options = { ...patient, dataDir: directoryOf(t), size: 1, threads: 0 };
   await using cluster = await createCluster(options);
   const warned = cluster.once('store-nearly-full');

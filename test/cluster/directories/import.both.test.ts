@@ -114,7 +114,7 @@ soak('an import that fails changes nothing, and leaves nothing behind', async (t
   t.is(await cluster.get('k0'), 'changed');
 });
 
-soak('an export of another codec is refused', async (t) => {
+soak('an export with a different codec is rejected', async (t) => {
   await using source = await createCluster({ ...quick, codec: 'json' });
   await using cluster = await createCluster(quick);
 

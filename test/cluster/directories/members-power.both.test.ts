@@ -182,23 +182,29 @@ sized(
   },
 );
 
-sized('power lost while the last founder leaves its own path: that still leads on', (t) => {
-  const [disk, founders] = [new SimulatedDisk(), { a: '/1' }];
-  const storage = onDisk(disk);
-  run(new NodeDirectories({ directories: founders, newClusterId: 'old', storage }).admitAll(disk));
-  const keeper = new MembershipRecorder({ founders, isPerNode: true }, founders, storage);
-  keeper.clusterId = 'old';
-  disk.makeDirectory('/2');
-  const both = rosterWith(['a'], { founders: ['a'], nodes: ['a', 'b'] });
-  run(keeper.add(disk, { nodeId: 'b', directory: '/2' }, both));
+sized(
+  'after a power loss while removing the last initial member, its path still finds the cluster',
+  (t) => {
+    const [disk, founders] = [new SimulatedDisk(), { a: '/1' }];
+    const storage = onDisk(disk);
+    run(
+      new NodeDirectories({ directories: founders, newClusterId: 'old', storage }).admitAll(disk),
+    );
+    const keeper = new MembershipRecorder({ founders, isPerNode: true }, founders, storage);
+    keeper.clusterId = 'old';
+    disk.makeDirectory('/2');
+    const both = rosterWith(['a'], { founders: ['a'], nodes: ['a', 'b'] });
+    run(keeper.add(disk, { nodeId: 'b', directory: '/2' }, both));
 
-  const remove = (): void => run(keeper.remove(disk, 'a', rosterWith(['b'], { founders: ['a'] })));
+    const remove = (): void =>
+      run(keeper.remove(disk, 'a', rosterWith(['b'], { founders: ['a'] })));
 
-  for (const { left } of cutsDuring(disk, remove)) {
-    t.is(lookUp(left, founders).clusters[0]?.directories['b'], '/2');
-  }
-  t.deepEqual(disk.list('/1'), ['members.json']);
-});
+    for (const { left } of cutsDuring(disk, remove)) {
+      t.is(lookUp(left, founders).clusters[0]?.directories['b'], '/2');
+    }
+    t.deepEqual(disk.list('/1'), ['members.json']);
+  },
+);
 
 /** Five nodes of which n1 and n2 are left. The log of n2 is shorter, and of a later term. */
 function withoutMajority(): SimulatedDisk {
@@ -263,7 +269,7 @@ sized(
   },
 );
 
-test('a roster with a flipped bit does not count', (t) => {
+test('a membership record with a flipped bit is ignored', (t) => {
   const disk = new SimulatedDisk();
   start(disk);
   replace(disk, () => {});

@@ -33,27 +33,30 @@ soak('the options of the founding, and the present nodes, open a changed cluster
   await t.throwsAsync(createCluster({ dataDir, size: 2, nodes: 3 }), invalid);
 });
 
-soak('a cluster opens when no founder is left, and old directories disturb nothing', async (t) => {
-  const [dataDir, backup] = [directoryOf(t), directoryOf(t)];
-  await withCluster({ dataDir, size: 2 }, (cluster) => cluster.set('k', 'old'));
-  cpSync(dataDir, backup, { recursive: true });
-  await withCluster({ dataDir }, async (cluster) => {
-    await cluster.removeNode('n2');
-    await cluster.replaceNode('n1');
-    await cluster.set('k', 'new');
-  });
-  t.deepEqual(readdirSync(dataDir).sort(), ['members.json', 'n3']);
-  t.is(await contentsOf({ dataDir, size: 2 }), 'n3: new');
+soak(
+  'a cluster opens when no initial member is left, and stale directories do not interfere',
+  async (t) => {
+    const [dataDir, backup] = [directoryOf(t), directoryOf(t)];
+    await withCluster({ dataDir, size: 2 }, (cluster) => cluster.set('k', 'old'));
+    cpSync(dataDir, backup, { recursive: true });
+    await withCluster({ dataDir }, async (cluster) => {
+      await cluster.removeNode('n2');
+      await cluster.replaceNode('n1');
+      await cluster.set('k', 'new');
+    });
+    t.deepEqual(readdirSync(dataDir).sort(), ['members.json', 'n3']);
+    t.is(await contentsOf({ dataDir, size: 2 }), 'n3: new');
 
-  cpSync(backup, dataDir, { recursive: true });
-  const before = filesBelow(join(dataDir, 'n1'));
+    cpSync(backup, dataDir, { recursive: true });
+    const before = filesBelow(join(dataDir, 'n1'));
 
-  t.is(await contentsOf({ dataDir, size: 2 }), 'n3: new');
-  t.deepEqual(filesBelow(join(dataDir, 'n1')), before);
-  await withCluster({ dataDir }, async (cluster) => {
-    await t.throwsAsync(cluster.addNode('n1', { dataDir: directoryOf(t) }), invalid);
-  });
-});
+    t.is(await contentsOf({ dataDir, size: 2 }), 'n3: new');
+    t.deepEqual(filesBelow(join(dataDir, 'n1')), before);
+    await withCluster({ dataDir }, async (cluster) => {
+      await t.throwsAsync(cluster.addNode('n1', { dataDir: directoryOf(t) }), invalid);
+    });
+  },
+);
 
 soak('with a path for each node, the first paths lead to the present nodes', async (t) => {
   const root = directoryOf(t);
@@ -76,21 +79,24 @@ soak('with a path for each node, the first paths lead to the present nodes', asy
   t.is(await peer.get('k'), 2);
 });
 
-soak('a dataDir whose nodes are all elsewhere never founds an empty cluster', async (t) => {
-  const [dataDir, disk] = [directoryOf(t), directoryOf(t)];
-  await withCluster({ dataDir, size: 1 }, async (cluster) => {
-    await cluster.set('k', 1);
-    await cluster.replaceNode('n1', { dataDir: join(disk, 'n2') });
-  });
-  t.deepEqual(readdirSync(dataDir), ['members.json']);
-  t.is(await contentsOf({ dataDir: { n2: join(disk, 'n2') } }), 'n2: 1');
+soak(
+  'a dataDir whose nodes are all stored elsewhere never bootstraps an empty cluster',
+  async (t) => {
+    const [dataDir, disk] = [directoryOf(t), directoryOf(t)];
+    await withCluster({ dataDir, size: 1 }, async (cluster) => {
+      await cluster.set('k', 1);
+      await cluster.replaceNode('n1', { dataDir: join(disk, 'n2') });
+    });
+    t.deepEqual(readdirSync(dataDir), ['members.json']);
+    t.is(await contentsOf({ dataDir: { n2: join(disk, 'n2') } }), 'n2: 1');
 
-  renameSync(join(disk, 'n2'), join(disk, 'unmounted'));
+    renameSync(join(disk, 'n2'), join(disk, 'unmounted'));
 
-  await t.throwsAsync(createCluster({ dataDir, size: 1 }), { code: 'RAFT_STORAGE_LOST' });
-  renameSync(join(disk, 'unmounted'), join(disk, 'n2'));
-  t.is(await contentsOf({ dataDir, size: 1 }), 'n2: 1');
-});
+    await t.throwsAsync(createCluster({ dataDir, size: 1 }), { code: 'RAFT_STORAGE_LOST' });
+    renameSync(join(disk, 'unmounted'), join(disk, 'n2'));
+    t.is(await contentsOf({ dataDir, size: 1 }), 'n2: 1');
+  },
+);
 
 soak('a moved dataDir keeps its node elsewhere, and a copy leaves it alone', async (t) => {
   const [root, disk] = [directoryOf(t), directoryOf(t)];
@@ -112,7 +118,7 @@ soak('a moved dataDir keeps its node elsewhere, and a copy leaves it alone', asy
   t.is(await contentsOf({ dataDir: moved }), 'n3 n4 n5: 1');
 });
 
-soak('a directory that missed a change gets the roster at the next start', async (t) => {
+soak('a directory that missed a change gets the membership record at the next start', async (t) => {
   const [dataDir, away] = [directoryOf(t), join(directoryOf(t), 'n1')];
   await withCluster({ dataDir }, (cluster) => cluster.set('k', 1));
   renameSync(join(dataDir, 'n1'), away);
@@ -196,23 +202,26 @@ soak('two clusters in one directory change apart', async (t) => {
   t.is(await contentsOf({ dataDir }), 'n1-2: n1');
 });
 
-soak('a backup of a changed cluster makes one with members of its own', async (t) => {
-  const [dataDir, root] = [directoryOf(t), directoryOf(t)];
-  const restoreFrom = join(root, 'backup');
-  await withCluster({ nodes: ['x'] }, async (cluster) => {
-    await cluster.set('k', 1);
-    await cluster.addNode('y');
-    await cluster.exportSnapshot(restoreFrom);
-  });
+soak(
+  'a cluster restored from a backup of a reconfigured cluster has its own members',
+  async (t) => {
+    const [dataDir, root] = [directoryOf(t), directoryOf(t)];
+    const restoreFrom = join(root, 'backup');
+    await withCluster({ nodes: ['x'] }, async (cluster) => {
+      await cluster.set('k', 1);
+      await cluster.addNode('y');
+      await cluster.exportSnapshot(restoreFrom);
+    });
 
-  t.is(await contentsOf({ restoreFrom, size: 2 }), 'n1 n2: 1');
-  await withCluster({ restoreFrom, dataDir, size: 1 }, (cluster) => cluster.replaceNode('n1'));
-  t.is(await contentsOf({ dataDir }), 'n2: 1');
-  const again = createCluster({ restoreFrom, dataDir, size: 1 });
-  await t.throwsAsync(again, { ...invalid, message: /has data/ });
-});
+    t.is(await contentsOf({ restoreFrom, size: 2 }), 'n1 n2: 1');
+    await withCluster({ restoreFrom, dataDir, size: 1 }, (cluster) => cluster.replaceNode('n1'));
+    t.is(await contentsOf({ dataDir }), 'n2: 1');
+    const again = createCluster({ restoreFrom, dataDir, size: 1 });
+    await t.throwsAsync(again, { ...invalid, message: /has data/ });
+  },
+);
 
-soak('the successor of a learner stays if the cluster ends right after the change', async (t) => {
+soak("a learner's replacement remains if the cluster closes right after the change", async (t) => {
   const dataDir = directoryOf(t);
   await using cluster = await createCluster({ ...patient, dataDir, size: 1 });
   await cluster.addNode('old', { learner: true });

@@ -47,14 +47,17 @@ async function closedCluster(t: ExecutionContext, options: ClusterOptions = {}):
   return folder;
 }
 
-test.serial('another size or codec is refused, with the way to another size', async (t) => {
-  const folder = await closedCluster(t);
+test.serial(
+  'a different size or codec is rejected, and the error explains how to resize',
+  async (t) => {
+    const folder = await closedCluster(t);
 
-  const message = await isRefused(t, folder, { size: 5 }, 'RAFT_INVALID_OPTION');
-  await isRefused(t, folder, { codec: 'json' }, 'RAFT_INVALID_OPTION');
+    const message = await isRefused(t, folder, { size: 5 }, 'RAFT_INVALID_OPTION');
+    await isRefused(t, folder, { codec: 'json' }, 'RAFT_INVALID_OPTION');
 
-  t.regex(message, /cluster\.resize\(5\)/);
-});
+    t.regex(message, /cluster\.resize\(5\)/);
+  },
+);
 
 test.serial('a directory knows its nodes', async (t) => {
   for (const nodes of [['n1'], ['n1', 'n2', 'n3', 'n4', 'n5'], ['b', 'a']]) {
@@ -79,15 +82,18 @@ test.serial('a lost node is a warning, and a lost majority makes no directories'
   await isRefused(t, folder, {}, 'RAFT_STORAGE_LOST');
 });
 
-test.serial('a cluster that is in use is refused, and goes on', async (t) => {
-  const dataDir = directoryOf(t);
-  await using cluster = await createCluster({ dataDir });
+test.serial(
+  'opening a cluster that is in use is rejected, and the cluster keeps running',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await using cluster = await createCluster({ dataDir });
 
-  await t.throwsAsync(createCluster({ dataDir }), { code: 'RAFT_STORAGE_LOCKED' });
+    await t.throwsAsync(createCluster({ dataDir }), { code: 'RAFT_STORAGE_LOCKED' });
 
-  await t.notThrowsAsync(cluster.set('a', 1));
-  t.is((await balsaHere(['log', 'verify', dataDir])).exitCode, 0);
-});
+    await t.notThrowsAsync(cluster.set('a', 1));
+    t.is((await balsaHere(['log', 'verify', dataDir])).exitCode, 0);
+  },
+);
 
 test.serial('a new or restored cluster whose modules do not fit is taken back', async (t) => {
   const restoreFrom = join(await closedCluster(t, { stateMachine: listMachine }), 'export.balsa');
@@ -146,7 +152,7 @@ test.serial('a restored cluster that another process has used is not taken back'
 });
 
 test.serial(
-  'a refused start keeps a machine that was recorded before it had the locks',
+  'a failed start keeps a state machine that was recorded before it acquired the locks',
   async (t) => {
     const dataDir = join(await closedCluster(t), 'data');
     const directory = join(dataDir, 'n1');

@@ -109,13 +109,16 @@ for (const threads of [3, 1, 0]) {
     t.is(failed.length, 3);
   });
 
-  soak(`the first write after quiescence ends as unknown, on ${threads} threads`, async (t) => {
-    const { cluster, dataDir } = await start(t, { threads });
-    await quiescence(cluster);
+  soak(
+    `the first write after quiescence fails with an unknown outcome, on ${threads} threads`,
+    async (t) => {
+      const { cluster, dataDir } = await start(t, { threads });
+      await quiescence(cluster);
 
-    renameSync(dataDir, `${dataDir}-old`);
-    const error = await t.throwsAsync<RaftError>(cluster.set('after', 1));
+      renameSync(dataDir, `${dataDir}-old`);
+      const error = await t.throwsAsync<RaftError>(cluster.set('after', 1));
 
-    t.is(error.details['outcome'], 'unknown');
-  });
+      t.is(error.details['outcome'], 'unknown');
+    },
+  );
 }

@@ -131,7 +131,7 @@ soak('a compaction into the gap names a revision that can be read', async (t) =>
   t.is(cluster.peek('a'), 2);
 });
 
-test('a skip follows the calendar, and takes a fixed step if that cannot be right', (t) => {
+test('a revision skip follows the wall clock, or takes a fixed step if the clock is implausible', (t) => {
   const machine = new StateMachine();
   const years = [1970, 2200, 2030, 2029];
 
@@ -146,7 +146,7 @@ test('a skip follows the calendar, and takes a fixed step if that cannot be righ
 });
 
 test.serial(
-  'a watch of a wiped store fails, even if writes pass its revision at once',
+  'a watch on a wiped store fails, even if writes immediately pass its revision',
   async (t) => {
     await using cluster = await createCluster(options);
 

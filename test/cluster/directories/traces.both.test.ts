@@ -32,7 +32,7 @@ const traces: Readonly<Record<string, (dataDir: string) => string | undefined>> 
 };
 
 for (const [what, leave] of Object.entries(traces)) {
-  test.serial(`no cluster is founded in a directory with ${what}`, async (t) => {
+  test.serial(`no cluster is bootstrapped in a directory with ${what}`, async (t) => {
     const original = directoryOf(t);
     await writeAll({ dataDir: original, size: 1, threads: 0 }, 1);
     const dataDir = leave(original) || original;
@@ -46,7 +46,7 @@ for (const [what, leave] of Object.entries(traces)) {
 }
 
 test.serial(
-  'a start with another size beside a lost node is told the right size @slow',
+  'with a lost node, a start with the wrong size gets an error that gives the right size @slow',
   async (t) => {
     const dataDir = directoryOf(t);
     await writeAll({ dataDir, threads: 0 }, 1);
@@ -62,20 +62,23 @@ test.serial(
   },
 );
 
-test.serial('every command and every start sees the same nodes beside a copy @slow', async (t) => {
-  const dataDir = directoryOf(t);
-  await writeAll({ dataDir, threads: 0 }, 1);
-  cpSync(join(dataDir, 'n2'), join(dataDir, 'n2.bak'), { recursive: true });
+test.serial(
+  'all commands and starts see the same nodes when a copied node directory is present @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await writeAll({ dataDir, threads: 0 }, 1);
+    cpSync(join(dataDir, 'n2'), join(dataDir, 'n2.bak'), { recursive: true });
 
-  for (const command of [['status'], ['member', 'list']]) {
-    const { stdout } = await balsaHere([...command, '--data-dir', dataDir, '--json']);
-    t.deepEqual(
-      JSON.parse(stdout).nodes.map(({ id }) => id),
-      ['n1', 'n2', 'n3'],
-    );
-  }
-  t.notRegex((await balsaHere(['log', 'verify', dataDir])).stdout, /bak/);
-});
+    for (const command of [['status'], ['member', 'list']]) {
+      const { stdout } = await balsaHere([...command, '--data-dir', dataDir, '--json']);
+      t.deepEqual(
+        JSON.parse(stdout).nodes.map(({ id }) => id),
+        ['n1', 'n2', 'n3'],
+      );
+    }
+    t.notRegex((await balsaHere(['log', 'verify', dataDir])).stdout, /bak/);
+  },
+);
 
 soak('disks that are replaced one after the other keep leading to the store', async (t) => {
   const { on, options } = spread(directoryOf(t));
@@ -111,7 +114,7 @@ soak('nodes that a recovery gave up never serve again, once a start has seen the
   await t.throwsAsync(createCluster(options), { code: 'RAFT_STORAGE_LOST' });
 });
 
-soak('two recoveries of one cluster are refused until one is moved away', async (t) => {
+soak('two separate recoveries of one cluster are rejected until one is moved away', async (t) => {
   const root = directoryOf(t);
   const { on, options } = spread(root);
   const paths = Object.entries(options.dataDir).map((pair) => pair.join('='));
@@ -136,22 +139,25 @@ soak('two recoveries of one cluster are refused until one is moved away', async 
   t.is(await contentsOf(options), 'b: from 2');
 });
 
-soak('an old copy of the only founder stays down, at a start and at a restart', async (t) => {
-  const [dataDir, copy] = [directoryOf(t), directoryOf(t)];
-  await writeAll({ dataDir, size: 1 }, 'old');
-  cpSync(join(dataDir, 'n1'), copy, { recursive: true });
-  await withCluster({ dataDir }, (cluster) => cluster.resize(3));
-  await writeAll({ dataDir }, 'new');
+soak(
+  'an old copy of the only initial member stays down, both at start and at restart',
+  async (t) => {
+    const [dataDir, copy] = [directoryOf(t), directoryOf(t)];
+    await writeAll({ dataDir, size: 1 }, 'old');
+    cpSync(join(dataDir, 'n1'), copy, { recursive: true });
+    await withCluster({ dataDir }, (cluster) => cluster.resize(3));
+    await writeAll({ dataDir }, 'new');
 
-  cpSync(copy, join(dataDir, 'n1'), { recursive: true });
+    cpSync(copy, join(dataDir, 'n1'), { recursive: true });
 
-  t.regex((await balsaHere(['status', '--data-dir', dataDir])).stdout, /n1 is an old copy/);
-  await withCluster({ dataDir }, async (cluster) => {
-    await t.throwsAsync(cluster.restart('n1'), { message: /n1 is an old copy/ });
-  });
-  await balsaHere(['log', 'rebuild', ...['n1', 'n2', 'n3'].map((id) => join(dataDir, id))]);
-  t.is(await contentsOf({ dataDir }), 'n1 n2 n3: new');
-});
+    t.regex((await balsaHere(['status', '--data-dir', dataDir])).stdout, /n1 is an old copy/);
+    await withCluster({ dataDir }, async (cluster) => {
+      await t.throwsAsync(cluster.restart('n1'), { message: /n1 is an old copy/ });
+    });
+    await balsaHere(['log', 'rebuild', ...['n1', 'n2', 'n3'].map((id) => join(dataDir, id))]);
+    t.is(await contentsOf({ dataDir }), 'n1 n2 n3: new');
+  },
+);
 
 soak('old copies of a majority do not outvote the one node that has everything', async (t) => {
   const [dataDir, copy] = [directoryOf(t), directoryOf(t)];
@@ -176,7 +182,7 @@ soak('old copies of a majority do not outvote the one node that has everything',
   t.is(await contentsOf({ dataDir, ...hasty }), 'n1 n2 n3: new');
 });
 
-soak('the logs name the nodes that the only readable roster has missed', async (t) => {
+soak('the logs supply the nodes missing from the only readable membership record', async (t) => {
   const [dataDir, away] = [directoryOf(t), join(directoryOf(t), 'n4')];
   await withCluster({ dataDir }, async (cluster) => {
     await cluster.replaceNode('n1');
@@ -192,7 +198,7 @@ soak('the logs name the nodes that the only readable roster has missed', async (
   t.is(await contentsOf({ dataDir }), 'n4 n5 n6: 1');
 });
 
-soak('a recovery takes the newest log, even from a copy beside the nodes', async (t) => {
+soak('a recovery uses the newest log, even from a copy next to the node directories', async (t) => {
   const [dataDir, old] = [directoryOf(t), directoryOf(t)];
   await writeAll({ dataDir }, 'old');
   cpSync(join(dataDir, 'n1'), old, { recursive: true });

@@ -34,7 +34,7 @@ for (const [name, faults, code] of [
 }
 
 test.serial(
-  'a disk may end its node before the call that makes it fail is answered @slow',
+  'a disk fault may crash its node before the call that injects it returns @slow',
   async (t) => {
     await using cluster = await createCluster({ dataDir: directoryOf(t), size: 1 });
     await cluster.set('before', 1);
@@ -76,7 +76,7 @@ soak(
 );
 
 soak(
-  'all disks are full at once: nobody acknowledges, nothing hangs, and with room all is there',
+  'with all disks full, nothing is acknowledged or hangs, and all data is there once space frees',
   async (t) => {
     const dataDir = directoryOf(t);
     await using cluster = await createCluster({ dataDir });
@@ -120,7 +120,7 @@ test.serial('a cluster without disks has none that could fail', async (t) => {
   await t.throwsAsync(attempt, { code: 'RAFT_INVALID_OPTION' });
 });
 
-soak('two restarts at once bring back a node whose disk has failed', async (t) => {
+soak('two concurrent restarts bring back a node whose disk has failed', async (t) => {
   await using cluster = await createCluster({ dataDir: directoryOf(t) });
   const down = cluster.once('node-down');
   await cluster.disk('n1', { fullChance: 1 });

@@ -44,7 +44,7 @@ const refused: readonly (readonly [says: RegExp, install: (cluster: Cluster) => 
   [/stallChance does nothing alone/, (c) => c.disk('n1', { stallChance: 1 })],
 ];
 
-test('a fault that would hit nothing, or more than it names, is refused', async (t) => {
+test('a fault that would affect nothing, or more than it names, is rejected', async (t) => {
   await using cluster = await createCluster({ threads: 0 });
 
   for (const [message, install] of refused) {

@@ -134,7 +134,7 @@ test.serial(
 );
 
 soak(
-  'a cut-off leader gives no linearizable answer, and an old one only when asked for',
+  'an isolated leader serves no linearizable read, and stale data only on request',
   async (t) => {
     await using cluster = await createCluster(quick);
     const old = await cluster.waitForLeader();

@@ -65,7 +65,7 @@ test('without a majority that runs and is connected, nobody waits for a leader',
   await t.throwsAsync(cluster.pause('leader'), noLeader);
 });
 
-test('the wait for a leader ends with the time limit of requests', async (t) => {
+test('waiting for a leader fails after the request timeout', async (t) => {
   await using cluster = await leaderless({ requestTimeoutMs: 30 });
 
   await t.throwsAsync(cluster.crash('leader'), { ...noLeader, message: /within 30 ms/ });
@@ -73,7 +73,7 @@ test('the wait for a leader ends with the time limit of requests', async (t) => 
   t.true(cluster.status().nodes.every(({ state }) => state === 'running'));
 });
 
-test('the wait for a leader ends when the cluster closes', async (t) => {
+test('waiting for a leader is cancelled when the cluster closes', async (t) => {
   await using cluster = await leaderless();
 
   const waiting = t.throwsAsync(cluster.crash('leader'), { code: 'RAFT_STOPPED' });

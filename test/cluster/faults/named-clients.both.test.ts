@@ -41,7 +41,7 @@ test('an id opens a separate client, and is free again when that is closed', asy
   t.true(isCutOff(second), 'a fault stays with the name');
 });
 
-test('an id that is no name, or means somebody else, is refused', async (t) => {
+test('a client id that is not a valid name, or refers to something else, is rejected', async (t) => {
   await using cluster = await createCluster({ threads: 0 });
   const port = await cluster.port();
   const names = ['n1', 'leader', 'clients', 'c7', '', 'a\u001b[2J', 'x'.repeat(101), 7, null];
@@ -73,7 +73,7 @@ test('each of the four faults cuts a client off, by its id or as an object', asy
   }
 });
 
-test('a fault refuses a client that is closed, or of another cluster', async (t) => {
+test('a fault rejects a client that is closed or belongs to another cluster', async (t) => {
   await using live = await open();
   await using other = await open();
 
@@ -124,7 +124,7 @@ test('a client is cut off while the only node that it reaches is paused', async 
   t.false(isCutOff(a));
 });
 
-test('endLeases ends the locks and waits of one client, and no later ones', async (t) => {
+test('endLeases revokes the locks and lock waits of one client, but not later ones', async (t) => {
   await using live = await open();
   const { cluster, a } = live;
   const lock = await a.lock('job');

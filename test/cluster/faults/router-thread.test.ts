@@ -75,7 +75,7 @@ test.serial(
 );
 
 test.serial(
-  'only a rule starts a thread, only one, and it ends with the cluster @slow',
+  'only a rule starts the router thread, there is only one, and it exits with the cluster @slow',
   async (t) => {
     await using cluster = await steady();
     const threads = threadsStarted(t);

@@ -37,7 +37,7 @@ test.serial(
 );
 
 test.serial(
-  'slow motion outlives the healing of faults, and ends with its last handle',
+  'slow motion survives the healing of faults, and stops when its last handle is released',
   async (t) => {
     await using cluster = await steadyCluster({ size: 3 });
     const lost: SeenMessage[] = [];

@@ -21,7 +21,7 @@ for (const [place, floodBytes] of Object.entries({
   'on disk': 72 * mebi,
 })) {
   for (const bound of [32, 4_096]) {
-    test(`a flooded cache of ${bound} MiB leaves the application room in 512 MiB, ${place}`, async (t) => {
+    test(`a flooded cache of ${bound} MiB leaves space for the application within 512 MiB, ${place}`, async (t) => {
       const input = { limit: 512, bytesMax: bound * mebi, floodBytes, ownKeys: 10_000 };
       const dataDir = place === 'on disk' ? directoryOf(t) : undefined;
 
@@ -38,7 +38,7 @@ for (const [place, floodBytes] of Object.entries({
   }
 }
 
-test('after 100 times its bound, a cache grows no more in keys, bytes, heap or disk', async (t) => {
+test('after writes of 100 times its size limit, a cache stops growing in keys, bytes, heap and disk', async (t) => {
   // Without `checkpointBytes`, the length of the log would depend on the speed of the machine.
   const log = { dataDir: directoryOf(t), syncPolicy: 'none', checkpointBytes: 8 * mebi };
   const input = { bytesMax: mebi, floods: 150, ...log };

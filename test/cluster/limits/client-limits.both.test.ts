@@ -113,7 +113,7 @@ for (const [engine, open] of Object.entries(engines)) {
   });
 }
 
-soak('huge values and keys are refused in a process with a small heap', async (t) => {
+soak('huge values and keys are rejected in a process with a small heap', async (t) => {
   const program = fileURLToPath(new URL('fixtures/huge-values.js', import.meta.url));
 
   const { stdout } = await promisify(execFile)(process.execPath, [
@@ -146,7 +146,7 @@ test.serial('loops that read from several stores let the event loop run', async 
   t.true(reads <= 16, `${reads}`);
 });
 
-soak('a burst of gets is answered, above outstandingMax and before a close', async (t) => {
+soak('a burst of gets completes, even above outstandingMax and right before a close', async (t) => {
   const cluster = await createCluster({ ...small, outstandingMax: 10 });
   await cluster.set('a', 1);
 

@@ -36,18 +36,21 @@ async function fill(cluster: Cluster): Promise<number> {
   return count + (await untilFull((at) => cluster.set(`file/s${at}`, 0)));
 }
 
-soak('a burst of writes ends exactly at the limit, on all nodes alike', async (t) => {
-  await using cluster = await createCluster(small);
+soak(
+  'a burst of writes is accepted exactly up to the limit, identically on all nodes',
+  async (t) => {
+    await using cluster = await createCluster(small);
 
-  const writes = Array.from({ length: 1_000 }, (_, at) => cluster.set(`file/${at}`, value));
-  const ends = await Promise.allSettled(writes);
+    const writes = Array.from({ length: 1_000 }, (_, at) => cluster.set(`file/${at}`, value));
+    const ends = await Promise.allSettled(writes);
 
-  t.is(ends.filter(({ status }) => status === 'fulfilled').length, 104);
-  t.true(ends.every((end) => end.status === 'fulfilled' || end.reason.code === full.code));
-  t.like(await cluster.waitForConverged(), { keys: 104 });
-});
+    t.is(ends.filter(({ status }) => status === 'fulfilled').length, 104);
+    t.true(ends.every((end) => end.status === 'fulfilled' || end.reason.code === full.code));
+    t.like(await cluster.waitForConverged(), { keys: 104 });
+  },
+);
 
-test.serial('a full store refuses every call that adds data @slow', async (t) => {
+test.serial('a full store rejects every call that adds data @slow', async (t) => {
   await using cluster = await createCluster(small);
   const count = await fill(cluster);
 
@@ -218,7 +221,7 @@ soak('the export of a store that has used its reserve fits the same limit', asyn
   await t.throwsAsync(add(restored, count), full);
 });
 
-soak('leases count against the limit, and give their room back', async (t) => {
+soak('leases count against the limit, and their space is freed afterwards', async (t) => {
   await using cluster = await createCluster({ ...small, storeBytesMax: 2 ** 14 });
   const leases: AsyncDisposable[] = [];
 
@@ -230,7 +233,7 @@ soak('leases count against the limit, and give their room back', async (t) => {
   await t.notThrowsAsync(cluster.set('new', value));
 });
 
-soak('the answers that sessions keep never fill the log of a small store', async (t) => {
+soak('the responses cached in sessions never fill the log of a small store', async (t) => {
   await using cluster = await createCluster({ ...small, storeBytesMax: 2 ** 14 });
   await cluster.set('key', value);
 

@@ -76,25 +76,28 @@ for (const kind of ['memory', 'disk'] as const) {
   }
 }
 
-test.serial('a machine of one’s own has its commands, results and answers', async (t) => {
-  const stateMachine = new URL('../fixtures/ledger-machine.js', import.meta.url);
-  await using cluster = await createCluster({ ...least, stateMachine });
-  await cluster.waitForLeader();
-  const away = awayOf(cluster);
-  await cluster.crash(away, { restart: false });
+test.serial(
+  'a custom state machine handles commands, results and queries at the minimum sizes',
+  async (t) => {
+    const stateMachine = new URL('../fixtures/ledger-machine.js', import.meta.url);
+    await using cluster = await createCluster({ ...least, stateMachine });
+    await cluster.waitForLeader();
+    const away = awayOf(cluster);
+    await cluster.crash(away, { restart: false });
 
-  for (let round = 0; round < 10; round += 1) {
-    const echoes = Array.from({ length: 10 }, () =>
-      cluster.submit({ kind: 'echo', value: largest.slice(100) }),
-    );
-    for (const { result } of await Promise.all(echoes)) t.is(result, largest.slice(100));
-  }
-  await cluster.submit({ kind: 'add', by: 1 });
-  for (const node of cluster.nodes.filter((id) => id !== away)) {
-    t.is(((await cluster.query(100_000, { node })) as Uint8Array).length, 100_000);
-  }
-  await cluster.restart(away);
-  await cluster.waitForConverged();
+    for (let round = 0; round < 10; round += 1) {
+      const echoes = Array.from({ length: 10 }, () =>
+        cluster.submit({ kind: 'echo', value: largest.slice(100) }),
+      );
+      for (const { result } of await Promise.all(echoes)) t.is(result, largest.slice(100));
+    }
+    await cluster.submit({ kind: 'add', by: 1 });
+    for (const node of cluster.nodes.filter((id) => id !== away)) {
+      t.is(((await cluster.query(100_000, { node })) as Uint8Array).length, 100_000);
+    }
+    await cluster.restart(away);
+    await cluster.waitForConverged();
 
-  t.like(await cluster.query('state', { node: away, consistency: 'stale' }), { total: 1 });
-});
+    t.like(await cluster.query('state', { node: away, consistency: 'stale' }), { total: 1 });
+  },
+);

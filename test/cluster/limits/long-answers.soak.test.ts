@@ -38,7 +38,7 @@ test('a transaction that has read much runs again with what is there now', async
   t.is(runs, 2);
 });
 
-test('an answer has 16 MiB of values at most, and costs no other client its session', async (t) => {
+test("a response holds at most 16 MiB of values, and does not evict another client's session", async (t) => {
   await using cluster = await createCluster({ requestTimeoutMs: 60_000 });
   const keys = range.map((at) => `k${at}`);
   const large = new Uint8Array(500_000);

@@ -113,7 +113,7 @@ soak('tiny keys count what they take in memory, even in one burst', async (t) =>
   t.is(await fill(), keys);
 });
 
-test.serial('under a memory limit the store warns, and then refuses', async (t) => {
+test.serial('under a memory limit, the store first warns and then rejects writes', async (t) => {
   limitTo(t, 64);
   await using cluster = await createCluster({ ...quick, size: 1 });
   const warned = new Promise((resolve) => cluster.on('store-nearly-full', resolve));

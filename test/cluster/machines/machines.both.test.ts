@@ -32,7 +32,7 @@ test.serial('machines and the store share a log, and no state', async (t) => {
   await cluster.waitForConverged();
 });
 
-test.serial('a machine that the cluster does not have is refused by name', async (t) => {
+test.serial('an unknown state machine is rejected with an error that names it', async (t) => {
   await using cluster = await createCluster({
     ...quick,
     size: 1,

@@ -43,7 +43,7 @@ soak('the example takes each job once although the leader dies', async (t) => {
   ]);
 });
 
-test.serial('commands have results and questions answers, at every node and client', async (t) => {
+test.serial('commands and queries return results on every node and client', async (t) => {
   await using cluster = await createCluster(ledger);
   await using client = await connect(await cluster.port());
 
@@ -266,7 +266,7 @@ for (const entryBytesMax of [4096, 2 ** 20]) {
   });
 }
 
-soak('an answer may be longer than a frame, and no longer than 16 MiB', async (t) => {
+soak('a query result may be longer than a frame, but no longer than 16 MiB', async (t) => {
   await using cluster = await createCluster({ ...ledger, size: 1 });
 
   t.is(((await cluster.query(3 * 2 ** 20)) as Uint8Array).length, 3 * 2 ** 20);
@@ -292,7 +292,7 @@ soak('a node whose machine gives no snapshot stops and says why', async (t) => {
   await t.throwsAsync(filling);
 });
 
-soak('a command that kills every node again and again ends in a clear refusal', async (t) => {
+soak('a command that repeatedly kills every node fails with a clear error', async (t) => {
   const stateMachine = moduleOf(`
     export const createStateMachine = () => ({
       apply: (command) => (command === 'poison' ? process.exit(1) : command),

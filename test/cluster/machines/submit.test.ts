@@ -15,7 +15,7 @@ const upTo = (length: number): number[] => Array.from({ length }, (_, at) => at 
 /** As a client of release 0.5.0 sends a key. */
 const asOldClient = (key: string) => ({ once: { session: `once/${key}`, serial: 1 } });
 
-test('keyed commands keep their order, and each machine has keys of its own', async (t) => {
+test('keyed commands keep their order, and each state machine has its own keys', async (t) => {
   await using cluster = await open({ machines: { other: stateMachine }, sessionsMax: 1 });
   await cluster.set('key', 1, { once: 'b' });
 
@@ -98,7 +98,7 @@ test('a lost result uses its key up, and so does an error of apply @slow', async
   t.is(numberOf(await cluster.submit(4_095, { once: { key: 'other', fingerprint: 1 } })), 2);
 });
 
-test('onRepeat tells a recorded error from a new one', async (t) => {
+test('onRepeat distinguishes a recorded error from a new one', async (t) => {
   await using cluster = await open();
   let repeats = 0;
   const once = { key: 'k', onRepeat: () => (repeats += 1) };
@@ -109,7 +109,7 @@ test('onRepeat tells a recorded error from a new one', async (t) => {
   }
 });
 
-test('records that fill their room and the store refuse a keyed command, but no repeat @slow', async (t) => {
+test('when records fill their space and the store, new keyed commands fail but retries work @slow', async (t) => {
   await using cluster = await open({ storeBytesMax: 2 ** 20, dataDir: directoryOf(t) });
   const fitting = Math.ceil((65 * 2 ** 20) / 500_000);
   for (const at of upTo(fitting)) await cluster.submit(500_000, { once: `${at}` });
@@ -127,7 +127,7 @@ test('records that fill their room and the store refuse a keyed command, but no 
   t.is(numberOf(await cluster.submit(0, { once: 'more' })), fitting + 1);
 });
 
-test('keyed commands take no room from keys, and a full store accepts short ones @slow', async (t) => {
+test('keyed commands take no space from keys, and a full store accepts short ones @slow', async (t) => {
   await using cluster = await open({ storeBytesMax: 2 ** 16 });
   await cluster.set('a', 'x'.repeat(65_000));
 
@@ -160,7 +160,7 @@ test('an export with many records of commands is restored under the same limit @
   await t.notThrowsAsync(restored.set('key', 1));
 });
 
-test('an import needs room for its keys, and none for its records of commands @slow', async (t) => {
+test('an import needs space for its keys, but not for its command records @slow', async (t) => {
   const [fitting, large] = ['a', 'b'].map((name) => join(directoryOf(t), name));
   await using source = await openWithRecords({ storeBytesMax: 2 ** 20 });
   await source.set('a', 'x'.repeat(60_000));
@@ -177,7 +177,7 @@ test('an import needs room for its keys, and none for its records of commands @s
   await t.notThrowsAsync(cluster.set('key', 1));
 });
 
-test('a full store blames its keys, and not the records that have their own room @slow', async (t) => {
+test("a full store's error blames its keys, not the records, which have separate space @slow", async (t) => {
   await using cluster = await openWithRecords();
   await cluster.set('user/1', 'x'.repeat(65_000));
 
@@ -187,7 +187,7 @@ test('a full store blames its keys, and not the records that have their own room
   t.regex(message, /About (99|100) % .* 'user\/'/);
 });
 
-test('onceBytes is a part of storeBytes, also beside records of commands @slow', async (t) => {
+test('onceBytes is part of storeBytes, even when there are command records @slow', async (t) => {
   await using cluster = await openWithRecords();
 
   await cluster.set('key', 1, { once: 'plain' });
@@ -197,7 +197,7 @@ test('onceBytes is a part of storeBytes, also beside records of commands @slow',
   t.true(onceBytes > 0 && onceBytes < storeBytes, `${onceBytes} of ${storeBytes}`);
 });
 
-test('a full disk accepts a short keyed command, and answers its repeat @slow', async (t) => {
+test('with a full disk, a short keyed command is accepted and its retry gets a response @slow', async (t) => {
   await using cluster = await open({ dataDir: directoryOf(t) });
   await cluster.submit(0, { once: 'a' });
   await cluster.disk('n1', { freeBytes: 0 });

@@ -38,25 +38,28 @@ test.serial(
   },
 );
 
-soak('after a kill another version is refused, until the old one has closed', async (t) => {
-  const dataDir = directoryOf(t);
-  await killed(dataDir, 'version=1');
+soak(
+  'after a kill, a different version is rejected until the old one has closed cleanly',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await killed(dataDir, 'version=1');
 
-  for (const query of ['version=2', '']) {
-    await t.throwsAsync(open(dataDir, query), {
-      code: 'RAFT_WRONG_MACHINE',
-      message: /version .1/,
-    });
-  }
-  t.is((await balsaHere(['set', 'key', 'value', '--data-dir', dataDir])).stderr, '');
-  await (await open(dataDir, 'version=1')).close();
+    for (const query of ['version=2', '']) {
+      await t.throwsAsync(open(dataDir, query), {
+        code: 'RAFT_WRONG_MACHINE',
+        message: /version .1/,
+      });
+    }
+    t.is((await balsaHere(['set', 'key', 'value', '--data-dir', dataDir])).stderr, '');
+    await (await open(dataDir, 'version=1')).close();
 
-  await using cluster = await open(dataDir, 'version=2');
-  t.deepEqual([await cluster.query('sum'), await cluster.get('key')], [5, 'value']);
-});
+    await using cluster = await open(dataDir, 'version=2');
+    t.deepEqual([await cluster.query('sum'), await cluster.get('key')], [5, 'value']);
+  },
+);
 
 test.serial(
-  'a version replays those that it lists, and is told whose command it has @slow',
+  "a version replays the versions it lists, and is given each command's version @slow",
   async (t) => {
     const dataDir = directoryOf(t);
     await killed(dataDir, 'version=2');
@@ -95,7 +98,7 @@ soak('a node that has missed the close of the old version can be replaced', asyn
   t.is(await second.query('sum', { node: 'n4' }), 5);
 });
 
-test.serial('an export tells the next version who wrote it', async (t) => {
+test.serial('an export tells the next state machine version which version wrote it', async (t) => {
   const file = join(directoryOf(t), 'export');
   await using first = await open(undefined, 'version=1');
   await first.submit(5);
@@ -108,7 +111,7 @@ test.serial('an export tells the next version who wrote it', async (t) => {
   for (const cluster of [restored, imported]) t.is(await cluster.query('restored from'), '1');
 });
 
-test.serial('names and versions that fit into no entry are refused at the start', async (t) => {
+test.serial('names and versions too long for a log entry are rejected at startup', async (t) => {
   const opening = open(undefined, `version=${'1'.repeat(4_000)}`, { entryBytesMax: 4_096 });
 
   await t.throwsAsync(opening, { code: 'RAFT_INVALID_OPTION', message: /entryBytesMax/ });

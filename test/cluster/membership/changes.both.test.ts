@@ -92,7 +92,7 @@ soak('a new node gets its vote only when it has applied the log, too', async (t)
   t.true(applied >= index, `${applied} of ${index}`);
 });
 
-test.serial('events tell each step of a replacement', async (t) => {
+test.serial('events report each step of a replacement', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0 });
   await cluster.waitForLeader();
   const events: ClusterEvent[] = [];

@@ -181,7 +181,7 @@ soak('a newcomer with an empty log does not stop writes when a voter crashes', a
   t.is(cluster.status().configuration.voters.length, 4);
 });
 
-soak('a newcomer that never answers is given up, and the cluster is as before', async (t) => {
+soak('adding a node that never responds is abandoned, and the cluster is unchanged', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });
   const { configuration } = cluster.status();
   using writer = new Writer(cluster);

@@ -23,7 +23,7 @@ for (const [why, host] of Object.entries({
   'n6 is paused': hostWith({ ...running, n6: 'paused', learner: 'down' }),
   'links are cut': hostWith({ ...running, n6: 'running', learner: 'down' }, ['n6']),
 })) {
-  test(`a change without a majority is refused because ${why}`, (t) => {
+  test(`a change without a majority is rejected because ${why}`, (t) => {
     t.throws(() => checkPlan({ ...emptyPlan, remove: ['n2'] }, host), {
       code: 'RAFT_NO_QUORUM',
       message: `the voters n3, n6 would have no majority, because ${why}`,

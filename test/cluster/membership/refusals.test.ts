@@ -53,18 +53,21 @@ test.serial('each mistake is rejected with its code, and changes nothing', async
   }
 });
 
-test.serial('of a burst of changes, the first is made and the others are refused', async (t) => {
-  await using cluster = await createCluster(options);
+test.serial(
+  'in a burst of changes, the first is applied and the others are rejected',
+  async (t) => {
+    await using cluster = await createCluster(options);
 
-  const first = cluster.addNode();
-  const others = Array.from({ length: 1_000 }, () => refusalOf(cluster.removeNode('n1')));
+    const first = cluster.addNode();
+    const others = Array.from({ length: 1_000 }, () => refusalOf(cluster.removeNode('n1')));
 
-  for (const refusal of await Promise.all(others)) {
-    t.deepEqual(refusal, ['RAFT_CHANGE_IN_PROGRESS', 'rejected']);
-  }
-  t.is(await first, 'n4');
-  t.deepEqual(cluster.nodes, ['n1', 'n2', 'n3', 'n4']);
-});
+    for (const refusal of await Promise.all(others)) {
+      t.deepEqual(refusal, ['RAFT_CHANGE_IN_PROGRESS', 'rejected']);
+    }
+    t.is(await first, 'n4');
+    t.deepEqual(cluster.nodes, ['n1', 'n2', 'n3', 'n4']);
+  },
+);
 
 for (const [how, hurt] of [
   ['down', (cluster: Cluster) => cluster.crash('n3', { restart: false })],
@@ -122,18 +125,21 @@ test.serial('a new node that never catches up is taken back, and its name is fre
   t.is(await cluster.addNode('late'), 'late');
 });
 
-test.serial('a signal ends a change with its reason, and takes the new node back', async (t) => {
-  await using cluster = await createCluster(options);
-  const before = shapeOf(cluster);
-  const controller = new AbortController();
-  const reason = new Error('enough');
-  cluster.on('node-added', () => controller.abort(reason));
+test.serial(
+  'a signal aborts a change with its reason, and the new node is removed again',
+  async (t) => {
+    await using cluster = await createCluster(options);
+    const before = shapeOf(cluster);
+    const controller = new AbortController();
+    const reason = new Error('enough');
+    cluster.on('node-added', () => controller.abort(reason));
 
-  await t.throwsAsync(cluster.resize(5, { signal: controller.signal }), { is: reason });
-  await t.throwsAsync(cluster.removeNode('n1', { signal: controller.signal }), { is: reason });
+    await t.throwsAsync(cluster.resize(5, { signal: controller.signal }), { is: reason });
+    await t.throwsAsync(cluster.removeNode('n1', { signal: controller.signal }), { is: reason });
 
-  t.deepEqual(shapeOf(cluster), before);
-});
+    t.deepEqual(shapeOf(cluster), before);
+  },
+);
 
 /** Ends the call in the joint phase, which cannot end while the network loses entries. */
 async function stuckRemoval(cluster: Cluster): Promise<RaftError> {
@@ -147,20 +153,23 @@ async function stuckRemoval(cluster: Cluster): Promise<RaftError> {
   return await cluster.removeNode('n3', { signal: controller.signal }).catch((error) => error);
 }
 
-test.serial('a change that is ended in its joint phase is unknown, and settles', async (t) => {
-  await using cluster = await createCluster(options);
+test.serial(
+  'a change interrupted in its joint phase has an unknown outcome, which settle resolves',
+  async (t) => {
+    await using cluster = await createCluster(options);
 
-  const error = await stuckRemoval(cluster);
-  t.is(error.details.outcome, 'unknown');
-  t.deepEqual(cluster.status().configuration.outgoing, ['n1', 'n2', 'n3']);
-  cluster.heal();
+    const error = await stuckRemoval(cluster);
+    t.is(error.details.outcome, 'unknown');
+    t.deepEqual(cluster.status().configuration.outgoing, ['n1', 'n2', 'n3']);
+    cluster.heal();
 
-  // An election in between may have taken the change back.
-  const { done } = await error.settle();
-  t.deepEqual(cluster.nodes, done ? ['n1', 'n2'] : ['n1', 'n2', 'n3']);
-  t.deepEqual(cluster.status().configuration, { voters: [...cluster.nodes], learners: [] });
-  t.deepEqual(await error.settle(), { done, revision: undefined });
-});
+    // An election in between may have taken the change back.
+    const { done } = await error.settle();
+    t.deepEqual(cluster.nodes, done ? ['n1', 'n2'] : ['n1', 'n2', 'n3']);
+    t.deepEqual(cluster.status().configuration, { voters: [...cluster.nodes], learners: [] });
+    t.deepEqual(await error.settle(), { done, revision: undefined });
+  },
+);
 
 test.serial('a change that its leader never passed on is taken back', async (t) => {
   await using cluster = await createCluster({ ...options, size: 4 });
@@ -177,7 +186,7 @@ test.serial('a change that its leader never passed on is taken back', async (t) 
   t.deepEqual(cluster.status().configuration, { voters: ['n1', 'n2', 'n3', 'n4'], learners: [] });
 });
 
-test.serial('closing the cluster ends a change at any step', async (t) => {
+test.serial('closing the cluster aborts a change at any step', async (t) => {
   for (const kind of ['node-added', 'node-started', 'configuration-changed'] as const) {
     await using cluster = await createCluster(options);
     cluster.on(kind, () => void cluster.close());
