@@ -116,7 +116,7 @@ test.serial('an increment that keeps losing waits for its turn, instead of writi
   t.is(methods.join(' '), 'range txn txn txn range range range range txn');
 });
 
-test.serial('a login that is refused says nothing about an earlier attempt', async (t) => {
+test.serial('a rejected login says nothing about the outcome of an earlier attempt', async (t) => {
   const etcd = new DrivenEtcd();
   const client = etcd.client({ latencyMsMax: 1 });
   let attempts = 0;

@@ -48,7 +48,7 @@ withEtcd('on etcd get finds the codec of a value, and set does not guess it', as
   t.like(JSON.parse(watched.stdout), { value: { $balsa: 'Unreadable', value: 'WzFd' } });
 });
 
-withEtcd('a lock on etcd excludes others, and its loss ends the command', async (t) => {
+withEtcd('a lock on etcd excludes others, and losing it terminates the command', async (t) => {
   const url = urlOf(await etcd());
   await using store = await openStore(url, { requestTimeoutMs: 60_000 });
   const command = ['--', 'sh', '-c', 'echo $BALSA_LOCK_TOKEN; cat'];

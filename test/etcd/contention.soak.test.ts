@@ -13,7 +13,7 @@ const calls = {
 };
 
 for (const [name, call] of Object.entries(calls)) {
-  soakWithEtcd(`${name} ends beside a client that increments without a pause`, async (t) => {
+  soakWithEtcd(`${name} completes while another client increments continuously`, async (t) => {
     const options = { prefix: name, requestTimeoutMs: 30_000 };
     const url = urlOf(await etcd());
     await using busy = await openEtcdStore(url, options);
@@ -44,7 +44,7 @@ const readers = {
 };
 
 for (const [name, call] of Object.entries(readers)) {
-  soakWithEtcd(`${name} ends though its key is set again before each commit`, async (t) => {
+  soakWithEtcd(`${name} completes even if its key is set again before each commit`, async (t) => {
     const url = urlOf(await etcd());
     await using busy = await openEtcdStore(url, { prefix: name });
     await using store = await openEtcdStore(url, { prefix: name });

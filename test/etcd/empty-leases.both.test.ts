@@ -142,7 +142,7 @@ for (const [name, weak] of [
   ['lists no keys', listsNoKeys],
   ['shows leases only with values', { hidesLeases: true }],
 ] as const) {
-  sized(`no key that is moved ends early on an etcd that ${name} @slow`, async (t) => {
+  sized(`no moved key expires early on an etcd that ${name} @slow`, async (t) => {
     const etcd = new NotedEtcd(weak);
     const open = () => etcd.client({}, { scanFirstKeys: 16 }).store();
     etcd.fill(40);
@@ -294,7 +294,7 @@ test.serial(
   },
 );
 
-test.serial('a lease that has ended early does not keep the timers busy', async (t) => {
+test.serial('a lease that was revoked early does not keep the timers busy', async (t) => {
   const etcd = new NotedEtcd();
   let timers = 0;
   const setTimer = (delayMs: number, callback: () => void) => {

@@ -211,7 +211,7 @@ withEtcd('a watch and a waiter go on when their member hangs', async (t) => {
   t.true((await waiting).token > held.token);
 });
 
-withEtcd('a lease that has outlived a leader notices its revocation soon', async (t) => {
+withEtcd('a lease that has survived a leader change detects its revocation promptly', async (t) => {
   const members = await etcd();
   await using store = await openEtcdStore(urlOf(members), { retry: true });
   // Its first renewal would be due in 20 minutes.

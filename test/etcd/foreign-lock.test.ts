@@ -34,7 +34,7 @@ withEtcd('our lock and that of another client exclude each other', async (t) => 
   t.deepEqual(happened, ['we release it', 'they have it', 'they release it', 'we have it']);
 });
 
-withEtcd('breakLock ends the lock of another client, and leaves its lease alone', async (t) => {
+withEtcd("breakLock releases another client's lock and leaves its lease intact", async (t) => {
   const members = await etcd();
   await using store = await openEtcdStore(urlOf(members), patient);
   await ask(members, 'lease/grant', { ID: 42, TTL: 600 });

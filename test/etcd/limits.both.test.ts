@@ -79,7 +79,7 @@ soakWithEtcd('keys that change under a write of the full size only make it repea
   t.deepEqual([runs, await store.get('k127')], [2, 11]);
 });
 
-withEtcd('the refusal of too many keys says which ones count', async (t) => {
+withEtcd('the error for too many keys says which ones count', async (t) => {
   const atomic = (await open(t)).atomic();
   for (const key of keysOf(65)) atomic.check({ key }).increment(`other ${key}`);
 

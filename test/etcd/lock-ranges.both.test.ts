@@ -22,7 +22,7 @@ function opener(t: ExecutionContext, options?: EtcdOptions): (url?: string) => P
 }
 
 soakWithEtcd(
-  'reads skip a long line, in both directions, with limits and in the past',
+  'reads skip a long wait queue in both directions, with limits and at past revisions',
   async (t) => {
     const store = await opener(t)();
     const keys = ['job/0', 'job/x', 'job/y', 'job/z'];
@@ -50,7 +50,7 @@ soakWithEtcd(
   },
 );
 
-withEtcd('keys that only look like lock keys are read, watched and deleted', async (t) => {
+withEtcd('keys that merely resemble lock keys are read, watched and deleted', async (t) => {
   const store = await opener(t, { codec: 'bytes' })();
   await using lease = await store.lease();
   const [leaseId, empty] = [lease.id, new Uint8Array(0)];
@@ -134,17 +134,20 @@ soakWithEtcd('a delete spares locks that are taken before each of its attempts',
   t.is((await other.locks()).length, 12);
 });
 
-soakWithEtcd('a delete beside a lock knows its count although its answer is lost', async (t) => {
-  const relay = await Relay.before(t, (await etcd()).addresses);
-  const store = await opener(t, { exactlyOnce: true })(relay.url);
-  await store.setMany(Object.entries({ 'job/0': 1, 'job/z': 1 }));
-  await using _ = await store.lock('job');
-  void relay.next(/Txn/, (exchange) => exchange.pass());
-  void relay.next(/Txn/, async (exchange) => {
-    await exchange.apply();
-    exchange.fail(14, 'upstream reset');
-  });
+soakWithEtcd(
+  'a delete of a range that contains a lock returns its count even if the response is lost',
+  async (t) => {
+    const relay = await Relay.before(t, (await etcd()).addresses);
+    const store = await opener(t, { exactlyOnce: true })(relay.url);
+    await store.setMany(Object.entries({ 'job/0': 1, 'job/z': 1 }));
+    await using _ = await store.lock('job');
+    void relay.next(/Txn/, (exchange) => exchange.pass());
+    void relay.next(/Txn/, async (exchange) => {
+      await exchange.apply();
+      exchange.fail(14, 'upstream reset');
+    });
 
-  t.like(await store.delete({ prefix: '' }), { deleted: 2 });
-  t.is((await store.locks()).length, 1);
-});
+    t.like(await store.delete({ prefix: '' }), { deleted: 2 });
+    t.is((await store.locks()).length, 1);
+  },
+);

@@ -99,7 +99,7 @@ withEtcd('a waiter whose key was deleted does not get the lock', async (t) => {
   t.is(await second, 'RAFT_LEASE_ENDED');
 });
 
-withEtcd('a lock key whose answer is lost is put once, and keeps its position', async (t) => {
+withEtcd('a lock key whose response is lost is put once and keeps its position', async (t) => {
   const relay = await Relay.before(t, (await etcd()).addresses);
   const store = await open(t, {}, relay.url);
   const { revision } = await store.atomic().commit();
@@ -114,69 +114,83 @@ withEtcd('a lock key whose answer is lost is put once, and keeps its position', 
   t.is(lock.token, revision + 1);
 });
 
-soakWithEtcd('each waiter of a long line costs a few requests, and reads a few keys', async (t) => {
-  const count = times(100, 3_000);
-  const relay = await Relay.before(t, (await etcd()).addresses);
-  const stores = [await open(t, {}, relay.url), await open(t, {}, relay.url)];
-  const direct = await open(t);
-  const first = await direct.lock('l', long);
-  const tokens: number[] = [];
-  const holders = Array.from({ length: count }, async (_, at) => {
-    await using lock = await (stores[at % 2] as EtcdStore).lock('l', long);
-    tokens.push(lock.token);
-  });
-  await waitersAre(direct, 'l', count);
+soakWithEtcd(
+  'each waiter in a long wait queue costs a few requests and reads a few keys',
+  async (t) => {
+    const count = times(100, 3_000);
+    const relay = await Relay.before(t, (await etcd()).addresses);
+    const stores = [await open(t, {}, relay.url), await open(t, {}, relay.url)];
+    const direct = await open(t);
+    const first = await direct.lock('l', long);
+    const tokens: number[] = [];
+    const holders = Array.from({ length: count }, async (_, at) => {
+      await using lock = await (stores[at % 2] as EtcdStore).lock('l', long);
+      tokens.push(lock.token);
+    });
+    await waitersAre(direct, 'l', count);
 
-  await first.release();
-  await Promise.all(holders);
+    await first.release();
+    await Promise.all(holders);
 
-  t.deepEqual(
-    tokens,
-    tokens.toSorted((a, b) => a - b),
-  );
-  t.true(relay.methods.length < 12 * count, `${relay.methods.length} requests`);
-  t.true(relay.answerBytes < 3_000 * count, `${relay.answerBytes} bytes`);
-});
+    t.deepEqual(
+      tokens,
+      tokens.toSorted((a, b) => a - b),
+    );
+    t.true(relay.methods.length < 12 * count, `${relay.methods.length} requests`);
+    t.true(relay.answerBytes < 3_000 * count, `${relay.answerBytes} bytes`);
+  },
+);
 
-soakWithEtcd('a single waiter at the end of a long line does not read it', async (t) => {
-  const relay = await Relay.before(t, (await etcd()).addresses);
-  const [many, single] = [await open(t), await open(t, {}, relay.url)];
-  const first = await many.lock('l', long);
-  const holders = Array.from({ length: 300 }, async () => (await many.lock('l', long)).release());
-  await waitersAre(many, 'l', 300);
-  const last = single.lock('l', long);
-  await waitersAre(many, 'l', 301);
+soakWithEtcd(
+  'a single waiter at the end of a long wait queue does not read the whole queue',
+  async (t) => {
+    const relay = await Relay.before(t, (await etcd()).addresses);
+    const [many, single] = [await open(t), await open(t, {}, relay.url)];
+    const first = await many.lock('l', long);
+    const holders = Array.from({ length: 300 }, async () => (await many.lock('l', long)).release());
+    await waitersAre(many, 'l', 300);
+    const last = single.lock('l', long);
+    await waitersAre(many, 'l', 301);
 
-  await first.release();
-  await Promise.all([...holders, last]);
+    await first.release();
+    await Promise.all([...holders, last]);
 
-  t.true(relay.answerBytes < 10_000, `${relay.answerBytes} bytes`);
-});
+    t.true(relay.answerBytes < 10_000, `${relay.answerBytes} bytes`);
+  },
+);
 
-soakWithEtcd('leases are renewed in groups, and one that has ended is lost alone', async (t) => {
-  const relay = await Relay.before(t, (await etcd()).addresses);
-  const store = await open(t, {}, relay.url);
-  const leases = await Promise.all(Array.from({ length: 50 }, () => store.lease({ ttlMs: 6_000 })));
-  const [ended, ...others] = leases as [Lease, ...Lease[]];
+soakWithEtcd(
+  'leases are renewed in groups, and a revoked lease does not affect the others',
+  async (t) => {
+    const relay = await Relay.before(t, (await etcd()).addresses);
+    const store = await open(t, {}, relay.url);
+    const leases = await Promise.all(
+      Array.from({ length: 50 }, () => store.lease({ ttlMs: 6_000 })),
+    );
+    const [ended, ...others] = leases as [Lease, ...Lease[]];
 
-  await ask(await etcd(), 'lease/revoke', { ID: BigInt(`0x${ended.id}`).toString() });
-  await once(ended.signal, 'abort');
+    await ask(await etcd(), 'lease/revoke', { ID: BigInt(`0x${ended.id}`).toString() });
+    await once(ended.signal, 'abort');
 
-  t.false(others.some(({ signal }) => signal.aborted));
-  t.true(relay.methods.filter((method) => method === 'LeaseKeepAlive').length < 25);
-});
+    t.false(others.some(({ signal }) => signal.aborted));
+    t.true(relay.methods.filter((method) => method === 'LeaseKeepAlive').length < 25);
+  },
+);
 
-withEtcd('a holder whose fenced write is refused hears of the loss by its signal', async (t) => {
-  const relay = await Relay.before(t, (await etcd()).addresses);
-  // Its watch would tell it too, but later.
-  relay.handler = (one) => one.method === 'Watch' || one.pass();
-  const [holder, other] = [await open(t, {}, relay.url), await open(t)];
-  const lock = await holder.lock('l', long);
-  await other.breakLock('l');
+withEtcd(
+  'a holder whose fenced write is rejected is notified of the lost lock through its signal',
+  async (t) => {
+    const relay = await Relay.before(t, (await etcd()).addresses);
+    // Its watch would tell it too, but later.
+    relay.handler = (one) => one.method === 'Watch' || one.pass();
+    const [holder, other] = [await open(t, {}, relay.url), await open(t)];
+    const lock = await holder.lock('l', long);
+    await other.breakLock('l');
 
-  t.is(await codeOf(() => holder.set('a', 1, { lock })), 'RAFT_LEASE_ENDED');
-  t.true(lock.signal.aborted);
-});
+    t.is(await codeOf(() => holder.set('a', 1, { lock })), 'RAFT_LEASE_ENDED');
+    t.true(lock.signal.aborted);
+  },
+);
 
 withEtcd('a store that closes waits for a release that its caller has left', async (t) => {
   const relay = await Relay.before(t, (await etcd()).addresses);

@@ -48,7 +48,7 @@ for (const [who, guard] of [
   ['root only, in other words', (one) => one.fail(2, 'auth: permission denied')],
   ['nobody', (one) => one.respond({ ':status': 404 })],
 ] satisfies [string, (status: Exchange) => void][]) {
-  withEtcd(`a user is served by an etcd that tells its status to ${who}`, async (t) => {
+  withEtcd(`a user is served by an etcd that reports its status to ${who}`, async (t) => {
     const url = await guarded(t, guard);
 
     await using store = await openStore(url, { ...app, exactlyOnce: true });
@@ -66,7 +66,7 @@ for (const [who, guard] of [
   });
 }
 
-withEtcd('a member that does not answer a login delays no other', async (t) => {
+withEtcd('a member that does not respond to a login delays no other member', async (t) => {
   const members = await etcd();
   const relay = await Relay.before(t, members.addresses);
   relay.handler = (one) => one.method === 'Authenticate' || one.pass();
@@ -76,7 +76,7 @@ withEtcd('a member that does not answer a login delays no other', async (t) => {
   t.true((await store.set('a', 1)).succeeded);
 });
 
-withEtcd('calls and watches go on when their token has ended', async (t) => {
+withEtcd('calls and watches continue after their token has expired', async (t) => {
   await using store = await openStore(urlOf(await etcd()), app);
   const before = store.watch('k0');
   await store.set('k0', 0);

@@ -44,29 +44,32 @@ withEtcd('a move that a proxy sends twice is done once', async (t) => {
   t.is(await store.count({ prefix: 'a/' }), 1);
 });
 
-withEtcd('moves read a long range in windows, and miss no key at their ends', async (t) => {
-  const store = await open(t);
-  await fill(store, 2_200);
-  const { readPage } = store;
-  const counted: number[] = [];
-  store.readPage = async (query, call) => {
-    const page = await readPage.call(store, query, call);
-    counted.push(page.count);
-    return page;
-  };
+withEtcd(
+  'moves read a long range in windows, and miss no key at the window boundaries',
+  async (t) => {
+    const store = await open(t);
+    await fill(store, 2_200);
+    const { readPage } = store;
+    const counted: number[] = [];
+    store.readPage = async (query, call) => {
+      const page = await readPage.call(store, query, call);
+      counted.push(page.count);
+      return page;
+    };
 
-  const values = [];
-  for (let hasMore = true; hasMore; ) {
-    const result = await take(store, 37);
-    values.push(...result.moved.map(({ value }) => value));
-    hasMore = result.hasMore;
-  }
+    const values = [];
+    for (let hasMore = true; hasMore; ) {
+      const result = await take(store, 37);
+      values.push(...result.moved.map(({ value }) => value));
+      hasMore = result.hasMore;
+    }
 
-  t.deepEqual(values, [...Array(2_200).keys()]);
-  t.is(counted.filter((count) => count > 1_000).length, 4);
-});
+    t.deepEqual(values, [...Array(2_200).keys()]);
+    t.is(counted.filter((count) => count > 1_000).length, 4);
+  },
+);
 
-withEtcd('a move takes as many keys as the other writes leave room for', async (t) => {
+withEtcd('a move takes as many keys as fit alongside the other writes', async (t) => {
   const store = await open(t, { exactlyOnce: true });
   await fill(store, 100);
   const beside = (count: number) =>
@@ -80,7 +83,7 @@ withEtcd('a move takes as many keys as the other writes leave room for', async (
   t.is(await codeOf(() => beside(124)), 'RAFT_INVALID_OPTION');
 });
 
-withEtcd('a move leaves room for the checks of keepTtl, and for long values', async (t) => {
+withEtcd('a move leaves space for the keepTtl checks and for long values', async (t) => {
   const store = await open(t);
   await fill(store, 200);
   await store.set('kept/0', 0, { ttlMs: 60_000 });

@@ -80,19 +80,22 @@ withEtcd('an idempotent write is done once and settled, whatever a proxy says', 
   }
 });
 
-withEtcd('an answer of etcd that comes before any effect is a proof', async (t) => {
-  const { relay, store } = await stage(t);
+withEtcd(
+  'an etcd error returned before any effect proves that the write was not applied',
+  async (t) => {
+    const { relay, store } = await stage(t);
 
-  void relay.next(write, (one) => one.fail(7, 'etcdserver: permission denied'));
-  t.like(await t.throwsAsync(store.set('a', 1)), { code: 'RAFT_ACCESS_DENIED', ...rejected });
-  for (const bytes of [1.6 * 2 ** 20, 3 * 2 ** 20]) {
-    const error = await t.throwsAsync(store.set('a', Buffer.alloc(bytes)));
-    t.like(error, { code: 'RAFT_VALUE_TOO_LARGE', ...rejected });
-  }
-  void relay.next(write, (one) => one.fail(14, 'etcdserver: no leader'));
-  await store.set('a', 1);
-  t.like(await store.entry('a'), { version: 1 });
-});
+    void relay.next(write, (one) => one.fail(7, 'etcdserver: permission denied'));
+    t.like(await t.throwsAsync(store.set('a', 1)), { code: 'RAFT_ACCESS_DENIED', ...rejected });
+    for (const bytes of [1.6 * 2 ** 20, 3 * 2 ** 20]) {
+      const error = await t.throwsAsync(store.set('a', Buffer.alloc(bytes)));
+      t.like(error, { code: 'RAFT_VALUE_TOO_LARGE', ...rejected });
+    }
+    void relay.next(write, (one) => one.fail(14, 'etcdserver: no leader'));
+    await store.set('a', 1);
+    t.like(await store.entry('a'), { version: 1 });
+  },
+);
 
 withEtcd('a write to a member that cannot be reached is rejected', async (t) => {
   await using store = await openStore(`${urlOf(await etcd())},127.0.0.1:1`);
@@ -168,16 +171,19 @@ withEtcd('a write that was settled as not done never lands, and stays settled', 
   t.deepEqual(await error.settle(), notDone);
 });
 
-withEtcd('a condition that has failed on a repeat stops the first attempt, too', async (t) => {
-  const { relay, store, direct } = await stage(t, idempotent);
-  const holding = relay.next(write, (one) => one.hold().finally(() => drop(one)));
+withEtcd(
+  'a condition that fails on a retry also keeps the first attempt from being applied',
+  async (t) => {
+    const { relay, store, direct } = await stage(t, idempotent);
+    const holding = relay.next(write, (one) => one.hold().finally(() => drop(one)));
 
-  t.false((await store.cas('a', 1, 2)).succeeded);
-  await direct.set('a', 1);
-  await (await holding)();
+    t.false((await store.cas('a', 1, 2)).succeeded);
+    await direct.set('a', 1);
+    await (await holding)();
 
-  t.is(await direct.get('a'), 1);
-});
+    t.is(await direct.get('a'), 1);
+  },
+);
 
 withEtcd('an idempotent write that a proxy sends twice is done once, and says so', async (t) => {
   const { relay, store, direct } = await stage(t, idempotent);
@@ -216,15 +222,18 @@ withEtcd('a settle that fails says unknown, and can be repeated', async (t) => {
   t.like(await failure.settle(), { done: true });
 });
 
-withEtcd('a write in doubt stays so if its repeat finds that a lease has ended', async (t) => {
-  const { relay, store } = await stage(t, idempotent);
-  void relay.next(write, drop);
+withEtcd(
+  "a write's outcome stays unknown if its retry finds that a lease no longer exists",
+  async (t) => {
+    const { relay, store } = await stage(t, idempotent);
+    void relay.next(write, drop);
 
-  const error = await t.throwsAsync<RaftError>(store.set('a', 1, { leaseId: 'abc' }));
+    const error = await t.throwsAsync<RaftError>(store.set('a', 1, { leaseId: 'abc' }));
 
-  t.like(error, { code: 'RAFT_LEASE_ENDED', ...unknown });
-  t.deepEqual(await error.settle(), notDone);
-});
+    t.like(error, { code: 'RAFT_LEASE_ENDED', ...unknown });
+    t.deepEqual(await error.settle(), notDone);
+  },
+);
 
 withEtcd('after idempotency keys end, writes go on and settle does not guess', async (t) => {
   const { members, relay, store } = await stage(t, idempotent);

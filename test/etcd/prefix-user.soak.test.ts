@@ -73,7 +73,7 @@ const audited = ((title, run) =>
     t.deepEqual(offences.splice(0), []);
   })) as typeof withEtcd;
 
-withEtcd('the proxy notes a request that leaves the prefix, and its denial', async (t) => {
+withEtcd('the proxy records a request outside the prefix, and its denial', async (t) => {
   t.is(await codeOf(() => open({ prefix: 'z' })), 'RAFT_ACCESS_DENIED');
 
   t.regex(offences.splice(0).join(), /Range: \["z.*Range: etcdserver: permission denied/);

@@ -61,18 +61,23 @@ const follower = { version: '3.5.0', leader: 'f', header: { memberId: '1' } };
 for (const hidesStatus of [false, true]) {
   const which = hidesStatus ? 'a learner that hides its status' : 'a learner';
 
-  withEtcd(`${which} gets no write, and is named if there is no other member`, async (t) => {
-    const first = await learner(t, hidesStatus);
-    const second = await Relay.before(t, (await etcd()).addresses);
-    const status = encode('StatusResponse', { ...follower, header: { memberId: '2' } });
-    second.handler = (one) => (one.method === 'Status' ? one.answer(status) : one.pass());
+  withEtcd(
+    `${which} gets no write, and is named in the error if there is no other member`,
+    async (t) => {
+      const first = await learner(t, hidesStatus);
+      const second = await Relay.before(t, (await etcd()).addresses);
+      const status = encode('StatusResponse', { ...follower, header: { memberId: '2' } });
+      second.handler = (one) => (one.method === 'Status' ? one.answer(status) : one.pass());
 
-    await using store = await openStore(`${first.url},${second.address}`);
-    await store.set('a', 1);
+      await using store = await openStore(`${first.url},${second.address}`);
+      await store.set('a', 1);
 
-    t.false(first.methods.includes('Put'));
-    await t.throwsAsync(openStore(first.url, { requestTimeoutMs: 1_000 }), { message: /learner/ });
-  });
+      t.false(first.methods.includes('Put'));
+      await t.throwsAsync(openStore(first.url, { requestTimeoutMs: 1_000 }), {
+        message: /learner/,
+      });
+    },
+  );
 }
 
 withEtcd('a load balancer that leads to a learner or a silent member is asked again', async (t) => {

@@ -5,7 +5,7 @@ import { etcdOfFile, urlOf, withEtcd } from './members.js';
 
 const etcd = etcdOfFile();
 
-withEtcd('a value above the limit of etcd is refused, and the store goes on', async (t) => {
+withEtcd("a value above etcd's limit is rejected, and the store keeps working", async (t) => {
   await using store = await openStore(urlOf(await etcd()));
 
   for (const bytes of [1.6 * 2 ** 20, 8 * 2 ** 20]) {
@@ -37,31 +37,34 @@ withEtcd('a write cannot have a name', async (t) => {
   }
 });
 
-withEtcd('without a majority every call ends in its time, and goes on afterwards', async (t) => {
-  const members = await etcd();
-  const ports = members.addresses.map((address) => Number(address.split(':')[1]));
-  await using store = await openStore(urlOf(members));
-  const [first = 0, second = 0] = ports;
-  await Promise.all([members.kill(first), members.kill(second)]);
+withEtcd(
+  'without a majority every call fails within its timeout, and calls work again afterwards',
+  async (t) => {
+    const members = await etcd();
+    const ports = members.addresses.map((address) => Number(address.split(':')[1]));
+    await using store = await openStore(urlOf(members));
+    const [first = 0, second = 0] = ports;
+    await Promise.all([members.kill(first), members.kill(second)]);
 
-  const limit = { timeoutMs: 3_000 };
-  const [writing, reading] = await Promise.all([
-    t.throwsAsync<RaftError>(store.set('a', 1, limit)),
-    t.throwsAsync<RaftError>(store.get('a', limit)),
-  ]);
-  // By now the last member has noticed that nobody leads.
-  const opening = await t.throwsAsync<RaftError>(
-    openStore(urlOf(members), { requestTimeoutMs: 3_000 }),
-  );
-  await Promise.all([members.restart(first), members.restart(second)]);
+    const limit = { timeoutMs: 3_000 };
+    const [writing, reading] = await Promise.all([
+      t.throwsAsync<RaftError>(store.set('a', 1, limit)),
+      t.throwsAsync<RaftError>(store.get('a', limit)),
+    ]);
+    // By now the last member has noticed that nobody leads.
+    const opening = await t.throwsAsync<RaftError>(
+      openStore(urlOf(members), { requestTimeoutMs: 3_000 }),
+    );
+    await Promise.all([members.restart(first), members.restart(second)]);
 
-  // The write may have been under way when its member was killed.
-  t.true(['rejected', 'unknown'].includes(writing?.details.outcome ?? ''), writing?.message);
-  t.like(reading, { code: 'RAFT_TIMEOUT', details: { outcome: 'rejected' } });
-  t.is(opening?.code, 'RAFT_TIMEOUT');
-  t.regex(opening?.message ?? '', /a majority of the members has to run/);
-  t.true((await store.set('a', 2, { timeoutMs: 60_000 })).succeeded);
-});
+    // The write may have been under way when its member was killed.
+    t.true(['rejected', 'unknown'].includes(writing?.details.outcome ?? ''), writing?.message);
+    t.like(reading, { code: 'RAFT_TIMEOUT', details: { outcome: 'rejected' } });
+    t.is(opening?.code, 'RAFT_TIMEOUT');
+    t.regex(opening?.message ?? '', /a majority of the members has to run/);
+    t.true((await store.set('a', 2, { timeoutMs: 60_000 })).succeeded);
+  },
+);
 
 // The last test: from then on this etcd serves nobody without a name.
 withEtcd('only a user with the right password is let in, and only to its keys', async (t) => {

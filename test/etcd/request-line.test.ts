@@ -26,7 +26,7 @@ test.serial('a burst of requests is sent a few at a time, in its order', async (
   t.deepEqual(await etcd.until(burst(5)), [100, 100, 200, 200, 300]);
 });
 
-test.serial('a write that ends while it waits in line is rejected, and never sent', async (t) => {
+test.serial('a queued write that times out or is aborted is rejected and never sent', async (t) => {
   const { etcd, store, set, burst } = await open(500);
   const controller = new AbortController();
   const ahead = burst(2);
@@ -51,15 +51,18 @@ test.serial('requests that hang keep their places for a second', async (t) => {
   t.false(await etcd.until(store.has('other', { timeoutMs: 1_200 })));
 });
 
-test.serial('a lease is renewed while the line is longer than its time', async (t) => {
-  const { etcd, store, burst } = await open(500);
-  const lease = await etcd.until(store.lease({ ttlMs: 3_000 }));
+test.serial(
+  'a lease is renewed even when the wait in the request queue exceeds its TTL',
+  async (t) => {
+    const { etcd, store, burst } = await open(500);
+    const lease = await etcd.until(store.lease({ ttlMs: 3_000 }));
 
-  const ends = await etcd.until(burst(40, { timeoutMs: 60_000 }));
+    const ends = await etcd.until(burst(40, { timeoutMs: 60_000 }));
 
-  t.is(ends.at(-1), 10_000);
-  t.false(lease.signal.aborted);
-});
+    t.is(ends.at(-1), 10_000);
+    t.false(lease.signal.aborted);
+  },
+);
 
 test.serial('under a lasting overload, the store still does as much as it can', async (t) => {
   const { etcd, set } = await open(200);
@@ -75,7 +78,7 @@ test.serial('under a lasting overload, the store still does as much as it can', 
   t.true(ends.filter(Number.isFinite).length >= 100);
 });
 
-test.serial('closing the store rejects the calls that wait in line', async (t) => {
+test.serial('closing the store rejects the queued calls', async (t) => {
   const { etcd, store, burst } = await open(Infinity);
   const calls = burst(8, { timeoutMs: 60_000 });
   await etcd.pass(1);

@@ -188,7 +188,7 @@ function withoutTies(request, answer) {
   return { ...answer, responses };
 }
 
-withEtcd('random requests and watches get the same answers as from a real etcd', async (t) => {
+withEtcd('random requests and watches get the same responses as from a real etcd', async (t) => {
   const [address] = (await realEtcd()).addresses;
   const options = resolveEtcdOptions();
   const member = new EtcdMember(await loadEnvironment(), address, options);

@@ -33,20 +33,23 @@ withEtcd('a watch gets every change of a burst of large values', async (t) => {
   t.is(countOf(await seen), count + 1);
 });
 
-withEtcd('a watch gets a delete of many keys beside a lock in one revision', async (t) => {
-  await using store = await openEtcdStore(urlOf(await etcd()), { ...patient, prefix: 'many/' });
-  const count = 20_000;
-  for (let at = 0; at < count; at += 100) {
-    await store.setMany(Array.from({ length: 100 }, (_, one) => [`at/${2e12 + at + one}`, 1]));
-  }
-  await using _ = await store.lock('at');
-  const watch = store.watch({});
+withEtcd(
+  'a watch receives a delete of many keys in one revision, even with a lock in the range',
+  async (t) => {
+    await using store = await openEtcdStore(urlOf(await etcd()), { ...patient, prefix: 'many/' });
+    const count = 20_000;
+    for (let at = 0; at < count; at += 100) {
+      await store.setMany(Array.from({ length: 100 }, (_, one) => [`at/${2e12 + at + one}`, 1]));
+    }
+    await using _ = await store.lock('at');
+    const watch = store.watch({});
 
-  t.is(await store.count(), count);
-  t.like(await store.delete({ prefix: '' }), { deleted: count });
+    t.is(await store.count(), count);
+    t.like(await store.delete({ prefix: '' }), { deleted: count });
 
-  t.is(countOf([(await watch.next()).value]), count);
-});
+    t.is(countOf([(await watch.next()).value]), count);
+  },
+);
 
 /** A store behind a proxy, and the MiB of the longest answer that has passed it. */
 async function measured(t, prefix: string) {
@@ -71,16 +74,21 @@ withEtcd('no page exceeds 8 MiB where large values follow small ones', async (t)
   t.true(longestMib() <= 8, `${longestMib()} MiB`);
 });
 
-withEtcd('no answer exceeds 8 MiB where large values have the names of lock keys', async (t) => {
-  const { store, longestMib } = await measured(t, 'alike/');
-  await using lease = await store.lease({ ttlMs: 600_000 });
-  for (let at = 10; at < 50; at += 1) {
-    await store.set(`${at}/${lease.id}`, new Uint8Array((at % 2) * 2 ** 20), { leaseId: lease.id });
-  }
+withEtcd(
+  'no response exceeds 8 MiB when large values have keys that resemble lock keys',
+  async (t) => {
+    const { store, longestMib } = await measured(t, 'alike/');
+    await using lease = await store.lease({ ttlMs: 600_000 });
+    for (let at = 10; at < 50; at += 1) {
+      await store.set(`${at}/${lease.id}`, new Uint8Array((at % 2) * 2 ** 20), {
+        leaseId: lease.id,
+      });
+    }
 
-  t.deepEqual([await store.count(), (await store.locks()).length], [20, 20]);
-  t.true(longestMib() <= 8, `${longestMib()} MiB`);
-});
+    t.deepEqual([await store.count(), (await store.locks()).length], [20, 20]);
+    t.true(longestMib() <= 8, `${longestMib()} MiB`);
+  },
+);
 
 const small = etcdOfFile({ size: 1, flags: [...quickEtcd.flags, '--quota-backend-bytes=2000000'] });
 
@@ -114,7 +122,7 @@ withEtcd('an etcd that is full can be emptied, as its error says', async (t) => 
   t.deepEqual(await store.locks(), [{ name: 'a', token: kept.token, waiters: 0 }]);
 });
 
-withEtcd('a store keeps nothing of watches, locks and leases that have ended', async (t) => {
+withEtcd('a store retains no state for finished watches, locks and leases', async (t) => {
   await using store = await openEtcdStore(urlOf(await etcd()), { ...patient, prefix: 'ended/' });
   const { signal } = new AbortController();
 

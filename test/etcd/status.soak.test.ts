@@ -31,25 +31,28 @@ withEtcd('a dead member is noticed, also if the URL does not name it', async (t)
   t.not(codesOf(alone)[other], null, 'it has no majority');
 });
 
-withEtcd('an alarm is a problem, and a refused user is no verdict', async (t) => {
-  const members = await one();
-  const words = ['--store', urlOf(members), ...patient];
-  const { header } = await ask(members, 'kv/range', { key: base64('k') });
-  const alarm = { memberID: header.member_id, alarm: 'NOSPACE' };
+withEtcd(
+  'an alarm is reported as a problem, and a rejected user gets an error instead of a status',
+  async (t) => {
+    const members = await one();
+    const words = ['--store', urlOf(members), ...patient];
+    const { header } = await ask(members, 'kv/range', { key: base64('k') });
+    const alarm = { memberID: header.member_id, alarm: 'NOSPACE' };
 
-  await ask(members, 'maintenance/alarm', { ...alarm, action: 'ACTIVATE' });
-  const full = await statusOf(words);
-  await ask(members, 'maintenance/alarm', { ...alarm, action: 'DEACTIVATE' });
-  await ask(members, 'auth/user/add', { name: 'root', password: 'secret' });
-  await ask(members, 'auth/role/add', { name: 'root' });
-  await ask(members, 'auth/user/grant', { user: 'root', role: 'root' });
-  await ask(members, 'auth/enable', {});
-  const refused = await balsaHere(['status', ...words]);
-  const file = join(directoryOf(t), 'user.json');
-  writeFileSync(file, JSON.stringify({ username: 'root', password: 'secret' }));
+    await ask(members, 'maintenance/alarm', { ...alarm, action: 'ACTIVATE' });
+    const full = await statusOf(words);
+    await ask(members, 'maintenance/alarm', { ...alarm, action: 'DEACTIVATE' });
+    await ask(members, 'auth/user/add', { name: 'root', password: 'secret' });
+    await ask(members, 'auth/role/add', { name: 'root' });
+    await ask(members, 'auth/user/grant', { user: 'root', role: 'root' });
+    await ask(members, 'auth/enable', {});
+    const refused = await balsaHere(['status', ...words]);
+    const file = join(directoryOf(t), 'user.json');
+    writeFileSync(file, JSON.stringify({ username: 'root', password: 'secret' }));
 
-  t.like(full, { exitCode: 1, problems: [{ code: 'RAFT_OVERLOADED' }] });
-  t.like(refused, { exitCode: 1, stdout: '' });
-  t.regex(refused.stderr, /RAFT_ACCESS_DENIED/);
-  t.like(await statusOf([...words, '--store-options', file]), { exitCode: 0 });
-});
+    t.like(full, { exitCode: 1, problems: [{ code: 'RAFT_OVERLOADED' }] });
+    t.like(refused, { exitCode: 1, stdout: '' });
+    t.regex(refused.stderr, /RAFT_ACCESS_DENIED/);
+    t.like(await statusOf([...words, '--store-options', file]), { exitCode: 0 });
+  },
+);

@@ -97,7 +97,7 @@ soakWithEtcd('a write does not fail with another one whose grant it has waited f
 
 for (const exactlyOnce of [false, true]) {
   soakWithEtcd(
-    `a write whose own lease has ended takes another, exactlyOnce ${exactlyOnce}`,
+    `a write whose own lease is gone acquires another, exactlyOnce ${exactlyOnce}`,
     async (t) => {
       const store = await open(t, undefined, { exactlyOnce });
       await using named = await store.lease();
@@ -247,7 +247,7 @@ soakWithEtcd(
   },
 );
 
-soakWithEtcd('a time that etcd refuses is refused at once', async (t) => {
+soakWithEtcd('a TTL that etcd does not accept is rejected immediately', async (t) => {
   const store = await open(t);
 
   const tooLong = store

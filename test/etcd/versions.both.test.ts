@@ -46,7 +46,7 @@ for (const separateLocks of [false, true]) {
   });
 }
 
-withEtcd('3.7: lock keys are told from data, and few values are read for that', async (t) => {
+withEtcd('3.7: lock keys are distinguished from data while reading few values', async (t) => {
   const { relay, open } = await behind(t, answerAsNewest);
   const store = await open({ codec: 'bytes' });
   const data = Array.from({ length: 30 }, (_, at) => `job/${at + 10}`);

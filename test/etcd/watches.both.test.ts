@@ -159,32 +159,38 @@ async function backedUp(t: ExecutionContext) {
 
 const wasRestored = { code: 'RAFT_COMPACTED', details: { isRestored: true } };
 
-soakWithEtcd('a restore from a backup ends watches and locks, and new ones work', async (t) => {
-  const { store, restore } = await backedUp(t);
-  const lock = await store.lock('job', { ttlMs: 600_000 });
-  const lost = new Promise((resolve) => lock.signal.addEventListener('abort', resolve));
-  const watch = store.watch('config');
+soakWithEtcd(
+  'a restore from a backup terminates watches and locks, and new ones work',
+  async (t) => {
+    const { store, restore } = await backedUp(t);
+    const lock = await store.lock('job', { ttlMs: 600_000 });
+    const lost = new Promise((resolve) => lock.signal.addEventListener('abort', resolve));
+    const watch = store.watch('config');
 
-  await restore(0);
+    await restore(0);
 
-  t.like(await t.throwsAsync(watch.next()), wasRestored);
-  await lost;
-  t.like(await t.throwsAsync(store.watch('config', { since: lock.token }).next()), wasRestored);
-  const next = store.watch('config');
-  await store.set('config', 2);
-  t.is(await nextOf(next), 'config=2');
-});
+    t.like(await t.throwsAsync(watch.next()), wasRestored);
+    await lost;
+    t.like(await t.throwsAsync(store.watch('config', { since: lock.token }).next()), wasRestored);
+    const next = store.watch('config');
+    await store.set('config', 2);
+    t.is(await nextOf(next), 'config=2');
+  },
+);
 
-soakWithEtcd('a restore ends a watch even if etcd has passed the old revision again', async (t) => {
-  const { store, restore } = await backedUp(t);
-  const watch = store.watch('config');
+soakWithEtcd(
+  'a restore terminates a watch even if etcd has passed the old revision again',
+  async (t) => {
+    const { store, restore } = await backedUp(t);
+    const watch = store.watch('config');
 
-  await restore(20);
+    await restore(20);
 
-  t.like(await t.throwsAsync(watch.next()), wasRestored);
-});
+    t.like(await t.throwsAsync(watch.next()), wasRestored);
+  },
+);
 
-soakWithEtcd('a watch ends if its address leads to another cluster', async (t) => {
+soakWithEtcd('a watch terminates if its address leads to a different cluster', async (t) => {
   const [[young = ''], [old = '']] = [(await otherEtcd()).addresses, (await etcd()).addresses];
   const balancer = await Balancer.before(t, () => young);
   await using store = await openStore(balancer.url, patient);

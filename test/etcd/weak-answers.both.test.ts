@@ -36,20 +36,23 @@ soak('a lock that a hung leader revokes aborts its signal, and fences its writes
   }
 });
 
-soak('the holder of a lease hears within a second that a hung leader has revoked it', async (t) => {
-  const { etcd, store } = await twoStores({ revokesOnWake: true });
-  const lease = await etcd.until(store.lease({ ttlMs: 30_000 }));
-  const wake = etcd.takeOut(etcd.leader, 'hung');
-  await etcd.pass(32_000);
-  t.false(lease.signal.aborted);
+soak(
+  'a lease holder is notified within a second that a hung leader has revoked the lease',
+  async (t) => {
+    const { etcd, store } = await twoStores({ revokesOnWake: true });
+    const lease = await etcd.until(store.lease({ ttlMs: 30_000 }));
+    const wake = etcd.takeOut(etcd.leader, 'hung');
+    await etcd.pass(32_000);
+    t.false(lease.signal.aborted);
 
-  wake();
-  await etcd.pass(1_200);
+    wake();
+    await etcd.pass(1_200);
 
-  t.true(lease.signal.aborted);
-});
+    t.true(lease.signal.aborted);
+  },
+);
 
-soak('a hung leader ends no key early that was written meanwhile', async (t) => {
+soak('a hung leader causes no early expiry of keys written while it hung', async (t) => {
   const { etcd, store, other } = await twoStores({ revokesOnWake: true });
   const ttlMs = 100_000;
   await etcd.until(store.set('gone', 1, { ttlMs }));
@@ -69,28 +72,31 @@ soak('a hung leader ends no key early that was written meanwhile', async (t) => 
   t.deepEqual(await etcd.until(store.getMany(['next', 'new'])), [1, 1]);
 });
 
-soak('a stale read of a member that wakes ends the watches, as a restore does', async (t) => {
-  const { etcd, store } = await twoStores({ readsStaleOnWake: true });
-  await etcd.until(store.set('a', 'old'));
-  const wake = etcd.takeOut(etcd.leader, 'hung');
-  await etcd.pass(3_000);
-  await etcd.until(store.get('a'));
-  await etcd.until(store.set('a', 'new'));
-  const next = store.watch('a').next();
-  const reading = store.get('a', { node: 'a1:2379' });
-  await etcd.pass(10);
+soak(
+  'a stale read from a member that wakes up terminates the watches, as a restore does',
+  async (t) => {
+    const { etcd, store } = await twoStores({ readsStaleOnWake: true });
+    await etcd.until(store.set('a', 'old'));
+    const wake = etcd.takeOut(etcd.leader, 'hung');
+    await etcd.pass(3_000);
+    await etcd.until(store.get('a'));
+    await etcd.until(store.set('a', 'new'));
+    const next = store.watch('a').next();
+    const reading = store.get('a', { node: 'a1:2379' });
+    await etcd.pass(10);
 
-  wake();
+    wake();
 
-  t.is(await etcd.until(reading), 'old');
-  t.like(await t.throwsAsync(etcd.until(next)), {
-    code: 'RAFT_COMPACTED',
-    details: { isRestored: true },
-  });
-});
+    t.is(await etcd.until(reading), 'old');
+    t.like(await t.throwsAsync(etcd.until(next)), {
+      code: 'RAFT_COMPACTED',
+      details: { isRestored: true },
+    });
+  },
+);
 
 soak(
-  'a corrupt etcd serves reads, refuses writes, and ends no lease until it is mended',
+  'a corrupt etcd serves reads, rejects writes, and expires no lease until it is repaired',
   async (t) => {
     const { etcd, store } = await twoStores();
     const patient = etcd.client().store({ retry: true });
@@ -108,15 +114,18 @@ soak(
   },
 );
 
-soak('2,000 keys that are due together expire at once, though etcd ends few leases', async (t) => {
-  const { etcd, store } = await twoStores();
-  const set = (_, at: number) => store.set(`k${at}`, 1, { ttlMs: 2_000 });
-  await etcd.until(Promise.all(Array.from({ length: 2_000 }, set)));
+soak(
+  '2,000 keys that are due together expire promptly, although etcd expires leases slowly',
+  async (t) => {
+    const { etcd, store } = await twoStores();
+    const set = (_, at: number) => store.set(`k${at}`, 1, { ttlMs: 2_000 });
+    await etcd.until(Promise.all(Array.from({ length: 2_000 }, set)));
 
-  await etcd.pass(2_000 + 1_400 + 500);
+    await etcd.pass(2_000 + 1_400 + 500);
 
-  t.is(await etcd.until(store.count()), 0);
-});
+    t.is(await etcd.until(store.count()), 0);
+  },
+);
 
 test.serial('the TTL of a key runs from its write, however late that comes', async (t) => {
   for (const lateMs of [500, 2_500, 2_900, 3_020, 4_000]) {
@@ -135,7 +144,7 @@ test.serial('the TTL of a key runs from its write, however late that comes', asy
   }
 });
 
-soak('a waiter whose lease has ended does not get the lock (etcd-io/etcd #11456)', async (t) => {
+soak('a waiter whose lease is gone does not get the lock (etcd-io/etcd #11456)', async (t) => {
   const { etcd, client, store, other } = await twoStores();
   const held = await etcd.until(other.lock('l'));
   const waiting = codeOf(() => store.lock('l', { ttlMs: 60_000 }));

@@ -89,7 +89,7 @@ soak('a server that says nothing does not delay the error', async (t) => {
   t.regex(await refusal(t, `etcd://127.0.0.1:${port}`, soon), /^RAFT_TIMEOUT .*: no answer$/);
 });
 
-test.serial('a server that speaks another protocol is no etcd', async (t) => {
+test.serial('a server that speaks another protocol is not accepted as etcd', async (t) => {
   const port = await listen(
     t,
     createServer((socket) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n')),
@@ -98,14 +98,14 @@ test.serial('a server that speaks another protocol is no etcd', async (t) => {
   t.regex(await refusal(t, `etcd://127.0.0.1:${port}`), /^RAFT_WRONG_SERVER .*client port/);
 });
 
-soak('a server of web pages is no etcd', async (t) => {
+soak('a web server is not accepted as etcd', async (t) => {
   const server = createHttp2Server((_, response) => response.end('hello'));
   const port = await listen(t, server);
 
   t.regex(await refusal(t, `etcd://127.0.0.1:${port}`, soon), /client port of an etcd/);
 });
 
-test.serial('a gRPC server without the calls of etcd is no etcd', async (t) => {
+test.serial("a gRPC server without etcd's methods is not accepted as etcd", async (t) => {
   const port = await fakeEtcd(t, '3.5.0');
 
   t.regex(await refusal(t, `etcd://127.0.0.1:${port}`), /^RAFT_WRONG_SERVER .*not an etcd/);
@@ -132,7 +132,7 @@ soak('each of several members is named with its problem', async (t) => {
   t.regex(told, new RegExp(`^RAFT_TIMEOUT .*:${old}: this is etcd 3.3.25.*:${silent}: no answer`));
 });
 
-soak('a certificate that nobody trusts is refused, and so is the lack of one', async (t) => {
+soak('an untrusted or missing certificate is rejected', async (t) => {
   const { key, certificate } = await certificateIn(directoryOf(t), '127.0.0.1');
   const pair = { private_key: key, cert_chain: certificate };
   const port = await fakeEtcd(t, '3.3.25', ServerCredentials.createSsl(null, [pair]));
@@ -151,24 +151,27 @@ soak('a certificate that nobody trusts is refused, and so is the lack of one', a
   t.regex(await refusal(t, url, soon), /are credentials given if, and only if, it has TLS/);
 });
 
-soak('an IP address must be in the certificate, and is no name (RFC 6066)', async (t) => {
-  const { key, certificate } = await certificateIn(directoryOf(t), '10.0.0.1');
-  const names = new Set<string>();
-  const server = createTlsServer({
-    key,
-    cert: certificate,
-    SNICallback: (name, goOn) => {
-      names.add(name);
-      goOn(null);
-    },
-  });
-  const url = `etcd://127.0.0.1:${await listen(t, server)}`;
+soak(
+  'an IP address must be in the certificate, and is not sent as a server name (RFC 6066)',
+  async (t) => {
+    const { key, certificate } = await certificateIn(directoryOf(t), '10.0.0.1');
+    const names = new Set<string>();
+    const server = createTlsServer({
+      key,
+      cert: certificate,
+      SNICallback: (name, goOn) => {
+        names.add(name);
+        goOn(null);
+      },
+    });
+    const url = `etcd://127.0.0.1:${await listen(t, server)}`;
 
-  const told = await refusal(t, url, { credentials: { rootCertificate: certificate } });
+    const told = await refusal(t, url, { credentials: { rootCertificate: certificate } });
 
-  t.regex(told, /^RAFT_WRONG_SERVER .*127.0.0.1 is not in the cert's list/);
-  t.false(names.has('127.0.0.1'));
-});
+    t.regex(told, /^RAFT_WRONG_SERVER .*127.0.0.1 is not in the cert's list/);
+    t.false(names.has('127.0.0.1'));
+  },
+);
 
 /** A key, and a certificate for an address that it has signed itself. */
 async function certificateIn(directory: string, address: string) {
@@ -189,7 +192,7 @@ test.serial('without its package, a store on etcd names it', async (t) => {
   t.regex(error?.message ?? '', /npm install @grpc\/grpc-js/);
 });
 
-test.serial('a wrong URL or option is refused before anything is sent', async (t) => {
+test.serial('an invalid URL or option is rejected before anything is sent', async (t) => {
   const url = 'etcd://127.0.0.1';
   const wrong: readonly (() => Promise<unknown>)[] = [
     ...[
