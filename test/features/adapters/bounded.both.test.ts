@@ -68,7 +68,7 @@ soakOnEachStore('with bytesMax, unstorage lists, clears and watches any key', as
   t.deepEqual(events.remove.sort(), [...below, ...beside].sort());
 });
 
-onEachStore('with bytesMax, an entry ends with its TTL @slow', async (t, store) => {
+onEachStore('with bytesMax, an entry expires after its TTL @slow', async (t, store) => {
   const pass = holdCalendar(t);
   const adapter = new KeyvStore(store, { bytesMax });
   const driver = balsaDriver({ store, bytesMax, ttl: 3_600 });
@@ -118,25 +118,28 @@ onEachStore('no entry is stale after bytesMax is given or taken away @slow', asy
   }
 });
 
-test.serial('two adapters share one bound, and a watch hears of the evictions @slow', async (t) => {
-  await using store = await openStore(options);
-  const [one, other] = [0, 1].map(() => balsaDriver({ store, bytesMax: 32_768 }));
-  t.teardown(one.dispose);
-  const present = new Set<string>();
-  await one.watch((event, key) => present[event === 'update' ? 'add' : 'delete'](key));
-  const usedBytes = () => store.status().nodes[0].storeBytes;
+test.serial(
+  'two adapters share one size limit, and a watch receives the evictions @slow',
+  async (t) => {
+    await using store = await openStore(options);
+    const [one, other] = [0, 1].map(() => balsaDriver({ store, bytesMax: 32_768 }));
+    t.teardown(one.dispose);
+    const present = new Set<string>();
+    await one.watch((event, key) => present[event === 'update' ? 'add' : 'delete'](key));
+    const usedBytes = () => store.status().nodes[0].storeBytes;
 
-  for (let at = 0; at < 60; at += 1)
-    await (at % 2 ? one : other).setItem(`${at}`, 'x'.repeat(2_000));
+    for (let at = 0; at < 60; at += 1)
+      await (at % 2 ? one : other).setItem(`${at}`, 'x'.repeat(2_000));
 
-  const listed = await other.getKeys();
-  t.true(listed.includes('59') && listed.length > 4, `${listed}`);
-  await until(() => usedBytes() > 0);
-  t.true(usedBytes() <= 32_768, `${usedBytes()}`);
-  await until(() => `${[...present].sort()}` === `${listed}`);
-});
+    const listed = await other.getKeys();
+    t.true(listed.includes('59') && listed.length > 4, `${listed}`);
+    await until(() => usedBytes() > 0);
+    t.true(usedBytes() <= 32_768, `${usedBytes()}`);
+    await until(() => `${[...present].sort()}` === `${listed}`);
+  },
+);
 
-test.serial('a value that is too large for the bound removes the old one', async (t) => {
+test.serial('a value that is too large for the size limit removes the old value', async (t) => {
   await using store = await openStore(options);
   const adapter = new KeyvStore(store, { bytesMax: 32_768 });
   const driver = balsaDriver({ store, bytesMax: 32_768 });
@@ -151,7 +154,7 @@ test.serial('a value that is too large for the bound removes the old one', async
   t.deepEqual(await adapter.setMany(writes), [false, true]);
 });
 
-test.serial('a wrong bytesMax is refused at once', (t) => {
+test.serial('an invalid bytesMax is rejected immediately', (t) => {
   const store = new Promise<Store>(() => {});
 
   for (const bound of [0, 1_023, 2_000.5, '4096', Number.POSITIVE_INFINITY, true]) {
@@ -161,7 +164,7 @@ test.serial('a wrong bytesMax is refused at once', (t) => {
   t.throws(() => new KeyvStore(store, { bytesMax, namespace: 'pages' }), refused);
 });
 
-soak('each namespace of each adapter has a cache of its own', async (t) => {
+soak('each namespace of each adapter has its own cache', async (t) => {
   await using store = await openStore(options);
   const long = ['a', 'b'].map((end) => '/'.repeat(127) + end);
   const namespaces = [...nestedNamespaces, ...long];

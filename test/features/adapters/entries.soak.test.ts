@@ -37,7 +37,7 @@ test('balsa loads without the frameworks, and an adapter names the one that it l
   }
 });
 
-test('a socket.io-adapter that is too old is refused by name', async (t) => {
+test('a socket.io-adapter that is too old is rejected with an error that names it', async (t) => {
   const cwd = await unpacked(t, {
     'node_modules/socket.io-adapter/package.json': '{ "version": "2.5.3" }',
     'node_modules/socket.io-adapter/index.js': 'exports.Adapter = class {};',

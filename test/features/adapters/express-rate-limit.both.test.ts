@@ -35,20 +35,23 @@ onEachStore('a flood gets each number once, and one resetTime', async (t, store)
   t.is((await limiters[0].get('ann'))?.totalHits, numbers.length);
 });
 
-onEachStore('a window begins with its first request, and ends to the ms', async (t, store) => {
-  const pass = holdCalendar(t);
-  const [one, other] = [limiterOn(store), limiterOn(store)];
-  const resetTime = new Date(Date.now() + hourMs);
+onEachStore(
+  'a window starts with its first request, and expires with millisecond precision',
+  async (t, store) => {
+    const pass = holdCalendar(t);
+    const [one, other] = [limiterOn(store), limiterOn(store)];
+    const resetTime = new Date(Date.now() + hourMs);
 
-  t.deepEqual(await one.increment('ann'), { totalHits: 1, resetTime });
-  pass(hourMs - 1);
-  t.deepEqual(await other.increment('ann'), { totalHits: 2, resetTime });
-  pass(1);
-  t.is(await one.get('ann'), undefined);
-  const next = await Promise.all([one.increment('ann'), other.increment('ann')]);
-  t.deepEqual(next.map(({ totalHits }) => totalHits).sort(), [1, 2]);
-  for (const hit of next) t.deepEqual(hit.resetTime, new Date(Date.now() + hourMs));
-});
+    t.deepEqual(await one.increment('ann'), { totalHits: 1, resetTime });
+    pass(hourMs - 1);
+    t.deepEqual(await other.increment('ann'), { totalHits: 2, resetTime });
+    pass(1);
+    t.is(await one.get('ann'), undefined);
+    const next = await Promise.all([one.increment('ann'), other.increment('ann')]);
+    t.deepEqual(next.map(({ totalHits }) => totalHits).sort(), [1, 2]);
+    for (const hit of next) t.deepEqual(hit.resetTime, new Date(Date.now() + hourMs));
+  },
+);
 
 onEachStore('decrement stops at 0, and writes nothing after the window', async (t, store) => {
   const pass = holdCalendar(t);
@@ -67,7 +70,7 @@ onEachStore('decrement stops at 0, and writes nothing after the window', async (
   t.is((await store.atomic().commit()).revision, before.revision);
 });
 
-onEachStore('any key has a count of its own, which resetKey ends', async (t, store) => {
+onEachStore('any key has its own count, which resetKey clears', async (t, store) => {
   const limiter = limiterOn(store);
   const keys = [...oddKeys, 7, undefined];
   const count = async () => {
@@ -154,7 +157,7 @@ soak('no request is lost or counted twice while leaders die', async (t) => {
   );
 });
 
-soak('many windows that have ended leave no key, also with late decrements', async (t) => {
+soak('many expired windows leave no key behind, even with late decrements', async (t) => {
   await using store = await createCluster({ threads: 0, requestTimeoutMs: 60_000 });
   const limiter = limiterOn(store, 20);
 

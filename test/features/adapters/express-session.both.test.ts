@@ -30,7 +30,7 @@ onEachStore('a session comes back as JSON, as it was at the call', async (t, sto
   t.is(await sessions.get('other'), null);
 });
 
-onEachStore('a session ends with its cookie, or after ttlMs without one', async (t, store) => {
+onEachStore('a session expires with its cookie, or after ttlMs without one', async (t, store) => {
   const pass = holdCalendar(t);
   const sessions = new SessionStore(store, { ttlMs: 2 * hourMs });
   const alive = async () => (await sessions.all()).map(({ id }) => id);
@@ -203,7 +203,7 @@ onEachStore('a copy that Fastify has made saves only its changes', async (t, sto
   t.deepEqual(rest, { cart: 'tea' });
 });
 
-onEachStore('clear deletes a session whose save is under way', async (t, store) => {
+onEachStore('clear deletes a session whose save is in progress', async (t, store) => {
   const sessions = new SessionStore(store);
 
   await Promise.all([sessions.set('id', lasting(hourMs)), sessions.clear()]);
@@ -211,7 +211,7 @@ onEachStore('clear deletes a session whose save is under way', async (t, store) 
   t.is(await sessions.get('id'), null);
 });
 
-onEachStore('any text is the id of a session of its own', async (t, store) => {
+onEachStore('any string is a valid id and identifies a separate session', async (t, store) => {
   const sessions = new SessionStore(store);
 
   await Promise.all(oddKeys.map((id, at) => sessions.set(id, lasting(hourMs, { at }))));
@@ -245,7 +245,7 @@ onEachStore('all, length and clear reach very many sessions @slow', async (t, st
   t.is(await store.count(), 0);
 });
 
-onEachStore('the store deletes a session that has ended', async (t, store, kind) => {
+onEachStore('the store deletes an expired session', async (t, store, kind) => {
   holdCalendar(t);
 
   await checkExpiry(t, { store, kind }, async (ttlMs) => {
@@ -281,7 +281,7 @@ test.serial('bad input and a closed store give errors with codes', async (t) => 
   t.like(await new Promise((resolve) => sessions.get('id', resolve)), { code: 'RAFT_STOPPED' });
 });
 
-soak('a full store refuses new sessions, and still reads and destroys the others', async (t) => {
+soak('a full store rejects new sessions, but still reads and destroys existing ones', async (t) => {
   await using store = await openStore({ threads: 0, storeBytesMax: 2 ** 20 });
   const sessions = new SessionStore(store);
   const session = lasting(hourMs, { text: 'x'.repeat(100_000) });

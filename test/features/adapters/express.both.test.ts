@@ -119,7 +119,7 @@ soak('a slow request takes back neither newer data nor a longer cookie', async (
   t.true(Date.parse(stored.cookie.expires) > Date.now() + 99 * hourMs);
 });
 
-soak('a request that changes only its cookie shortens or ends the session', async (t) => {
+soak('a request that changes only its cookie shortens or expires the session', async (t) => {
   const { ask, login, sessions } = await shop(t);
   const cookie = await login();
 

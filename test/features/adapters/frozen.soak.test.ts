@@ -42,7 +42,7 @@ async function checkFrozen(t: ExecutionContext, store, freeze: () => () => void)
   t.is((await openQueue(store, 'q').counts()).waiting, 0);
 }
 
-test.serial('each call ends at its timeout while the host is frozen', async (t) => {
+test.serial('each call fails at its timeout while the host is frozen', async (t) => {
   const dataDir = directoryOf(t);
   await using host = await startCounter(dataDir);
   await using store = await openStore({ dataDir, shared: true, retry: true });
@@ -63,7 +63,7 @@ test.serial('each call ends at its timeout while the host is frozen', async (t) 
   await fresh.dispose().catch(() => undefined);
 });
 
-soakWithEtcd('each call ends at its timeout while etcd is frozen', async (t) => {
+soakWithEtcd('each call fails at its timeout while etcd is frozen', async (t) => {
   const members = await etcd();
   await using store = await openStore(urlOf(members), { retry: true });
 

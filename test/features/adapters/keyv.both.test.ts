@@ -61,7 +61,7 @@ onEachStore('a ttl is in ms, and may be 0, negative, fractional or huge', async 
   }
 });
 
-onEachStore('the store deletes ended entries that nobody reads', async (t, store, kind) => {
+onEachStore('the store deletes expired entries that are never read', async (t, store, kind) => {
   const keyv = keyvOn(store);
 
   await checkExpiry(t, { store, kind }, async (ttl) => {
@@ -71,7 +71,7 @@ onEachStore('the store deletes ended entries that nobody reads', async (t, store
 });
 
 onEachStore(
-  'setMany and deleteMany take more keys than a store at once @slow',
+  'setMany and deleteMany accept more keys than the store does in one call @slow',
   async (t, store, kind) => {
     const keyv = keyvOn(store);
     // Each write waits for etcd by itself, which takes long on a busy machine.
@@ -103,17 +103,20 @@ onEachStore('an error reaches Keyv, and disconnect leaves the store open', async
   t.throws(() => keyvOn(store, { namespace: 'n'.repeat(129) }), { code: 'RAFT_INVALID_OPTION' });
 });
 
-onEachStore('a text is no list of keys, and a bad entry stops all of a list', async (t, store) => {
-  const refused = { code: 'RAFT_INVALID_OPTION' };
-  const adapter = new KeyvStore(store);
-  await adapter.set('a', '1');
+onEachStore(
+  'a string is rejected as a key list, and one invalid entry fails the whole list',
+  async (t, store) => {
+    const refused = { code: 'RAFT_INVALID_OPTION' };
+    const adapter = new KeyvStore(store);
+    await adapter.set('a', '1');
 
-  await t.throwsAsync(adapter.deleteMany('abc'), refused);
-  await t.throwsAsync(adapter.setMany([{ key: 'a', value: '2' }, { key: 'b' }]), refused);
-  t.throws(() => new KeyvStore(store, { namespace: 'pages' }), refused);
+    await t.throwsAsync(adapter.deleteMany('abc'), refused);
+    await t.throwsAsync(adapter.setMany([{ key: 'a', value: '2' }, { key: 'b' }]), refused);
+    t.throws(() => new KeyvStore(store, { namespace: 'pages' }), refused);
 
-  t.is(await adapter.get('a'), '1');
-});
+    t.is(await adapter.get('a'), '1');
+  },
+);
 
 onEachStore('two Keyv on one adapter keep their entries, and cannot clear', async (t, store) => {
   const refused = { code: 'RAFT_INVALID_OPTION' };

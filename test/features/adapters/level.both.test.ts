@@ -84,24 +84,29 @@ onEachStore('reads do not see the writes that are called behind them', async (t,
   await db.close();
 });
 
-onEachStore('a batch that is too large is refused whole, or split @slow', async (t, store) => {
-  const [whole, split] = [new BalsaLevel(store), new BalsaLevel(store, { splitBatches: true })];
-  const many = [...puts(1_500), { type: 'del', key: String(1e6) }];
-  const large = puts(5, 'x'.repeat(400_000));
-  const message = /splitBatches/;
+onEachStore(
+  'a batch that is too large is either rejected entirely or split @slow',
+  async (t, store) => {
+    const [whole, split] = [new BalsaLevel(store), new BalsaLevel(store, { splitBatches: true })];
+    const many = [...puts(1_500), { type: 'del', key: String(1e6) }];
+    const large = puts(5, 'x'.repeat(400_000));
+    const message = /splitBatches/;
 
-  await t.throwsAsync(whole.batch(many), { code: 'RAFT_INVALID_OPTION', message });
-  await t.throwsAsync(whole.batch(large), { code: 'RAFT_VALUE_TOO_LARGE', message });
-  t.is(await store.count(), 0);
-  await split.batch(large);
-  t.is(await store.count(), 5);
-  await split.batch(many);
-  t.is((await whole.keys().all()).length, 1_499);
-  await whole.clear({ limit: 1_250 });
-  t.is(await store.count(), 249);
-  await t.throwsAsync(split.batch(puts(2, 'x'.repeat(2 ** 21))), { code: 'RAFT_VALUE_TOO_LARGE' });
-  await t.throwsAsync(whole.put('k'.repeat(1_024), 'v'), { code: 'RAFT_KEY_TOO_LONG' });
-});
+    await t.throwsAsync(whole.batch(many), { code: 'RAFT_INVALID_OPTION', message });
+    await t.throwsAsync(whole.batch(large), { code: 'RAFT_VALUE_TOO_LARGE', message });
+    t.is(await store.count(), 0);
+    await split.batch(large);
+    t.is(await store.count(), 5);
+    await split.batch(many);
+    t.is((await whole.keys().all()).length, 1_499);
+    await whole.clear({ limit: 1_250 });
+    t.is(await store.count(), 249);
+    await t.throwsAsync(split.batch(puts(2, 'x'.repeat(2 ** 21))), {
+      code: 'RAFT_VALUE_TOO_LARGE',
+    });
+    await t.throwsAsync(whole.put('k'.repeat(1_024), 'v'), { code: 'RAFT_KEY_TOO_LONG' });
+  },
+);
 
 onEachStore('getMany takes more keys than fit into one request', async (t, store) => {
   const db = new BalsaLevel(store);
@@ -171,7 +176,7 @@ soak('a snapshot outlasts more writes than the usual history, until it is closed
   );
 });
 
-onEachStore('clear refuses what is no range, also on a sublevel', async (t, store) => {
+onEachStore('clear rejects an invalid range, also on a sublevel', async (t, store) => {
   const refused = { code: 'RAFT_INVALID_OPTION' };
   const root = new BalsaLevel(store);
 

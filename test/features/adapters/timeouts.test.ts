@@ -79,7 +79,7 @@ test.serial('the table of calls has each method of the adapters and the queue', 
 });
 
 test.serial(
-  'each call ends at its timeout if no node answers, and works afterwards @slow',
+  'each call fails at its timeout if no node responds, and works afterwards @slow',
   async (t) => {
     await withRetry(async (store, freeze) => {
       const all = async (): Promise<Ending[]> =>
@@ -300,30 +300,33 @@ test.serial('an add that has timed out in a transaction leaves no job in it', as
   });
 });
 
-test.serial('finish and close end at their timeouts if no node answers @slow', async (t) => {
-  await withRetry(async (store, freeze) => {
-    const jobs = openQueue(store, 'q', { callTimeoutMs: timeoutMs });
-    await jobs.add(1);
-    let worker: ReturnType<typeof jobs.work>;
-    const job = await new Promise((resolve) => {
-      const handler = (one) => new Promise(() => resolve(one));
-      worker = jobs.work(handler, { leaseTtlMs: 60_000 }).on('error', () => {});
+test.serial(
+  'finish and close stop waiting at their timeouts if no node responds @slow',
+  async (t) => {
+    await withRetry(async (store, freeze) => {
+      const jobs = openQueue(store, 'q', { callTimeoutMs: timeoutMs });
+      await jobs.add(1);
+      let worker: ReturnType<typeof jobs.work>;
+      const job = await new Promise((resolve) => {
+        const handler = (one) => new Promise(() => resolve(one));
+        worker = jobs.work(handler, { leaseTtlMs: 60_000 }).on('error', () => {});
+      });
+      freeze();
+
+      const endings = [];
+      for (const bounds of [undefined, { timeoutMs: 300 }, { signal: AbortSignal.abort('no') }]) {
+        endings.push(await endingOf('finish', () => job.finish(() => {}, bounds)));
+      }
+      const closed = await endingOf('close', () => worker.close({ timeoutMs }));
+
+      const said = endings.map(({ error }) => error.details?.timeoutMs ?? error);
+      t.deepEqual(said, [timeoutMs, 300, 'no']);
+      t.deepEqual([closed.error, closed.tookMs <= timeoutMs + 2_005], [undefined, true]);
     });
-    freeze();
+  },
+);
 
-    const endings = [];
-    for (const bounds of [undefined, { timeoutMs: 300 }, { signal: AbortSignal.abort('no') }]) {
-      endings.push(await endingOf('finish', () => job.finish(() => {}, bounds)));
-    }
-    const closed = await endingOf('close', () => worker.close({ timeoutMs }));
-
-    const said = endings.map(({ error }) => error.details?.timeoutMs ?? error);
-    t.deepEqual(said, [timeoutMs, 300, 'no']);
-    t.deepEqual([closed.error, closed.tookMs <= timeoutMs + 2_005], [undefined, true]);
-  });
-});
-
-test.serial('a timeout or a signal that is none is refused', async (t) => {
+test.serial('an invalid timeout or signal is rejected', async (t) => {
   await using store = await openStore({ size: 1, threads: 0 });
   const refused = { code: 'RAFT_INVALID_OPTION' };
 

@@ -150,30 +150,33 @@ const app = `
   process.on('disconnect', unwatch);
   process.send('open');`;
 
-test.serial('a watch of unstorage hears another process, and outlasts its kill', async (t) => {
-  t.timeout(300_000);
-  const cwd = await unpacked(t, { 'app.js': app });
-  await addPackages(cwd, 'frameworks');
-  const start = async () => {
-    const child = fork('app.js', { cwd, execArgv: [] });
-    t.teardown(() => child.kill('SIGKILL'));
-    await once(child, 'message');
-    return child;
-  };
-  const [host, guest] = [await start(), await start()];
-  const events: string[] = [];
-  guest.on('message', (event) => events.push(event));
+test.serial(
+  "an unstorage watch sees another process's changes, and survives when it is killed",
+  async (t) => {
+    t.timeout(300_000);
+    const cwd = await unpacked(t, { 'app.js': app });
+    await addPackages(cwd, 'frameworks');
+    const start = async () => {
+      const child = fork('app.js', { cwd, execArgv: [] });
+      t.teardown(() => child.kill('SIGKILL'));
+      await once(child, 'message');
+      return child;
+    };
+    const [host, guest] = [await start(), await start()];
+    const events: string[] = [];
+    guest.on('message', (event) => events.push(event));
 
-  host.send(['data:before', 0]);
-  await until(() => events.length === 1);
-  host.kill('SIGKILL');
-  guest.send(['data:after', 0.05]);
-  await until(() => events.length === 3);
-  guest.disconnect();
+    host.send(['data:before', 0]);
+    await until(() => events.length === 1);
+    host.kill('SIGKILL');
+    guest.send(['data:after', 0.05]);
+    await until(() => events.length === 3);
+    guest.disconnect();
 
-  t.deepEqual(events, ['update data:before', 'update data:after', 'remove data:after']);
-  t.deepEqual(await once(guest, 'exit'), [0, null]);
-});
+    t.deepEqual(events, ['update data:before', 'update data:after', 'remove data:after']);
+    t.deepEqual(await once(guest, 'exit'), [0, null]);
+  },
+);
 
 const typed = `
   import { openStore } from 'balsa';

@@ -11,23 +11,29 @@ import { until } from '../../support/until.js';
 const options = { size: 1, threads: 0, requestTimeoutMs: 60_000 };
 const refused = { code: 'RAFT_INVALID_OPTION' };
 
-test.serial('the driver sets, lists and expires items, and a watch hears of it', async (t) => {
-  await using store = await openStore(options);
-  const { setItem, getKeys, getMeta, watch, dispose } = balsaDriver({ store, ttl: 3_600 });
-  const events: string[] = [];
-  await watch((event, key) => events.push(`${event} ${key}`));
+test.serial(
+  'the driver sets, lists and expires items, and a watch receives the changes',
+  async (t) => {
+    await using store = await openStore(options);
+    const { setItem, getKeys, getMeta, watch, dispose } = balsaDriver({ store, ttl: 3_600 });
+    const events: string[] = [];
+    await watch((event, key) => events.push(`${event} ${key}`));
 
-  await setItem('user:1', 'Ann');
-  await setItem('users', 'all', { ttl: 0 });
-  await setItem('code', '7', { ttl: 0.02 });
-  await until(() => events.length === 4);
-  await dispose();
+    await setItem('user:1', 'Ann');
+    await setItem('users', 'all', { ttl: 0 });
+    await setItem('code', '7', { ttl: 0.02 });
+    await until(() => events.length === 4);
+    await dispose();
 
-  t.deepEqual(events, ['update user:1', 'update users', 'update code', 'remove code']);
-  t.deepEqual([await getKeys('user'), await getKeys('', { maxDepth: 0 })], [['user:1'], ['users']]);
-  t.true((await getMeta('user:1')).ttl > 3_000);
-  t.is(await store.ttl('unstorage/default/users'), Number.POSITIVE_INFINITY);
-});
+    t.deepEqual(events, ['update user:1', 'update users', 'update code', 'remove code']);
+    t.deepEqual(
+      [await getKeys('user'), await getKeys('', { maxDepth: 0 })],
+      [['user:1'], ['users']],
+    );
+    t.true((await getMeta('user:1')).ttl > 3_000);
+    t.is(await store.ttl('unstorage/default/users'), Number.POSITIVE_INFINITY);
+  },
+);
 
 test.serial('a driver opens its directory on use, also after a failure', async (t) => {
   const dataDir = join(directoryOf(t), 'data');
@@ -90,7 +96,7 @@ test.serial('a watch warns about a gap even right after another failure', async 
   t.deepEqual(codes, [...failures]);
 });
 
-test.serial('the driver refuses bad options and bad items, and writes nothing', async (t) => {
+test.serial('the driver rejects invalid options and items, and writes nothing', async (t) => {
   await using store = await openStore(options);
   const driver = balsaDriver({ store });
   const good = { key: 'a', value: '1' };

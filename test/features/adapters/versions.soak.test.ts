@@ -77,7 +77,7 @@ onEachStore('a bridge of Keyv 6 keeps the keys that it had in 0.3.0', async (t, 
   t.deepEqual([await a.get('k'), await listOf(b.iterator())], [undefined, [['k', 2]]]);
 });
 
-onEachStore('Keyv 6 gets an answer for each key', async (t, store) => {
+onEachStore('Keyv 6 gets a result for each key', async (t, store) => {
   const keyv = (await cachesOn(t, store, 6))({ namespace: 'user', checkExpired: false });
   const keys = ['1', 'user:1', ...oddKeys.filter(Boolean)];
   const existed = [...keys.map(() => true), false];
@@ -131,26 +131,29 @@ onEachStore('Keyv 6 reads, replaces and clears what was stored before it', async
   t.is(await after({ namespace: 'user' }).get('user:1'), 'Ann');
 });
 
-onEachStore('Keyv 6 uses the adapter directly, and a TTL beside it stays one', async (t, store) => {
-  const adapter = new KeyvStore(store);
-  t.true(adapter.capabilities.expires);
-  const keyv = new (await keyvOf(t, 6))(adapter);
-  await keyv.set('past', 'v');
+onEachStore(
+  'Keyv 6 uses the adapter directly, and a TTL passed to the adapter is still read as a TTL',
+  async (t, store) => {
+    const adapter = new KeyvStore(store);
+    t.true(adapter.capabilities.expires);
+    const keyv = new (await keyvOf(t, 6))(adapter);
+    await keyv.set('past', 'v');
 
-  const results = [
-    await keyv.set('keyv', 'v', hourMs),
-    await adapter.set('time', 'v', Date.now() + hourMs),
-    await adapter.set('ttl', 'v', hourMs),
-    await adapter.set('past', 'v', Date.now() - 1),
-  ];
+    const results = [
+      await keyv.set('keyv', 'v', hourMs),
+      await adapter.set('time', 'v', Date.now() + hourMs),
+      await adapter.set('ttl', 'v', hourMs),
+      await adapter.set('past', 'v', Date.now() - 1),
+    ];
 
-  t.is(keyv.store, adapter);
-  t.true(keyv.store.capabilities.expires);
-  t.deepEqual([results, await store.count()], [[true, true, true, true], 3]);
-  for (const key of ['keyv', 'time', 'ttl']) {
-    t.is(Math.round((await store.ttl(`keyv6//${key}`)) / hourMs), 1, key);
-  }
-});
+    t.is(keyv.store, adapter);
+    t.true(keyv.store.capabilities.expires);
+    t.deepEqual([results, await store.count()], [[true, true, true, true], 3]);
+    for (const key of ['keyv', 'time', 'ttl']) {
+      t.is(Math.round((await store.ttl(`keyv6//${key}`)) / hourMs), 1, key);
+    }
+  },
+);
 
 onEachStore('Keyv 4 and 6 work with bytesMax, and 6 deletes the cache of 4', async (t, store) => {
   const keys = oddKeys.filter(Boolean);
@@ -171,7 +174,7 @@ onEachStore('Keyv 4 and 6 work with bytesMax, and 6 deletes the cache of 4', asy
   t.deepEqual(await listOf(keyv.iterator()), []);
 });
 
-onEachStore('a second Keyv 6 on one adapter is refused', async (t, store) => {
+onEachStore('a second Keyv 6 on the same adapter is rejected', async (t, store) => {
   const Keyv = await keyvOf(t, 6);
   const options = [{}, { namespace: 'pages' }, { namespace: 'tokens' }];
 
@@ -195,12 +198,14 @@ async function projectWith(t: ExecutionContext, aliases: string[], files = {}): 
   return cwd;
 }
 
-test.serial('another version of a framework is refused by name', async (t) => {
-  const cwd = await projectWith(t, ['abstract-level-2', 'express-rate-limit-5'], {
-    'node_modules/keyv/package.json': '{ "version": "7.0.0" }',
-    'node_modules/express-session/package.json': '{ "version": "2.0.0" }',
-    'node_modules/express-session/index.js': 'exports.Store = class {};',
-    'app.js': `import { createRequire } from 'node:module';
+test.serial(
+  'an unsupported framework version is rejected with an error that names it',
+  async (t) => {
+    const cwd = await projectWith(t, ['abstract-level-2', 'express-rate-limit-5'], {
+      'node_modules/keyv/package.json': '{ "version": "7.0.0" }',
+      'node_modules/express-session/package.json': '{ "version": "2.0.0" }',
+      'node_modules/express-session/index.js': 'exports.Store = class {};',
+      'app.js': `import { createRequire } from 'node:module';
       for (const load of [createRequire(import.meta.url), (name) => import(name)]) {
         for (const entry of ['level', 'express-rate-limit', 'express-session', 'keyv']) {
           const [Adapter] = Object.values(await load('balsa/' + entry));
@@ -208,18 +213,19 @@ test.serial('another version of a framework is refused by name', async (t) => {
           catch ({ code, message }) { console.log(code, message.split(';')[0]); }
         }
       }`,
-  });
+    });
 
-  const { stdout } = await run(cwd, process.execPath, 'app.js');
+    const { stdout } = await run(cwd, process.execPath, 'app.js');
 
-  const lines = [
-    'abstract-level is version 2.0.2',
-    'express-rate-limit is version 5.5.1',
-    'express-session is version 2.0.0',
-    'keyv is version 7.0.0',
-  ].map((text) => `RAFT_INVALID_OPTION ${text}\n`);
-  t.is(stdout, lines.join('').repeat(2));
-});
+    const lines = [
+      'abstract-level is version 2.0.2',
+      'express-rate-limit is version 5.5.1',
+      'express-session is version 2.0.0',
+      'keyv is version 7.0.0',
+    ].map((text) => `RAFT_INVALID_OPTION ${text}\n`);
+    t.is(stdout, lines.join('').repeat(2));
+  },
+);
 
 test.serial(
   'express-rate-limit 6 and 7 limit requests, and Keyv 6 accepts the types',
@@ -257,7 +263,7 @@ test.serial(
   },
 );
 
-test.serial('a peer range ends with the last version that works', (t) => {
+test.serial('a peer dependency range goes up to the last version that works', (t) => {
   const { peerDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 
   for (const [name, { max }] of Object.entries(frameworkMajors)) {

@@ -17,7 +17,7 @@ test.serial('a server of socket.io reaches the clients of another one', async (t
   t.is((await a.io.fetchSockets()).length, 2);
 });
 
-test.serial('createAdapter refuses a wrong store or option', (t) => {
+test.serial('createAdapter rejects an invalid store or option', (t) => {
   const never = new Promise<never>(() => {});
   const refused = { code: 'RAFT_INVALID_OPTION' };
 

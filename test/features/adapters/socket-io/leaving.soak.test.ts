@@ -98,7 +98,7 @@ test('idle servers write nothing, and the next request leaves out a server that 
   t.is((await a.io.timeout(30_000).fetchSockets()).length, 1);
 });
 
-test('the frames of an ended server are deleted when the others have read them', async (t) => {
+test('the frames of a closed server are deleted once the other servers have read them', async (t) => {
   const store = await storeOf(t);
   const [a, b] = await Promise.all([siteOf(t, withoutTtl(store)), laggingSite(t, store)]);
   b.hold();
@@ -127,7 +127,7 @@ for (const codec of ['balsa', 'json']) {
   });
 }
 
-test('a frame that the store may have is repeated whole, even if there is no room', async (t) => {
+test('a frame that may already be stored is retried in full, even if the store has no space', async (t) => {
   const store = await storeOf(t);
   const full = new RaftError('RAFT_OVERLOADED', 'full', {
     details: { outcome: 'rejected', resource: 'store' },
@@ -186,7 +186,7 @@ test('a client that comes during a close is not admitted, and tries again', asyn
   t.deepEqual([await heard(b.io, [b]), a.errors], [[[['first']]], []]);
 });
 
-test('a client that a middleware admits during a close is heard to leave', async (t) => {
+test('other servers see the disconnect of a client that a middleware admits during a close', async (t) => {
   const { a, b, knock, resume } = await closingSite(t);
   let admit: () => void;
   a.io.use((_, next) => {

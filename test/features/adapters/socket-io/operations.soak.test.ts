@@ -161,19 +161,22 @@ test.serial('fetchSockets and serverSideEmit carry JSON', async (t) => {
   t.deepEqual(await a.io.local.fetchSockets(), [a.socket]);
 });
 
-test.serial('a request times out if a server cannot respond, and ends if it leaves', async (t) => {
-  const [a, b, c] = await threeSites(t, await storeOf(t));
-  c.socket.data.self = c.socket.data;
-  b.io.on('hello', (reply) => reply('b'));
-  c.io.on('hello', () => void c.io.close());
+test.serial(
+  'a request times out if a server cannot respond, and completes if that server leaves',
+  async (t) => {
+    const [a, b, c] = await threeSites(t, await storeOf(t));
+    c.socket.data.self = c.socket.data;
+    b.io.on('hello', (reply) => reply('b'));
+    c.io.on('hello', () => void c.io.close());
 
-  const fetching = a.io.timeout(200).fetchSockets();
+    const fetching = a.io.timeout(200).fetchSockets();
 
-  await t.throwsAsync(fetching, { code: 'RAFT_TIMEOUT', message: /^timeout reached/ });
-  t.deepEqual(await a.io.serverSideEmitWithAck('hello'), ['b']);
-  t.like(c.errors, [{ code: 'RAFT_VALUE_NOT_CLONEABLE' }]);
-  t.is(await a.io.sockets.adapter.serverCount(), 2);
-});
+    await t.throwsAsync(fetching, { code: 'RAFT_TIMEOUT', message: /^timeout reached/ });
+    t.deepEqual(await a.io.serverSideEmitWithAck('hello'), ['b']);
+    t.like(c.errors, [{ code: 'RAFT_VALUE_NOT_CLONEABLE' }]);
+    t.is(await a.io.sockets.adapter.serverCount(), 2);
+  },
+);
 
 test.serial(
   '100 dynamic namespaces share one key, and need not exist on each server',
@@ -200,7 +203,7 @@ test.serial(
   },
 );
 
-test.serial('servers with another namespace of the store hear nothing', async (t) => {
+test.serial('servers that use a different store namespace receive nothing', async (t) => {
   const store = await storeOf(t);
   const [a, b] = await Promise.all(
     ['a', 'a/v1'].map((namespace) => siteOf(t, store, { namespace })),
