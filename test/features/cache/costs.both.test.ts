@@ -104,22 +104,25 @@ soak('writers that compete for the free space of a cache all get their turn', (t
   }),
 );
 
-test.serial('caches that nobody opens give room back, or the error says how @slow', async (t) => {
-  const [earlier, store] = [await storeOf(t), await storeOf(t, { storeBytesMax: 200_000 })];
-  for (const name of 'ab')
-    await setAll(openCache(earlier, name, { bytesMax: mebibyte }), keysOf('k', 60));
-  for await (const { key, value } of earlier.entries()) await store.set(key, value);
-  const fill = async () => {
-    for (const key of keysOf('order/', 100)) await store.set(key, 'x'.repeat(5_000));
-  };
-  await t.throwsAsync(fill, { code: 'RAFT_OVERLOADED', message: /"balsa cache clear NAME"/ });
+test.serial(
+  'unopened caches free their space, or the error explains how to free it @slow',
+  async (t) => {
+    const [earlier, store] = [await storeOf(t), await storeOf(t, { storeBytesMax: 200_000 })];
+    for (const name of 'ab')
+      await setAll(openCache(earlier, name, { bytesMax: mebibyte }), keysOf('k', 60));
+    for await (const { key, value } of earlier.entries()) await store.set(key, value);
+    const fill = async () => {
+      for (const key of keysOf('order/', 100)) await store.set(key, 'x'.repeat(5_000));
+    };
+    await t.throwsAsync(fill, { code: 'RAFT_OVERLOADED', message: /"balsa cache clear NAME"/ });
 
-  cacheOf(store);
+    cacheOf(store);
 
-  await until(async () => (await storedBytes(store)) < 105_000);
-  await until(() => store.status().nodes[0].storeFreeBytes > 10_000);
-  await t.notThrowsAsync(store.set('login', 'x'.repeat(5_000)));
-});
+    await until(async () => (await storedBytes(store)) < 105_000);
+    await until(() => store.status().nodes[0].storeFreeBytes > 10_000);
+    await t.notThrowsAsync(store.set('login', 'x'.repeat(5_000)));
+  },
+);
 
 /** Each leaves dead bytes in a cache, and returns the size of the data that then fills the store. */
 const deadBytes = {
@@ -175,7 +178,7 @@ const clients = {
 };
 
 for (const [name, open] of Object.entries(clients)) {
-  soak(`an idle cache gives room back through ${name}`, async (t) => {
+  soak(`an idle cache frees space through ${name}`, async (t) => {
     const store = await open(t, { storeBytesMax: 200_000 });
     t.teardown(() => store.close());
     await setAll(cacheOf(store), keysOf('k', 110));
@@ -240,23 +243,25 @@ test.serial('no entry is evicted for what short processes have replaced @slow', 
   ),
 );
 
-test.serial('the bound of a script needs a value, and ends with the script @slow', (t) =>
-  virtually(async ({ cache, store }) => {
-    const keys = keysOf('k', 20);
-    await setAll(cache, [...keys, 'gone']);
+test.serial(
+  "a script's size limit applies only once it stores a value, and expires after the script @slow",
+  (t) =>
+    virtually(async ({ cache, store }) => {
+      const keys = keysOf('k', 20);
+      await setAll(cache, [...keys, 'gone']);
 
-    await cacheOf(store, 4_000).delete('gone');
-    await sleep(1_000);
-    t.is(await hitsOf(cache, keys), keys.length);
-    await cacheOf(store, 4_000).set('script', 1);
-    await sleep(6_000);
+      await cacheOf(store, 4_000).delete('gone');
+      await sleep(1_000);
+      t.is(await hitsOf(cache, keys), keys.length);
+      await cacheOf(store, 4_000).set('script', 1);
+      await sleep(6_000);
 
-    await setAll(cache, keys);
-    t.is(await hitsOf(cache, keys), keys.length);
-  }),
+      await setAll(cache, keys);
+      t.is(await hitsOf(cache, keys), keys.length);
+    }),
 );
 
-test.serial('the reports of an older handle do not undo a raised bound @slow', (t) =>
+test.serial('reports from an older handle do not undo a raised size limit @slow', (t) =>
   virtually(async ({ store }) => {
     const [old, keys] = [cacheOf(store, 4_000), keysOf('k', 20)];
     await old.set('first', 1);
@@ -269,7 +274,7 @@ test.serial('the reports of an older handle do not undo a raised bound @slow', (
   }),
 );
 
-soak('writers that find no room let the others spend their grants', async (t) => {
+soak('writers that find no space let the others use the bytes they have reserved', async (t) => {
   const write = async (cache, name: string) => {
     for (const key of keysOf(name, 6)) await setAll(cache, [key], 4_500);
   };

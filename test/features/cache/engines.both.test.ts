@@ -44,27 +44,30 @@ onEachStore('a value comes back as it was, under any key or tag', async (t, stor
   );
 });
 
-onEachStore('a cache stays within its bound, and evicts nothing else @slow', async (t, store) => {
-  const bytesMax = 100_000;
-  const handles = [cacheOf(store, bytesMax), cacheOf(store, bytesMax)];
-  await store.set('login', store.info().codec === 'bytes' ? Buffer.from('ann') : 'ann');
+onEachStore(
+  'a cache stays within its size limit, and evicts nothing outside the cache @slow',
+  async (t, store) => {
+    const bytesMax = 100_000;
+    const handles = [cacheOf(store, bytesMax), cacheOf(store, bytesMax)];
+    await store.set('login', store.info().codec === 'bytes' ? Buffer.from('ann') : 'ann');
 
-  let bytesMost = 0;
-  for (const round of keysOf('round', 5)) {
-    const writes = handles.map((cache, at) =>
-      setAll(cache, keysOf(`${round}/"${at}\n€`, 30), 1_000, { tags: [round], ttlMs: hourMs }),
-    );
-    t.true((await Promise.all(writes)).flat().every(Boolean));
-    bytesMost = Math.max(bytesMost, await storedBytes(store));
-  }
+    let bytesMost = 0;
+    for (const round of keysOf('round', 5)) {
+      const writes = handles.map((cache, at) =>
+        setAll(cache, keysOf(`${round}/"${at}\n€`, 30), 1_000, { tags: [round], ttlMs: hourMs }),
+      );
+      t.true((await Promise.all(writes)).flat().every(Boolean));
+      bytesMost = Math.max(bytesMost, await storedBytes(store));
+    }
 
-  t.true(bytesMost <= bytesMax && bytesMost > 0.6 * bytesMax, `${bytesMost}`);
-  t.true(await store.has('login'));
-  const { bytes, evictions } = await handles[0].stats();
-  t.true(bytes >= (await storedBytes(store)) && bytes <= bytesMax && evictions > 200);
-  await handles[1].clear();
-  t.is(await store.count(), 1);
-});
+    t.true(bytesMost <= bytesMax && bytesMost > 0.6 * bytesMax, `${bytesMost}`);
+    t.true(await store.has('login'));
+    const { bytes, evictions } = await handles[0].stats();
+    t.true(bytes >= (await storedBytes(store)) && bytes <= bytesMax && evictions > 200);
+    await handles[1].clear();
+    t.is(await store.count(), 1);
+  },
+);
 
 onEachStore('a large value is stored in chunks, which go with it', async (t, store) => {
   const cache = cacheOf(store, 8 * mebibyte);
@@ -144,22 +147,25 @@ onEachStore('the writes of a handle happen in the order of their calls', async (
   t.deepEqual(found, [undefined, 2, undefined, 3, undefined, 4]);
 });
 
-onEachStore('an entry ends with its TTL, even if the store deletes it late', async (t, store) => {
-  const pass = holdCalendar(t);
-  const cache = cacheOf(store, mebibyte, { ttlMs: hourMs });
-  await cache.set('default', 1);
-  await cache.getOrLoad('longer', () => 1, { ttlMs: 2 * hourMs });
-  await cache.set('endless', 1, { ttlMs: Infinity });
+onEachStore(
+  'an entry expires after its TTL, even if the store deletes it late',
+  async (t, store) => {
+    const pass = holdCalendar(t);
+    const cache = cacheOf(store, mebibyte, { ttlMs: hourMs });
+    await cache.set('default', 1);
+    await cache.getOrLoad('longer', () => 1, { ttlMs: 2 * hourMs });
+    await cache.set('endless', 1, { ttlMs: Infinity });
 
-  pass(hourMs - 1);
-  t.is(await hitsOf(cache, ['default', 'longer', 'endless']), 3);
-  pass(1);
+    pass(hourMs - 1);
+    t.is(await hitsOf(cache, ['default', 'longer', 'endless']), 3);
+    pass(1);
 
-  t.is(await hitsOf(cache, ['longer', 'endless']), 2);
-  t.is(await cache.getOrLoad('default', () => 2), 2);
-  pass(hourMs);
-  t.deepEqual([await cache.delete('longer'), await cache.delete('endless')], [false, true]);
-});
+    t.is(await hitsOf(cache, ['longer', 'endless']), 2);
+    t.is(await cache.getOrLoad('default', () => 2), 2);
+    pass(hourMs);
+    t.deepEqual([await cache.delete('longer'), await cache.delete('endless')], [false, true]);
+  },
+);
 
 onEachStore('caches whose names begin alike are apart', async (t, store) => {
   const caches = nestedNamespaces.map((name) => openCache(store, name, { bytesMax: mebibyte }));

@@ -59,7 +59,7 @@ const garbage = {
 };
 
 for (const [name, write] of Object.entries(garbage)) {
-  test.serial(`no entry is evicted for the room of ${name} ones`, async (t) => {
+  test.serial(`no entry is evicted because of the space of ${name} entries`, async (t) => {
     const pass = holdCalendar(t);
     const cache = cacheOf(await storeOf(t), bytesMax);
     const cold = keysOf('cold', 40);
@@ -91,7 +91,7 @@ const large = {
 };
 
 for (const [name, replace] of Object.entries(large)) {
-  test.serial(`the room of a large value is freed after ${name}`, async (t) => {
+  test.serial(`the space of a large value is freed after ${name}`, async (t) => {
     const store = await storeOf(t, { valueBytesMax: 16_384 });
     const cache = cacheOf(store, bytesMax);
     const cold = keysOf('cold', 20);
@@ -104,7 +104,7 @@ for (const [name, replace] of Object.entries(large)) {
 }
 
 test.serial(
-  'a lower bound holds from the first write on, also for older handles @slow',
+  'a lowered size limit applies from the first write, also to older handles @slow',
   async (t) => {
     const store = await storeOf(t);
     const old = cacheOf(store, bytesMax);
@@ -122,7 +122,7 @@ test.serial(
   },
 );
 
-soak('a handle that only reads lowers the bound, too', async (t) => {
+soak('a handle that only reads also lowers the size limit', async (t) => {
   const store = await storeOf(t);
   await flood(cacheOf(store, bytesMax), 'old', 150);
 
@@ -168,7 +168,7 @@ test.serial('in a full store, removals work and loads are not cached', async (t)
   t.is(await store.count(), 1);
 });
 
-test.serial('a burst beyond the limit is refused, and deletes are not', async (t) => {
+test.serial('a burst of writes beyond the limit is rejected, but deletes are not', async (t) => {
   const limits = { ...cacheLimits, waitingBytesMax: 10_000 };
   const cache = new StoreCache(await storeOf(t), 'c', { bytesMax }, limits);
 
@@ -191,19 +191,22 @@ soak('the smallest store and the longest keys still make progress', async (t) =>
   t.true((await storedBytes(store)) <= 100_000);
 });
 
-soak('one sweep or batch of long keys stays within the bytes of a write', async (t) => {
-  const store = await storeOf(t, { entryBytesMax: 65_536 });
-  const keys = keysOf('€'.repeat(190), 1_500);
-  const cache = cacheOf(store, 4 * mebibyte);
-  await setAll(cache, keys, 1);
+soak(
+  'an eviction pass or a batch with long keys stays within the size limit of a write',
+  async (t) => {
+    const store = await storeOf(t, { entryBytesMax: 65_536 });
+    const keys = keysOf('€'.repeat(190), 1_500);
+    const cache = cacheOf(store, 4 * mebibyte);
+    await setAll(cache, keys, 1);
 
-  await Promise.all(keys.slice(1_000).map((key) => cache.delete(key)));
-  await cacheOf(store, 10_000).set('a', 1);
+    await Promise.all(keys.slice(1_000).map((key) => cache.delete(key)));
+    await cacheOf(store, 10_000).set('a', 1);
 
-  t.true((await storedBytes(store)) <= 10_000);
-});
+    t.true((await storedBytes(store)) <= 10_000);
+  },
+);
 
-soak('a cache finds the room of entries that were deleted by hand', async (t) => {
+soak('a cache reclaims the space of manually deleted entries', async (t) => {
   const store = await storeOf(t);
   await flood(cacheOf(store, bytesMax), 'old', 200);
   await store.delete({ prefix: 'balsa-cache/v1/c/e/' });
@@ -214,7 +217,7 @@ soak('a cache finds the room of entries that were deleted by hand', async (t) =>
   t.is(await hitsOf(cache, keysOf('new0/', 10)), 10);
 });
 
-soak('handles that each write one entry leave the room to the entries', async (t) => {
+soak('handles that each write one entry leave the capacity available for entries', async (t) => {
   const store = await storeOf(t);
   const keys = keysOf('k', 100);
 

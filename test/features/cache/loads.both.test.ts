@@ -36,17 +36,19 @@ test.serial('of all callers in all processes, one loads', (t) =>
   }),
 );
 
-test.serial('a load that throws fails its handle, and the next process loads at once', (t) =>
-  virtually(async ({ on, cache }) => {
-    const load = slow(100, (call) => (call === 1 ? Promise.reject(new Error('down')) : call));
-    const first = [0, 50].map((ms) => sleep(ms).then(() => cache.getOrLoad('k', load)));
+test.serial(
+  'a load that throws fails the calls on its handle, and the next process loads immediately',
+  (t) =>
+    virtually(async ({ on, cache }) => {
+      const load = slow(100, (call) => (call === 1 ? Promise.reject(new Error('down')) : call));
+      const first = [0, 50].map((ms) => sleep(ms).then(() => cache.getOrLoad('k', load)));
 
-    const other = on('other', (own) => sleep(60).then(() => timed(own.getOrLoad('k', load))));
+      const other = on('other', (own) => sleep(60).then(() => timed(own.getOrLoad('k', load))));
 
-    await Promise.all(first.map((call) => t.throwsAsync(call, { message: 'down' })));
-    const [value, ms] = await other;
-    t.true(value === 2 && ms < 1_000);
-  }),
+      await Promise.all(first.map((call) => t.throwsAsync(call, { message: 'down' })));
+      const [value, ms] = await other;
+      t.true(value === 2 && ms < 1_000);
+    }),
 );
 
 soak('after loadWaitMs a second load runs, and fills the key', (t) =>
@@ -67,7 +69,7 @@ soak('after loadWaitMs a second load runs, and fills the key', (t) =>
   ),
 );
 
-test.serial('loads that hang never block a key for good @slow', (t) =>
+test.serial('hung loads never block a key permanently @slow', (t) =>
   virtually(
     async ({ cache }) => {
       for (const _ of [1, 2, 3]) void cache.getOrLoad('k', never);
@@ -216,21 +218,23 @@ test.serial('an entry that lacks a tag of the call is a miss', async (t) => {
   t.deepEqual(values, [0, 1, 2, 2, 2]);
 });
 
-test.serial('callers with different tags load once each, and every tag ends the entry', (t) =>
-  virtually(async ({ cache }) => {
-    // The second tag is stored as a hash.
-    const tags = ['a', 'b'.repeat(300), 'c'];
-    let loads = 0;
-    const read = (tag) => cache.getOrLoad('k', () => ++loads, { tags: [tag] });
+test.serial(
+  'callers with different tags load once each, and any of the tags invalidates the entry',
+  (t) =>
+    virtually(async ({ cache }) => {
+      // The second tag is stored as a hash.
+      const tags = ['a', 'b'.repeat(300), 'c'];
+      let loads = 0;
+      const read = (tag) => cache.getOrLoad('k', () => ++loads, { tags: [tag] });
 
-    for (const invalidated of tags) {
-      loads = 0;
-      for (const tag of [...tags, ...tags]) await read(tag);
-      t.is(loads, tags.length);
-      await cache.invalidate(invalidated);
-      t.is(await cache.get('k'), undefined);
-    }
-  }),
+      for (const invalidated of tags) {
+        loads = 0;
+        for (const tag of [...tags, ...tags]) await read(tag);
+        t.is(loads, tags.length);
+        await cache.invalidate(invalidated);
+        t.is(await cache.get('k'), undefined);
+      }
+    }),
 );
 
 test.serial('overlapping loads with different tags leave an entry for all callers', (t) =>

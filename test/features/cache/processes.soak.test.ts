@@ -33,7 +33,7 @@ for (const [name, test, openOf] of engines) {
     return { fleet, members, progress };
   };
 
-  test(`the bound holds for four writers that are killed in turn (${name})`, async (t) => {
+  test(`the size limit holds for four writers that are killed in turn (${name})`, async (t) => {
     const { fleet, members, progress } = await start(t, 4, 'flood');
     const sizes = [];
 

@@ -16,7 +16,7 @@ function delayed(store, method: string, before: () => unknown) {
   return new Proxy({}, { get: (_, name) => (name === method ? later : store[name]?.bind(store)) });
 }
 
-test.serial('a writer that another one overtakes still finds room', async (t) => {
+test.serial('a writer that is overtaken by another still finds space', async (t) => {
   await simulate(quietly, async ({ cluster }) => {
     const open = (store) => openCache(store, 'c', { bytesMax: 1_500 });
     const value = 'x'.repeat(100);
@@ -57,20 +57,23 @@ test.serial('a caller that has shared the claim of a load waits only for loadWai
   });
 });
 
-test.serial('a second load with a further tag ends with that tag', async (t) => {
-  await simulate(quietly, async ({ cluster }) => {
-    const cache = openCache(cluster, 'c', { bytesMax: 10_000, loadWaitMs: 200 });
-    void cache.getOrLoad('k', () => sleep(2_000, 'first'), { tags: ['a'] });
-    await sleep(100);
-    t.is(await cache.getOrLoad('k', () => 'second', { tags: ['a', 'b'] }), 'second');
+test.serial(
+  'the result of a second load with an additional tag is invalidated by that tag',
+  async (t) => {
+    await simulate(quietly, async ({ cluster }) => {
+      const cache = openCache(cluster, 'c', { bytesMax: 10_000, loadWaitMs: 200 });
+      void cache.getOrLoad('k', () => sleep(2_000, 'first'), { tags: ['a'] });
+      await sleep(100);
+      t.is(await cache.getOrLoad('k', () => 'second', { tags: ['a', 'b'] }), 'second');
 
-    await cache.invalidate('b');
+      await cache.invalidate('b');
 
-    t.is(await cache.get('k'), undefined);
-  });
-});
+      t.is(await cache.get('k'), undefined);
+    });
+  },
+);
 
-test.serial('a writer finds room in a cache that has only its own claim', async (t) => {
+test.serial('a writer finds space in a cache that holds only its own load lock', async (t) => {
   await simulate(quietly, async ({ cluster }) => {
     const errors = [];
     const onError = (error) => errors.push(error);
@@ -82,7 +85,7 @@ test.serial('a writer finds room in a cache that has only its own claim', async 
   });
 });
 
-test.serial('writers that all see the same free room do not all take it @slow', async (t) => {
+test.serial('writers that all see the same free space do not all take it @slow', async (t) => {
   await simulate(quietly, async ({ cluster }) => {
     const caches = [...'abcdef'].map(() => openCache(cluster, 'c', { bytesMax: 10_000 }));
     await caches[0].set('first', 1);
@@ -93,24 +96,27 @@ test.serial('writers that all see the same free room do not all take it @slow', 
   });
 });
 
-test.serial('an entry that gets an unused tag during a sweep outlasts it @slow', async (t) => {
-  await simulate(quietly, async ({ cluster }) => {
-    const open = (store) => openCache(store, 'c', { bytesMax: 25_000 });
-    let isStored = false;
-    async function* entries(range) {
-      yield* cluster.entries(range);
-      if (range.gt?.endsWith('/e') && !isStored)
-        isStored = await other.set('new', 1, { tags: ['t'] });
-    }
-    const get = (_, name) => (name === 'entries' ? entries : cluster[name]?.bind(cluster));
-    const [other, cache] = [open(cluster), open(new Proxy({}, { get }))];
-    await other.set('old', 1, { tags: ['t'] });
+test.serial(
+  'an entry that gets an unused tag during an eviction pass survives the pass @slow',
+  async (t) => {
+    await simulate(quietly, async ({ cluster }) => {
+      const open = (store) => openCache(store, 'c', { bytesMax: 25_000 });
+      let isStored = false;
+      async function* entries(range) {
+        yield* cluster.entries(range);
+        if (range.gt?.endsWith('/e') && !isStored)
+          isStored = await other.set('new', 1, { tags: ['t'] });
+      }
+      const get = (_, name) => (name === 'entries' ? entries : cluster[name]?.bind(cluster));
+      const [other, cache] = [open(cluster), open(new Proxy({}, { get }))];
+      await other.set('old', 1, { tags: ['t'] });
 
-    for (let at = 0; (await other.stats()).evictions === 0; at += 1) {
-      await cache.set(`${at}`, 'x'.repeat(500));
-      await sleep(100);
-    }
+      for (let at = 0; (await other.stats()).evictions === 0; at += 1) {
+        await cache.set(`${at}`, 'x'.repeat(500));
+        await sleep(100);
+      }
 
-    t.deepEqual([await cache.get('old'), await cache.get('new')], [undefined, 1]);
-  });
-});
+      t.deepEqual([await cache.get('old'), await cache.get('new')], [undefined, 1]);
+    });
+  },
+);

@@ -39,18 +39,21 @@ function shop(sim): Promise<unknown[]> {
   return Promise.all([sim.run('a', read), sim.run('b', read), sim.run('admin', raise)]);
 }
 
-soak('under all faults, a seed with a cache ends, and repeats exactly', async (t) => {
-  for (let seed = 1; seed <= 4; seed += 1) {
-    const runs = [];
+soak(
+  'under all faults, a seeded simulation with a cache terminates and is exactly reproducible',
+  async (t) => {
+    for (let seed = 1; seed <= 4; seed += 1) {
+      const runs = [];
 
-    await simulate({ seed, retry: true, checkRepeat: true }, async (sim) => {
-      runs.push(await shop(sim));
-    });
+      await simulate({ seed, retry: true, checkRepeat: true }, async (sim) => {
+        runs.push(await shop(sim));
+      });
 
-    t.is(runs.length, 2);
-    t.deepEqual(runs[0], runs[1]);
-  }
-});
+      t.is(runs.length, 2);
+      t.deepEqual(runs[0], runs[1]);
+    }
+  },
+);
 
 soak('the timeouts of getOrLoad pass in virtual time, although nothing else waits', async (t) => {
   await simulate(quickly, (sim) =>

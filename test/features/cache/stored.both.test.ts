@@ -76,21 +76,24 @@ for (const [length, bytesMax] of [
   [60, 1_500],
   [128, 2_048],
 ]) {
-  test.serial(`${bytesMax} bytes beside version 1, with a name of ${length} @slow`, async (t) => {
-    const store = await storeOf(t);
-    const name = 'c'.repeat(length);
-    const cache = openCache(store, name, { bytesMax });
-    const stored = [];
-    for (let bytes = 0; bytes < bytesMax / 4; bytes += 40) {
-      stored.push(await cache.set('k', 'v'.repeat(bytes)));
-      t.true((await storedBytes(store)) <= bytesMax);
-      // A process of version 1 has stored a record.
-      await store.set(`balsa-cache/v1/${name}/o/00000000001-000000001`, '');
-    }
+  test.serial(
+    `a limit of ${bytesMax} bytes holds alongside version 1, with a name of length ${length} @slow`,
+    async (t) => {
+      const store = await storeOf(t);
+      const name = 'c'.repeat(length);
+      const cache = openCache(store, name, { bytesMax });
+      const stored = [];
+      for (let bytes = 0; bytes < bytesMax / 4; bytes += 40) {
+        stored.push(await cache.set('k', 'v'.repeat(bytes)));
+        t.true((await storedBytes(store)) <= bytesMax);
+        // A process of version 1 has stored a record.
+        await store.set(`balsa-cache/v1/${name}/o/00000000001-000000001`, '');
+      }
 
-    const isCramped = length === 60 && bytesMax === 1_024;
-    t.deepEqual(stored.slice(0, 4), [true, ...Array(3).fill(!isCramped)]);
-  });
+      const isCramped = length === 60 && bytesMax === 1_024;
+      t.deepEqual(stored.slice(0, 4), [true, ...Array(3).fill(!isCramped)]);
+    },
+  );
 }
 
 /** A process of version 1 that counts these bytes has written, and the next write sweeps. */
@@ -120,82 +123,94 @@ test.serial('a full store leaves version 1 no count of pages that are gone @slow
   t.deepEqual([await hasOldPages(space), await countedBytes()], [false, 0]);
 });
 
-test.serial('a sweep that ends at any step leaves no such count either @slow', async (t) => {
-  for (let calls = 0, hasEnded = false; !hasEnded; calls += 1) {
-    const { store, space, countedBytes } = await besideVersion1(t);
-    const page = 'balsa-cache/v1/c/p/000000001';
-    await store.set(page, '');
-    let left = calls;
-    const dying = new Proxy(store, {
-      get: (_, name) => (left-- > 0 ? store[name].bind(store) : undefined),
-    });
+test.serial(
+  "an eviction pass interrupted at any step leaves no count for version 1's deleted pages @slow",
+  async (t) => {
+    for (let calls = 0, hasEnded = false; !hasEnded; calls += 1) {
+      const { store, space, countedBytes } = await besideVersion1(t);
+      const page = 'balsa-cache/v1/c/p/000000001';
+      await store.set(page, '');
+      let left = calls;
+      const dying = new Proxy(store, {
+        get: (_, name) => (left-- > 0 ? store[name].bind(store) : undefined),
+      });
 
-    hasEnded = await replaceDirectory(Object.create(space, { store: { value: dying } })).then(
-      () => true,
-      () => false,
-    );
+      hasEnded = await replaceDirectory(Object.create(space, { store: { value: dying } })).then(
+        () => true,
+        () => false,
+      );
 
-    t.true((await store.has(page)) || (await countedBytes()) < 90_000, `after ${calls} calls`);
-    t.is(await hasOldPages(space), !hasEnded, 'the next sweep finishes the work');
-    if (calls > 20) throw new Error('the sweep does not end');
-  }
-});
+      t.true((await store.has(page)) || (await countedBytes()) < 90_000, `after ${calls} calls`);
+      t.is(await hasOldPages(space), !hasEnded, 'the next sweep finishes the work');
+      if (calls > 20) throw new Error('the sweep does not end');
+    }
+  },
+);
 
 // Otherwise each short process would give version 1 new room, and end before it has freed any.
-test.serial('a sweep evicts before it takes the pages from version 1 @slow', async (t) => {
-  const store = await storeOf(t);
-  const prefix = 'balsa-cache/v1/c/';
-  await setAll(openCache(store, 'c', { bytesMax: 100_000 }), keysOf('old', 10));
-  const record = await store.get(`${prefix}e/old0`);
-  await store.setMany(keysOf(`${prefix}e/unpaid`, 200).map((key) => [key, record]));
-  await store.set(`${prefix}o/00000000001-000000001`, '');
-  const watch = store.watch({ prefix }, { signal: AbortSignal.timeout(60_000) });
+test.serial(
+  'an eviction pass evicts entries before it removes the pages of version 1 @slow',
+  async (t) => {
+    const store = await storeOf(t);
+    const prefix = 'balsa-cache/v1/c/';
+    await setAll(openCache(store, 'c', { bytesMax: 100_000 }), keysOf('old', 10));
+    const record = await store.get(`${prefix}e/old0`);
+    await store.setMany(keysOf(`${prefix}e/unpaid`, 200).map((key) => [key, record]));
+    await store.set(`${prefix}o/00000000001-000000001`, '');
+    const watch = store.watch({ prefix }, { signal: AbortSignal.timeout(60_000) });
 
-  await openCache(store, 'c', { bytesMax: 100_000 }).set('k', 1);
+    await openCache(store, 'c', { bytesMax: 100_000 }).set('k', 1);
 
-  let evictions = 0;
-  for await (const { changes } of watch) {
-    const deleted = changes.filter(({ type }) => type === 'delete');
-    if (deleted.some(({ key }) => key.startsWith(`${prefix}o/`))) break;
-    evictions += deleted.length;
-  }
-  t.true(evictions > 110, `${evictions}`);
-});
+    let evictions = 0;
+    for await (const { changes } of watch) {
+      const deleted = changes.filter(({ type }) => type === 'delete');
+      if (deleted.some(({ key }) => key.startsWith(`${prefix}o/`))) break;
+      evictions += deleted.length;
+    }
+    t.true(evictions > 110, `${evictions}`);
+  },
+);
 
-test.serial('the pages that a failed first sweep has left halve no bound @slow', async (t) => {
-  const { store, space } = await besideVersion1(t);
-  const failing = new Proxy(store, {
-    get: (_, name) => (name === 'keys' ? undefined : store[name].bind(store)),
-  });
-  const sweepIn = async (own) => {
-    const sweep = new Sweep(own, await UsageCounters.read(space), { hasOldPages: true });
+test.serial(
+  'pages left by a failed first eviction pass do not halve the size limit @slow',
+  async (t) => {
+    const { store, space } = await besideVersion1(t);
+    const failing = new Proxy(store, {
+      get: (_, name) => (name === 'keys' ? undefined : store[name].bind(store)),
+    });
+    const sweepIn = async (own) => {
+      const sweep = new Sweep(own, await UsageCounters.read(space), { hasOldPages: true });
+      await sweep.begin();
+      await sweep.run({ capacityOf: () => 100_000 });
+    };
+
+    await t.throwsAsync(sweepIn(Object.create(space, { store: { value: failing } })));
+    await sweepIn(space);
+
+    t.deepEqual(
+      [await hasOldPages(space), isShared(await UsageCounters.read(space))],
+      [false, false],
+    );
+  },
+);
+
+test.serial(
+  'removing the directory of version 1 frees space, so no entry is evicted @slow',
+  async (t) => {
+    const store = await storeOf(t);
+    const [prefix, space] = ['balsa-cache/v1/c/', spaceOf(store, 'c')];
+    await setAll(openCache(store, 'c', { bytesMax: 100_000 }), keysOf('old', 60));
+    await store.set(`${prefix}p/000000001`, '0'.repeat(30_000));
+    await store.set(`${prefix}o/00000000001-000000001`, '');
+    const sweep = new Sweep(space, await UsageCounters.read(space), { hasOldPages: true });
+
     await sweep.begin();
     await sweep.run({ capacityOf: () => 100_000 });
-  };
 
-  await t.throwsAsync(sweepIn(Object.create(space, { store: { value: failing } })));
-  await sweepIn(space);
-
-  t.deepEqual(
-    [await hasOldPages(space), isShared(await UsageCounters.read(space))],
-    [false, false],
-  );
-});
-
-test.serial('the directory of version 1 makes room, so no entry has to @slow', async (t) => {
-  const store = await storeOf(t);
-  const [prefix, space] = ['balsa-cache/v1/c/', spaceOf(store, 'c')];
-  await setAll(openCache(store, 'c', { bytesMax: 100_000 }), keysOf('old', 60));
-  await store.set(`${prefix}p/000000001`, '0'.repeat(30_000));
-  await store.set(`${prefix}o/00000000001-000000001`, '');
-  const sweep = new Sweep(space, await UsageCounters.read(space), { hasOldPages: true });
-
-  await sweep.begin();
-  await sweep.run({ capacityOf: () => 100_000 });
-
-  const { paidBytes, sweep: last } = await UsageCounters.read(space);
-  const unpaidBytes = (await storedBytes(store)) - paidBytes;
-  t.is(await store.count({ prefix: `${prefix}e/` }), 60);
-  t.is(last.keptBytes, paidBytes);
-  t.true(unpaidBytes > 0 && unpaidBytes <= usageCountersBytes(space), `${unpaidBytes}`);
-});
+    const { paidBytes, sweep: last } = await UsageCounters.read(space);
+    const unpaidBytes = (await storedBytes(store)) - paidBytes;
+    t.is(await store.count({ prefix: `${prefix}e/` }), 60);
+    t.is(last.keptBytes, paidBytes);
+    t.true(unpaidBytes > 0 && unpaidBytes <= usageCountersBytes(space), `${unpaidBytes}`);
+  },
+);

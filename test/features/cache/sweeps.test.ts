@@ -42,7 +42,7 @@ async function filled(t, keyOf = orders.rising, count = 900) {
 }
 
 for (const [order, keyOf] of Object.entries(orders)) {
-  test(`a sweep evicts the oldest entries, also beyond its pool (${order} keys) @slow`, async (t) => {
+  test(`an eviction pass evicts the oldest entries, even beyond its pool (${order} keys) @slow`, async (t) => {
     const { cache, keys } = await filled(t, keyOf);
 
     for (const key of keysOf('k', 4)) await setAll(cache, [key], 4_500).then(() => cache.stats());
@@ -55,7 +55,7 @@ for (const [order, keyOf] of Object.entries(orders)) {
   });
 }
 
-test('removals pass a set that waits for room, unless they concern it @slow', async (t) => {
+test('removals overtake a set that is waiting for space, unless they affect its entry @slow', async (t) => {
   const { cache, keys, scans } = await filled(t);
   const options = { timeoutMs: 20_000 };
   scans.allowed = 0;
@@ -119,7 +119,7 @@ test('a large write gets space while other handles keep overwriting their keys @
     { bytesMax: 100_000 },
   ));
 
-test('a sweep that wakes after a takeover makes no room for later writes @slow', async (t) => {
+test('an eviction pass that resumes after another took over frees no space for later writes @slow', async (t) => {
   const { store, cache, keys, scans } = await filled(t, orders.rising, 50);
   const other = cacheOf(store, bytesMax);
   scans.allowed = 0;
@@ -133,7 +133,7 @@ test('a sweep that wakes after a takeover makes no room for later writes @slow',
   t.is(await hitsOf(cache, keys), keys.length);
 });
 
-test('in a flood, a sweep ends without a second pass @slow', async (t) => {
+test('in a flood of writes, an eviction pass finishes without a second scan @slow', async (t) => {
   const { store, cache, scans } = await filled(t, orders.falling);
 
   await setAll(cache, ['0'], 55_000);
@@ -143,7 +143,7 @@ test('in a flood, a sweep ends without a second pass @slow', async (t) => {
 });
 
 for (const codec of ['balsa', 'json', 'bytes']) {
-  test(`a sweep counts chunks exactly, and reads only those of a damaged value (${codec}) @slow`, async (t) => {
+  test(`an eviction pass counts chunks exactly, and reads only a damaged value's chunks (${codec}) @slow`, async (t) => {
     const store = await storeOf(t, { codec, valueBytesMax: 4_096 });
     const [cache, read] = [cacheOf(store), []];
     await setAll(cache, keysOf('k', 3), 10_000);
@@ -180,7 +180,7 @@ test('a burst of misses is cached whole if it was in 0.5.0 @slow', async (t) => 
   t.is(await hitsOf(cache, keys), keys.length);
 });
 
-test('a set that finds no room ends, also with a removal behind it @slow', async (t) => {
+test('a set that finds no space returns, even with a removal queued behind it @slow', async (t) => {
   const cache = cacheOf(await storeOf(t, { storeBytesMax: 2 ** 20 }), 2 ** 24, {
     timeoutMs: 10_000,
   });

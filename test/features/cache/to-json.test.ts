@@ -130,7 +130,7 @@ test('cycles and shared references survive toJSON', (t) => {
   t.is(copy.one, copy.other);
 });
 
-test('a toJSON that throws or never ends is rejected with the path of its object', (t) => {
+test('a toJSON that throws or recurses forever is rejected with the path of its object', (t) => {
   const cause = new Error('not loaded');
   const broken = withToJson({}, () => {
     throw cause;
