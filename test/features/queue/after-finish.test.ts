@@ -40,7 +40,7 @@ test('a finished handler keeps its slot when the lease is lost, and then frees i
     t.deepEqual(log, ['start first', 'end first', 'start second', 'end second']);
   }));
 
-test('the other slots go on beside a finished handler of a lost lease', (t) =>
+test('other slots keep working while a handler that called finish and lost its lease still runs', (t) =>
   virtually(async (world) => {
     const released = gate();
     const { worker, log } = await loseLease(world, { concurrency: 2 }, () => released);

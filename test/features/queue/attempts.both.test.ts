@@ -166,7 +166,7 @@ test('close waits for running jobs, and gives back those that have not begun', (
     t.deepEqual(await queue.counts(), { ...none, waiting: 2 });
   }));
 
-test('the signal of close aborts a job, which another worker can take at once', (t) =>
+test('the signal of close aborts a job, which another worker can claim immediately', (t) =>
   virtually(async ({ queue }) => {
     const { id } = await queue.add(1, { backoffMs: 60_000 });
     const started = gate();
@@ -178,7 +178,7 @@ test('the signal of close aborts a job, which another worker can take at once', 
     t.like(await queue.job(id), { state: 'waiting', attempts: 1, error: { code: 'RAFT_STOPPED' } });
   }));
 
-test('a claim whose answer is lost starts its job, once', (t) =>
+test('a job claim whose response is lost starts the job exactly once', (t) =>
   virtually(async ({ sim, on, queue }) => {
     const [attempts, errors] = [[], []];
     const work = (own) => own.work((job) => attempts.push(job.attempt));

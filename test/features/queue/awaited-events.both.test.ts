@@ -35,16 +35,19 @@ onEachStore(
   },
 );
 
-onEachStore('the commit of a failure that is heard claims no job', async (t, store) => {
-  const queue = openQueue(store, 'q');
-  const [first, next] = await queue.addMany([1, 2], { attemptsMax: 1 });
-  const key = `balsa-queue/v1/q/waiting/${next}`;
-  const { revision } = await store.entry(key);
-  const worker = queue.work(fail);
+onEachStore(
+  'the commit of a failure that has a listener claims no further job',
+  async (t, store) => {
+    const queue = openQueue(store, 'q');
+    const [first, next] = await queue.addMany([1, 2], { attemptsMax: 1 });
+    const key = `balsa-queue/v1/q/waiting/${next}`;
+    const { revision } = await store.entry(key);
+    const worker = queue.work(fail);
 
-  await once(worker, 'failed', { signal: AbortSignal.timeout(hangMs) });
-  const [failed] = await Promise.all([queue.job(first), worker.close()]);
+    await once(worker, 'failed', { signal: AbortSignal.timeout(hangMs) });
+    const [failed] = await Promise.all([queue.job(first), worker.close()]);
 
-  t.is(failed.state, 'failed');
-  t.like(await store.entry(key), { revision });
-});
+    t.is(failed.state, 'failed');
+    t.like(await store.entry(key), { revision });
+  },
+);

@@ -68,7 +68,7 @@ soak(
 );
 
 soak(
-  "cancel refuses an unknown, a failed and a completed job, and keeps them (River's tests)",
+  "cancel rejects unknown, failed and completed jobs, and leaves them unchanged (River's tests)",
   staged(async (t, { queue, work, ran }) => {
     await work('a', ({ data }) => (data === 'done' ? 7 : Promise.reject(new Error('no'))));
     await queue.add('done', { ...kept, id: 'done' });
@@ -133,7 +133,7 @@ soak(
 );
 
 soak(
-  "a cancel ends the wait of a closing worker, and a handler can cancel itself (BullMQ's tests)",
+  "a cancel unblocks a closing worker, and a handler can cancel its own job (BullMQ's tests)",
   staged(async (t, { queue, work, ran }) => {
     const [, id] = await queue.addMany(['itself', 'held'], { backoffMs: 0 });
     const worker = await work('a', async (job, own) => {
@@ -234,7 +234,7 @@ soak(
 );
 
 soak(
-  'a snooze is void if the handler then throws, and is refused after finish',
+  'a snooze is ignored if the handler then throws, and is rejected after finish',
   staged(async (t, { queue, work, ran, errors }) => {
     const [id] = await queue.addMany(['throws', 'finishes'], { attemptsMax: 1 });
 

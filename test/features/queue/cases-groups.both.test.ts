@@ -9,7 +9,7 @@ const wide = { concurrency: 8 };
 const group = 'g';
 
 soak(
-  'workers that claim many jobs at once take one of each group (graphile-worker 621)',
+  'workers that claim jobs in batches take one job per group (graphile-worker 621)',
   staged(async (t, { queue, work, runs, drained }) => {
     // None of these names may be taken for the beginning of another one.
     const groups = ['g', 'g/', 'g/1', 'g%2F', 'g0', 'ü'.repeat(128)];
@@ -136,7 +136,7 @@ soak(
 );
 
 soak(
-  'a delayed job joins its group when it is due, and does not run beside it',
+  'a delayed job joins its group when it is due, and does not run concurrently with it',
   staged(async (t, { queue, work, ran, runs, drained }) => {
     await queue.add('delayed', { group, delayMs: 3_000 });
     await queue.add('passes', { group });

@@ -65,7 +65,7 @@ for (const [how, lose] of Object.entries(losses)) {
 }
 
 soak(
-  'activeMax counts the jobs that already run, and a change of it acts at once',
+  'activeMax counts jobs that are already running, and changing it takes effect immediately',
   staged(async (t, { queue, work, runs }) => {
     const ids = await queue.addMany(upTo(10));
     await work('a', untilAbort, { concurrency: 3 });
@@ -88,7 +88,7 @@ soak(
 
 for (const startsMax of [1, 7, 150]) {
   soak(
-    `${startsMax} jobs start at once, and no more in any window (BullMQ's tests, Bull 1110)`,
+    `${startsMax} jobs start immediately, and no more in any window (BullMQ's tests, Bull 1110)`,
     staged(async (t, { queue, work, runs, drained }) => {
       await queue.setLimits({ startsMax, windowMs: 10_000 });
       for (const name of ['a', 'b', 'c']) await work(name, () => {}, wide);
@@ -125,7 +125,7 @@ soak(
 );
 
 soak(
-  'a job that never ends does not stop the rate, and retries and snoozes count (BullMQ 3289)',
+  'a hung job does not stall the rate limit, and retries and snoozes count (BullMQ 3289)',
   staged(async (t, { queue, work, runs, ran }) => {
     await queue.setLimits({ startsMax: 1, windowMs: 1_000 });
     await queue.addMany(['endless', 'throws', 'snoozes'], { backoffMs: 0 });

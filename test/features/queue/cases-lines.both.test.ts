@@ -10,7 +10,7 @@ const replacing = { id: 'page', replace: true };
 
 for (const [where, first] of Object.entries({ its: group, another: 'h' })) {
   soak(
-    `a replacement of a running job of ${where} group keeps its place in the line`,
+    `the replacement of a running job of ${where} group keeps its place in the group's queue`,
     staged(async (t, { queue, work, ran, drained }) => {
       const held = gate();
       await queue.add('old', { ...replacing, group: first });
@@ -29,7 +29,7 @@ for (const [where, first] of Object.entries({ its: group, another: 'h' })) {
 }
 
 soak(
-  'a line goes on when the replacement at its head is replaced by a delayed one',
+  "a group's queue advances when the replacement at its head is replaced by a delayed job",
   staged(async (t, { queue, work, ran }) => {
     await queue.add('old', replacing);
     await work('a', untilAbort, wide);
@@ -164,7 +164,7 @@ soak(
 );
 
 soak(
-  'a worker that has not heard of a new one starts no job beyond activeMax',
+  'a worker that is not yet aware of a new worker starts no job beyond activeMax',
   staged(async (t, { queue, work, runs, drained }) => {
     await queue.setLimits({ activeMax: 4 });
     await work('a', () => sleep(1_000), wide);

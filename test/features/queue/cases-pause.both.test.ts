@@ -69,7 +69,7 @@ const ends = {
 
 for (const [how, [end, attempt]] of Object.entries(ends)) {
   soak(
-    `a job that ends in a pause and ${how} starts nothing (BullMQ's tests)`,
+    `a job whose run finishes during a pause and ${how} starts nothing (BullMQ's tests)`,
     staged(async (t, { queue, work, runs, drained }) => {
       const paused = gate();
       await queue.add('first', { id: 'x', backoffMs: 0, group: 'g' });
@@ -89,7 +89,7 @@ for (const [how, [end, attempt]] of Object.entries(ends)) {
 }
 
 soak(
-  'a worker that has not heard of a pause yet claims no job that is added after it (Bull 447)',
+  'a worker that is not yet aware of a pause claims no job added after it (Bull 447)',
   staged(async (t, { sim, queue, work, ran, drained }) => {
     await Promise.all([work('a'), work('b')]);
     await settle();

@@ -37,7 +37,7 @@ const removals = {
 };
 
 test.serial(
-  'result ends when its job is taken away, wherever that waits (BullMQ 2341, Bull 1371) @slow',
+  'result rejects when its job is removed, wherever the job waits (BullMQ 2341, Bull 1371) @slow',
   staged(async (t, { queue }) => {
     for (const [way, takeAway] of Object.entries(removals)) {
       await queue.add('first', { group: 'g' });
@@ -122,7 +122,7 @@ soak(
 );
 
 soak(
-  'a wait that is given up ends no other wait, and a retried job has a result again',
+  'abandoning one wait does not affect the others, and a retried job has a result again',
   staged(async (t, { queue, work, runs }) => {
     const { id } = await queue.add('job', { ...kept, attemptsMax: 1 });
     const limits = [{ timeoutMs: 100 }, { signal: AbortSignal.timeout(200) }, {}];
@@ -207,7 +207,7 @@ soak(
 );
 
 soak(
-  'progress that is under way causes no conflict for finish',
+  'a progress update in flight causes no conflict for finish',
   staged(async (t, { queue, work }) => {
     const { id } = await queue.add('job', { ...kept, attemptsMax: 1 });
 

@@ -85,7 +85,7 @@ for (const { name, test, crewOf } of [shared, etcd]) {
     t.deepEqual(await fleet.ask(member, 'q', 'counts'), none);
   });
 
-  test(`a pause and startsMax outlast a takeover and a restart on ${name}`, async (t) => {
+  test(`a pause and startsMax survive a host failover and a restart on ${name}`, async (t) => {
     const [startsMax, windowMs] = [6, 700];
     const fleet = await crewOf(t, 4);
     const startAll = () => Promise.all(upTo(4).map(() => fleet.start('work')));

@@ -25,7 +25,7 @@ const ends = {
   snoozes: (job) => job.snooze(0),
 };
 for (const [how, end] of Object.entries(ends)) {
-  test(`a replaced job that ${how} does not run again beside a free slot`, (t) =>
+  test(`a replaced job that ${how} does not run again even if a slot is free`, (t) =>
     virtually(async ({ queue }) => {
       const [started, replaced] = [[], gate()];
       await queue.add('old', { id: 'x', backoffMs: 0 });

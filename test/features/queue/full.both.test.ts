@@ -70,7 +70,7 @@ for (const [way, [handler, { failed, sent }]] of Object.entries(ways)) {
   );
 }
 
-soak('a worker goes on while others take all the room that it frees', async (t) => {
+soak('a worker keeps going while other writers take all the space that it frees', async (t) => {
   const { store, queue } = await open(t, { storeBytesMax });
   await addMixed(queue, 30);
   const attempts = [];
@@ -85,7 +85,7 @@ soak('a worker goes on while others take all the room that it frees', async (t) 
   t.deepEqual([await store.get('sent'), attempts.length], [10, 40]);
 });
 
-soak('a full store refuses a finish that adds more than its job frees', async (t) => {
+soak('a full store rejects a finish that adds more than its job frees', async (t) => {
   const { store, queue } = await open(t, { storeBytesMax });
   const { id } = await queue.add(1, { attemptsMax: 1 });
   await fill(store);
@@ -216,7 +216,7 @@ for (const codec of ['balsa', 'json', 'bytes']) {
   });
 }
 
-soak('a schedule that is due in a full store adds its job when there is room', async (t) => {
+soak('a schedule that is due in a full store adds its job once there is space', async (t) => {
   const { store, queue } = await open(t, { storeBytesMax });
   await queue.schedule('tick', '* * * * * *');
   const [{ nextAt }] = await queue.schedules();
@@ -231,24 +231,27 @@ soak('a schedule that is due in a full store adds its job when there is room', a
   await worker.close();
 });
 
-test.serial('a full store refuses each way to add a job, and keeps nothing of it', async (t) => {
-  const { store, queue } = await open(t, { storeBytesMax });
-  await queue.add('first');
-  await fill(store);
-  const { revision } = await store.atomic().commit();
-  const refused = { ...overloaded, details: { outcome: 'rejected' } };
+test.serial(
+  'a full store rejects every way of adding a job, and stores no part of the job',
+  async (t) => {
+    const { store, queue } = await open(t, { storeBytesMax });
+    await queue.add('first');
+    await fill(store);
+    const { revision } = await store.atomic().commit();
+    const refused = { ...overloaded, details: { outcome: 'rejected' } };
 
-  for (const options of [{}, { id: 'a' }, { delayMs: hourMs }]) {
-    t.like(await t.throwsAsync(queue.add(1, options)), refused);
-    const adding = store.transaction((tx) => queue.add(1, { ...options, tx }));
-    t.like(await t.throwsAsync(adding), refused);
-  }
-  const { details } = await t.throwsAsync(queue.addMany([1, 2]), overloaded);
+    for (const options of [{}, { id: 'a' }, { delayMs: hourMs }]) {
+      t.like(await t.throwsAsync(queue.add(1, options)), refused);
+      const adding = store.transaction((tx) => queue.add(1, { ...options, tx }));
+      t.like(await t.throwsAsync(adding), refused);
+    }
+    const { details } = await t.throwsAsync(queue.addMany([1, 2]), overloaded);
 
-  t.like(details, { outcome: 'rejected', addedCount: 0 });
-  t.is((await store.atomic().commit()).revision, revision);
-  t.deepEqual(await queue.counts(), { ...none, waiting: 1 });
-});
+    t.like(details, { outcome: 'rejected', addedCount: 0 });
+    t.is((await store.atomic().commit()).revision, revision);
+    t.deepEqual(await queue.counts(), { ...none, waiting: 1 });
+  },
+);
 
 soak('addMany that runs into the limit says how many jobs it has added', async (t) => {
   const { queue } = await open(t, { storeBytesMax: 2 ** 20 });

@@ -63,7 +63,7 @@ soak('the jobs of a busy group are listed and changed like others, and cost no r
   }),
 );
 
-soak('a group goes on if a worker of 0.4.0 has ended its first job', (t) =>
+soak('a group continues if a 0.4.0 worker has finished its first job', (t) =>
   virtually(async ({ queue, store }) => {
     const prefix = 'balsa-queue/v1/q/';
     await queue.addMany([1, 2, 3], { group: 'ann' });

@@ -71,23 +71,29 @@ async function addBesideSuccessor(t, store, options) {
   return queue;
 }
 
-onEachStore('a job that was added beside a successor gets all its attempts', async (t, store) => {
-  const queue = await addBesideSuccessor(t, store, { attemptsMax: 3, backoffMs: 1 });
-  const ran = [];
+onEachStore(
+  'a job that was added while its id has a successor gets all its attempts',
+  async (t, store) => {
+    const queue = await addBesideSuccessor(t, store, { attemptsMax: 3, backoffMs: 1 });
+    const ran = [];
 
-  await using _ = queue.work(({ data }) => {
-    ran.push(data);
-    if (data === 'added') throw new Error('no');
-  });
-  await until(() => ran.includes('successor'));
+    await using _ = queue.work(({ data }) => {
+      ran.push(data);
+      if (data === 'added') throw new Error('no');
+    });
+    await until(() => ran.includes('successor'));
 
-  t.deepEqual(ran, ['added', 'added', 'added', 'successor']);
-});
+    t.deepEqual(ran, ['added', 'added', 'added', 'successor']);
+  },
+);
 
-onEachStore('an id stands for the job that was added beside its successor', async (t, store) => {
-  const queue = await addBesideSuccessor(t, store, { delayMs: hourMs });
+onEachStore(
+  'an id refers to the added job, not to the successor with the same id',
+  async (t, store) => {
+    const queue = await addBesideSuccessor(t, store, { delayMs: hourMs });
 
-  t.like(await queue.job('a'), { data: 'added', state: 'delayed' });
-  t.false(await queue.remove('a', { state: 'waiting' }));
-  t.true(await queue.retry('a'));
-});
+    t.like(await queue.job('a'), { data: 'added', state: 'delayed' });
+    t.false(await queue.remove('a', { state: 'waiting' }));
+    t.true(await queue.retry('a'));
+  },
+);

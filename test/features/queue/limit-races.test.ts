@@ -49,7 +49,7 @@ for (const [activeMax, afterMs] of [
   });
 }
 
-test('no job passes one whose claim is under way while a worker joins beyond activeMax', (t) =>
+test('no job overtakes one whose claim is in flight while a worker joins beyond activeMax', (t) =>
   virtually(async ({ store, queue }) => {
     const started = [];
     const handler = ({ data }) => started.push(data) && sleep(100);

@@ -63,7 +63,7 @@ soak('a due schedule reads no other one', (t) =>
   }),
 );
 
-soak('failed jobs stay within failedBytesMax, also those from before the bound', (t) =>
+soak('failed jobs stay within failedBytesMax, including those from before the limit was set', (t) =>
   virtually(async ({ store, queue }) => {
     const add = (numbers) =>
       queue.addMany(

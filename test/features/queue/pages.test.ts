@@ -47,7 +47,7 @@ test('in each state and for each page size, reverse lists the same jobs backward
     held.open();
   }));
 
-test('two retries of all failed jobs at once run each job once, although it fails again @slow', (t) =>
+test('two concurrent retries of all failed jobs run each job once, even if it fails again @slow', (t) =>
   virtually(async ({ queue, store }) => {
     const ids = await queue.addMany(Array(70).fill(0), { attemptsMax: 1 });
     const runs = [];

@@ -27,7 +27,7 @@ async function supervise(fleet: Fleet): Promise<Member> {
 }
 
 for (const [{ name, test, crewOf }, processes, beside, jobs] of cases) {
-  test(`only a poison job fails beside ${beside} (${processes} on ${name})`, async (t) => {
+  test(`only a poison job fails when it runs alongside ${beside} (${processes} on ${name})`, async (t) => {
     const fleet = await crewOf(t, 4);
     const first = await fleet.start();
     const each = Object.entries(jobs).flatMap(([queue, list]) => list.map((job) => [queue, job]));

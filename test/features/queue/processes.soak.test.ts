@@ -166,7 +166,7 @@ test('each due time of a schedule that three processes declare adds one job', as
   );
 });
 
-test('a job that kills its process ends as failed, and those beside it finish', async (t) => {
+test('a job that kills its process is marked as failed, and the jobs running with it complete', async (t) => {
   const { fleet, open } = sharedFleet(t, { concurrency: 3, leaseTtlMs });
   await using store = await open();
   const queue = openQueue(store, 'q');

@@ -9,7 +9,7 @@ import { gate } from './helpers.js';
 
 const open = () => openStore({ threads: 0, size: 1, requestTimeoutMs: 60_000 });
 
-test('a wrong argument is refused by its name, and stores nothing', async (t) => {
+test('an invalid argument is rejected with an error that names it, and nothing is stored', async (t) => {
   await using store = await open();
   const queue = openQueue(store, 'q');
   await using other = await open();

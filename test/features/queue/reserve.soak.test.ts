@@ -51,7 +51,7 @@ const mixes = {
 };
 
 for (const [title, [handler, options, expected, limits = {}]] of Object.entries(mixes)) {
-  test.serial(`a full store loses no job, and keeps room for leases, if all jobs ${title}`, (t) =>
+  test.serial(`a full store loses no job, and keeps space for leases, if all jobs ${title}`, (t) =>
     inFullStore({ backoffMs: 3_000, ...options }, async (queue, store) => {
       let runs = 0;
       await queue.setLimits(limits);
@@ -82,7 +82,7 @@ for (const [title, [handler, options, expected, limits = {}]] of Object.entries(
   );
 }
 
-test.serial('the commits of a worker of 0.5.0 leave room for a pause and a newer worker', (t) =>
+test.serial('the commits of a 0.5.0 worker leave space for a pause and a newer worker', (t) =>
   inFullStore({}, async (queue, store) => {
     const keep = (at: number) =>
       store
@@ -104,23 +104,25 @@ for (const [title, options] of Object.entries({
   'of a group': { group: 'g' },
   'that are kept': kept,
 })) {
-  test.serial(`the writes in finish of jobs ${title} leave room for leases, and lose no job`, (t) =>
-    inFullStore({ ...options, attemptsMax: 1 }, async (queue, store) => {
-      const report = (job) =>
-        job.finish((tx) => tx.set(job.id, 'x'.repeat('group' in options ? 1_450 : 1_950)));
+  test.serial(
+    `writes in finish for jobs ${title} leave space for leases, and no job is lost`,
+    (t) =>
+      inFullStore({ ...options, attemptsMax: 1 }, async (queue, store) => {
+        const report = (job) =>
+          job.finish((tx) => tx.set(job.id, 'x'.repeat('group' in options ? 1_450 : 1_950)));
 
-      queue.work(report, { concurrency: 4 }).on('error', () => {});
-      await sleep(15_000);
+        queue.work(report, { concurrency: 4 }).on('error', () => {});
+        await sleep(15_000);
 
-      await queue.pause();
-      for (const _ of upTo(16)) await store.lease({ reserveBytes: 128 });
-      t.true((await queue.counts()).waiting > 0);
-      await store.delete({ prefix: '~' });
-      await queue.resume();
-      await sleep(15_000);
-      const { failed, completedTotal } = await queue.metrics();
-      t.is(failed + completedTotal, count + 20);
-    }),
+        await queue.pause();
+        for (const _ of upTo(16)) await store.lease({ reserveBytes: 128 });
+        t.true((await queue.counts()).waiting > 0);
+        await store.delete({ prefix: '~' });
+        await queue.resume();
+        await sleep(15_000);
+        const { failed, completedTotal } = await queue.metrics();
+        t.is(failed + completedTotal, count + 20);
+      }),
   );
 }
 
@@ -189,7 +191,7 @@ test.serial('the last attempts of a killed worker wait for space, and none is lo
   }),
 );
 
-test.serial('an urgent job that a full store refuses takes none of its reserve', (t) =>
+test.serial('an urgent job that a full store rejects uses none of the reserved space', (t) =>
   inFullStore({}, async (_, store) => {
     const added = openQueue(store, 'other').add(0, { group: 'g', priority: 1 });
 
@@ -260,19 +262,21 @@ const underLimit = [
 ];
 
 for (const { title, workers, change, to = workers } of underLimit) {
-  test.serial(`failures that find no room stall no backlog under activeMax: ${title}`, (t) =>
-    withoutReserve(workers, async (queue) => {
-      const { handler, seen } = failingFirst(2 * workers);
-      const work = () => queue.work(handler).on('error', () => {});
+  test.serial(
+    `failures that find no space do not stall the backlog under activeMax: ${title}`,
+    (t) =>
+      withoutReserve(workers, async (queue) => {
+        const { handler, seen } = failingFirst(2 * workers);
+        const work = () => queue.work(handler).on('error', () => {});
 
-      upTo(workers).forEach(work);
-      await sleep(400);
-      await change?.(queue, work);
-      seen.most = 0;
-      await sleep(40_000);
+        upTo(workers).forEach(work);
+        await sleep(400);
+        await change?.(queue, work);
+        seen.most = 0;
+        await sleep(40_000);
 
-      t.deepEqual([(await queue.metrics()).completedTotal, seen.most], [50, to]);
-    }),
+        t.deepEqual([(await queue.metrics()).completedTotal, seen.most], [50, to]);
+      }),
   );
 }
 
@@ -302,18 +306,20 @@ for (const shape of manyFailures) {
   );
 }
 
-test.serial('a new worker takes the room of a failure whose own worker is busy', (t) =>
-  withoutReserve(2, async (queue) => {
-    const { handler, seen } = failingFirst(1);
-    const run = (job) => (job.data === 1 ? sleep(600_000) : handler(job));
+test.serial(
+  'a new worker takes over the capacity held by a failed job whose own worker is busy',
+  (t) =>
+    withoutReserve(2, async (queue) => {
+      const { handler, seen } = failingFirst(1);
+      const run = (job) => (job.data === 1 ? sleep(600_000) : handler(job));
 
-    queue.work(run).on('error', () => {});
-    await sleep(400);
-    queue.work(run, { concurrency: 2 }).on('error', () => {});
-    await sleep(40_000);
+      queue.work(run).on('error', () => {});
+      await sleep(400);
+      queue.work(run, { concurrency: 2 }).on('error', () => {});
+      await sleep(40_000);
 
-    t.deepEqual([(await queue.metrics()).completedTotal, seen.most], [49, 1]);
-  }),
+      t.deepEqual([(await queue.metrics()).completedTotal, seen.most], [49, 1]);
+    }),
 );
 
 test.serial('a handler that goes on after finish does not hide the failure of its worker', (t) =>

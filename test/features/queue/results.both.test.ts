@@ -46,7 +46,7 @@ soak('result waits without a call of the store, also if the job is kept for a mo
   }),
 );
 
-soak('result tells each way in which a job can end without one', (t) =>
+soak('result reports each way in which a job can finish without a result', (t) =>
   virtually(async ({ store }) => {
     const queue = openQueue(store, 'q', { failedMax: 0 });
     const options = { keepMs, backoffMs: 10 };
@@ -103,7 +103,7 @@ soak('after finish, the result is what the handler returns, or else what the cod
   }),
 );
 
-test('progress shows at once, and a tight loop makes few commits', (t) =>
+test('progress is visible immediately, and a tight loop makes few commits', (t) =>
   virtually(async ({ store, queue }) => {
     const spy = noting(store);
     const { id } = await queue.add(0);
@@ -179,7 +179,7 @@ test('a snooze uses no attempt, a PermanentError all, and events follow their co
     t.regex(await queuePrometheus(store), /^balsa_queue_completed_total{queue="q"} 2$/m);
   }));
 
-soak('an event comes once, also if the answer to its commit is lost', (t) =>
+soak('an event is emitted once, even if the response to its commit is lost', (t) =>
   virtually(async ({ sim, on, queue }) => {
     await queue.addMany(['returns', 'throws', 'finishes'], { attemptsMax: 1 });
     const events = [];
