@@ -13,11 +13,14 @@ for (const threads of [0, 3]) {
   });
 }
 
-onLinux('a store that cannot fit is refused with a code', async (t) => {
-  const printed = await writeUnder(4_096, { storeBytesMax: 2 ** 30 });
+onLinux(
+  'a store that does not fit in the address space is rejected with an error code',
+  async (t) => {
+    const printed = await writeUnder(4_096, { storeBytesMax: 2 ** 30 });
 
-  t.regex(printed, /^RAFT_OVERLOADED .*ulimit -v/);
-});
+    t.regex(printed, /^RAFT_OVERLOADED .*ulimit -v/);
+  },
+);
 
 onLinux('removed nodes give their address space back', async (t) => {
   t.is(await runProgram('many-replacements', [], { mebibytesMax: 100_000 }), 'n13,n14,n15');

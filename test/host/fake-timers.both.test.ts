@@ -69,7 +69,7 @@ class AdvancingClock implements Disposable {
 }
 
 test.serial(
-  'with threads: 0, the time that a test skips ends a ttlMs, and not early',
+  'with threads: 0, time skipped by fake timers expires a ttlMs, but not early',
   async (t) => {
     using clock = new AdvancingClock();
     await using cluster = await createCluster({ threads: 0 });

@@ -26,12 +26,15 @@ test.serial('without the permission for threads, the error names the flag', asyn
   t.is(await runProgram('one-write', ['{ "threads": 0 }'], { flags: permission }), '1');
 });
 
-test.serial('the permission model refuses a dataDir at once, and none is made', async (t) => {
-  const dataDir = join(directoryOf(t), 'data');
-  const flags = [...permission, '--allow-worker', '--allow-fs-write=*'];
+test.serial(
+  'under the permission model, a dataDir is rejected immediately and is not created',
+  async (t) => {
+    const dataDir = join(directoryOf(t), 'data');
+    const flags = [...permission, '--allow-worker', '--allow-fs-write=*'];
 
-  const printed = await runProgram('one-write', [JSON.stringify({ dataDir })], { flags });
+    const printed = await runProgram('one-write', [JSON.stringify({ dataDir })], { flags });
 
-  t.regex(printed, /^RAFT_STORAGE_FAILED .* refuses fsync.* without --permission/);
-  t.false(existsSync(dataDir));
-});
+    t.regex(printed, /^RAFT_STORAGE_FAILED .* refuses fsync.* without --permission/);
+    t.false(existsSync(dataDir));
+  },
+);

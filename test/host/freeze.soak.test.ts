@@ -10,37 +10,43 @@ import { fixture } from './program.js';
 
 const onLinux = process.platform === 'linux' ? test.serial : test.serial.skip;
 
-onLinux('SIGSTOP for longer than their limit fails no call, and ends a ttlMs', async (t) => {
-  const limitMs = 4_000;
-  const child = spawn(process.execPath, [fixture('freezes'), `${limitMs}`]);
-  t.teardown(() => child.kill('SIGKILL'));
-  const [printed, exit] = [child.stdout.toArray(), once(child, 'exit')];
-  // Node.js has no event for a child that stops.
-  while (!/\) T /.test(readFileSync(`/proc/${child.pid}/stat`, 'utf8'))) await delay(10);
+onLinux(
+  'a SIGSTOP that outlasts the call timeout fails no call, but expires a ttlMs',
+  async (t) => {
+    const limitMs = 4_000;
+    const child = spawn(process.execPath, [fixture('freezes'), `${limitMs}`]);
+    t.teardown(() => child.kill('SIGKILL'));
+    const [printed, exit] = [child.stdout.toArray(), once(child, 'exit')];
+    // Node.js has no event for a child that stops.
+    while (!/\) T /.test(readFileSync(`/proc/${child.pid}/stat`, 'utf8'))) await delay(10);
 
-  await delay(limitMs + 200);
-  child.kill('SIGCONT');
+    await delay(limitMs + 200);
+    child.kill('SIGCONT');
 
-  t.deepEqual(JSON.parse((await printed).join('')), { failures: [] });
-  t.deepEqual(await exit, [0, null]);
-});
+    t.deepEqual(JSON.parse((await printed).join('')), { failures: [] });
+    t.deepEqual(await exit, [0, null]);
+  },
+);
 
-test.serial('a late look is a freeze only as far as the process has not computed', (t) => {
-  const watch = new Freezes(() => 0);
-  const { user, system } = process.cpuUsage();
-  const usedMs = (): number => {
-    const used = process.cpuUsage({ user, system });
-    return (used.user + used.system) / 1_000;
-  };
-  watch.frozenMs(0);
+test.serial(
+  'a late check counts as a freeze only for the time in which the process used no CPU',
+  (t) => {
+    const watch = new Freezes(() => 0);
+    const { user, system } = process.cpuUsage();
+    const usedMs = (): number => {
+      const used = process.cpuUsage({ user, system });
+      return (used.user + used.system) / 1_000;
+    };
+    watch.frozenMs(0);
 
-  t.is(watch.frozenMs(120), 0);
-  while (usedMs() < 300);
-  t.is(watch.frozenMs(370), 0);
-  t.true(watch.frozenMs(60_000) > 59_000);
-});
+    t.is(watch.frozenMs(120), 0);
+    while (usedMs() < 300);
+    t.is(watch.frozenMs(370), 0);
+    t.true(watch.frozenMs(60_000) > 59_000);
+  },
+);
 
-test.serial('nobody looks for freezes once all timers have ended', async (t) => {
+test.serial('freeze detection stops once all timers have fired or been cancelled', async (t) => {
   const timer = systemClock.setTimer(60_000, () => {});
   await sleep(systemClock, 1);
   t.is(freezes.waits, 1);

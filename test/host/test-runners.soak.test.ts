@@ -104,7 +104,7 @@ for (const runner of runners) {
     }
   });
 
-  test.serial(`${name} shows the seed, the faults and the line of a failure`, async (t) => {
+  test.serial(`${name} shows the seed, the faults and the source line of a failure`, async (t) => {
     t.timeout(600_000);
     const { seed, faults } = await expectedFailure();
     const file = `${failingName}.test.${extension}`;

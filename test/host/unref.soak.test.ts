@@ -8,11 +8,14 @@ import { runProgram } from './program.js';
 const run = (options: object, ...words: string[]) =>
   runProgram('unref', [JSON.stringify(options), ...words]);
 
-soak('a host ends beside its open store, and leaves it to the next', async (t) => {
-  const options = { dataDir: directoryOf(t), shared: true, retry: true };
+soak(
+  'a host exits with its store still open, and the next process can use the store',
+  async (t) => {
+    const options = { dataDir: directoryOf(t), shared: true, retry: true };
 
-  t.deepEqual([await run(options), await run(options, 'closes')], ['1', '2\nundefined']);
-});
+    t.deepEqual([await run(options), await run(options, 'closes')], ['1', '2\nundefined']);
+  },
+);
 
 for (const threads of [0, 1, 3]) {
   soak(`a store with ${threads} threads lets its process end`, async (t) => {
@@ -21,11 +24,14 @@ for (const threads of [0, 1, 3]) {
   });
 }
 
-soak('a guest ends beside its open store, also when it has become the host', async (t) => {
-  const machine = machineOf(t);
-  const options = { dataDir: machine.dataDir, shared: true, retry: true };
-  await machine.fork();
+soak(
+  'a client process exits with its store still open, even after becoming the host',
+  async (t) => {
+    const machine = machineOf(t);
+    const options = { dataDir: machine.dataDir, shared: true, retry: true };
+    await machine.fork();
 
-  t.is(await run(options), '1');
-  t.is(await run(options, 'takes over'), '2\n3');
-});
+    t.is(await run(options), '1');
+    t.is(await run(options, 'takes over'), '2\n3');
+  },
+);

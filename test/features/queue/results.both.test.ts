@@ -251,7 +251,7 @@ soak('a result comes although the handler goes on after finish for longer than k
   }),
 );
 
-soak('the answer to a finish is lost after a pause, and then a read fails', (t) =>
+soak('the response to finish() is lost after a pause, and then a read fails', (t) =>
   virtually(async ({ sim, queue }) => {
     const { id } = await queue.add(0, { keepMs });
     const completed = gate();

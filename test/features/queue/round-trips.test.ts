@@ -42,7 +42,7 @@ test('a busy worker makes one commit for all its slots, and reads nothing', (t) 
     t.deepEqual(spy.calls, Array(3 + 1).fill('atomic'));
   }));
 
-test('a worker that looks makes no claim for a job that has just come in the turn of another', (t) =>
+test("a polling worker does not claim a newly added job when it is another worker's turn", (t) =>
   virtually(async ({ store, queue }) => {
     const spy = await lastInTurn(store);
     let { id } = await queue.add('first');
@@ -59,7 +59,7 @@ test('a worker that looks makes no claim for a job that has just come in the tur
     t.deepEqual(spy.calls, ['keys', 'keys']);
   }));
 
-test('a job is left to others only once, even if urgent jobs come during each look', (t) =>
+test('a job is left to other workers only once, even if urgent jobs arrive during each poll', (t) =>
   virtually(async ({ store, queue }) => {
     const spy = await lastInTurn(store);
     await queue.add('old');
@@ -74,7 +74,7 @@ test('a job is left to others only once, even if urgent jobs come during each lo
     t.deepEqual(spy.calls, ['keys', 'keys', 'atomic', 'run old', 'atomic']);
   }));
 
-test('a worker that finds more jobs than the one that has just come claims at once', (t) =>
+test('a worker that finds more jobs than the newly added one claims a job immediately', (t) =>
   virtually(async ({ store, queue }) => {
     const spy = await lastInTurn(store);
     await queue.add('old');
@@ -88,7 +88,7 @@ test('a worker that finds more jobs than the one that has just come claims at on
     t.deepEqual(spy.calls, ['keys', 'atomic', 'run old', 'atomic', 'run new', 'atomic']);
   }));
 
-test('a claim does not read the line of each of its groups @slow', (t) =>
+test('claiming jobs does not read the per-group queue of each of their groups @slow', (t) =>
   virtually(async ({ store, queue }) => {
     await Promise.all(Array.from({ length: 64 }, (_, at) => queue.add(at, { group: `${at}` })));
     const spy = noting(store);

@@ -24,7 +24,7 @@ test('a pause holds for each worker, outlasts clear, and leaves the limits', (t)
     t.deepEqual([runs, await queue.limits()], [[1], { activeMax: 3 }]);
   }));
 
-soak('a worker that has not heard of a pause claims nothing', (t) =>
+soak('a worker that has not been notified of a pause claims no job', (t) =>
   virtually(async ({ store, queue }) => {
     const watch = store.watch.bind(store);
     store.watch = (_, options) => watch('silent', options);
@@ -37,7 +37,7 @@ soak('a worker that has not heard of a pause claims nothing', (t) =>
   }),
 );
 
-test('cancel aborts a running job, refuses its finish, and spares its neighbour', (t) =>
+test('cancel aborts a running job, rejects its finish(), and does not affect its neighbour', (t) =>
   virtually(async ({ on, queue, store }) => {
     const [id, neighbour] = await queue.addMany(['cancelled', 'neighbour'], { keepMs: 100 });
     const [said, events] = [gate(), []];
@@ -132,7 +132,7 @@ test('the limits hold for all workers together, and a job that waits has all its
     t.deepEqual([Math.max(...active), await queue.counts()], [2, none]);
   }));
 
-soak('the room that a closing or dead worker leaves under activeMax is used', (t) =>
+soak('the capacity that a closing or dead worker frees under activeMax is reused', (t) =>
   virtually(async ({ sim, on, queue }) => {
     await queue.setLimits({ activeMax: 3 });
     await queue.addMany([500, 1e6, 1e6], { attemptsMax: 1 });
@@ -175,7 +175,7 @@ soak('a slow claim does not let the next window have more starts', (t) =>
   }),
 );
 
-soak('beside a worker of 0.4.0, each call whose rule it would ignore is refused', (t) =>
+soak('while a 0.4.0 worker is present, each call whose rule it would ignore is rejected', (t) =>
   virtually(async ({ queue, store }) => {
     const key = 'balsa-queue/v1/q/meta/worker/old';
     await store.set(key, { pid: 7, startedAt: 0 });

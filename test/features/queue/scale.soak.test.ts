@@ -40,7 +40,7 @@ test.serial('workers that wait for activeMax do not list each other for each job
   }),
 );
 
-test.serial('at a negative priority, not every worker reads the line of every free group', (t) =>
+test.serial('at a negative priority, not every worker reads the queue of every free group', (t) =>
   counting(async ({ queue, readsOf }) => {
     for (const _ of upTo(16)) queue.work(() => {}, { concurrency: 2 });
     await sleep(1_000);
@@ -52,7 +52,7 @@ test.serial('at a negative priority, not every worker reads the line of every fr
   }),
 );
 
-test.serial('a full store does not read hundreds of lines for each job that ends', (t) =>
+test.serial('a full store does not read hundreds of per-group queues for each finished job', (t) =>
   counting(async ({ store, queue, readsOf }) => {
     await addGroups(queue, 200);
     await fill(store, undefined);

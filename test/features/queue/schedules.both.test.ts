@@ -46,7 +46,7 @@ test('a worker that is held up adds the job of each due time', (t) =>
     );
   }));
 
-test('a new pattern replaces the old one, and unschedule ends it', (t) =>
+test('a new pattern replaces the old one, and unschedule removes it', (t) =>
   virtually(async ({ queue }) => {
     await aligned();
     const seconds = [];

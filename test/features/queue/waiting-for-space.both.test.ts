@@ -132,7 +132,7 @@ for (const [way, complete] of Object.entries({
   return: () => {},
   'call finish': (job) => job.finish(() => {}),
 })) {
-  soak(`a backlog drains by itself after an outage, if its handlers ${way}`, (t) =>
+  soak(`a backlog drains automatically after an outage, if its handlers ${way}`, (t) =>
     inSmallStore(async ({ queue, work, useUpSpace }) => {
       await queue.addMany(Array(100).fill('x'.repeat(400)), { backoffMs: 0 });
       await useUpSpace();

@@ -101,7 +101,7 @@ test('without info, the default sizes and the operations of etcd are assumed', a
   t.is(traitsOf({ atomic: () => ({ set }) }).codec, expected.codec, 'one that logs values');
 });
 
-test('a tx is refused only if it and the store name different clients', async (t) => {
+test('a tx is rejected only if it and the store identify different clients', async (t) => {
   const [store, other] = [await open(t), await open(t)];
   const add = (ofQueue, ofTx) => ofTx.transaction((tx) => openQueue(ofQueue, 'q').add(1, { tx }));
 

@@ -54,7 +54,7 @@ for (const [what, caseAt, otherMs] of [
   ['take none of the keys that came', takesNone, 50],
   ['miss in hasMore a key that went', seesNoMore, 900],
 ]) {
-  test(`only beside an old host may a move ${what}, and only during the call`, (t) => {
+  test(`a move may ${what} only with an old host, and only during the call`, (t) => {
     t.true(allows(caseAt(160), true));
     t.false(allows(caseAt(160), false));
     t.false(allows(caseAt(otherMs), true));
