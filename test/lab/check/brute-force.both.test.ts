@@ -59,7 +59,7 @@ test('the fast search agrees with the plain one on longer histories @slow', asyn
 const pinned = [48, 144, 498, 2152, 5041, 7939, 7998, 8672, 12603, 17008, 19986];
 
 for (const seed of pinned) {
-  test(`a history that is hard to judge, seed ${seed}: linearizable`, async (t) => {
+  test(`a history that is hard to check, seed ${seed}: linearizable`, async (t) => {
     const prng = new Prng(seed);
     const operations = 8 + (seed % 50);
     const shape = {
@@ -75,7 +75,7 @@ for (const seed of pinned) {
   });
 }
 
-test('a history that is hard to judge: writes of one value with one reader', async (t) => {
+test('a history that is hard to check: writes of one value with one reader', async (t) => {
   const prng = new Prng('big836');
   const shape = {
     ...drawShape(prng, 60),

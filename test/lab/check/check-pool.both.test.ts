@@ -38,7 +38,7 @@ test.serial('two threads check five parts, and end', async (t) => {
   );
 });
 
-soak('a signal ends the threads, and the check rejects with its reason', async (t) => {
+soak('an abort signal terminates the threads, and the check rejects with its reason', async (t) => {
   const threads = startedThreads(t);
   const controller = new AbortController();
   const reason = new Error('enough');

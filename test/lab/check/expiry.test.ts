@@ -55,7 +55,7 @@ for (const [verdict, histories] of Object.entries(cases)) {
   }
 }
 
-test('a full lease expires beside a TTL that no watch covers, and each key takes few tries', async (t) => {
+test('a full lease expires alongside a TTL that no watch covers, with few attempts per key', async (t) => {
   const keys = Array.from({ length: 256 }, (_, at) => `a${1_000 + at}`);
   const since = keys.length + 2;
   const entries = keys.map((key) => ({ key, value: null }));

@@ -78,7 +78,7 @@ for (const [name, form] of Object.entries(forms)) {
   });
 }
 
-test('events may stand in an array, and each keeps its line', async (t) => {
+test('events may be given as an array, and each keeps its line number', async (t) => {
   const event = { process: 0, op: 'set', key: '}"', value: 1 };
   const events = ['invoke', 'ok'].map((type, time) => ({ ...event, type, time }));
 
@@ -141,7 +141,7 @@ const refused: readonly (readonly [what: string, text: string, message: RegExp])
 ];
 
 for (const [what, text, message] of refused) {
-  test(`refused with its line: ${what}`, async (t) => {
+  test(`invalid input is rejected with its line number: ${what}`, async (t) => {
     await t.throwsAsync(verdictOf(text), { code: 'RAFT_INVALID_HISTORY', message });
   });
 }

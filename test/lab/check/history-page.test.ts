@@ -41,7 +41,7 @@ test('the page says where a history goes wrong, and draws it with its faults', a
   );
 });
 
-test('what is under the pointer is told: operation, value and faults, by time and evenly', async (t) => {
+test('hovering shows the operation, value and faults, on both the time axis and the even axis', async (t) => {
   const recorder = new Recorder().set([0, 1_000], 1).cas([500, 2_000], 1, 2).get([3_000, 4_000], 1);
   const bands = [{ name: 'crash', at: 2_500, until: 4_000 }];
   const page = new FakeBrowser(historyPage([{ name: 'h', result: await recorder.check(), bands }]));
@@ -129,7 +129,7 @@ test('a key that was not decided blames nobody', async (t) => {
   t.is(page.text('keys'), 'of 1 key');
 });
 
-test('the history of a whole store is one picture, which says why an answer is wrong', async (t) => {
+test('the history of a whole store is one diagram, which explains why a result is wrong', async (t) => {
   const recorder = new Recorder().set([0, 1_000], 1);
   const events = recorder.events.map((event) => {
     return event.type === 'ok' ? { ...event, revision: 2 } : event;

@@ -25,7 +25,7 @@ function read(text: string | Uint8Array, chunkBytes = 7): ReturnType<typeof read
   return readHistory(chunks);
 }
 
-test('a history is one event a line; CRLF, blank lines and a byte order mark do no harm', async (t) => {
+test('a history has one event per line; CRLF, blank lines and a byte order mark are accepted', async (t) => {
   const plain = await read(`${invoke}\n${ok}\n`);
 
   t.is(plain.length, 1);
@@ -54,7 +54,7 @@ test('keys of any script survive being cut into chunks anywhere', async (t) => {
   }
 });
 
-test('a file without line ends is refused long before its end', async (t) => {
+test('a file without line breaks is rejected long before it has been read completely', async (t) => {
   const chunk = new Uint8Array(2 ** 20);
   let chunks = 0;
   function* endless(): Generator<Uint8Array> {
@@ -68,7 +68,7 @@ test('a file without line ends is refused long before its end', async (t) => {
   t.true(chunks < 100);
 });
 
-test('times decide the order of events, and lines that of equal times', async (t) => {
+test('events are ordered by time, and by line number if their times are equal', async (t) => {
   const lines = [
     '{"process":0,"type":"ok","op":"get","key":"x","value":2,"time":9}',
     '{"process":0,"type":"invoke","op":"set","key":"x","value":1,"time":1}',
@@ -174,7 +174,7 @@ for (const [problem, text, message] of wrong) {
   });
 }
 
-test('refused: bytes that are no text', async (t) => {
+test('bytes that are not valid text are rejected', async (t) => {
   const bytes = new TextEncoder().encode(`${invoke}\n${ok}`);
   bytes[bytes.lastIndexOf('x'.charCodeAt(0))] = 0x81;
 
@@ -184,7 +184,7 @@ test('refused: bytes that are no text', async (t) => {
   });
 });
 
-test('events come back from their lines as they were', (t) => {
+test('events are unchanged after being formatted as lines and parsed again', (t) => {
   const values = [0, -1.5, 'a\n"', [1, [null]], { b: true, a: {} }, 12345678901234567890n];
   for (const value of values) {
     const event: HistoryEvent = {
@@ -202,7 +202,7 @@ test('events come back from their lines as they were', (t) => {
   }
 });
 
-test('large whole numbers are read exactly, and only where they are numbers @slow', (t) => {
+test('large integers are parsed exactly, and digits in strings are left alone @slow', (t) => {
   const text = '{"a":[9007199254740993,"9007199254740993"],"b\\u003a":-9007199254740993,"c":1e20}';
 
   t.deepEqual(parseJson(text), {
@@ -218,7 +218,7 @@ test('large whole numbers are read exactly, and only where they are numbers @slo
   t.is(formatJson(parseJson(many)), many);
 });
 
-test('a number that a double cannot hold is refused: two of them would seem to be one', (t) => {
+test('a number that a double cannot represent is rejected, as two could compare equal', (t) => {
   for (const number of ['1e400', '-2E+999', `${'9'.repeat(310)}.5`, `1${'0'.repeat(310)}e0`]) {
     t.throws(() => parseJson(`{"a":[${number}]}`), {
       name: 'SyntaxError',
@@ -264,7 +264,7 @@ test('operations stand in the order of their invocations', (t) => {
   );
 });
 
-test('events of a program are checked as lines of a file are', (t) => {
+test('events passed by an application are validated like the lines of a file', (t) => {
   const invocation = { process: 0, type: 'invoke', op: 'get', key: 'x', time: 0 } as const;
   const completion = { ...invocation, type: 'OK', value: 1, time: 1 } as unknown as HistoryEvent;
 

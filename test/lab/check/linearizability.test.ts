@@ -218,7 +218,7 @@ const wide: readonly Case[] = [
 ];
 
 for (const { title, verdict, write } of wide) {
-  test(`${many} at once, ${verdict}: ${title}`, async (t) => {
+  test(`${many} concurrent operations, ${verdict}: ${title}`, async (t) => {
     t.is((await write(new Recorder()).check()).verdict, verdict);
   });
 }
@@ -227,7 +227,7 @@ for (const [title, isWalk] of [
   ['linearizable: cas between five values', true],
   ['illegal: cas of which more leave a value than come to it', false],
 ] as const) {
-  test(`${many} at once, ${title}, and sets`, async (t) => {
+  test(`${many} concurrent operations, ${title}, and sets`, async (t) => {
     for (let seed = 0; seed < 10; seed++) {
       const prng = new Prng(seed);
       const recorder = new Recorder().set([0, 1], 0);

@@ -106,7 +106,7 @@ test('a model of one’s own: a queue', (t) => {
   t.is(checkCalls(queue, both, { cacheMax: 0 }).verdict, 'unknown');
 });
 
-test('a call that would be passed over by mistake is refused, and so is a time limit that is none', (t) => {
+test('a call that would be skipped by mistake is rejected, and so is an invalid time limit', (t) => {
   const read = {
     input: { kind: 'read' },
     output: [1],

@@ -75,14 +75,14 @@ for (const [verdict, cases] of [
   }
 }
 
-test('the verdict blames the repeat, and names the first answer', async (t) => {
+test('the verdict blames the retry, and cites the first response', async (t) => {
   const { keys } = await checkHistory(operationsOf(historyOf([paid, [pay, { value: 2 }]])));
 
   t.is(keys[0]?.stuck[0]?.line, 3);
   t.regex(keys[0]?.reason ?? '', /same named write as 'increment "x" by 1 = 1' .*\(line 1\)/);
 });
 
-test('a named write stands in the order once, as the call that was answered first', async (t) => {
+test('an idempotent write is linearized once, as the call that got the first response', async (t) => {
   const history = historyOf([[pay, unknown], paid, paid, get(1)]);
 
   const { keys } = await checkHistory(operationsOf(history));
@@ -93,7 +93,7 @@ test('a named write stands in the order once, as the call that was answered firs
   );
 });
 
-test('a name that is no string is refused', (t) => {
+test('a write name that is not a string is rejected', (t) => {
   const history = historyOf([[{ ...pay, writeName: 7 as unknown as string }, {}]]);
 
   t.throws(() => operationsOf(history), { code: 'RAFT_INVALID_HISTORY', message: /writeName/ });

@@ -160,7 +160,7 @@ for (const [verdict, cases] of [
   }
 }
 
-test('a safe call without what it needs is refused', (t) => {
+test('a safe call that lacks a required field is rejected', (t) => {
   const calls: Call[] = [
     [{ op: 'expire' }, {}],
     [{ op: 'ttl' }, {}],

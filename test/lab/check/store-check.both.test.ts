@@ -236,7 +236,7 @@ sized(
   },
 );
 
-soak('a long history with every method and two watches is judged without a search', (t) => {
+soak('a long history with every method and two watches is checked without a search', (t) => {
   const shape = { processes: 16, operations: 20_000, keys: 50, infoRate: 0.02, tells: true };
   const watches = [{}, { prefix: 'm' }];
   const events = drawStoreHistory(new Prng(1), { ...shape, watches, ops: methods });
