@@ -5,7 +5,7 @@ import { started, transcribeLines } from './transcript.js';
 
 const all = started('node-1', 'node-2', 'node-3');
 
-test('one counter numbers get and set; refused commands use no number (§4)', async (t) => {
+test('get and set share one id counter, and rejected commands consume no id (§4)', async (t) => {
   const { stdout } = await transcribeLines([
     ...all,
     'set -n node-1 -k A -v 1 --wait',
@@ -23,7 +23,7 @@ test('one counter numbers get and set; refused commands use no number (§4)', as
   ]);
 });
 
-test('without --wait the answer is printed when it comes (§4, §5)', async (t) => {
+test('without --wait, the response is printed when it arrives (§4, §5)', async (t) => {
   const { stdout } = await transcribeLines([
     ...all,
     'fail_node -n node-1',
@@ -85,7 +85,7 @@ test('a missing key is an error of the node, printed as None (§3, §4)', async 
   );
 });
 
-test('wrong keys and values in answers are warnings, and complete the request (§5)', async (t) => {
+test('a response with a wrong key or value causes a warning and completes the request (§5)', async (t) => {
   const answer = (id: number, message: object): string =>
     `send_msg ${JSON.stringify({ destination: 'node-2', id, ...message })}`;
   const { stdout, stderr } = await transcribeLines(
@@ -120,7 +120,7 @@ test('wrong keys and values in answers are warnings, and complete the request (�
   t.is(stderr, '');
 });
 
-test('the text of another error is the own one of the node, thrown or told (§5)', async (t) => {
+test("any other error is printed with the node's own message, whether thrown or reported (§5)", async (t) => {
   const { stdout } = await transcribeLines(
     [...all, 'get -n node-1 -k A --wait', 'set -n node-1 -k B -v x --wait'],
     {
@@ -157,7 +157,7 @@ for (const [code, says] of [
   });
 }
 
-test('answers are coloured on a terminal, and only there (§5)', async (t) => {
+test('responses are coloured only on a terminal (§5)', async (t) => {
   const lines = [
     ...all,
     'set -n node-1 -k A -v 1 --wait',
@@ -195,7 +195,7 @@ test('requests to a node that was never started are lost without a word (§4)', 
   t.is(elapsedMs, 0, 'the end of the script does not wait for them');
 });
 
-test('--wait goes on after 30 s, with a line on standard error (§9)', async (t) => {
+test('--wait gives up after 30 s and prints a line to standard error (§9)', async (t) => {
   const { stdout, stderr, elapsedMs } = await transcribeLines([
     'get -n node-2 -k A --wait',
     'show_queue',
@@ -206,7 +206,7 @@ test('--wait goes on after 30 s, with a line on standard error (§9)', async (t)
   t.is(elapsedMs, 30_000);
 });
 
-test('an answer that comes after --wait gave up is printed all the same', async (t) => {
+test('a response that arrives after --wait has given up is still printed', async (t) => {
   const { stdout, stderr } = await transcribeLines(
     [...all, 'get -n node-1 -k A --wait', 'wait -t 60'],
     {
@@ -233,7 +233,7 @@ test('a request to a dead node is lost, and the end goes on without it (§6.1)',
   t.is(elapsedMs, 0);
 });
 
-test('the end of a script waits for pending answers, quit does not', async (t) => {
+test('the end of a script waits for pending responses, but quit does not', async (t) => {
   const lines = [...all, 'fail_node -n node-1', 'get -n node-1 -k A'];
   const ended = await transcribeLines(lines);
   const quitted = await transcribeLines([...lines, 'quit']);
@@ -244,7 +244,7 @@ test('the end of a script waits for pending answers, quit does not', async (t) =
   t.is(quitted.elapsedMs, 0);
 });
 
-test('an answer that comes after the end of the run is not printed', async (t) => {
+test('a response that arrives after the end of the run is not printed', async (t) => {
   const run = await transcribeLines([...all, 'fail_node -n node-1', 'get -n node-1 -k A', 'quit']);
 
   await run.clock.after(10_000);
@@ -252,7 +252,7 @@ test('an answer that comes after the end of the run is not printed', async (t) =
   t.is(run.printed.stdout, '');
 });
 
-test('the end of a script gives up on answers after the limit, and says so', async (t) => {
+test('the end of a script stops waiting for responses after the timeout, and reports it', async (t) => {
   const { stderr, exitCode } = await transcribeLines(
     [...all, 'get -n node-1 -k A', 'get -n node-1 -k A'],
     { prepare: ({ scripted }) => scripted.set('A', () => new Promise(() => {})) },
@@ -276,7 +276,7 @@ soak('a script without waits never has more than a bounded number of requests ou
   t.is(cluster?.mostAtOnce, outstandingMax);
 });
 
-test('answers are matched by number and kind, a second one is unexpected (§5, §6.3)', async (t) => {
+test('responses are matched by id and kind, and a second one is unexpected (§5, §6.3)', async (t) => {
   const { stdout } = await transcribeLines(
     [
       ...all,

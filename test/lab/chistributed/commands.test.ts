@@ -6,7 +6,7 @@ const all = started('node-1', 'node-2', 'node-3');
 const withNode = ['start', 'get', 'set', 'fail_node', 'recover_node'];
 
 for (const command of withNode) {
-  test(`${command} refuses a node that is not configured (§4)`, async (t) => {
+  test(`${command} rejects a node that is not configured (§4)`, async (t) => {
     const { stdout, stderr } = await transcribeLines([`${command} -n node-9`, command]);
 
     t.is(stdout, 'No such node: node-9\nNo such node: None\n');
@@ -75,7 +75,7 @@ test('an open quote is an invalid syntax, and the run goes on (§3.6)', async (t
   t.is(stdout, 'No messages in message queue.\n');
 });
 
-test('pipes, redirections and foreign programs are refused with one line each (§9)', async (t) => {
+test('pipes, redirections and external programs are rejected with one line each (§9)', async (t) => {
   const lines = ['show_queue | cat', 'show_queue > f', '!ls', 'shell ls', 'py 1', 'edit f'];
   const { stdout, stderr } = await transcribeLines(lines);
 
@@ -93,7 +93,7 @@ test('start says nothing when the node is up, and accepts free words (§4)', asy
   t.deepEqual(cluster?.calls, ['start node-1', 'close']);
 });
 
-test('start refuses a live node and starts a dead one again (§6.4, §9)', async (t) => {
+test('start rejects a running node and restarts a dead one (§6.4, §9)', async (t) => {
   const { stdout, cluster } = await transcribeLines(
     ['start -n node-1', 'start -n node-1', 'get -n node-1 -k kill --wait', 'start -n node-1'],
     {
@@ -133,7 +133,7 @@ test('a request to a node that is starting waits for it (§4)', async (t) => {
   t.is(stdout, 'SET id=1 OK: A = 1\n');
 });
 
-test('a node that dies while it starts ends the run with status 0 (§1, §4)', async (t) => {
+test('a node that dies during startup ends the run with status 0 (§1, §4)', async (t) => {
   const run = await transcribeLines(['start -n node-1', 'show_queue'], {
     prepare: (cluster) => Object.assign(cluster, { startError: new Error('no memory') }),
   });
@@ -162,7 +162,7 @@ test('a node not up in time has failed, and runs when it is up later (§7.5)', a
   t.is(elapsedMs, 14_500);
 });
 
-test('wait sleeps, and refuses what Python refuses (§4)', async (t) => {
+test('wait sleeps, and rejects the arguments that Python rejects (§4)', async (t) => {
   const { stderr, elapsedMs } = await transcribeLines([
     'wait -t 2.5',
     'wait --time 1',
@@ -202,7 +202,7 @@ test('fail_node cuts a node off from all others and wants it running (§4)', asy
   ]);
 });
 
-test('recover_node ends that partition, delivering only when asked to (§4)', async (t) => {
+test("recover_node removes the node's partition, and delivers messages only on request (§4)", async (t) => {
   const { stderr, cluster } = await transcribeLines([
     ...all,
     'recover_node -n node-1',
@@ -226,7 +226,7 @@ test('recover_node ends that partition, delivering only when asked to (§4)', as
   ]);
 });
 
-test('a failure removed by hand leaves the node Partitioned for good (§4)', async (t) => {
+test("removing a failure's partition manually leaves the node Partitioned permanently (§4)", async (t) => {
   const { stderr } = await transcribeLines([
     ...all,
     'fail_node -n node-1',
@@ -355,7 +355,7 @@ test('show_queue prints the newest first, whole messages with -v (§4)', async (
   );
 });
 
-test('quit ends the run at once, and nothing after it is run (§4)', async (t) => {
+test('quit ends the run immediately, and no later command is run (§4)', async (t) => {
   const { stdout, ended, exitCode } = await transcribeLines(['quit', 'show_queue']);
 
   t.is(stdout, '');

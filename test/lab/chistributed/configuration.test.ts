@@ -57,7 +57,7 @@ const refused: readonly (readonly [string, string])[] = [
 ];
 
 for (const [content, text] of refused) {
-  test(`the configuration ${JSON.stringify(content)} is refused`, async (t) => {
+  test(`the configuration ${JSON.stringify(content)} is rejected`, async (t) => {
     await using folder = await temporaryFolder();
     const file = await folder.write('bad.conf', content);
 
@@ -77,7 +77,7 @@ test('an override has exactly one = and two sides (§1)', async (t) => {
   }
 });
 
-test('a wrong configuration ends the run: standard output, status 255 (§1)', async (t) => {
+test('an invalid configuration is reported on standard output, with exit status 255 (§1)', async (t) => {
   await using folder = await temporaryFolder();
   const script = await folder.write('a.chi', 'show_queue');
   const file = join(folder.path, 'none.conf');

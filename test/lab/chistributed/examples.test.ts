@@ -10,7 +10,7 @@ const folder = fileURLToPath(new URL('../../../../examples/chistributed/', impor
 const files = readdirSync(folder);
 const scripts = files.filter((file) => file.endsWith('.chi'));
 
-test('there is an expected output beside every script, and a script to each', (t) => {
+test('every script has an expected output file, and every such file has a script', (t) => {
   const names = (ending: string): string[] =>
     files.filter((file) => file.endsWith(ending)).map((file) => file.slice(0, -ending.length));
 

@@ -19,7 +19,7 @@ test('a file without directives is the transcript itself, letter by letter', (t)
   });
 });
 
-test('a transcript that goes on does not fit; line ends at the end do not count', (t) => {
+test('a transcript with extra lines does not match, and trailing newlines are ignored', (t) => {
   const expectation = new Expectation(text('a'));
 
   t.deepEqual(expectation.departure('a\nb\n'), { line: 2, expected: [], found: 'b' });
@@ -49,7 +49,7 @@ for (const [transcript, fits] of [
   });
 }
 
-test('the departure within a block names all lines that could have come', (t) => {
+test('a mismatch within a block lists all lines that would have matched', (t) => {
   t.deepEqual(anyOrder.departure(text('b', 'x')), { line: 2, expected: ['a'], found: 'x' });
   t.deepEqual(anyOrder.departure(text('x')), { line: 1, expected: ['a', 'b'], found: 'x' });
 });
@@ -91,7 +91,7 @@ test('a sequence may be empty', (t) => {
   t.not(expectation.departure(text('a', 'a', 'z')), undefined);
 });
 
-test('a line that looks like a directive is written behind %% line', (t) => {
+test('a line that looks like a directive is escaped with the prefix %% line', (t) => {
   const expectation = new Expectation(text('%% line %% end', '%% line ', 'x %% end'));
 
   t.is(expectation.departure(text('%% end', '', 'x %% end')), undefined);
@@ -109,7 +109,7 @@ for (const [lines, says] of [
     'x.expected:2: a block of any order holds lines only',
   ],
 ] as const) {
-  test(`an expectation is refused: ${says}`, (t) => {
+  test(`an expectation is rejected: ${says}`, (t) => {
     t.throws(() => new Expectation(text(...lines), 'x.expected'), {
       code: 'RAFT_INVALID_SCRIPT',
       message: says,

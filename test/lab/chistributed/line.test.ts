@@ -57,7 +57,7 @@ test('; ends the command outside quotes (§3.3)', (t) => {
   t.is(read('get -k A; | cat > file'), 'get|-k A');
 });
 
-test('| and > are refused outside quotes, => is not (§3.4)', (t) => {
+test('| and > are rejected outside quotes, but => is not (§3.4)', (t) => {
   for (const line of ['show_queue | cat', 'get -k A > f', 'get -k A >> f', 'get -k a>b', '> f']) {
     t.is(read(line), 'refused', line);
   }

@@ -16,7 +16,7 @@ test('send_msg hands a message over as it is (§4)', async (t) => {
   ]);
 });
 
-test('the answer to a get or set of send_msg was not expected (§4)', async (t) => {
+test('the response to a get or set sent with send_msg is reported as unexpected (§4)', async (t) => {
   const { stdout } = await transcribeLines([
     ...all,
     'send_msg {"type": "set", "destination": "node-2", "id": 7, "key": "A", "value": 5}',
@@ -60,7 +60,7 @@ test('send_msg says what a message lacks (§4)', async (t) => {
   );
 });
 
-test('a cluster that takes no message by hand says so in one line', async (t) => {
+test('a cluster that does not support injected messages reports that in one line', async (t) => {
   const { stdout, stderr } = await transcribeLines(
     ['send_msg {"type": "hi", "destination": "node-1"}'],
     { prepare: (cluster) => Object.assign(cluster, { inject: undefined }) },

@@ -59,7 +59,7 @@ test('options are written -nX, -n X, --long X and --long=X (§3)', (t) => {
   }
 });
 
-test('free words stand anywhere, -- ends the options, the last of an option counts (§3)', (t) => {
+test('positional arguments go anywhere, -- ends the options, and the last value wins (§3)', (t) => {
   t.is(shown(parseOptions(get, 'a -n x b --wait c -n y')), "node_id=y wait 'a' 'b' 'c'");
   t.is(shown(parseOptions(start, '-n x -- --role leader')), "node_id=x '--role' 'leader'");
   t.is(shown(parseOptions(get, '- "-n" --wait')), "wait '-' '-n'");
@@ -113,7 +113,7 @@ test('numbers are Python floats', (t) => {
   }
 });
 
-test('words split at white space, quotes kept, and an open quote is refused (§3.6)', (t) => {
+test('words are split at white space, quotes are kept, and an unclosed quote is rejected (§3.6)', (t) => {
   t.is(parseOptions(set, '--value="').texts.get('value'), '"');
   t.deepEqual(splitWords(' a\t"b c" \'d "e\'f  '), ['a', '"b c"', "'d \"e'", 'f']);
   t.throws(() => splitWords('-v "open'), { message: 'No closing quotation' });

@@ -3,7 +3,7 @@ import { started, transcribeLines } from './transcript.js';
 
 const all = started('node-1', 'node-2', 'node-3');
 
-test('a node that crashes is down until it is started, and answers nobody', async (t) => {
+test('a crashed node stays down until it is started, and responds to no request', async (t) => {
   const { stdout, stderr, cluster } = await transcribeLines([
     ...all,
     'crash -n node-1',
@@ -55,7 +55,7 @@ test('restart takes a node that runs, and one that was never started', async (t)
   t.deepEqual(cluster?.calls, ['start node-1', 'start node-1', 'start node-2', 'close']);
 });
 
-test('a node that dies while it is started again ends the run', async (t) => {
+test('a node that dies during a restart ends the run', async (t) => {
   const { stdout, ended } = await transcribeLines(['restart -n node-1', 'status'], {
     prepare: (cluster) => Object.assign(cluster, { startError: new Error('no more memory') }),
   });
@@ -78,7 +78,7 @@ test('pause and resume are for nodes that run', async (t) => {
   t.deepEqual(cluster?.calls, ['start node-1', 'pause node-1', 'resume node-1', 'close']);
 });
 
-test('delay and drop are for all messages, or those of one node; what is no number is', async (t) => {
+test('delay and drop apply to all messages or those of one node, and reject invalid numbers', async (t) => {
   const { stdout, stderr, cluster } = await transcribeLines([
     'delay -t 0.25',
     'delay -n node-1 -t 0',
@@ -102,7 +102,7 @@ test('delay and drop are for all messages, or those of one node; what is no numb
   t.is(stdout, 'No such node: node-9\n');
 });
 
-test('leader tells who leads; with --wait it waits until somebody does', async (t) => {
+test('leader prints the current leader; with --wait, it waits until there is one', async (t) => {
   const { stdout } = await transcribeLines(['start -n node-1', 'leader', 'leader --wait'], {
     prepare: (cluster) => {
       cluster.leaderId = 'node-2';
@@ -113,7 +113,7 @@ test('leader tells who leads; with --wait it waits until somebody does', async (
   t.is(stdout, 'Leader: None\nLeader: node-2 (term 3)\n');
 });
 
-test('the wait for a leader ends at the limit of --wait', async (t) => {
+test('waiting for a leader stops at the timeout of --wait', async (t) => {
   const { stdout, elapsedMs } = await transcribeLines(['leader --wait'], { waitLimitMs: 500 });
 
   t.is(stdout, 'Leader: None\n');
@@ -148,7 +148,7 @@ test('the seed can be set until the cluster is there', async (t) => {
   t.is(stderr, needsWhole.repeat(2) + late);
 });
 
-test('a delay and a loss replace the ones before them, and 0 ends them', async (t) => {
+test('a new delay or loss rate replaces the previous one, and 0 removes it', async (t) => {
   const { cluster } = await transcribeLines([
     'delay -n node-2 -t 0.02',
     'delay -n node-2 -t 0.03',
@@ -170,7 +170,7 @@ test('a delay and a loss replace the ones before them, and 0 ends them', async (
   ]);
 });
 
-test('a run that only looks at the cluster makes none', async (t) => {
+test('a run that only inspects the cluster does not create one', async (t) => {
   const { stdout, cluster } = await transcribeLines(['status', 'leader', 'show_queue']);
 
   t.is(stdout, 'No node was started.\nLeader: None\nNo messages in message queue.\n');

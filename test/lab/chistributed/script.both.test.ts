@@ -6,7 +6,7 @@ import { needing } from '../../support/slow.js';
 import { soak, test, times } from '../../support/soak.js';
 import { started, temporaryFolder, transcribe, transcribeLines } from './transcript.js';
 
-test('a script has LF or CRLF, and a last line with or without an end', async (t) => {
+test('a script may use LF or CRLF, with or without a final newline', async (t) => {
   await using folder = await temporaryFolder();
   const contents = ['a\r\n\r\nb "c"\r\n', 'a\n\nb "c"\n', '\ufeffa\n\nb "c"', 'a\r\rb "c"'];
   for (const content of contents) {
@@ -101,7 +101,7 @@ test('without a configuration the nodes are those that are started, in order', a
   t.deepEqual(await nodesStarted(await readScript(main)), ['two', 'one', 'five', 'a b']);
 });
 
-test('a quit in a script that is loaded ends the search for nodes too', async (t) => {
+test('a quit in a loaded script also stops the search for nodes', async (t) => {
   await using folder = await temporaryFolder();
   await folder.write('inner.chi', 'start -n one\nquit\n');
   const main = await folder.write('main.chi', '@@inner.chi\nstart -n two\n');
@@ -219,7 +219,7 @@ async function* typed(...lines: readonly string[]): AsyncGenerator<string> {
   yield* lines;
 }
 
-test('an input is read after the script, and its end prints an empty line (§3)', async (t) => {
+test('input is read after the script, and the end of input prints an empty line (§3)', async (t) => {
   await using folder = await temporaryFolder();
   const inner = await folder.write('inner.chi', 'inner');
   const run = await transcribeLines(['one'], { input: typed('two', `load ${inner}`, 'three') });
@@ -229,7 +229,7 @@ test('an input is read after the script, and its end prints an empty line (§3)'
   t.is(run.ended, 'end');
 });
 
-test('quit in a script leaves the input unread, quit in it prints no empty line', async (t) => {
+test('quit in a script leaves the input unread, and quit in the input prints no empty line', async (t) => {
   const first = await transcribeLines(['quit'], { input: typed('two') });
   const second = await transcribeLines(['one'], { input: typed('quit', 'two') });
 
@@ -249,7 +249,7 @@ test('with an input a script that cannot be read is reported, and the run goes o
   t.is(run.exitCode, 0);
 });
 
-test('an interrupt ends a wait, a --wait, and an input that keeps us waiting', async (t) => {
+test('an interrupt cancels a wait, a --wait, and a blocked read of the input', async (t) => {
   const forever = new Promise<never>(() => {});
   // The line that holds the run up, whether the next one is run, the input.
   const held: readonly (readonly [string, boolean, AsyncIterable<string>?])[] = [
@@ -291,7 +291,7 @@ test('an interrupt ends a wait, a --wait, and an input that keeps us waiting', a
   }
 });
 
-test('runScript refuses a limit out of range, and nothing to run', async (t) => {
+test('runScript rejects an out-of-range limit, and a call with nothing to run', async (t) => {
   for (const waitLimitMs of [0, -1, Number.NaN, Number.POSITIVE_INFINITY]) {
     await t.throwsAsync(transcribeLines(['quit'], { waitLimitMs }), {
       code: 'RAFT_INVALID_OPTION',

@@ -70,7 +70,7 @@ test('a wait of an hour takes no time', async (t) => {
   t.true(systemClock.nowMs() - beganMs < 3_600_000 / 10);
 });
 
-test('a request without a majority ends after its time, like on threads', async (t) => {
+test('a request without a majority times out, as it does on threads', async (t) => {
   const { text } = await run(
     `${startAll}fail_node -n a\nset -n a -k x -v 1 --wait\nrecover_node -n a\nwait -t 2\n` +
       'set -n b -k x -v 2 --wait\nget -n a -k x --wait',
@@ -107,7 +107,7 @@ test('other seeds elect others @slow', async (t) => {
   t.true(leaders.size > 1);
 });
 
-test('the log tells of starts, elections, faults and crashes', async (t) => {
+test('the log reports starts, elections, faults and crashes', async (t) => {
   const [, leader] = /Leader: (\w)/.exec((await run(`${startAll}leader`)).text);
 
   const { log } = await run(

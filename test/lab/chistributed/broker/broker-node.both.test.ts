@@ -40,7 +40,7 @@ test('a node sends nothing before its helloResponse is acknowledged, whatever co
 });
 
 soak(
-  'a node that hears no hello says so itself after a second, until it is heard (6.4)',
+  'a node that gets no hello sends helloResponse every second until acknowledged (6.4)',
   async (t) => {
     using broker = new PaperBroker(three, { acknowledges: false });
     broker.start('node-1');
@@ -63,7 +63,7 @@ soak(
   },
 );
 
-test('hello is answered at any time, also while the node runs', async (t) => {
+test('a node responds to hello at any time, even while it is running', async (t) => {
   using broker = new PaperBroker(three);
   await broker.startAll();
   broker.sent.length = 0;
@@ -77,7 +77,7 @@ test('hello is answered at any time, also while the node runs', async (t) => {
   );
 });
 
-test('every node answers get and set itself, once, with the id and the fields of 7.4 @slow', async (t) => {
+test('every node responds to get and set itself, once, with the id and fields of 7.4 @slow', async (t) => {
   using broker = new PaperBroker(three);
   await broker.startAll();
 
@@ -117,7 +117,7 @@ soak('values keep their JSON type, and a long one comes in pieces', async (t) =>
   }
 });
 
-test('a request that cannot be served is answered with the reason', async (t) => {
+test('a request that cannot be served gets a response with the reason', async (t) => {
   using broker = new PaperBroker(three);
   await broker.startAll();
   const ask = async (key: RecordFields[string], value: RecordFields[string]): Promise<string> =>
@@ -131,7 +131,7 @@ test('a request that cannot be served is answered with the reason', async (t) =>
 });
 
 soak(
-  'an id that is no whole number is not answered: the answer would freeze the tool (8)',
+  'a request with a non-integer id gets no response, which would freeze the tool (8)',
   async (t) => {
     using broker = new PaperBroker(three);
     await broker.startAll();
@@ -163,7 +163,7 @@ soak('a request that comes during an election is served after it', async (t) => 
 
 for (const role of ['leader', 'follower']) {
   soak(
-    `a ${role} that is cut off answers with an error within 2.5 s, never with what it holds`,
+    `an isolated ${role} responds with an error within 2.5 s, never with its local value`,
     async (t) => {
       using broker = new PaperBroker(five);
       const leader = await broker.startAll();
@@ -196,7 +196,7 @@ for (const role of ['leader', 'follower']) {
   );
 }
 
-soak('a set that the lost leader may have kept is answered as in doubt', async (t) => {
+soak('a set that the lost leader may have stored is reported as in doubt', async (t) => {
   using broker = new PaperBroker(three);
   const leader = await broker.startAll();
   await broker.answer(broker.set(leader, 'a', '0'));
@@ -232,7 +232,7 @@ soak('what a partition held back changes nothing when it is delivered late', asy
   }
 });
 
-soak('an answer of the leader to another incarnation of a node finds nobody', async (t) => {
+soak("a node ignores the leader's responses to another of its incarnations", async (t) => {
   using broker = new PaperBroker(three);
   const leader = await broker.startAll();
   const node = three.find((name) => name !== leader) ?? '';

@@ -82,7 +82,7 @@ test.serial(
   },
 );
 
-soak('requests that come mixed, or are for another node, are answered once', async (t) => {
+soak('requests that are interleaved or meant for another node get one response each', async (t) => {
   await using broker = await Broker.open(['a', 'b']);
   const unknown = ['--role', 'leader', '-x', '--data=7', 'word', '--', '--'];
   // Unknown arguments are ignored, wherever they are.
@@ -134,7 +134,7 @@ soak('a second start announces itself, and goes on with the state of the first',
   t.deepEqual(broker.faults, []);
 });
 
-soak('a second start of a node that still runs ends at once and spoils nothing', async (t) => {
+soak('a second instance of a running node exits immediately and damages nothing', async (t) => {
   await using broker = await Broker.open(['a', 'b']);
   await broker.startAll();
   await served(() => broker.set('a', 'k', '1'));
@@ -148,27 +148,30 @@ soak('a second start of a node that still runs ends at once and spoils nothing',
   t.deepEqual(broker.faults, []);
 });
 
-soak('--debug tells on standard error what goes on; SIGTERM ends it with 0', async (t) => {
-  await using broker = await Broker.open(['a', 'b']);
-  const quiet = broker.spawn('a');
-  const debugging = broker.spawn('b', { debug: true });
-  await Promise.all([broker.heard('a'), broker.heard('b')]);
-  await served(() => broker.set('b', 'k', '1'));
+soak(
+  '--debug logs activity to standard error, and SIGTERM makes the node exit with 0',
+  async (t) => {
+    await using broker = await Broker.open(['a', 'b']);
+    const quiet = broker.spawn('a');
+    const debugging = broker.spawn('b', { debug: true });
+    await Promise.all([broker.heard('a'), broker.heard('b')]);
+    await served(() => broker.set('b', 'k', '1'));
 
-  quiet.process.kill('SIGTERM');
-  debugging.process.kill('SIGTERM');
+    quiet.process.kill('SIGTERM');
+    debugging.process.kill('SIGTERM');
 
-  t.deepEqual(await quiet.ended, { exitCode: 0, signal: null, stdout: '', stderr: '' });
-  const { stdout, stderr, exitCode } = await debugging.ended;
-  t.is(exitCode, 0);
-  t.is(stdout, '');
-  t.regex(stderr, /^\d+\.\d{3} b connected to the broker$/m);
-  t.regex(stderr, /b term \d+: (leader|follower of a)$/m);
-  t.regex(stderr, /b asked \{"type":"set","id":1,"key":"k","value":"1"\}$/m);
-  t.regex(stderr, /b answers \{"type":"setResponse","id":\d+,"key":"k","value":"1"\}$/m);
-});
+    t.deepEqual(await quiet.ended, { exitCode: 0, signal: null, stdout: '', stderr: '' });
+    const { stdout, stderr, exitCode } = await debugging.ended;
+    t.is(exitCode, 0);
+    t.is(stdout, '');
+    t.regex(stderr, /^\d+\.\d{3} b connected to the broker$/m);
+    t.regex(stderr, /b term \d+: (leader|follower of a)$/m);
+    t.regex(stderr, /b asked \{"type":"set","id":1,"key":"k","value":"1"\}$/m);
+    t.regex(stderr, /b answers \{"type":"setResponse","id":\d+,"key":"k","value":"1"\}$/m);
+  },
+);
 
-soak('a node whose broker goes away ends with 1 and says so', async (t) => {
+soak('a node that loses its broker reports it and exits with 1', async (t) => {
   await using broker = await Broker.open(['a', 'b', 'c']);
   const nodes = broker.names.map((name) => broker.spawn(name));
   await Promise.all(broker.names.map((name) => broker.heard(name)));
@@ -182,7 +185,7 @@ soak('a node whose broker goes away ends with 1 and says so', async (t) => {
   }
 });
 
-soak('a node that finds no broker ends with 1 and says so', async (t) => {
+soak('a node that finds no broker reports it and exits with 1', async (t) => {
   const { exitCode, stderr } = await runNode([
     ...['--node-name', 'a', '--pub-endpoint', 'tcp://127.0.0.1:1'],
     ...['--router-endpoint', 'tcp://127.0.0.1:1'],
@@ -206,12 +209,12 @@ const unusable: readonly (readonly [string, readonly string[], RegExp])[] = [
 ];
 
 for (const [what, words, expected] of unusable) {
-  test(`a command line with ${what} is refused`, (t) => {
+  test(`a command line with ${what} is rejected`, (t) => {
     t.throws(() => parseNodeArguments(words), { code: 'RAFT_INVALID_OPTION', message: expected });
   });
 }
 
-soak('an invalid endpoint is refused with one line and exit code 2', async (t) => {
+soak('an invalid endpoint is rejected with a one-line message and exit code 2', async (t) => {
   const words = ['--node-name', 'a', '--pub-endpoint', 'here', ...router];
   const { exitCode, stdout, stderr } = await runNode(words);
 
