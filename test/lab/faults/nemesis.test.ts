@@ -54,7 +54,7 @@ const prng = new Prng(1);
 const crash: FaultSpec = { kind: 'crash', nodes: ['n2', 'n3'] };
 const halves: FaultSpec = { kind: 'partition', shape: { kind: 'halves' }, mode: 'drop' };
 
-test('faults begin and end when the plan says so, and tell what is in force', async (t) => {
+test('faults begin and end according to the plan, and the active ones are reported', async (t) => {
   const clock = new HurriedClock();
   const { target, notes } = notingTarget(clock);
   const told: string[] = [];
@@ -151,7 +151,7 @@ test('a fault that reaches only some of its nodes is taken back from those', asy
   t.deepEqual(notes, ['10 resume n1,n2']);
 });
 
-test('a crash ends without touching a node that runs again', async (t) => {
+test('the end of a crash fault does not affect a node that is already running again', async (t) => {
   const clock = new HurriedClock();
   const { target, notes } = notingTarget(clock);
   const plan: PlannedFault[] = [
@@ -164,7 +164,7 @@ test('a crash ends without touching a node that runs again', async (t) => {
   t.deepEqual(notes, ['0 crash n2,n3', '10 crash ', '20 restart n2,n3', '30 restart ']);
 });
 
-test('a seed fixes a plan; everything in it ends in time and is of the kinds asked for', (t) => {
+test('a seed determines a plan, whose faults end in time and are of the requested kinds', (t) => {
   const durationMs = 20_000;
   const seen = new Set<string>();
   for (let seed = 0; seed < 50; seed++) {

@@ -47,7 +47,7 @@ async function judge(t: ExecutionContext, stores: readonly Store[]): Promise<voi
 }
 
 sized(
-  'a cluster tells the truth about calls that throw, time out or are aborted @slow',
+  'a cluster reports true outcomes for calls that throw, time out or are aborted @slow',
   async (t) => {
     await using cluster = await createCluster(needsOf('outcomes').cluster);
     await using one = await openClient(await cluster.port());

@@ -12,7 +12,7 @@ function partitionText(shape: PartitionShape, nodes: readonly string[] = five): 
   return faultSentence({ kind: 'partition', shape, mode: 'drop' }, { nodes: [], links });
 }
 
-test('a partition is told as who is cut off from whom, the smaller side first', (t) => {
+test('a partition is described by who is cut off from whom, with the smaller side first', (t) => {
   const three = five.slice(0, 3);
 
   t.is(partitionText({ kind: 'isolate', nodes: 'n1' }, three), 'n1 is cut off from n2 and n3');
@@ -23,7 +23,7 @@ test('a partition is told as who is cut off from whom, the smaller side first', 
   );
 });
 
-test('each cut is told once, also where no two nodes hear the same others', (t) => {
+test('each cut is described once, even if no two nodes can reach the same set of peers', (t) => {
   const ring = [
     { source: 'n1', destination: 'n3' },
     { source: 'n1', destination: 'n4' },

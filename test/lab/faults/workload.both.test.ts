@@ -100,7 +100,7 @@ soak('one seed fixes a history, and another one gives another', async (t) => {
   t.notDeepEqual(await record({ workload: 'cas', seed: 6 }), first);
 });
 
-test('a process whose operation ended as unknown is not heard of again', async (t) => {
+test('a process records no more events after an operation with an unknown outcome', async (t) => {
   const events = await record({ workload: 'register' });
 
   for (const [at, { process, type }] of events.entries()) {
@@ -108,7 +108,7 @@ test('a process whose operation ended as unknown is not heard of again', async (
   }
 });
 
-test('an abort ends the processes, and every operation is completed', async (t) => {
+test('an abort stops the processes, and every operation is completed', async (t) => {
   const abort = new AbortController();
   abort.abort();
 
@@ -134,7 +134,7 @@ soak(
   },
 );
 
-soak('every lock that was taken is released, also if the time ends meanwhile', async (t) => {
+soak("every acquired lock is released, even if the run's time is up in the meantime", async (t) => {
   const events = await record({ workload: 'locks' });
 
   const taken = events.filter(({ op, type }) => op === 'lock' && type === 'ok');

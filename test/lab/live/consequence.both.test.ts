@@ -21,7 +21,7 @@ function sceneOf(nodes: string[], ...events: object[]) {
   return new Projector(all, nodes).sceneAt(0);
 }
 
-test('the question before a fault says whether the writes stop, wait or go on', (t) => {
+test('the confirmation prompt for a fault says whether writes will stop, wait or continue', (t) => {
   const three = ['n1', 'n2', 'n3'];
   const fault = { kind: 'fault', fault: 'f', nodes: ['n3'], links: [], isCut: false };
   const cut = (a: string, b: string) => ({ order: 'link', between: [a, b], fault: 'cut' });

@@ -2,7 +2,7 @@ import test from 'ava';
 import { createCluster } from '../../../src/index.js';
 import { Console } from '../../../src/lab/live/console.js';
 
-test.serial('a line is a call at a node, and its answer is text', async (t) => {
+test.serial('a console line makes a call at a node, and returns the result as text', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0 });
   using terminal = new Console(cluster, () => {});
   const lines = [
@@ -26,7 +26,7 @@ test.serial('a line is a call at a node, and its answer is text', async (t) => {
   }
 });
 
-test.serial('a watch tells of each change', async (t) => {
+test.serial('a watch reports each change', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0 });
   const changes: string[] = [];
   let end: () => void = () => {};

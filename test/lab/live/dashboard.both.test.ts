@@ -37,42 +37,48 @@ function stateOf(cluster: Cluster, node: string): string | undefined {
   return cluster.status().nodes.find(({ id }) => id === node)?.state;
 }
 
-test.serial('each order is carried out, and its answer is a sentence @slow', async (t) => {
-  await using cluster = await steadyCluster({ size: 3, dataDir: directoryOf(t) });
-  await using page = await dashboard(cluster);
-  const orders: readonly (readonly [Order, string | RegExp])[] = [
-    [{ order: 'call', node: 'n2', line: 'set x 1' }, /^done, revision \d+$/],
-    [{ order: 'lead', node: 'n1' }, 'n1 leads.'],
-    [{ order: 'pause', node: 'n3' }, 'n3 stands still.'],
-    [{ order: 'resume', node: 'n3' }, 'n3 goes on.'],
-    [{ order: 'crash', node: 'n3' }, 'n3 is down.'],
-    [{ order: 'restart', node: 'n3' }, 'n3 runs again.'],
-    [{ order: 'isolate', node: 'n3' }, 'n3 is cut off from n1 and n2.'],
-    [{ order: 'heal' }, 'All faults are healed.'],
-    [{ order: 'link', between: ['n1', 'n2'], fault: 'cut' }, 'n1 is cut off from n2.'],
-    [
-      { order: 'link', between: ['n1', 'n3'], fault: 'slow' },
-      /^all messages between n1 and n3 take /,
-    ],
-    [{ order: 'link', between: ['n1', 'n3'], fault: 'lossy' }, /^30 % of messages .* are lost\.$/],
-    [{ order: 'disk', node: 'n2', fault: 'slow' }, 'the disk of n2 is slow.'],
-    [{ order: 'disk', node: 'n2', fault: 'sound' }, 'the disk of n2 is sound.'],
-    [{ order: 'heal', fault: 'nothing' }, 'It is over already.'],
-    [{ order: 'heal' }, 'All faults are healed.'],
-    [{ order: 'pace', hopMs: 20 }, 'Each message takes 20 ms.'],
-    [{ order: 'pace', hopMs: 0 }, 'The cluster runs in real time.'],
-  ];
+test.serial(
+  'each dashboard command is executed, and its response is a sentence @slow',
+  async (t) => {
+    await using cluster = await steadyCluster({ size: 3, dataDir: directoryOf(t) });
+    await using page = await dashboard(cluster);
+    const orders: readonly (readonly [Order, string | RegExp])[] = [
+      [{ order: 'call', node: 'n2', line: 'set x 1' }, /^done, revision \d+$/],
+      [{ order: 'lead', node: 'n1' }, 'n1 leads.'],
+      [{ order: 'pause', node: 'n3' }, 'n3 stands still.'],
+      [{ order: 'resume', node: 'n3' }, 'n3 goes on.'],
+      [{ order: 'crash', node: 'n3' }, 'n3 is down.'],
+      [{ order: 'restart', node: 'n3' }, 'n3 runs again.'],
+      [{ order: 'isolate', node: 'n3' }, 'n3 is cut off from n1 and n2.'],
+      [{ order: 'heal' }, 'All faults are healed.'],
+      [{ order: 'link', between: ['n1', 'n2'], fault: 'cut' }, 'n1 is cut off from n2.'],
+      [
+        { order: 'link', between: ['n1', 'n3'], fault: 'slow' },
+        /^all messages between n1 and n3 take /,
+      ],
+      [
+        { order: 'link', between: ['n1', 'n3'], fault: 'lossy' },
+        /^30 % of messages .* are lost\.$/,
+      ],
+      [{ order: 'disk', node: 'n2', fault: 'slow' }, 'the disk of n2 is slow.'],
+      [{ order: 'disk', node: 'n2', fault: 'sound' }, 'the disk of n2 is sound.'],
+      [{ order: 'heal', fault: 'nothing' }, 'It is over already.'],
+      [{ order: 'heal' }, 'All faults are healed.'],
+      [{ order: 'pace', hopMs: 20 }, 'Each message takes 20 ms.'],
+      [{ order: 'pace', hopMs: 0 }, 'The cluster runs in real time.'],
+    ];
 
-  for (const [order, expected] of orders) {
-    const { isDone, text } = await give(page.url, order);
-    t.true(isDone, text);
-    if (typeof expected === 'string') t.is(text, expected);
-    else t.regex(text, expected);
-  }
+    for (const [order, expected] of orders) {
+      const { isDone, text } = await give(page.url, order);
+      t.true(isDone, text);
+      if (typeof expected === 'string') t.is(text, expected);
+      else t.regex(text, expected);
+    }
 
-  t.is(await cluster.get('x'), 1);
-  t.deepEqual(cluster.faults, []);
-});
+    t.is(await cluster.get('x'), 1);
+    t.deepEqual(cluster.faults, []);
+  },
+);
 
 test.serial('orders change the members, and the recording has each step', async (t) => {
   await using cluster = await steadyCluster({ size: 1 });
@@ -223,16 +229,19 @@ soak('closing the page takes back what was done there', async (t) => {
   await t.throwsAsync(ask(page.url), { code: 'ECONNREFUSED' });
 });
 
-test.serial('a page ends with its cluster, and a closed cluster has none', async (t) => {
-  const cluster = await steadyCluster({ size: 1, name: '</title><script>' });
-  const page = await dashboard(cluster);
-  const { text } = await ask(page.url);
+test.serial(
+  'a dashboard closes with its cluster, and cannot be opened for a closed cluster',
+  async (t) => {
+    const cluster = await steadyCluster({ size: 1, name: '</title><script>' });
+    const page = await dashboard(cluster);
+    const { text } = await ask(page.url);
 
-  await cluster.close();
-  await page.close();
+    await cluster.close();
+    await page.close();
 
-  t.true(text.includes('<title>&#60;/title&#62;&#60;script&#62;</title>'));
-  await t.throwsAsync(ask(page.url), { code: 'ECONNREFUSED' });
-  await t.throwsAsync(dashboard(cluster), { code: 'RAFT_STOPPED' });
-  await t.throwsAsync(dashboard({} as Cluster), { code: 'RAFT_INVALID_OPTION' });
-});
+    t.true(text.includes('<title>&#60;/title&#62;&#60;script&#62;</title>'));
+    await t.throwsAsync(ask(page.url), { code: 'ECONNREFUSED' });
+    await t.throwsAsync(dashboard(cluster), { code: 'RAFT_STOPPED' });
+    await t.throwsAsync(dashboard({} as Cluster), { code: 'RAFT_INVALID_OPTION' });
+  },
+);

@@ -10,7 +10,7 @@ import { until } from '../../support/until.js';
 import { steadyCluster } from './steady-cluster.js';
 import { Viewer } from './viewer.js';
 
-test.serial('a recording shows who leads, who voted, and what each log ends with', async (t) => {
+test.serial('a recording shows the leader, the votes, and the tail of each log', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });
   const viewer = new Viewer();
   using _recording = recordCluster(cluster, { onEvents: viewer.watch });
@@ -36,7 +36,7 @@ test.serial('a recording shows who leads, who voted, and what each log ends with
   );
 });
 
-test.serial('a fault is told as a sentence, even if it ends at once @slow', async (t) => {
+test.serial('a fault is described in a sentence, even if it ends immediately @slow', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });
   const viewer = new Viewer();
   using _recording = recordCluster(cluster, { onEvents: viewer.watch });
@@ -169,7 +169,7 @@ test.serial('a commit counts as one write, and the replay of a log as none', asy
   t.is(served(), 0);
 });
 
-test.serial('slow motion shows the timers, and a refused vote has its reason @slow', async (t) => {
+test.serial('slow motion shows the timers, and the reason for a rejected vote @slow', async (t) => {
   await using cluster = await createCluster({ electionTimeout: { minMs: 300, maxMs: 600 } });
   await cluster.set('a', 1);
   const viewer = new Viewer();

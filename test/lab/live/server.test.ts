@@ -71,7 +71,7 @@ test('the page itself may give orders, under both names of this machine', async 
   t.deepEqual(orders, [1, 1]);
 });
 
-test('other paths, other methods and long bodies are refused', async (t) => {
+test('other paths, other methods and oversized bodies are rejected', async (t) => {
   const { url, order, orders } = await serve(t);
 
   const found = [
@@ -102,7 +102,7 @@ test('a browser runs only the script of the page, and does not pass the address 
   t.is(headers['access-control-allow-origin'], undefined);
 });
 
-test('a reader who is too slow is sent away, and its recording ends @slow', async (t) => {
+test('a reader that is too slow is disconnected, and its recording stops @slow', async (t) => {
   let viewer: Viewer | undefined;
   let ends = 0;
   const end = (): void => {

@@ -238,7 +238,7 @@ test.serial('the schedules of several queues come in pages, with their last time
   t.true(seen.at(-1).lastAt >= dueAt && seen.at(-1).nextAt === seen.at(-1).lastAt + 1_000);
 });
 
-test.serial('with the access write, a page changes data, and refuses a fault', async (t) => {
+test.serial('with write access, a page can change data but cannot inject a fault', async (t) => {
   const { cluster } = await open(t);
   const page = storeClient((await dashboard(cluster, { access: 'write' })).url);
 
@@ -294,7 +294,7 @@ test.serial('a key that has changed since it was listed is not deleted', async (
   t.false(await cluster.has('a'));
 });
 
-test.serial('a question that makes no sense is answered with the reason', async (t) => {
+test.serial('an invalid query is rejected with the reason', async (t) => {
   const { page } = await open(t);
 
   await t.throwsAsync(page.ask('secrets', {}), { message: /part.*overview/ });

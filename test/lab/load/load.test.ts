@@ -57,7 +57,7 @@ async function verify(cluster: FakeCluster, ...reports: readonly LoadReport[]): 
   return verification.value;
 }
 
-test('a closed loop keeps so many calls under way, and counts all of them', async (t) => {
+test('a closed loop keeps the configured number of calls in flight, and counts all of them', async (t) => {
   await using cluster = new FakeCluster();
   const pending = new Set<number>();
   const load = start(cluster, { outstanding: 8, keys: 20 });
@@ -163,7 +163,7 @@ async function stalled(cluster: FakeCluster, options: Options): Promise<LoadRepo
   return await finish(cluster, load);
 }
 
-test('a load that gets no answer within its time lasts until it has them', async (t) => {
+test('a load that gets no response within its duration runs until the responses arrive', async (t) => {
   await using cluster = new FakeCluster();
 
   const { operations, seconds, latencies } = await stalled(cluster, { outstanding: 4 });
@@ -186,7 +186,7 @@ for (const rate of [1_000, 1_000_000]) {
   });
 }
 
-test('the pause between the calls of a slow open loop is no latency', async (t) => {
+test('the pause between the calls of a slow open loop does not count as latency', async (t) => {
   await using cluster = new FakeCluster();
 
   const { operations, latencies } = await finish(cluster, start(cluster, { rate: 50 }));
@@ -301,7 +301,7 @@ test('loads that write the same keys at the same time are verified together', as
   t.true(alone.lost > 0);
 });
 
-test('an abort ends the load early, and the report tells of the time until then', async (t) => {
+test('an abort stops the load early, and the report covers the time until then', async (t) => {
   await using cluster = new FakeCluster();
   const controller = new AbortController();
   const load = start(cluster, {
@@ -320,7 +320,7 @@ test('an abort ends the load early, and the report tells of the time until then'
   t.is(cluster.clock.timers, 0);
 });
 
-test('a store that is closed ends the load', async (t) => {
+test('closing the store stops the load', async (t) => {
   await using cluster = new FakeCluster();
   const load = start(cluster, { outstanding: 4, seconds: 60, rate: 2_000 });
   await pass(cluster, 20);
@@ -332,7 +332,7 @@ test('a store that is closed ends the load', async (t) => {
   t.is(cluster.clock.timers, 0);
 });
 
-test('each call that is counted is told of, with its beginning and its end', async (t) => {
+test('each counted call is reported with its start and end times', async (t) => {
   await using cluster = new FakeCluster();
   const told: number[] = [];
   const load = start(cluster, {
@@ -348,7 +348,7 @@ test('each call that is counted is told of, with its beginning and its end', asy
   t.deepEqual(counts, report.latencies);
 });
 
-test('progress is told four times a second', async (t) => {
+test('progress is reported four times a second', async (t) => {
   await using cluster = new FakeCluster();
   const told: number[] = [];
   const load = start(cluster, {
@@ -386,7 +386,7 @@ const badOptions: readonly Options[] = [
   { loadId: -1 },
 ];
 for (const options of badOptions) {
-  test(`a load refuses ${JSON.stringify(options)}`, async (t) => {
+  test(`a load rejects ${JSON.stringify(options)}`, async (t) => {
     await using cluster = new FakeCluster();
 
     const load = start(cluster, options);
@@ -410,7 +410,7 @@ for (const outstanding of [2, 1_000]) {
   });
 }
 
-test('a timeline has a wait where the call was due, and its answer where it came', (t) => {
+test('a timeline records latency when a call was due, and its response when it arrived', (t) => {
   const threads = [1_000, 2_000].map((startMs) => {
     const counts = emptyTimeline(startMs, 0.15);
     countWait(counts, startMs + 10, startMs + 110, 1);
@@ -462,7 +462,7 @@ test('a workload that never waits lets timers run, and gets each id once @slow',
   t.true(report.operations < 1e6 && ids.size >= report.operations);
 });
 
-test('an open loop uses a free slot at once, and not at its next tick', async (t) => {
+test('an open loop uses a free slot immediately, without waiting for its next tick', async (t) => {
   await using cluster = new FakeCluster();
   const load = start(cluster, { rate: 3_000, outstanding: 1, customCall: async () => {} });
 

@@ -67,7 +67,7 @@ function hesitant(): { store: Store; answers: ((result: { index: number }) => vo
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test('an acknowledgement counts only for a write that was sent after the question', async (t) => {
+test('an acknowledgement counts only for a write sent after nextAcknowledged() was called', async (t) => {
   const { store, answers } = hesitant();
   using load = new SteadyLoad({ store, rate: 1_000, signal });
   while (answers.length === 0) await turn();
@@ -86,7 +86,7 @@ test('an acknowledgement counts only for a write that was sent after the questio
   t.true(isResolved);
 });
 
-test('whoever waits for an acknowledgement hears when the load is ended', async (t) => {
+test('a pending wait for an acknowledgement rejects when the load is aborted', async (t) => {
   const leaving = new AbortController();
   using load = new SteadyLoad({ ...hesitant(), rate: 1_000, signal: leaving.signal });
 
@@ -96,7 +96,7 @@ test('whoever waits for an acknowledgement hears when the load is ended', async 
   await t.throwsAsync(resumed, { message: 'enough' });
 });
 
-test('the longest time between two acknowledged writes is told once', async (t) => {
+test('the longest time between two acknowledged writes is reported once', async (t) => {
   const { store, answers } = hesitant();
   using load = new SteadyLoad({ store, rate: 1_000, signal });
   const beganMs = systemClock.nowMs();
@@ -109,7 +109,7 @@ test('the longest time between two acknowledged writes is told once', async (t) 
   t.is(load.longestSilenceMs(), 0);
 });
 
-test('a write belongs to the stage in which it was answered', async (t) => {
+test('a write belongs to the stage in which its response arrived', async (t) => {
   const { store, answers } = hesitant();
   using load = new SteadyLoad({ store, outstanding: 2, signal });
 

@@ -14,7 +14,7 @@ function pause(at: number, isOver: boolean): RecordedEvent {
   return { kind: 'fault', at, fault: '1', text: 'a is paused', client: 'a', isOver, ...rest };
 }
 
-test('a call has a second row if something happens before its answer', (t) => {
+test('a call has a second row if something happens before its response', (t) => {
   const events = [
     pause(2, false),
     call('b', 3, 4, 'get y'),

@@ -34,7 +34,7 @@ test('a joint phase has old voters, new voters, and voters that are both', (t) =
   t.deepEqual(standings, ['voter', 'old voter', 'new voter', 'learner', 'no member']);
 });
 
-test('each step of a change of members is told once', (t) => {
+test('each step of a membership change is reported once', (t) => {
   const narrator = new MemberNarrator();
 
   const texts = replacement().flatMap((one) => (one.kind === 'members' ? narrator.tell(one) : []));
@@ -48,7 +48,7 @@ test('each step of a change of members is told once', (t) => {
   ]);
 });
 
-test('a joint phase that is taken back is told, and so is one that nobody saw', (t) => {
+test('a joint phase that is rolled back is reported, and so is one that was not observed', (t) => {
   const narrator = new MemberNarrator();
   const nodes = [...founders, 'n4'];
   narrator.tell(membersAt(0, nodes, joint));

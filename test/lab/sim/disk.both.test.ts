@@ -118,7 +118,7 @@ test('a later sync that is quicker stores what came before it, too', (t) => {
   t.is(disk.durable.lastIndex, 2);
 });
 
-test('a dead node is not told of a sync, and nothing of it is written any more', (t) => {
+test('a dead node is not notified of a sync, and none of its pending data is written', (t) => {
   const { disk, time } = createDisk();
   const storage = disk.open();
   storage.append([makeEntry(1, 1, 8)]);
@@ -130,7 +130,7 @@ test('a dead node is not told of a sync, and nothing of it is written any more',
   t.is(disk.durable.lastIndex, 0);
 });
 
-test('the disk keeps bytes of its own: what the caller does with its memory changes nothing', (t) => {
+test("the disk copies the bytes, so later changes to the caller's buffer have no effect", (t) => {
   const { disk, time } = createDisk();
   const storage = disk.open();
   const payload = Buffer.from('before');

@@ -25,9 +25,12 @@ test.serial(
   },
 );
 
-test.serial('seed 3079452597200: a lost question for holds is asked again', async (t) => {
-  t.is((await runScenario(drawScenario(3_079_452_597_200))).violation, undefined);
-});
+test.serial(
+  "seed 3079452597200: a lost request for a client's history holds is retried",
+  async (t) => {
+    t.is((await runScenario(drawScenario(3_079_452_597_200))).violation, undefined);
+  },
+);
 
 test.serial(
   'seed 3510115642015: a timer that is disposed during a stall does not ring',
@@ -36,9 +39,12 @@ test.serial(
   },
 );
 
-test.serial('seed 802248: answers that wait to be settled fit into a snapshot', async (t) => {
-  t.is((await runScenario(drawScenario(802_248))).violation, undefined);
-});
+test.serial(
+  'seed 802248: responses that are waiting to be settled fit into a snapshot',
+  async (t) => {
+    t.is((await runScenario(drawScenario(802_248))).violation, undefined);
+  },
+);
 
 test.serial('no scenario of the mutation tests breaks the code without its bug', async (t) => {
   for (const { id, scenario } of mutants) {

@@ -92,7 +92,7 @@ test('what was synced survives a loss of power at any change of the disk', (t) =
   }
 });
 
-test('a directory that is gone is refused', (t) => {
+test('a missing directory is rejected', (t) => {
   const { disk } = createDisk();
   write(disk.open(), 1, 3);
   disk.crash();
@@ -102,7 +102,7 @@ test('a directory that is gone is refused', (t) => {
   t.true(disk.mayRefuse(error));
 });
 
-test('a log that has lost something in its middle is refused, and that is no violation', (t) => {
+test('a log with data missing in the middle is rejected, which is not a violation', (t) => {
   let refused = 0;
   for (let seed = 0; seed < 40; seed += 1) {
     const { disk, reports } = createDisk(seed);
@@ -137,7 +137,7 @@ test('what was never synced does not count as the last sync, which a bad disk ma
   }
 });
 
-test('a sound disk may not refuse, and one that fails may', (t) => {
+test('a storage error is allowed from a failing disk, but not from a healthy one', (t) => {
   const { disk } = createDisk();
   const storage = disk.open();
   const error = Object.assign(new Error('any'), { code: 'RAFT_STORAGE_FAILED' });
@@ -150,7 +150,7 @@ test('a sound disk may not refuse, and one that fails may', (t) => {
   t.true(disk.mayRefuse(error));
 });
 
-test('a stall is told once', (t) => {
+test('a stall is reported once', (t) => {
   const { disk } = createDisk();
   const storage = disk.open();
   disk.fail({ stallChance: 1, stallMs: 7 });

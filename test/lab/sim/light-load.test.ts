@@ -130,7 +130,7 @@ for (const heartbeatTicks of [1, 2, 3]) {
   });
 }
 
-test('a leader that was replaced in its sleep answers no lease read with the old value', async (t) => {
+test('a leader that was replaced while asleep does not serve a stale lease read', async (t) => {
   for (const seed of seeds) {
     const { store, pass, leader } = await asleep(t, { seed });
     t.not(leader.booted.raft.leaseReadIndex(), undefined);

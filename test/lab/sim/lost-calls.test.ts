@@ -10,7 +10,7 @@ const crowded = { bounds: { allBytes: 64, silenceMs: 1_000 }, requestTimeoutMs: 
 const faults = [crash(0, 100, 'n1')];
 const jumps = [{ at: 0, until: 1, fault: { kind: 'clock-jump', nodes: 'all', byMs: 60_000 } }];
 
-test('a run with tiny bounds may lose a call only for a reason that the limits give', (t) => {
+test('a run with tiny limits may lose a call only for a reason that the limits explain', (t) => {
   const cases = [
     [{}, {}, undefined],
     [{}, { unknown: 1 }, unknown],

@@ -189,7 +189,7 @@ soak('a node that dies while it gets a snapshot can be removed (openraft #808)',
   t.true(world.reached.get('snapshot installed') > 0);
 });
 
-soak('a newcomer that never answers holds no write up (EastGuard #150)', async (t) => {
+soak('a new member that never responds does not delay any write (EastGuard #150)', async (t) => {
   const { world, at, answer, begin, pass } = await start(t, 3);
   world.crash(['n3', world.addNode().id]);
 

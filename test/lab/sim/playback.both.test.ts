@@ -118,7 +118,7 @@ test('a run on threads plays back turn by turn, crashes and all, and the command
   t.true((departed?.line ?? 0) >= (lines[at]?.line ?? 0));
 });
 
-soak('a turn that ends otherwise, and sends otherwise, is named', async (t) => {
+soak('playback reports a loop iteration whose result or sent messages differ', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-inputs-'));
   t.teardown(() => rm(directory, { recursive: true, force: true }));
   await record(directory);
@@ -196,7 +196,7 @@ test('an input log that is damaged, of another run or no input log at all is bad
   t.regex(stderr, /RAFT_INVALID_TAPE: n2.1.tape comes from another run than n1.1.tape/);
 });
 
-test('a directory that cannot hold the input logs of a run is refused before a node starts', async (t) => {
+test("a directory that cannot hold a run's input logs is rejected before any node starts", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-inputs-'));
   t.teardown(() => rm(directory, { recursive: true, force: true }));
   await writeFile(join(directory, 'n1.1.tape'), '');

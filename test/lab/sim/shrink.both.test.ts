@@ -56,7 +56,7 @@ test('what does not matter is left out: calls, faults, nodes, clients, time', as
   t.true((shrunk?.scenario.safetyMs ?? 0) <= drawn.safetyMs);
 });
 
-test('shrinking leaves the tiny bound that matters, and the one that it needs', async (t) => {
+test('shrinking keeps the tiny limit that matters, and the limit that it depends on', async (t) => {
   const { options, ...drawn } = drawScenario(1);
   const needed = { reportWindowBytes: 200, confirmBytes: 50 };
   const bounds = { pageLooksMax: 1, ...needed, batchMax: 2 };
@@ -120,7 +120,7 @@ soak('a real run is shrunk to a scenario, a test and a timeline that show the sa
   t.regex(timeline, /violation: the cluster comes to rest.*\n.* {2}then n1 /);
 });
 
-test('an abort ends the shrinking with the smallest scenario so far', async (t) => {
+test('an abort stops shrinking and returns the smallest scenario so far', async (t) => {
   const abort = new AbortController();
   let runs = 0;
   const breaks = world(() => {

@@ -129,7 +129,7 @@ test('disks that lie or are lost belong to a minority, and no other one is misse
   t.true(seen > 20);
 });
 
-test('values of one scenario are all different, so that a read tells who wrote it', (t) => {
+test('all values in a scenario are distinct, so a read identifies the write that it saw', (t) => {
   for (const { operations } of scenarios) {
     // The repeats of a named write are the same write.
     const writes = new Map(
