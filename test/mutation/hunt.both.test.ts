@@ -48,7 +48,7 @@ async function find(t: ExecutionContext, mutant: Mutant, seedsMax: number) {
   return (await findBySeed(poolOf(t), mutant, { recorded, seedsMax })) ?? {};
 }
 
-soak('the check of the score notices a seed that no longer catches its bug', async (t) => {
+soak('the mutation score check detects a seed that no longer catches its bug', async (t) => {
   const [mutant, recorded] = [mutantOf('one-node-too-few'), recordOf('one-node-too-few')];
   const pool = poolOf(t);
 
@@ -69,14 +69,17 @@ function shownBy(id: string, seeds: number[], text = 'a text'): Mutant {
 
 const swarm = { seed: 1, invariant: 'it holds' };
 
-soak('the check searches on when a seed has moved, up to its bound', async (t) => {
-  const check = (seedsMax) =>
-    checkBug(pool, shownBy('moved', [3]), { recorded: { swarm, pinned: null }, seedsMax });
-  const pool = poolOf(t);
+soak(
+  'the check tries more seeds, up to its limit, when the catching seed has changed',
+  async (t) => {
+    const check = (seedsMax) =>
+      checkBug(pool, shownBy('moved', [3]), { recorded: { swarm, pinned: null }, seedsMax });
+    const pool = poolOf(t);
 
-  t.deepEqual(await check(3), { kind: 'moved', text: "seed 3 breaks 'it holds'" });
-  t.deepEqual(await check(2), { kind: 'failed', text: 'none of 2 seeds finds it' });
-});
+    t.deepEqual(await check(3), { kind: 'moved', text: "seed 3 breaks 'it holds'" });
+    t.deepEqual(await check(2), { kind: 'failed', text: 'none of 2 seeds finds it' });
+  },
+);
 
 soak('a recorded seed that breaks another invariant has moved, too', async (t) => {
   const recorded = { swarm: { seed: 1, invariant: 'another one' }, pinned: null };

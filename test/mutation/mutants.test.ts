@@ -6,12 +6,12 @@ import { mutants, shardOf } from './mutants.js';
 import { pageFile, pageOf } from './page.js';
 import { pitfalls } from './pitfalls.js';
 
-test('there are at least thirty bugs, each with a name of its own', (t) => {
+test('there are at least thirty bugs, each with a unique name', (t) => {
   t.true(mutants.length >= 30);
   t.is(new Set(mutants.map(({ id }) => id)).size, mutants.length);
 });
 
-test('the shards of the bugs are all of them together, and a wrong shard is refused', (t) => {
+test('the shards together contain all the bugs, and an invalid shard is rejected', (t) => {
   const ids = mutants.map(({ id }) => id);
 
   t.deepEqual(['1/3', '2/3', '3/3'].flatMap((shard) => shardOf(ids, shard)).sort(), ids.toSorted());

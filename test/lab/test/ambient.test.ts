@@ -77,25 +77,28 @@ test.serial('dates from inside and outside are of one class', async (t) => {
   t.is(inner.constructor, Date);
 });
 
-test.serial('code beside a simulation keeps real time, timers and chance', async (t) => {
-  const installation = installAmbient();
-  t.teardown(installation[Symbol.dispose]);
-  const world = new SmallWorld();
-  world.random = () => -1;
-  const before = globals();
+test.serial(
+  'code running outside a simulation keeps real time, timers and randomness',
+  async (t) => {
+    const installation = installAmbient();
+    t.teardown(installation[Symbol.dispose]);
+    const world = new SmallWorld();
+    world.random = () => -1;
+    const before = globals();
 
-  t.is(
-    inside(world, () => Math.random()),
-    -1,
-  );
+    t.is(
+      inside(world, () => Math.random()),
+      -1,
+    );
 
-  t.true(Math.random() >= 0);
-  const date = new Date();
-  t.true(Math.min(Date.now(), date.getTime(), wallClockMs()) > Date.UTC(2020, 0));
-  await wait(1);
-  t.is(world.timers.size, 0);
-  t.deepEqual(globals(), before, 'between seeds, nothing is covered');
-});
+    t.true(Math.random() >= 0);
+    const date = new Date();
+    t.true(Math.min(Date.now(), date.getTime(), wallClockMs()) > Date.UTC(2020, 0));
+    await wait(1);
+    t.is(world.timers.size, 0);
+    t.deepEqual(globals(), before, 'between seeds, nothing is covered');
+  },
+);
 
 test.serial("balsa's own clock is real, also if simulated code calls it", async (t) => {
   const installation = installAmbient();
@@ -188,7 +191,7 @@ for (const [name, fake] of Object.entries(fakers)) {
   );
 }
 
-test.serial('a rejection beside a simulation still reaches its listeners', (t) => {
+test.serial('a rejection outside a simulation still reaches its listeners', (t) => {
   const installation = installAmbient();
   t.teardown(installation[Symbol.dispose]);
   const others = process.listeners('unhandledRejection');
@@ -209,16 +212,19 @@ const realWork: [string, () => Promise<unknown>][] = [
   ['a worker thread', () => once(new Worker('', { eval: true, execArgv: [] }), 'exit')],
 ];
 
-test.serial('real work is reported with its place, until it ends', async (t) => {
-  for (const [what, work] of realWork) {
-    const world = new SmallWorld();
+test.serial(
+  'real asynchronous work is reported with its call site until it finishes',
+  async (t) => {
+    for (const [what, work] of realWork) {
+      const world = new SmallWorld();
 
-    await world.run(work);
+      await world.run(work);
 
-    const sites = world.begun.map((begun) => begun.replace(/\.[jt]s:\d+/, ''));
-    t.true(sites.includes(`${what} (at ambient.test)`), String(world.begun));
-  }
-});
+      const sites = world.begun.map((begun) => begun.replace(/\.[jt]s:\d+/, ''));
+      t.true(sites.includes(`${what} (at ambient.test)`), String(world.begun));
+    }
+  },
+);
 
 test.serial('a socket is real work until it is closed', async (t) => {
   const server = createServer((socket) => socket.end('hello')).listen(0, '127.0.0.1');
@@ -233,7 +239,7 @@ test.serial('a socket is real work until it is closed', async (t) => {
   t.regex(world.begun[0] ?? '', /^a socket \(at ambient\.test/);
 });
 
-test.serial('a synchronous call is no real work to wait for', async (t) => {
+test.serial('a synchronous call does not count as real work to wait for', async (t) => {
   const world = new SmallWorld();
 
   await world.run(() => [readFileSync(thisFile), randomBytes(8), gzipSync('text')]);

@@ -35,7 +35,7 @@ test('every way to open a store gives the simulated one', async (t) => {
   });
 });
 
-test('a store with options of its own gets the faults of its client', async (t) => {
+test('a store opened with custom options is subject to the faults of its client', async (t) => {
   await byHand(async (sim) => {
     const store = await sim.run('a', () => openStore({ requestTimeoutMs: 300 }));
     const lock = await store.lock('x', { ttlMs: 500 });

@@ -78,7 +78,7 @@ test('a write whose reply is lost is done, and settle() finds that out', async (
   });
 });
 
-test('leases that are ended lose their keys, and their holder hears of it', async (t) => {
+test('terminated leases lose their keys, and their holder is notified', async (t) => {
   await byHand(async (sim) => {
     const lease = await sim.run('a', (store) => store.lease());
     await sim.run('a', (store) => store.set('alive', 1, { leaseId: lease.id }));
@@ -91,7 +91,7 @@ test('leases that are ended lose their keys, and their holder hears of it', asyn
   });
 });
 
-test('a compaction ends a watch that begins before it', async (t) => {
+test('a compaction fails a watch that starts at an earlier revision', async (t) => {
   await byHand(async (sim) => {
     await sim.compact();
     const { revision } = await sim.cluster.set('x', 1);
@@ -274,7 +274,7 @@ test('the faults of the network accept names, and silence whom they cut off', as
   }
 });
 
-test('a rule can look into messages', async (t) => {
+test('a rule can inspect the content of messages', async (t) => {
   await byHand(async ({ cluster }) => {
     const kinds = new Set();
     const content = (message: unknown) => !kinds.add((message as { kind: string }).kind);
@@ -286,7 +286,7 @@ test('a rule can look into messages', async (t) => {
   });
 });
 
-soak('many locks that have ended under faults leave nothing behind', async (t) => {
+soak('many locks that were released or lost under faults leave nothing behind', async (t) => {
   await simulate({ seeds: 20 }, async (sim) => {
     const work = (name: string) =>
       sim.run(name, async (store) => {

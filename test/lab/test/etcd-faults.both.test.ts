@@ -127,7 +127,7 @@ sized('a move that is held up keeps its place among the writes of its keys @slow
   t.true(Number(report.faults['slow-call']) > 0);
 });
 
-test('a signal ends a call that is held up at once', async (t) => {
+test('a signal immediately aborts a delayed call', async (t) => {
   const report = await simulate({ ...slow, seeds: 10 }, (sim) =>
     sim.run('a', async (store) => {
       const controller = new AbortController();
@@ -172,7 +172,7 @@ test('a write that loses its connection has the codes and the fates of etcd @slo
   ]);
 });
 
-test('a program that asks settle() until it knows is told that it never will', async (t) => {
+test('an application that retries settle() forever is reported as unable to get a result', async (t) => {
   const ask = (error: RaftError): Promise<unknown> => error.settle().catch(() => ask(error));
 
   const error = await failureOf({ ...losses, shrink: false }, (sim) =>

@@ -40,7 +40,7 @@ soak('shrinking leaves the one fault that matters, and the last run is that fail
   t.true(shrunk > 0);
 });
 
-test('a mistake that needs no fault is told without any @slow', async (t) => {
+test('a bug that needs no fault is reported without any faults @slow', async (t) => {
   const wrong = (sim: Sim) => twoCount(countOnce)(sim).then(() => Promise.reject('always'));
   let drawn = 0;
   for (const seed of [1, 2, 3, 4, 5]) {
@@ -142,7 +142,7 @@ const stuck: Record<string, [RegExp, (sim: Sim) => unknown, stepsMax?: number]> 
 };
 
 for (const [what, [message, run, stepsMax = 20_000]] of Object.entries(stuck)) {
-  test(`a program that waits for ${what} is told so`, async (t) => {
+  test(`an application that waits for ${what} gets an error that says so`, async (t) => {
     const { cause } = await failureOf({ faults: 'none', stepsMax }, run);
 
     t.is(cause.code, 'RAFT_SIMULATION_STUCK');
@@ -150,7 +150,7 @@ for (const [what, [message, run, stepsMax = 20_000]] of Object.entries(stuck)) {
   });
 }
 
-soak('a loop that lets no time pass is ended', async (t) => {
+soak('a loop that lets no time pass is terminated', async (t) => {
   const retry = async (store: Client) => {
     for (;;) await store.set('k', undefined).catch(() => undefined);
   };
@@ -165,7 +165,7 @@ soak('a loop that lets no time pass is ended', async (t) => {
   t.regex(looked.cause.message, /^a calls peek in a loop/);
 });
 
-test('a failure tells of a file that was not waited for, and of a nested simulation', async (t) => {
+test('a failure reports a file operation that was not waited for, and a nested simulation', async (t) => {
   const raced = await failureOf({}, async () => {
     await Promise.race([readFile(new URL(import.meta.url)), sleep(5_000)]);
     throw new Error('late');
@@ -176,7 +176,7 @@ test('a failure tells of a file that was not waited for, and of a nested simulat
   t.is(nested.cause.code, 'RAFT_INVALID_OPTION');
 });
 
-soak('a long wait that will end is no hang', async (t) => {
+soak('a long but finite wait is not reported as a hang', async (t) => {
   await byHand(
     async (sim) => {
       await sim.cluster.set('brief', 1, { ttlMs: 600_000 });

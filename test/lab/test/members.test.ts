@@ -23,7 +23,7 @@ test.serial('members change under drawn faults while a client counts @slow', asy
   t.deepEqual(seen, [expected, expected]);
 });
 
-test.serial('a change that cannot be is refused, and changes nothing', async (t) => {
+test.serial('an impossible membership change is rejected, and changes nothing', async (t) => {
   await simulate({ seeds: 1, faults: [] }, async ({ cluster }) => {
     const refuses = (call: Promise<unknown>, code: string) => t.throwsAsync(call, { code });
     const removal = cluster.addNode().then(() => cluster.removeNode('n4'));

@@ -23,7 +23,7 @@ const writes = [
   (store) => store.transaction((tx) => tx.set('d', 1), { once: 'transaction' }),
 ];
 
-test.serial('each kind of write is marked when it is a repeat, and only then', async (t) => {
+test.serial('each kind of write is marked as a duplicate if and only if it is one', async (t) => {
   const page = join(directoryOf(t), 'failure.html');
 
   await failureOf({ page, faults: 'none' }, async (sim) => {

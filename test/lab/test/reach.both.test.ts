@@ -31,7 +31,7 @@ soak('default options find it after 1,000 writes, and shrink it to one fault', a
   t.is(error.faults.length, 1);
 });
 
-soak('it is also found if one line of the program makes all calls', async (t) => {
+soak('a double payment is also found if one line of the application makes all calls', async (t) => {
   const error = await failureOf({ seeds: 20, shrink: false }, async (sim) => {
     const keys = [...Array.from({ length: 300 }, (_, at) => `views/${at}`), 'paid'];
     await sim.run('shop', async (store) => {
@@ -135,7 +135,7 @@ test('the clocks of clients differ, but not that of the test', async (t) => {
   });
 });
 
-test('a standby waits for days in a few steps, and still hears of a free lock and a change', async (t) => {
+test('a standby waits for days in a few steps, and is still notified of a free lock and a change', async (t) => {
   await simulate({ seed: 1, faults: 'none', stepsMax: 20_000 }, async (sim) => {
     const lock = await sim.run('a', (store) => store.lock('cron'));
     const standby = sim.run('b', (store) => store.lock('cron'));

@@ -127,7 +127,7 @@ test.serial('other ids alone get a warning', async (t) => {
   t.regex((await warned)[0].message, /set 'job\/0'.*\n.*set 'job\/1'/);
 });
 
-test('a throttle that waits for the timer of an earlier run is told so', async (t) => {
+test('a throttle that waits for the timer of an earlier run is reported as such', async (t) => {
   let free: Promise<unknown> = Promise.resolve();
   const turn = async () => {
     await free;
@@ -149,7 +149,7 @@ const strangeRuntimes = {
 };
 
 for (const [what, change] of Object.entries(strangeRuntimes)) {
-  soak(`a runtime with ${what} is refused`, (t) => {
+  soak(`a runtime with ${what} is rejected`, (t) => {
     const program = `
       import hooks from 'node:async_hooks';
       import { syncBuiltinESMExports } from 'node:module';
@@ -164,7 +164,7 @@ for (const [what, change] of Object.entries(strangeRuntimes)) {
   });
 }
 
-test('a timeout names its client, its call, its key and its line', async (t) => {
+test('a timeout names its client, call, key and source line', async (t) => {
   const error = await failureOf({ faults: 'none' }, (sim) =>
     sim.run('web', async function checkOut(store) {
       sim.cutOff('web');

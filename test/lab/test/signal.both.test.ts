@@ -69,7 +69,7 @@ test.serial('no seed runs with a signal that is aborted already, or that is none
   });
 });
 
-test.serial('an abort ends the shrinking, and a warning names the seed', async (t) => {
+test.serial('an abort stops shrinking, and a warning names the seed', async (t) => {
   const controller = new AbortController();
   const warned = once(process, 'warning');
   let failedSeed: number | undefined;
@@ -112,7 +112,7 @@ test.serial('the turns of the event loop change nothing that a program sees', as
 });
 
 test.serial(
-  'a lost rejection, and real work that ends during a turn, still fail the seed',
+  'an unhandled rejection, and real work that finishes as the loop runs, still fail the seed',
   async (t) => {
     const options = { ...plain, signal: new AbortController().signal };
 

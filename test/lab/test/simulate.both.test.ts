@@ -40,7 +40,7 @@ sized(
   },
 );
 
-test('a seed is the same alone, among others, and beside another simulation @slow', async (t) => {
+test('a seed runs identically alone, among others, and alongside another simulation @slow', async (t) => {
   const [among, beside, alone] = [new Map(), new Map(), new Map()];
 
   await Promise.all([
@@ -142,7 +142,7 @@ test('a machine that differs from node to node fails the seed', async (t) => {
   t.is(error.cause.code, 'RAFT_BROKEN_INVARIANT');
 });
 
-test('bad options are refused before any seed runs', async (t) => {
+test('invalid options are rejected before any seed runs', async (t) => {
   const bad = [
     { seeds: 0 },
     { seeds: '200' },
@@ -168,7 +168,7 @@ test('bad options are refused before any seed runs', async (t) => {
   );
 });
 
-test('bad names are refused', async (t) => {
+test('invalid names are rejected', async (t) => {
   await byHand(async (sim) => {
     for (const name of ['', 'n1', 'leader', 'nodes', 7]) {
       await t.throwsAsync(
@@ -181,7 +181,7 @@ test('bad names are refused', async (t) => {
   });
 });
 
-test('what a seed leaves running is dropped, and what is kept of it refuses', async (t) => {
+test('work that a seed leaves running is dropped, and its retained handles reject calls', async (t) => {
   let rounds = 0;
   let kept!: Sim;
   await simulate({ seed: 1, faults: 'none' }, async (sim) => {
@@ -218,19 +218,22 @@ soak('a seed has 1,000 clients, and refuses one more', async (t) => {
   });
 });
 
-soak('a burst is done, and a full store refuses writes but survives a restart', async (t) => {
-  await byHand(
-    async ({ cluster }) => {
-      await Promise.all(Array.from({ length: 50_000 }, (_, at) => cluster.set(`k/${at}`, at)));
-      const fill = async () => {
-        for (let at = 0; ; at += 1) await cluster.set(`large/${at}`, new Uint8Array(500_000));
-      };
+soak(
+  'a burst of writes completes, and a full store rejects writes but survives a restart',
+  async (t) => {
+    await byHand(
+      async ({ cluster }) => {
+        await Promise.all(Array.from({ length: 50_000 }, (_, at) => cluster.set(`k/${at}`, at)));
+        const fill = async () => {
+          for (let at = 0; ; at += 1) await cluster.set(`large/${at}`, new Uint8Array(500_000));
+        };
 
-      await t.throwsAsync(fill, { code: 'RAFT_OVERLOADED' });
-      await cluster.restart('all');
+        await t.throwsAsync(fill, { code: 'RAFT_OVERLOADED' });
+        await cluster.restart('all');
 
-      t.is(await cluster.count({ prefix: 'k/' }), 50_000);
-    },
-    { seeds: 1 },
-  );
-});
+        t.is(await cluster.count({ prefix: 'k/' }), 50_000);
+      },
+      { seeds: 1 },
+    );
+  },
+);

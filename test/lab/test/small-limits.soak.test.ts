@@ -62,7 +62,7 @@ async function bursts(store, name: string, prng: Prng): Promise<void> {
 }
 
 test.serial(
-  'bursts of three clients get all their results, whichever bounds are tiny',
+  'bursts from three clients get all their results, whichever limits are tiny',
   async (t) => {
     const seeds = seedsOf('small limits', { quick: 1, full: 400, first: 2 });
 

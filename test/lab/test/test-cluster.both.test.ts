@@ -54,7 +54,7 @@ test('a test cluster and its clients end with the hook of any runner', async (t)
   }
 });
 
-test('a test cluster is closed even if its test ends while it starts', async (t) => {
+test('a test cluster is closed even if its test finishes while it is starting', async (t) => {
   let close = async (): Promise<void> => {};
   const opening = createTestCluster({ ...options, teardown: (given) => (close = given) });
 
@@ -63,7 +63,7 @@ test('a test cluster is closed even if its test ends while it starts', async (t)
   await t.throwsAsync((await opening).get('a'), { code: 'RAFT_STOPPED' });
 });
 
-test('createTestCluster refuses wrong options, and a hook that has lost its object', async (t) => {
+test('createTestCluster rejects invalid options and an unbound teardown hook', async (t) => {
   const unbound = function (this: { hooks: unknown[] }) {
     this.hooks.push(1);
   };

@@ -33,7 +33,7 @@ const unreadable: readonly (readonly [what: string, bytes: Buffer, message: RegE
 ];
 
 for (const [what, bytes, message] of unreadable) {
-  test(`${what} is refused with its line`, (t) => {
+  test(`${what} is rejected with its line number`, (t) => {
     t.throws(() => decodeText(bytes), { message });
   });
 }
@@ -46,7 +46,7 @@ for (const [json, message] of [
   ["{'password': 'secret'}", /^line 1 .* need double quotes$/],
   ['{"a": "secret"\n"b": 2}', /^line 2 .* a comma or a bracket/],
 ] as const) {
-  test(`the JSON ${JSON.stringify(json)} is refused with line and cause, and not quoted`, (t) => {
+  test(`the JSON ${JSON.stringify(json)} is rejected with line and cause, and is not quoted`, (t) => {
     t.notRegex(t.throws(() => parseDocument(json), { message }).message, /secret/);
   });
 }

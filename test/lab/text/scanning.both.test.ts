@@ -16,7 +16,7 @@ soak('millions of characters in a string or a gap overflow no stack', async (t) 
   t.throws(() => parseDocument(`[${quoted},]`), { message: /comma after the last/ });
 });
 
-test('a name that stands twice in options or in a map of EDN is refused', (t) => {
+test('a duplicate name in options or in an EDN map is rejected', (t) => {
   t.throws(() => parseDocument('{"a":{"b":1},\n"a":2}'), { message: 'line 2 repeats "a"' });
   t.throws(() => parseEdn('{:value 1 :value 2}'), { message: /twice/ });
   t.deepEqual(parseDocument('{"a":{"a":"a","b":":"},"b":1}'), { a: { a: 'a', b: ':' }, b: 1 });

@@ -27,22 +27,25 @@ function runIn(t, words, files) {
   return spawnSync(process.execPath, words, { cwd, env, encoding: 'utf8', timeout: hangMs });
 }
 
-test.serial('the ledger of the guide passes its test', (t) => {
+test.serial("the guide's ledger example passes its test", (t) => {
   const { status, stdout, stderr } = runWith(t, exampleFiles['ledger.ts'], ava);
 
   t.is(status, 0, stdout + stderr);
 });
 
-test.serial('without a line of restore, the ledger fails as the guide shows', (t) => {
-  const [, removed, shown] = /Remove\s`(.*?)`.*?```text\n(.*?)\n```/s.exec(text);
+test.serial(
+  'with a line removed from restore, the ledger example fails as the guide shows',
+  (t) => {
+    const [, removed, shown] = /Remove\s`(.*?)`.*?```text\n(.*?)\n```/s.exec(text);
 
-  const { status, stdout } = runWith(t, exampleFiles['ledger.ts'].replace(removed, ''), ava);
+    const { status, stdout } = runWith(t, exampleFiles['ledger.ts'].replace(removed, ''), ava);
 
-  t.is(status, 1);
-  for (const line of shown.split('\n')) t.true(stdout.includes(line.trim()), stdout);
-});
+    t.is(status, 1);
+    for (const line of shown.split('\n')) t.true(stdout.includes(line.trim()), stdout);
+  },
+);
 
-test.serial('the benchmark of the ledger runs', (t) => {
+test.serial('the benchmark of the ledger example runs', (t) => {
   const [, command] = /^npx balsa (bench .*)$/m.exec(text);
   const words = [join(root, 'lib/src/cli/main.js'), ...command.split(' '), '--seconds', '0.3'];
 

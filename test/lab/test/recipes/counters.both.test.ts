@@ -24,7 +24,7 @@ async function serve(store): Promise<() => Promise<string>> {
     new Promise((end) => handle(request, { setHeader() {}, writeHead: () => ({ end }), end }));
 }
 
-sized('the HTTP server counts every visit that it answers, under faults @slow', async (t) => {
+sized('the HTTP server counts every visit that it responds to, under faults @slow', async (t) => {
   const result = await simulateEach({ seeds, retry: true }, async (sim) => {
     const start = Date.now();
     const pages = await sim.run('server', async (store) => {

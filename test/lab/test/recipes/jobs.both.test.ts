@@ -10,7 +10,7 @@ import { functionOf, runFile } from './recipe-code.js';
 const seeds = seedsOf('simulated programs', { quick: 10, full: 2_000 });
 
 sized(
-  'each job that runs alone gets its turn, and is told if it is not alone, under faults @slow',
+  'each exclusive job gets to run, and is aborted if it loses exclusivity, under faults @slow',
   async (t) => {
     const runAlone = functionOf('runAlone');
 
