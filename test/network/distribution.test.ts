@@ -68,7 +68,7 @@ const invalid: [string, unknown, string][] = [
 ];
 
 for (const [what, delay, option] of invalid) {
-  test(`a distribution with ${what} is refused, and ${option} is named`, (t) => {
+  test(`a distribution with ${what} is rejected, and the error names ${option}`, (t) => {
     const error = t.throws(() => checkOption(delayOption, 'delay', delay));
 
     t.like(error, { code: 'RAFT_INVALID_OPTION', details: { option } });

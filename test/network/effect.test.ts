@@ -9,7 +9,7 @@ const under = (...effects: Effect[]): Network<number> => {
   return network;
 };
 
-test('without rules a frame passes at once, in order', (t) => {
+test('without rules, frames are delivered immediately and in order', (t) => {
   const network = createNetwork();
 
   const verdict = submit(network, frame(1), 5);
@@ -102,7 +102,7 @@ test('a duplicate rule repeats the share asked for', (t) => {
   t.true(Math.abs(network.totals().duplicated / 5_000 - 0.2) < 0.02);
 });
 
-test('each copy is delayed, damaged and counted by itself', (t) => {
+test('each copy is delayed, corrupted and counted independently', (t) => {
   const network = under(
     { kind: 'duplicate', copies: 50 },
     { kind: 'delay', delay: { kind: 'uniform', minMs: 0, maxMs: 10 } },
@@ -280,7 +280,7 @@ test('a frame larger than the queue passes a link that is idle', (t) => {
   t.is(network.nextDueMs(), 101);
 });
 
-test('time on the wire comes before the time under way', (t) => {
+test("a frame's transmission time comes before its propagation delay", (t) => {
   const network = under({ kind: 'delay', delay: 5 }, { kind: 'throttle', bytesPerSecond: 10_000 });
 
   submitAll(network, [1, 2]);

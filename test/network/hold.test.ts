@@ -98,7 +98,7 @@ test('a partition lets go of what it separates even if that was held before it c
   t.is(network.totals().droppedBy.discard, 1);
 });
 
-test('clients are heard across a partition of nodes (chistributed 0, point 2)', (t) => {
+test('clients can communicate across a partition of nodes (chistributed 0, point 2)', (t) => {
   const network = createNetwork();
   network.partition(isolate(nodes, ['n1']), hold);
 

@@ -122,7 +122,7 @@ test('nothing is lost or made up: submitted + duplicated = delivered + dropped +
   );
 });
 
-test('each frame ends once, delivered or dropped, and so does each copy that was counted', (t) => {
+test('each frame, and each counted copy, is delivered or dropped exactly once', (t) => {
   fc.assert(
     fc.property(anySteps, (steps) => {
       const run = new Run();
@@ -180,7 +180,7 @@ test('due gives exactly what is due, and nextDueMs says when the next is', (t) =
   );
 });
 
-test('after healing everything that waited arrives at once and every link is clean', (t) => {
+test('after healing, all waiting frames arrive immediately and every link is clean', (t) => {
   fc.assert(
     fc.property(anySteps, (steps) => {
       const run = new Run();
@@ -207,7 +207,7 @@ test('a link is clean only if a frame sent now would pass untouched behind nothi
   );
 });
 
-test('the bounds hold whatever happens', (t) => {
+test('the limits hold whatever happens', (t) => {
   fc.assert(
     fc.property(anySteps, (steps) => {
       const run = new Run();
@@ -271,7 +271,7 @@ test('two rules of one network draw differently', (t) => {
   t.notDeepEqual(first, second);
 });
 
-test('a rule draws the same whatever is installed beside it, or happens on other links', (t) => {
+test("a rule's random choices do not depend on other rules or on traffic on other links", (t) => {
   const alone = survivors((network) => network.install({ effect: half }));
   const beside = survivors((network) => {
     network.install({ effect: half });
@@ -299,7 +299,7 @@ test('a rule draws on where it was when others come and go', (t) => {
   t.deepEqual(passed, alone);
 });
 
-test('a rule draws for each link by itself', (t) => {
+test('a rule makes its random choices independently for each link', (t) => {
   const network = new Network<number>({ nodes, seed: 1 });
   network.install({ effect: half });
   const passedOn = (link: Partial<Link>): string =>

@@ -25,7 +25,7 @@ test('time never goes back', (t) => {
   t.deepEqual(arrived(network, 110), [1]);
 });
 
-test('who submits a frame is told when it arrives, or that it does not', (t) => {
+test('the sender of a frame learns when it will arrive, or that it will not', (t) => {
   const network = createNetwork();
   network.install({ effect: { kind: 'delay', delay: 10 }, between: { from: 'n2' } });
   network.install({ effect: { kind: 'hold' }, between: { from: 'n3' } });
@@ -38,7 +38,7 @@ test('who submits a frame is told when it arrives, or that it does not', (t) => 
   t.is(network.submit(frame(5, { destination: 'n9' }), 5), undefined);
 });
 
-test('a time or a size that is no number is refused, and nothing has happened', (t) => {
+test('a time or size that is not a number is rejected without side effects', (t) => {
   const network = createNetwork();
   const code = 'RAFT_INVALID_OPTION';
 
@@ -62,7 +62,7 @@ test('frames of all links leave in the order of their times', (t) => {
   t.deepEqual(arrived(network, 100), [3, 2, 1, 4]);
 });
 
-test('disposing a rule ends the delays that it added, and no others', (t) => {
+test('disposing a rule cancels the delays that it added, and no others', (t) => {
   const network = createNetwork();
   const slow = network.install({ effect: { kind: 'delay', delay: 1_000 } });
   network.install({ effect: { kind: 'delay', delay: 10 } });
@@ -105,7 +105,7 @@ test('nobody waits behind a frame that is gone', (t) => {
   t.deepEqual(arrived(network, 0), [4]);
 });
 
-test('nobody waits behind a frame for which a partition that caught it had no room', (t) => {
+test('a frame that a partition caught but had no space to hold delays no later frame', (t) => {
   const network = createNetwork({ heldFramesMax: 0 });
   network.install({ effect: { kind: 'delay', delay: 1_000 }, limit: 1 });
   submitAll(network, [1, 1]);
@@ -130,7 +130,7 @@ test('when delays end, a frame still waits for the held one before it', (t) => {
   t.deepEqual(arrived(network, 50), [1, 2]);
 });
 
-test('heal removes all rules and partitions and delivers what waits, in order, at once', (t) => {
+test('heal removes all rules and partitions, and immediately delivers waiting frames in order', (t) => {
   const network = createNetwork();
   network.install({ effect: { kind: 'delay', delay: 1_000 } });
   const rule = network.install({ effect: { kind: 'hold' }, kinds: ['heartbeat'] });
@@ -197,7 +197,7 @@ test('a link with a held frame is not clean, even if the rule is spent', (t) => 
   t.true(network.isClean('n1', 'n2'));
 });
 
-test('links between clients are no links of the network, and strangers are clean', (t) => {
+test('the network has no links between clients, and links to unknown endpoints are clean', (t) => {
   const network = createNetwork({ clients: ['c1', 'c2'] });
   const clean = cleanLinks(network);
 
@@ -251,7 +251,7 @@ test('delayed frames are bounded in number and bytes: the new one is dropped, an
   }
 });
 
-test('a frame that was refused for lack of room delays nobody', (t) => {
+test('a frame that was rejected for lack of space delays no other frame', (t) => {
   const network = createNetwork({ delayedFramesMax: 0 });
   network.install({ effect: { kind: 'delay', delay: 10 }, limit: 1 });
 
@@ -278,7 +278,7 @@ test('held frames are bounded by themselves, also those that a partition catches
   t.like(submit(network, frame(5), 0), { outcome: 'held' });
 });
 
-test('held bytes are bounded too, and room is given back', (t) => {
+test('held bytes are limited too, and their space is released', (t) => {
   const network = createNetwork({ heldBytesMax: 250 });
   const rule = network.install({ effect: { kind: 'hold' } });
   submitAll(network, [1, 3]);
@@ -323,7 +323,7 @@ test('every dropped frame and copy is reported once, with the reason', (t) => {
   t.is(network.totals().dropped, reports.length);
 });
 
-test('every change is told after it was made', (t) => {
+test('every change is reported after it has been made', (t) => {
   const seen: boolean[] = [];
   const network: Network<number> = createNetwork({
     onChange: () => seen.push(network.isClean('n1', 'n2')),
@@ -394,14 +394,14 @@ const invalid: [string, Partial<NetworkOptions>, string][] = [
 ];
 
 for (const [what, options, option] of invalid) {
-  test(`a network with ${what} is refused, and ${option} is named`, (t) => {
+  test(`a network with ${what} is rejected, and the error names ${option}`, (t) => {
     const error = t.throws(() => new Network({ nodes: ['n1'], seed: 1, ...options }));
 
     t.like(error, { code: 'RAFT_INVALID_OPTION', details: { option } });
   });
 }
 
-test('a partition that cannot be is refused, and nothing is cut', (t) => {
+test('an impossible partition is rejected, and no link is cut', (t) => {
   const network = createNetwork();
   const link = { source: 'n1', destination: 'n2' };
 

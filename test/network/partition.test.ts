@@ -34,7 +34,7 @@ test('a symmetric partition cuts both ways between groups, and nothing within', 
   t.deepEqual(show(symmetric([['n1', 'n2'], ['n3']])), ['n1>n3', 'n2>n3', 'n3>n1', 'n3>n2']);
 });
 
-test('three groups hear nothing of each other', (t) => {
+test('three groups receive nothing from each other', (t) => {
   const cut = symmetric([['n1'], ['n2'], ['n3']]);
 
   t.deepEqual(show(cut), show(linksBetween(nodesOf(3), nodesOf(3))));
@@ -102,7 +102,7 @@ test('a cut-off minority is as large as it can be while the rest has a majority'
   );
 });
 
-test('a minority that would leave no majority, or is none, is refused', (t) => {
+test('a minority that is empty or would leave no majority is rejected', (t) => {
   const refusal = (size: number, minority: readonly string[]) => {
     const context = { nodes: nodesOf(size), prng: new Prng(1) };
     const error = t.throws(() => cutLinks({ kind: 'majority-minority', minority }, context));
@@ -115,7 +115,7 @@ test('a minority that would leave no majority, or is none, is refused', (t) => {
   t.is(refusal(3, ['n9']), 'RAFT_UNKNOWN_NODE');
 });
 
-test('a bridge hears everyone; the others hear the bridge and their own side only', (t) => {
+test('a bridge receives from all nodes; the others only from the bridge and their own side', (t) => {
   fc.assert(
     fc.property(sizes, fc.option(fc.nat(11)), (size, position) => {
       fc.pre(size > 2);
@@ -147,7 +147,7 @@ test('without its bridge a network of five falls into two and two', (t) => {
   );
 });
 
-test('in a majorities ring every node hears a bare majority, both ways', (t) => {
+test('in a majorities ring, every node is connected to a bare majority in both directions', (t) => {
   for (let size = 1; size <= 15; size++) {
     const nodes = nodesOf(size);
     const seen = [...views(nodes, majoritiesRing(nodes)).values()].map((view) => view.size);
@@ -159,7 +159,7 @@ test('in a majorities ring every node hears a bare majority, both ways', (t) => 
   }
 });
 
-test('in a majorities ring no two nodes hear the same majority', (t) => {
+test('in a majorities ring, no two nodes are connected to the same majority', (t) => {
   for (let size = 3; size <= 15; size++) {
     const nodes = nodesOf(size);
     const seen = [...views(nodes, majoritiesRing(nodes)).values()];
@@ -263,7 +263,7 @@ test('random shapes follow their seed and reach different nodes', (t) => {
   }
 });
 
-test('shapes that mean nothing are refused', (t) => {
+test('meaningless partition shapes are rejected', (t) => {
   const context = { nodes: nodesOf(5), leaderId: 'n1', prng: new Prng(1) };
   const cases: [PartitionShape, string][] = [
     [{ kind: 'one-way' }, 'RAFT_INVALID_OPTION'],

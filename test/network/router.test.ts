@@ -125,7 +125,7 @@ test('a router that moves at any time delivers what a network that stays does, a
   );
 });
 
-test('frames that find no room wait in order, also across a move, until their reader rings', (t) => {
+test("frames that do not fit wait in order, even across a move, until the reader's doorbell rings", (t) => {
   const stage = new Stage(256);
   const sent = Array.from({ length: 20 }, (_, number) => number);
   stage.router.add(checkRule({ effect: { kind: 'delay', delay: 0 } }, ends));

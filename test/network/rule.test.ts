@@ -17,7 +17,7 @@ function survivors(rule: Omit<Rule, 'effect'>): string[] {
 const isClient = (link: string): boolean => link.includes('c');
 const isToItself = (link: string): boolean => link.slice(0, 2) === link.slice(3);
 
-test('a rule acts between nodes unless told otherwise: clients are not affected', (t) => {
+test('by default, a rule applies only between nodes and does not affect clients', (t) => {
   const left = survivors({});
 
   t.true(left.every((link) => isClient(link) || isToItself(link)));
@@ -83,7 +83,7 @@ test('skip and limit pick frames by count, over all links of the rule', (t) => {
   t.deepEqual(arrived(network, 0), [1, 2, 6, 7, 8]);
 });
 
-test('a rule that reached its limit acts no more: its links are clean, and that is told', (t) => {
+test('a rule stops at its limit: its links become clean, and the change is reported', (t) => {
   let changes = 0;
   const network = createNetwork({ onChange: () => (changes += 1) });
   network.install({ effect: drop, limit: 2 });
@@ -180,7 +180,7 @@ const invalid: [string, unknown, string][] = [
 ];
 
 for (const [what, rule, option] of invalid) {
-  test(`a rule with ${what} is refused, and ${option} is named`, (t) => {
+  test(`a rule with ${what} is rejected, and the error names ${option}`, (t) => {
     const network = createNetwork();
 
     const error = t.throws(() => network.install(rule as Rule));
@@ -190,7 +190,7 @@ for (const [what, rule, option] of invalid) {
   });
 }
 
-test('a rule for an end that is not there is refused with RAFT_UNKNOWN_NODE', (t) => {
+test('a rule for an unknown endpoint is rejected with RAFT_UNKNOWN_NODE', (t) => {
   const network = createNetwork();
   const linkSets: Between[] = [
     { from: 'n9' },

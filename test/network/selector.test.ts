@@ -89,7 +89,7 @@ test('a node that is called like a role is itself', (t) => {
   t.deepEqual(resolve('leader', context), ['leader']);
 });
 
-test('what is neither a node nor a role is refused, and what there is is named', (t) => {
+test('a selector that is neither a node nor a role is rejected with a list of valid choices', (t) => {
   for (const selector of ['n9', '', ['n1', 'n9']]) {
     const error = t.throws(() => resolve(selector, contextOf(3, 'n1')), {
       code: 'RAFT_UNKNOWN_NODE',
@@ -99,7 +99,7 @@ test('what is neither a node nor a role is refused, and what there is is named',
   t.throws(() => resolve('leader', contextOf(3, 'n9')), { code: 'RAFT_UNKNOWN_NODE' });
 });
 
-test('what so few nodes cannot give is refused', (t) => {
+test('a selector that the cluster has too few nodes to satisfy is rejected', (t) => {
   const cases: [Selector, number][] = [
     ['minority', 2],
     ['minority', 1],
@@ -114,7 +114,7 @@ test('what so few nodes cannot give is refused', (t) => {
   }
 });
 
-test('a selector that is no string and no list is refused', (t) => {
+test('a selector that is neither a string nor a list is rejected', (t) => {
   const wrong = 7 as unknown as Selector;
 
   t.throws(() => resolve(wrong, contextOf(3)), { code: 'RAFT_INVALID_OPTION' });

@@ -169,7 +169,7 @@ test.serial('the next request after a write gets the new page from both', async 
   t.is((await guest.ask('/products/jam')).cache, 'HIT');
 });
 
-test.serial('revalidateTag ends the data, pages and routes with that tag', async (t) => {
+test.serial('revalidateTag invalidates the data, pages and routes with that tag', async (t) => {
   texts.set('shared', 'second');
   t.regex((await guest.ask('/fetched/shared/2')).text, /<p>first</);
 
@@ -183,17 +183,20 @@ test.serial('revalidateTag ends the data, pages and routes with that tag', async
   t.is((await guest.ask('/products/jam')).cache, 'HIT');
 });
 
-test.serial('revalidatePath ends a page, and data that another page has stored', async (t) => {
-  texts.set('shared', 'third');
+test.serial(
+  'revalidatePath invalidates a page, and data that another page has stored',
+  async (t) => {
+    texts.set('shared', 'third');
 
-  await revalidate(guest, { path: '/fetched/shared/2' });
+    await revalidate(guest, { path: '/fetched/shared/2' });
 
-  const seen = await guest.ask('/fetched/shared/2');
-  t.is(seen.cache, 'MISS');
-  t.regex(seen.text, /<p>third</);
-  t.deepEqual(await host.ask('/fetched/shared/2'), { ...seen, cache: 'HIT' });
-  t.is((await host.ask('/fetched/shared/1')).cache, 'HIT');
-});
+    const seen = await guest.ask('/fetched/shared/2');
+    t.is(seen.cache, 'MISS');
+    t.regex(seen.text, /<p>third</);
+    t.deepEqual(await host.ask('/fetched/shared/2'), { ...seen, cache: 'HIT' });
+    t.is((await host.ask('/fetched/shared/1')).cache, 'HIT');
+  },
+);
 
 test.serial('a render that began before a revalidation is not served after it', async (t) => {
   const answer = await new Promise<{ end(text: string): void; late: Promise<Answer> }>((begun) => {

@@ -120,7 +120,7 @@ for (const [kind, load, app] of [
   });
 }
 
-test('both kinds of module tell bundlers to leave the import of a thread alone', async (t) => {
+test('both module formats tell bundlers to ignore the import of a thread', async (t) => {
   const folder = join(root, 'lib/src');
   const scripts = filesIn(folder).filter((path) => /\.c?js$/.test(path));
 
@@ -152,7 +152,7 @@ for (const [kind, program] of [
     (async () => ${showing})()`,
   ],
 ] as const) {
-  test(`a program in ${kind} shows its cluster on a page, and ends with it @slow`, async (t) => {
+  test(`an application in ${kind} serves a dashboard for its cluster, and exits with it @slow`, async (t) => {
     const { stdout } = await run(root, 'node', `--input-type=${kind}`, '-e', program);
 
     t.is(stdout, '200\n');

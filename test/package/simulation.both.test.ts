@@ -48,7 +48,7 @@ for (const load of loads) {
   });
 }
 
-test('the main entry loads nothing of the laboratory', (t) => {
+test('the main entry point loads none of the testing tools', (t) => {
   const read = (name: string): string => readFileSync(join(root, 'lib/src', name), 'utf8');
 
   for (const door of ['index.js', 'index.cjs']) {

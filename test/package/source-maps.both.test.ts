@@ -31,30 +31,33 @@ function firstLineOf(stack: string): string {
   return readFileSync(join(root, path), 'utf8').split('\n')[Number(line) - 1] ?? '';
 }
 
-soak('with --enable-source-maps, stacks of a node and of the library name the line', async (t) => {
-  const cwd = await unpacked(t, files);
-  const worker = 'node_modules/balsa/lib/workers/replica-bundle.js';
+soak(
+  'with --enable-source-maps, stack traces of a node and of the library name the source line',
+  async (t) => {
+    const cwd = await unpacked(t, files);
+    const worker = 'node_modules/balsa/lib/workers/replica-bundle.js';
 
-  for (const [app, options] of [
-    ['app.js', {}],
-    ['app.js', { threads: 0 }],
-    ['app.js', { worker }],
-    ['app.cjs', {}],
-  ] as const) {
-    const words = ['--enable-source-maps', app, JSON.stringify(options)];
-    const { stdout } = await run(cwd, process.execPath, ...words);
+    for (const [app, options] of [
+      ['app.js', {}],
+      ['app.js', { threads: 0 }],
+      ['app.js', { worker }],
+      ['app.cjs', {}],
+    ] as const) {
+      const words = ['--enable-source-maps', app, JSON.stringify(options)];
+      const { stdout } = await run(cwd, process.execPath, ...words);
 
-    const { node, library } = JSON.parse(stdout) as { node: string; library: string };
-    t.regex(firstLineOf(node), /^[^\n]*\.apply\([^\n]*$/, `${words}`);
-    // The library in CommonJS has no maps.
-    if (app === 'app.cjs') continue;
-    t.regex(firstLineOf(library), /^[^\n]*new RaftError\([^\n]*$/, `${words}`);
-    t.notRegex(node + library, /balsa\/lib\//, `${words}`);
-  }
+      const { node, library } = JSON.parse(stdout) as { node: string; library: string };
+      t.regex(firstLineOf(node), /^[^\n]*\.apply\([^\n]*$/, `${words}`);
+      // The library in CommonJS has no maps.
+      if (app === 'app.cjs') continue;
+      t.regex(firstLineOf(library), /^[^\n]*new RaftError\([^\n]*$/, `${words}`);
+      t.notRegex(node + library, /balsa\/lib\//, `${words}`);
+    }
 
-  const flags = ['--enable-source-maps', '--disallow-code-generation-from-strings'];
-  await t.notThrowsAsync(run(cwd, process.execPath, ...flags, 'app.js', '{}'));
-});
+    const flags = ['--enable-source-maps', '--disallow-code-generation-from-strings'];
+    await t.notThrowsAsync(run(cwd, process.execPath, ...flags, 'app.js', '{}'));
+  },
+);
 
 test('each ES module and thread names its map, which names files of the repository', (t) => {
   const lib = join(root, 'lib');

@@ -56,7 +56,7 @@ test('outcomes are read as they were written, whatever the memory held before', 
   t.notThrows(() => fc.assert(property, { numRuns: 1_000 }));
 });
 
-test('a thousand sets that went well are answered in 24 bytes', (t) => {
+test('the response to a thousand successful sets takes 24 bytes', (t) => {
   const sets = Array.from({ length: 1000 }, () => ({ code: outcome.ok }));
 
   const answer = write(new AnswerWriter(), sets);
@@ -68,7 +68,7 @@ test('a thousand sets that went well are answered in 24 bytes', (t) => {
   t.is(read(answer).length, 1000);
 });
 
-test('the numbers of an answer are read by their places', (t) => {
+test('the numbers in a response are read by position', (t) => {
   const writer = new AnswerWriter();
   writer.begin();
   writer.push(outcome.registered, numbersAsBytes(7, 2 ** 40));
@@ -80,7 +80,7 @@ test('the numbers of an answer are read by their places', (t) => {
   t.deepEqual([reader.number(), reader.number(1)], [7, 2 ** 40]);
 });
 
-test('an answer that is longer than it may be is refused', (t) => {
+test('a response that exceeds its maximum length is rejected', (t) => {
   const writer = new AnswerWriter(2 ** 13);
 
   t.throws(() => write(writer, [{ code: outcome.ok, value: 'x'.repeat(2 ** 14) }]), {
@@ -91,7 +91,7 @@ test('an answer that is longer than it may be is refused', (t) => {
   t.deepEqual(read(write(writer, short)), short);
 });
 
-test('bytes that are no answer are refused, wherever they end', (t) => {
+test('bytes that are not a valid response are rejected, wherever they are truncated', (t) => {
   const answer = write(new AnswerWriter(), [{ code: outcome.done, value: 'abc' }]);
   const bytes = Buffer.from(answer.bytes.subarray(answer.start, answer.end));
 

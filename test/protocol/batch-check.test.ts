@@ -59,7 +59,7 @@ test('damage is accepted only where the reader of every replica gets through it 
   t.true(refused > 500);
 });
 
-test('numbers that are none are refused in the header (pitfall 44)', (t) => {
+test('invalid numbers in the header are rejected (pitfall 44)', (t) => {
   const bad = [Number.NaN, -1, 0.5, 2 ** 53, Number.POSITIVE_INFINITY];
   for (const field of ['clientId', 'firstSerial', 'lowestSerial'] as const) {
     for (const number of bad) {

@@ -186,7 +186,7 @@ test('a command that does not fit gives false and leaves the batch as it was', (
   }
 });
 
-test('a command that is refused throws and leaves the batch as it was', (t) => {
+test('a rejected command throws and leaves the batch unchanged', (t) => {
   const writer = new BatchWriter({ keyBytesMax: 8, valueBytesMax: 10 });
   const bytes = Buffer.alloc(256);
   writer.reset(bytes);

@@ -46,7 +46,7 @@ test('a count is what the value decodes to, and nothing else is a count', (t) =>
   }
 });
 
-test('encodeValue writes a number or null as the general encoder does, and stays within its room', (t) => {
+test('encodeValue writes a number or null as the general encoder does, and stays within its space', (t) => {
   const edges = [0, -0, -1, 0.5, 127, 128, 255, 256, 65_535, 65_536, 2 ** 31, 2 ** 32 - 1, 2 ** 32];
   const examples = [null, ...edges].flatMap((number) =>
     [1, 2, 3, 5, 6, 10].map((room) => [number, room]),

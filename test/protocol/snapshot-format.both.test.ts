@@ -161,7 +161,7 @@ test('a digest in the middle of a snapshot leaves the snapshot as it is @slow', 
   t.true(Buffer.concat(pieces).equals(expected));
 });
 
-test('several snapshots are taken at the same time, each of its own moment', (t) => {
+test('several concurrent snapshots each capture the state at the time they were started', (t) => {
   const machine = new StateMachine(limits);
   apply(machine, 1, { commands: [set('a', 'x')] });
   const first = machine.snapshot();
@@ -218,7 +218,7 @@ test('a snapshot that is given up lets go of the machine, and of its iterator', 
   t.is(snapshot.next(), undefined);
 });
 
-test('a machine whose pieces are no bytes, or whose iterator throws, is named as what failed', (t) => {
+test('the error blames a state machine whose pieces are not bytes, or whose iterator throws', (t) => {
   class Bad extends Rows {
     override *snapshot(): Generator<Uint8Array> {
       yield Buffer.from('good');

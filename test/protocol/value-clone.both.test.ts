@@ -45,7 +45,7 @@ test('a leading U+FEFF stays, in a string of any length and at any place', (t) =
   }
 });
 
-test('an object of the platform is refused with its path, on every version of Node.js', async (t) => {
+test('a platform object is rejected with its path, on every version of Node.js', async (t) => {
   const { port1 } = new MessageChannel();
   port1.close();
   const objects = {
@@ -172,7 +172,7 @@ test('a Float16Array comes back, or is unreadable if this Node.js has none', (t)
   }
 });
 
-test('a getter that changes gives one of its answers, in the bytes of that answer', (t) => {
+test('a getter whose result changes is encoded exactly as one of its results', (t) => {
   const answers = [1, -0, new Map([[1, 2]]), 'text', '\ud800'];
 
   for (const first of answers) {
@@ -202,7 +202,7 @@ test('a getter may delete a property, and may encode another value', (t) => {
   t.deepEqual(copied(value), { first: { other: 'value' }, last: 'z' });
 });
 
-test('whatever a getter throws or a proxy does, the refusal has a code and a path', (t) => {
+test('whatever a getter throws or a proxy does, the error has a code and a path', (t) => {
   const { proxy, revoke } = Proxy.revocable({}, {});
   revoke();
   const throwing = (thrown: unknown): object => ({
@@ -218,7 +218,7 @@ test('whatever a getter throws or a proxy does, the refusal has a code and a pat
   }
 });
 
-test('a view is refused once its buffer is transferred, or has shrunk below it', (t) => {
+test('a view is rejected once its buffer has been transferred or has shrunk below it', (t) => {
   const moved = new ArrayBuffer(8);
   const shrunk = Reflect.construct(ArrayBuffer, [8, { maxByteLength: 8 }]);
   const views = [moved, shrunk].flatMap((buffer: ArrayBuffer) => [

@@ -129,7 +129,7 @@ test('only the bytes of a view are stored, never the rest of its pool', (t) => {
   t.is(back.buffer.byteLength, 4);
 });
 
-test('what the structured clone refuses is refused, with the part to blame', (t) => {
+test('a value that structured clone rejects is rejected, and the offending part is named', (t) => {
   const code = 'RAFT_VALUE_NOT_CLONEABLE';
   const getter = {
     get broken(): never {
@@ -156,7 +156,7 @@ test('what the structured clone refuses is refused, with the part to blame', (t)
   t.deepEqual(refusal(cyclic), { code, path: 'value.on' });
 });
 
-test('what belongs to its process is refused, though the structured clone shares it', (t) => {
+test('a process-local value is rejected, although structured clone shares it', (t) => {
   const code = 'RAFT_VALUE_NOT_CLONEABLE';
   const { Module: WasmModule } = Reflect.get(globalThis, 'WebAssembly');
   const header = [0, 97, 115, 109, 1, 0, 0, 0];
@@ -166,7 +166,7 @@ test('what belongs to its process is refused, though the structured clone shares
   t.deepEqual(refusal(new WasmModule(new Uint8Array(header))), { code, path: 'value' });
 });
 
-test('bytes whose buffer was transferred away are refused, not stored as empty', (t) => {
+test('bytes whose buffer was transferred away are rejected, not stored as empty', (t) => {
   const bytes = new Uint8Array(3);
   structuredClone(bytes.buffer, { transfer: [bytes.buffer] });
 
@@ -284,7 +284,7 @@ test('the bytes of a value do not depend on what was encoded before', (t) => {
   t.true(encode(value).equals(first));
 });
 
-test('a value that does not fit gives -1, at every room too small for it', (t) => {
+test('encoding returns -1 for every buffer size that is too small for the value', (t) => {
   const values = [
     'ascii',
     'é'.repeat(20),
