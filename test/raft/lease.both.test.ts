@@ -26,7 +26,7 @@ function beat(node: TestNode): number {
   throw new Error('no heartbeat');
 }
 
-test('no lease before a quorum has answered a heartbeat', (t) => {
+test('there is no lease until a quorum has responded to a heartbeat', (t) => {
   const node = settled();
   t.is(node.raft.leaseReadIndex(), undefined);
   const sentAt = beat(node);
@@ -37,7 +37,7 @@ test('no lease before a quorum has answered a heartbeat', (t) => {
   t.is(node.raft.leaseReadIndex(), 1);
 });
 
-test('pitfall 31: the lease runs from sending, not from the answer', (t) => {
+test('pitfall 31: the lease starts when the heartbeat is sent, not when the response arrives', (t) => {
   const early = settled();
   const late = settled();
   const sentAt = beat(early);
@@ -90,7 +90,7 @@ for (const [title, endedTerm, votedFor] of [
   });
 }
 
-test('the successor of a leader that has ended gets the vote of a node that has not heard of it', (t) => {
+test('the successor of a stopped leader gets the vote of a node that is unaware of the stop', (t) => {
   const options = { hardState: { currentTerm: 3 }, checkQuorum: true, preVote: true };
   const successor = follower(options);
   const voter = follower({ ...options, id: 'n2' });
@@ -109,7 +109,7 @@ test('the successor of a leader that has ended gets the vote of a node that has 
   t.is(follows.raft.leaderId, 'n3');
 });
 
-test('late news of the end of a leader starts no campaign against its successor', (t) => {
+test('a late report that a leader has stopped starts no campaign against its successor', (t) => {
   const node = follower({ hardState: { currentTerm: 4 } });
   node.step(heartbeat({ term: 4, from: 'n3' }));
 

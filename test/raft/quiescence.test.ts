@@ -43,7 +43,7 @@ test('a cluster falls silent when nobody waits and every node has every entry', 
   t.is(pass(net, 1), 0);
 });
 
-test('a leader is not quiescent while a node lacks an entry, or does not answer', (t) => {
+test('a leader is not quiescent while a node lacks an entry or does not respond', (t) => {
   const net = new TestNetwork({ size: 3, checkQuorum: true });
   net.elect('n1');
   net.isolate('n3');
@@ -57,7 +57,7 @@ test('a leader is not quiescent while a node lacks an entry, or does not answer'
   t.deepEqual(dueTicks(net), [Infinity, Infinity, Infinity]);
 });
 
-test('when somebody waits, the leader is heard again and nobody is deposed', (t) => {
+test('when a caller is waiting, the leader resumes contact and is not deposed', (t) => {
   const net = quiescent();
   for (const { raft } of net.running) raft.elapse(10_000);
 
@@ -89,7 +89,7 @@ test('a leader that has slept has no lease', (t) => {
   t.is(raft.leaseReadIndex(), undefined);
 });
 
-test('a lease ends when time has passed since the clock was read', (t) => {
+test('a lease expires if enough time has passed since the clock was read', (t) => {
   const net = new TestNetwork({ size: 3, checkQuorum: true, leaseDriftTicks: 0 });
   net.elect('n1');
   net.tick(3);
@@ -122,7 +122,7 @@ test('a follower sleeps for at most one heartbeat interval, and a stall counts a
   t.is(node.raft.role, 'candidate');
 });
 
-test('a write that nobody has to wait for ends with one round of heartbeats', (t) => {
+test('a write that nobody has to wait for returns to quiescence after one round of heartbeats', (t) => {
   const net = quiescent();
   net.propose('n1', 'y');
 
@@ -132,7 +132,7 @@ test('a write that nobody has to wait for ends with one round of heartbeats', (t
   for (const { texts } of net.running) t.deepEqual(texts, ['x', 'y']);
 });
 
-test('a leader that is woken sends its heartbeats at once', (t) => {
+test('a leader that is woken sends its heartbeats immediately', (t) => {
   t.is(pass(quiescent(), 0, true), 4);
 });
 

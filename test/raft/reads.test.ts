@@ -132,7 +132,7 @@ test('pitfall 30: ids of rounds and attempts are never used twice, restarts incl
   t.true(ask() > before);
 });
 
-test('pitfall 30: an answer to a request of before the read settles nothing', (t) => {
+test('pitfall 30: a response to a request that predates a read does not settle that read', (t) => {
   const node = follower();
   node.step(append({ term: 1 }));
   const first = node.read();
@@ -147,7 +147,7 @@ test('pitfall 30: an answer to a request of before the read settles nothing', (t
   t.is(only(node.sent(), 'read-index').length, 1, 'the second is asked for now');
 });
 
-test('a request whose answer is overdue is repeated with a fresh id, and either answer counts', (t) => {
+test('an overdue request is retried with a fresh id, and either response counts', (t) => {
   const node = follower();
   node.step(append({ term: 1 }));
   const first = node.read();
@@ -165,7 +165,7 @@ test('a request whose answer is overdue is repeated with a fresh id, and either 
   t.is(node.reads.get(second), 4, 'the repetition asked for both');
 });
 
-test('pitfall 30: answers to heartbeats of before the round confirm nothing', (t) => {
+test('pitfall 30: responses to heartbeats that predate the round confirm nothing', (t) => {
   const node = settled();
   node.tick(2);
   const readId = node.read();
@@ -238,7 +238,7 @@ test('reads of a follower end when it gives up its leader', (t) => {
   t.deepEqual([...node.readsAborted].sort(), [forwarded, waiting]);
 });
 
-test('reads of a learner end when no leader is heard', (t) => {
+test("a learner's reads are aborted when it loses contact with the leader", (t) => {
   const node = follower({ voters: ['n2'], learners: ['n1'] });
   node.step(append({ term: 1 }));
   const readId = node.read();
@@ -250,7 +250,7 @@ test('reads of a learner end when no leader is heard', (t) => {
   t.deepEqual(node.raft.readIndex(), { accepted: false, reason: 'no-leader' });
 });
 
-test('an answer of the term before settles nothing', (t) => {
+test('a response from the previous term settles no read', (t) => {
   const node = follower();
   node.step(append({ term: 1 }));
   const readId = node.read();
@@ -262,7 +262,7 @@ test('an answer of the term before settles nothing', (t) => {
   t.is(node.reads.get(readId), undefined);
 });
 
-test('a refused answer ends the read', (t) => {
+test('a response with a rejection aborts the read', (t) => {
   const node = follower();
   node.step(append({ term: 1 }));
   const readId = node.read();
@@ -273,7 +273,7 @@ test('a refused answer ends the read', (t) => {
   t.true(node.readsAborted.has(readId));
 });
 
-test('beyond readsMax reads are refused, at the leader and for followers', (t) => {
+test('reads beyond readsMax are rejected, both at the leader and for followers', (t) => {
   const node = settled({ readsMax: 2 });
   node.read();
   node.read();
@@ -292,7 +292,7 @@ test('a follower that asks again replaces its older request at the leader', (t) 
   t.is(node.raft.status().readsWaiting, 1);
 });
 
-test('only leaders answer reads: others refuse, an older term included', (t) => {
+test('only leaders serve reads: other nodes reject them, even those from an older term', (t) => {
   for (const node of [follower(), candidate(), follower({ hardState: { currentTerm: 5 } })]) {
     node.step(readIndex({ term: 1, readId: 9 }));
     const [answer] = only(node.sent(), 'read-index-response');
@@ -300,7 +300,7 @@ test('only leaders answer reads: others refuse, an older term included', (t) => 
   }
 });
 
-test('without a leader in sight a read is refused at once', (t) => {
+test('without a known leader, a read is rejected immediately', (t) => {
   t.deepEqual(follower().raft.readIndex(), { accepted: false, reason: 'no-leader' });
   t.deepEqual(candidate().raft.readIndex(), { accepted: false, reason: 'no-leader' });
 });
@@ -349,7 +349,7 @@ test('a cut-off leader never confirms a read, a new one reads what it committed'
   t.is(head.reads.get(fresh), head.raft.commitIndex);
 });
 
-test('a late answer to an earlier run with a higher incarnation confirms no read', (t) => {
+test('a late response to an earlier run with a higher incarnation confirms no read', (t) => {
   const node = follower();
   const ask = (incarnation: number) => {
     node.crash();

@@ -135,7 +135,7 @@ test('what is applied is committed, and what is compacted is applied', (t) => {
   t.notThrows(() => node.raft.compact(1));
 });
 
-test('campaign does nothing while a leader is heard under CheckQuorum', (t) => {
+test('under CheckQuorum, campaign does nothing while the node is in contact with a leader', (t) => {
   const node = follower({ checkQuorum: true });
   node.step(append({ term: 1 }));
 
@@ -165,7 +165,7 @@ test('a batch without anything to do is empty', (t) => {
   });
 });
 
-test('hasReady tells exactly when a batch has something in it', (t) => {
+test('hasReady is true exactly when a batch is not empty', (t) => {
   const node = leader();
   const { raft } = node;
   t.false(raft.hasReady());

@@ -68,7 +68,7 @@ sized('a learner takes part and counts for nothing', (t) => {
   t.pass();
 });
 
-test('an answer that comes late to a deposed leader is no lie (seed 1156587455)', (t) => {
+test('a late response to a deposed leader is not treated as a false claim (seed 1156587455)', (t) => {
   // The learner's answer of term 3 arrives when the leader of term 5 has replaced the entry.
   const options: TurmoilOptions = {
     seed: 1156587455,

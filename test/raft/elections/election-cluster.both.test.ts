@@ -92,7 +92,7 @@ for (const preVoteOn of [true, false]) {
   });
 }
 
-test('a leader of three that hears nobody resigns (etcd TestLeaderStepdownWhenQuorumLost)', (t) => {
+test('a leader of three with no active peer steps down (etcd TestLeaderStepdownWhenQuorumLost)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.isolate('n1');
@@ -103,7 +103,7 @@ test('a leader of three that hears nobody resigns (etcd TestLeaderStepdownWhenQu
   t.is(net.node('n1').raft.leaderId, undefined);
 });
 
-test('a leader of three that hears one stays (etcd TestLeaderStepdownWhenQuorumActive)', (t) => {
+test('a leader of three with one active peer stays (etcd TestLeaderStepdownWhenQuorumActive)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.isolate('n3');
@@ -134,7 +134,7 @@ test('the others replace a leader that cannot speak (tigerbeetle, receive-only)'
   t.is(net.node('n1').raft.role, 'follower');
 });
 
-test('a follower that cannot speak but hears never campaigns (tigerbeetle, asymmetric)', (t) => {
+test('a follower that can receive but not send never campaigns (tigerbeetle, asymmetric)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
 
@@ -150,7 +150,7 @@ test('a follower that cannot speak but hears never campaigns (tigerbeetle, asymm
   t.is(net.node('n1').raft.currentTerm, 1);
 });
 
-test('a follower that cannot hear asks in vain (openraft t14_one_way_isolation)', (t) => {
+test('a follower that cannot receive requests pre-votes in vain (openraft t14_one_way_isolation)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
 
@@ -162,7 +162,7 @@ test('a follower that cannot hear asks in vain (openraft t14_one_way_isolation)'
   t.is(net.node('n1').raft.currentTerm, 1);
 });
 
-test('pitfall 8: a node that sends but cannot hear raises no term, costs no leader time', (t) => {
+test('pitfall 8: a node that can send but not receive raises no term and never disrupts the leader', (t) => {
   const net = new TestNetwork({ size: 5, seed: 8 });
   net.elect('n1');
   net.cut('n1>n5', 'n2>n5', 'n3>n5', 'n4>n5');
@@ -219,7 +219,7 @@ test('pitfall 7: a pre-vote changes neither term nor vote nor timer of the voter
   t.is(node.raft.role, 'pre-candidate');
 });
 
-test('pitfall 7: a granted pre-vote names the term asked for, a refused one the own', (t) => {
+test("pitfall 7: a granted pre-vote carries the requested term, a rejected one the voter's term", (t) => {
   const node = follower({ terms: [1, 5], hardState: { currentTerm: 5 } });
   node.tick(9);
   node.step(preVote({ term: 9, lastLogIndex: 9, lastLogTerm: 5 }));
@@ -251,7 +251,7 @@ test('pitfall 7: stale consent starts no second campaign', (t) => {
   t.deepEqual([node.raft.role, node.raft.currentTerm], ['pre-candidate', 1]);
 });
 
-test('consent to a pre-vote is no vote (etcd TestCandidateDeliversPreCandidateSelfVote…)', (t) => {
+test('a granted pre-vote is not a vote (etcd TestCandidateDeliversPreCandidateSelfVote…)', (t) => {
   const node = follower({ preVote: true });
   node.isDiskSlow = true;
   node.tick(10);
@@ -309,7 +309,7 @@ soak('pitfall 32: with independent generators few of 1,000 elections are split',
   t.true(terms <= elections * 1.5, `${terms} terms for ${elections} leaders`);
 });
 
-test('a restarted voter protects the leader that it may have heard just before (§6)', (t) => {
+test('a restarted voter protects a leader that may have contacted it just before (§6)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.node('n2').crash();
@@ -335,7 +335,7 @@ test('nodes that lack a committed entry elect none of themselves', (t) => {
   t.is(net.leader, undefined);
 });
 
-test('with startTicks nobody campaigns first, and the wait ends soon after a call', (t) => {
+test('with startTicks, no node campaigns at first, and leaderEnded() shortens the wait', (t) => {
   const net = new TestNetwork({ size: 3, seed: 1, startTicks: 10_000 });
   net.tick(200);
   t.is(net.leader, undefined);

@@ -20,7 +20,7 @@ for (const [name, messages, reasons] of [
     ['has-leader', 'has-leader'],
   ],
 ]) {
-  test(`the reasons of refusals: ${name}`, (t) => {
+  test(`the reasons for rejections: ${name}`, (t) => {
     const node = voter();
 
     node.step(...messages);
@@ -32,7 +32,7 @@ for (const [name, messages, reasons] of [
   });
 }
 
-test('only the last refusals are kept', (t) => {
+test('only the most recent rejections are kept', (t) => {
   const node = voter();
 
   node.step(...Array(20).fill(ask('n2', 1)));

@@ -138,7 +138,7 @@ test('a deposed leader votes once in the new term (MicroRaft, …itShouldNotDele
   );
 });
 
-test('pitfall 1: a crash between vote and answer never gives two votes in one term', (t) => {
+test('pitfall 1: a crash between a vote and its response never causes two votes in one term', (t) => {
   for (const stored of [false, true]) {
     const node = follower();
     node.isDiskSlow = true;
@@ -175,7 +175,7 @@ test('pitfall 2: a new term without a vote forgets the old vote in the same writ
   t.deepEqual(node.raft.ready().hardState, { currentTerm: 2 });
 });
 
-test('pitfall 3: hearing the leader of the own term neither clears nor sets the vote', (t) => {
+test("pitfall 3: a message from the current term's leader neither clears nor sets the vote", (t) => {
   const node = follower({ hardState: { currentTerm: 1, votedFor: 'n3' } });
 
   node.step(append({ term: 1, from: 'n2' }), heartbeat({ term: 1, from: 'n2' }));
@@ -239,7 +239,7 @@ test('pitfall 5: votes and acknowledgements of unknown nodes count for nothing',
   t.is(head.raft.commitIndex, 0);
 });
 
-test('pitfall 5: an answer of an unknown node moves no term', (t) => {
+test('pitfall 5: a response from an unknown node does not change the term', (t) => {
   const node = leader();
 
   node.step(vote({ term: 9, from: 'n9' }), appended({ term: 9, from: 'n9', success: false }));

@@ -102,7 +102,7 @@ test('pitfall 10: the order to take over does nothing at a learner (raft-rs …_
   t.is(learner.raft.currentTerm, 1);
 });
 
-test('nor at a node that is no member (etcd TestTransferNonMember)', (t) => {
+test('TimeoutNow has no effect on a node that is not a member (etcd TestTransferNonMember)', (t) => {
   const outsider = follower({ voters: ['n2', 'n3', 'n4'] });
 
   outsider.step(timeoutNow({ term: 1 }));
@@ -138,7 +138,7 @@ test('another target replaces the first (etcd …SecondTransferToAnotherNode)', 
   t.is(net.leader?.id, 'n2');
 });
 
-test('to an isolated node: refused meanwhile, over after an election timeout (etcd …Timeout)', (t) => {
+test('a transfer to an isolated node blocks proposals for one election timeout (etcd …Timeout)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.isolate('n3');
@@ -156,7 +156,7 @@ test('to an isolated node: refused meanwhile, over after an election timeout (et
   t.deepEqual(net.node('n1').texts, ['x']);
 });
 
-test('entries under way commit while a transfer is pending (etcd TestLeaderTransferIgnoreProposal)', (t) => {
+test('in-flight entries commit while a transfer is pending (etcd TestLeaderTransferIgnoreProposal)', (t) => {
   const node = leader();
   node.propose('x');
 
@@ -176,7 +176,7 @@ test('a deposed leader forgets its transfer', (t) => {
   t.deepEqual(node.propose('x'), { accepted: false, reason: 'not-leader', leaderId: 'n3' });
 });
 
-test('a campaign by order of the leader says so, and voters that hear the leader agree', (t) => {
+test('a campaign for a transfer is flagged, and voters in contact with the leader grant it', (t) => {
   const node = follower({ checkQuorum: true, preVote: true });
   node.step(append({ term: 1, terms: [1] }));
   node.sent();
@@ -217,7 +217,7 @@ test('pitfall 10: a node that was just promoted takes over, a learner never', (t
   t.is(only(after.sent(), 'timeout-now').length, 1);
 });
 
-test('a transfer while the tail was lost finds that out by itself', (t) => {
+test('a transfer automatically detects that the last entries sent to its target were lost', (t) => {
   const node = leader();
   node.step(appended({ term: 1, matchIndex: 1 }));
   node.propose('x');

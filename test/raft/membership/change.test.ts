@@ -22,7 +22,7 @@ for (const [what, changes, reason, id] of [
   ['a step that is null', [null], 'invalid-change'],
   ['a step without a list', remove('n1'), 'invalid-change'],
 ] as const) {
-  test(`${what} is refused as ${reason}`, (t) => {
+  test(`${what} is rejected as ${reason}`, (t) => {
     t.deepEqual(changeConfiguration(start, changes as never), {
       accepted: false,
       reason,

@@ -2,7 +2,7 @@
 import test from 'ava';
 import { addLearner, addVoter, carries, change, led, promote, remove } from '../harness/members.js';
 
-test('a node without a configuration waits, also when it is told to campaign', (t) => {
+test('a node without a configuration waits, even when it is told to campaign', (t) => {
   const { net } = led({ joiners: ['n4'] });
   const n4 = net.node('n4');
 

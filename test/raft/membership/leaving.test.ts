@@ -226,7 +226,7 @@ function idle(net: TestNetwork, ticks: number): void {
   }
 }
 
-test('a change ends quiescence, and a removed node that campaigns does not', (t) => {
+test('a membership change ends quiescence, but a campaign by a removed node does not', (t) => {
   const { net, n1 } = led({ joiners: ['n4'] });
   const never = Number.POSITIVE_INFINITY;
   idle(net, 30);

@@ -34,7 +34,7 @@ test('a second change waits until both entries of the first are committed', (t) 
   t.deepEqual(n1.change([addLearner('n5')]), refusal);
 });
 
-test('a change that expects an older configuration is refused', (t) => {
+test('a membership change that expects an older configuration is rejected', (t) => {
   const { net, n1 } = led();
   const index = change(net, 'n1', addLearner('n4'));
 
@@ -166,7 +166,7 @@ test('a batch names a configuration no later than anything that depends on it', 
   ]);
 });
 
-test('a read that waits for an outgoing voter alone ends with the joint phase', (t) => {
+test('a read that waits only for an outgoing voter completes when the joint phase ends', (t) => {
   const { net, n1 } = led({ size: 2 });
   net.drop = ({ kind }) => kind === 'heartbeat';
   const readId = n1.read();

@@ -66,7 +66,7 @@ test('a promotion is in force after a restart, before anything is applied (pitfa
   t.is(n4.raft.configurationAt(4), undefined);
 });
 
-test('an installed snapshot replaces an uncommitted configuration, for good', (t) => {
+test('an installed snapshot permanently replaces an uncommitted configuration', (t) => {
   const { net, n1 } = led({ size: 5 });
   net.isolate('n1');
   change(net, 'n1', remove('n2'));
@@ -97,7 +97,7 @@ test('a snapshot has the members of its index, and not the newest (pitfall 25)',
   t.deepEqual(n6.raft.membership, n1.raft.membership);
 });
 
-test('a snapshot of the joint phase keeps whom it demotes, and a restart ends the phase', (t) => {
+test('a snapshot of the joint phase records the demoted voters, and a restart completes the phase', (t) => {
   const { net, n1 } = led();
   net.drop = ({ kind }) => kind === 'timeout-now';
   n1.change([demote('n3')]);

@@ -39,7 +39,7 @@ function watchedReplica(t: ExecutionContext) {
 
 const append = { kind: 'append-entries', prevLogIndex: 0, prevLogTerm: 0, replicatedByAll: 0 };
 
-test('the example stores a vote and an entry before it answers', async (t) => {
+test('the example stores a vote and an entry before it responds', async (t) => {
   const { stored, deliver } = watchedReplica(t);
 
   await deliver({ kind: 'request-vote', lastLogIndex: 0, lastLogTerm: 0, isTransfer: false });
@@ -62,7 +62,7 @@ test('a deposed leader of the example confirms neither a write nor a read', asyn
   t.like([await write, await read], [{ outcome: 'rejected' }, { outcome: 'rejected' }]);
 });
 
-test('the log of the example goes on after a tear in its last line', (t) => {
+test("the example's log recovers from a torn write in its last line", (t) => {
   const { path } = logWith(t, [entry(1, 1), entry(2, 1), entry(3, 1)], [entry(2, 2)]);
   const whole = readFileSync(path);
   t.deepEqual(new LogFile(path).entries, [entry(1, 1), entry(2, 2)]);
@@ -79,7 +79,7 @@ test('the log of the example goes on after a tear in its last line', (t) => {
   }
 });
 
-test('the log of the example refuses damage that no crash explains', (t) => {
+test("the example's log rejects corruption that a crash cannot explain", (t) => {
   const { path } = logWith(t, [entry(1, 1)], [entry(2, 1)]);
   const whole = readFileSync(path, 'utf8');
 

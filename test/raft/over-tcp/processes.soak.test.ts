@@ -101,7 +101,7 @@ test.serial('Raft over TCP stays linearizable while its processes are killed', a
   t.is(await verdict(), 'linearizable');
 });
 
-test.serial('bad input on the sockets of Raft over TCP ends no node', async (t) => {
+test.serial('invalid input on the sockets of Raft over TCP does not crash any node', async (t) => {
   const { nodes, write, read, verdict } = await startCluster(t);
   await write('key');
   const inputsFor = (to: string) => {

@@ -192,7 +192,7 @@ test('AppendEntries carries leader, previous entry, entries and leaderCommit (Fi
   t.is(message?.leaderCommit, 2);
 });
 
-test('a candidate that hears of no winner keeps its term and its vote (Figure 2)', (t) => {
+test('a candidate that learns of no winner keeps its term and its vote (Figure 2)', (t) => {
   const node = candidate();
 
   t.is(node.raft.currentTerm, 1);

@@ -46,7 +46,7 @@ test('§5.1: the smaller term gives way to the larger', (t) => {
   t.is(node.raft.currentTerm, 8);
 });
 
-test('§5.1: a leader whose term is out of date reverts to follower at once', (t) => {
+test('§5.1: a leader whose term is out of date immediately reverts to follower', (t) => {
   const node = leader();
 
   node.step(requestVote({ term: 2, lastLogTerm: 1, lastLogIndex: 9 }));
@@ -68,7 +68,7 @@ test('§5.2: servers start up as followers, whatever they were', (t) => {
   t.is(follower({ hardState: { currentTerm: 3, votedFor: 'n1' } }).raft.role, 'follower');
 });
 
-test('§5.2: a server remains follower as long as it hears valid RPCs', (t) => {
+test('§5.2: a server remains follower as long as it receives valid RPCs', (t) => {
   const node = follower();
 
   for (let i = 0; i < 20; i += 1) {
@@ -142,7 +142,7 @@ test('§5.2: a candidate rejects the RPC of a leader with a smaller term and goe
   t.is(only(node.sent(), 'append-entries-response')[0]?.success, false);
 });
 
-test('§5.2: election timeouts are drawn anew for each election, within the bounds given', (t) => {
+test('§5.2: election timeouts are randomized for each election, within the configured range', (t) => {
   const calls: [number, number][] = [];
   const node = follower({
     drawElectionTicks: (min, max) => {
@@ -207,7 +207,7 @@ test('§5.5: RPCs are idempotent: an append that arrives twice changes nothing',
   t.deepEqual(node.terms, [1, 1]);
 });
 
-test('§5.5: a vote that is asked for twice is answered twice, alike', (t) => {
+test('§5.5: a vote that is requested twice gets the same response twice', (t) => {
   const node = follower();
 
   node.step(requestVote({ term: 1 }), requestVote({ term: 1 }));

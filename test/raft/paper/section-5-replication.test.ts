@@ -44,7 +44,7 @@ test('§5.3: a commit takes all preceding entries with it, those of earlier lead
   t.is(node.raft.commitIndex, 4);
 });
 
-test('§5.3: later AppendEntries, heartbeats included, tell the commit index', (t) => {
+test('§5.3: later AppendEntries, including heartbeats, carry the commit index', (t) => {
   const net = new TestNetwork({ ...basic, size: 3 });
   net.elect('n1');
   net.propose('n1', 'x');
@@ -201,7 +201,7 @@ test('§8: a leader opens its term with a no-op and so learns what is committed'
   t.is(net.node('n1').raft.commitIndex, 3);
 });
 
-test('§8: a leader checks with a majority before it answers a read', (t) => {
+test('§8: a leader checks with a majority before it responds to a read', (t) => {
   const net = new TestNetwork({ ...basic, size: 3 });
   net.elect('n1');
   net.isolate('n1');

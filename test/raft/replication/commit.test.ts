@@ -145,7 +145,7 @@ test('pitfall 15: an acknowledgement of an earlier term moves nothing', (t) => {
   t.is(node.raft.commitIndex, 0);
 });
 
-test('pitfall 15: the answer covers what the message covers, not the length of the log', (t) => {
+test('pitfall 15: the response acknowledges the end of the message, not the end of the log', (t) => {
   const node = follower({ terms: [1, 1, 1, 1, 1], hardState: { currentTerm: 2 } });
 
   node.step(append({ term: 2, prev: [1, 1], terms: [1] }));
@@ -215,7 +215,7 @@ test('an acknowledgement never melts into a lesser one, nor into one of another 
   );
 });
 
-test('a heartbeat tells a follower no commit beyond what that follower acknowledged', (t) => {
+test('a heartbeat carries no commit index beyond what its follower has acknowledged', (t) => {
   const node = leader();
   node.propose('x');
   node.step(appended({ term: 1, matchIndex: 2, from: 'n2' }));
@@ -228,7 +228,7 @@ test('a heartbeat tells a follower no commit beyond what that follower acknowled
   );
 });
 
-test('the answer to a read brings the commit index along, within what is verified', (t) => {
+test('a ReadIndex response advances the commit index, but only over verified entries', (t) => {
   const node = follower();
   node.step(append({ term: 1, terms: [1, 1] }));
   node.read();

@@ -208,7 +208,7 @@ test('a follower that compacted past prev is believed, not crashed (etcd TestFas
   t.is(answerOf(node).matchIndex, 7);
 });
 
-test('swapped appends: a stale refusal never lowers nextIndex (etcd …ReorderedMessage)', (t) => {
+test('reordered appends: a stale rejection never lowers nextIndex (etcd …ReorderedMessage)', (t) => {
   const node = leader({ voters: ['n1', 'n2'] });
   node.step(appended({ term: 1, matchIndex: 1 }));
   node.propose('x');
@@ -232,7 +232,7 @@ test('swapped appends: a stale refusal never lowers nextIndex (etcd …Reordered
   t.is(only(node.sent(), 'append-entries')[0]?.prevLogIndex, 2);
 });
 
-test('a refusal that arrives twice, or late, costs no second probe (etcd)', (t) => {
+test('a duplicate or late rejection does not cause a second probe (etcd)', (t) => {
   const node = leader({ terms: [1, 1, 1, 1, 1, 1], term: 2, voters: ['n1', 'n2'] });
   const refusal = { term: 2, success: false, conflictTerm: 1 };
 
@@ -244,7 +244,7 @@ test('a refusal that arrives twice, or late, costs no second probe (etcd)', (t) 
   t.is(progressOf(node, 'n2').nextIndex, 5);
 });
 
-test('a refusal of what was verified since is ignored (openraft t99_issue_1500)', (t) => {
+test('a rejection of entries that have since been verified is ignored (openraft t99_issue_1500)', (t) => {
   const node = leader({ terms: [1, 1] });
   node.step(appended({ term: 2, matchIndex: 3 }));
 

@@ -16,7 +16,7 @@ test('the own write of a leader deposed since changes nothing (etcd …SelfAckAf
   t.is(node.raft.status().stableIndex, 1);
 });
 
-test('one node crashes between append and fsync: nobody was told ok (etcd Issue14370)', (t) => {
+test('one node crashes between append and fsync: no write was acknowledged (etcd Issue14370)', (t) => {
   const node = leader({ voters: ['n1'] });
   node.isDiskSlow = true;
 

@@ -133,7 +133,7 @@ test('a probe is one message, however much there is to send', (t) => {
   t.is(progressOf(node, 'n2').state, 'probe');
 });
 
-test('the limit of uncommitted bytes refuses one more, not the noop (etcd TestUncommittedEntryLimit)', (t) => {
+test('the uncommitted bytes limit rejects a proposal, but not the noop (etcd TestUncommittedEntryLimit)', (t) => {
   const node = streaming({ uncommittedBytesMax: 1024 });
   for (let i = 0; i < 1024; i += 1) t.true(node.propose('x').accepted);
 
@@ -209,7 +209,7 @@ test('a send that keeps failing costs one message a heartbeat, not a storm', (t)
   t.deepEqual(sentIndexes(node), [[2, 3, 4, 5, 6, 7]]);
 });
 
-test('news of a commit that got lost comes with the next heartbeat (etcd lagging_commit)', (t) => {
+test('a lost commit index update is resent with the next heartbeat (etcd lagging_commit)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.tick(2);
@@ -224,7 +224,7 @@ test('news of a commit that got lost comes with the next heartbeat (etcd lagging
   t.is(net.node('n3').raft.commitIndex, 2);
 });
 
-test('a commit is told within a tick, and only to those that do not know', (t) => {
+test('a new commit index is sent within a tick, and only to followers that lack it', (t) => {
   const node = leader();
   node.step(appended({ term: 1, matchIndex: 1, from: 'n2' }));
 
@@ -269,7 +269,7 @@ test('pitfall 20: tiny limits, a slow follower, compaction and loss: windows end
   }
 });
 
-test('pitfall 20: an acknowledgement of 0 after compaction is no match (etcd e419ba5)', (t) => {
+test('pitfall 20: an acknowledgement of 0 after compaction is not a match (etcd e419ba5)', (t) => {
   const node = leader({ ...two, base: { index: 5, term: 1 }, terms: [1] });
 
   node.step(appended({ term: 2, matchIndex: 0 }));
@@ -307,7 +307,7 @@ test('pitfall 21: a node without any log catches up to a leader that has all of 
   t.is(net.node('n3').applied.length, 301);
 });
 
-test('a follower answers and a leader streams: windows of several followers are independent', (t) => {
+test('a response resumes streaming only to its follower: in-flight windows are independent', (t) => {
   const node = leader({ inflightEntriesMax: 2 });
   const other = follower({ id: 'n2' });
   other.raft.tick();

@@ -66,7 +66,7 @@ test('pitfall 26: a part that was lost is sent again, and not before its time', 
   t.deepEqual(partsOf(node), [[5, 0]]);
 });
 
-test('pitfall 26: a doubled answer starts no second stream, one for another snapshot does nothing', (t) => {
+test('pitfall 26: a duplicate response starts no second stream; one for another snapshot is ignored', (t) => {
   const node = leader(compacted);
   node.step(appended(refusal));
   node.sent();
@@ -96,7 +96,7 @@ test('pitfall 26: a snapshot that is there no more is replaced by the newest', (
   t.deepEqual(partsOf(cluster), [[7, 0]]);
 });
 
-test('a snapshot that is gone and has no successor is not asked for again at once', (t) => {
+test('a missing snapshot that has no successor is not requested again immediately', (t) => {
   const node = leader(compacted);
   node.step(appended(refusal));
   node.sent();
@@ -221,7 +221,7 @@ test('pitfall 23: an older snapshot never takes the place of newer state', (t) =
   t.throws(() => node.raft.installed(4, 2), { instanceOf: InvariantError });
 });
 
-test('pitfall 23: entries that arrive beside the last part, and reach further, make it void', (t) => {
+test("pitfall 23: entries that arrive with a snapshot's last part and go beyond it supersede it", (t) => {
   const node = follower({ terms: [1, 1], hardState: { currentTerm: 2 } });
   const entries = append({ term: 2, prev: [2, 1], terms: [1, 1, 1, 1], leaderCommit: 6 });
   const snapshot = installSnapshot({ term: 2, snapshotIndex: 5, snapshotTerm: 1 });
@@ -288,7 +288,7 @@ test('pitfall 26: parts of two leaders are never put together, though they name 
   t.is(node.raft.commitIndex, 9);
 });
 
-test('§5.1: a part of an older term is refused', (t) => {
+test('§5.1: a snapshot part from an older term is rejected', (t) => {
   const node = follower({ terms: [1], hardState: { currentTerm: 4 } });
 
   node.step(installSnapshot({ term: 3, snapshotIndex: 9 }));
