@@ -51,6 +51,6 @@ test('a large state is converted whole, with its keys in the order of a snapshot
   t.true(converted.subarray(tail).equals(bytesOf(machine.snapshot()).subarray(tail)));
 });
 
-test('a state without its end is refused as damaged', (t) => {
+test('a truncated state is rejected as corrupt', (t) => {
   t.throws(() => restored(imageOf(entries).subarray(0, -1)), { code: 'RAFT_STORAGE_CORRUPT' });
 });

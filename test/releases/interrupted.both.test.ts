@@ -161,7 +161,7 @@ sized(
   },
 );
 
-test('a disk that is full from any write on loses nothing, and the upgrade ends with room @slow', (t) => {
+test('a disk that fills up at any write loses nothing, and the upgrade finishes given space @slow', (t) => {
   const original = diskWith(killed);
   const namesOn = (disk: FileSystem): string[][] => paths.map((path) => disk.list(path).sort());
   let failures = 0;

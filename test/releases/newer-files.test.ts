@@ -16,7 +16,7 @@ const newerFiles: Readonly<Record<string, (bytes: Buffer) => Uint8Array | string
 };
 
 for (const [end, change] of Object.entries(newerFiles)) {
-  test(`one newer ${end} file of one node is refused by createCluster and every command`, async (t) => {
+  test(`one newer ${end} file on one node is rejected by createCluster and every command`, async (t) => {
     const { folder, dataDir, exported } = unpack(t, '015d181-closed');
     const [n1 = '', n2 = '', n3 = ''] = ['n1', 'n2', 'n3'].map((node) => join(dataDir, node));
     const file = join(n3, readdirSync(n3).find((name) => name.endsWith(end)) ?? '');
@@ -48,7 +48,7 @@ for (const [end, change] of Object.entries(newerFiles)) {
   });
 }
 
-test('a newer export is refused, and makes no directory', async (t) => {
+test('a newer export is rejected, and no directory is created', async (t) => {
   const { folder, dataDir, exported } = unpack(t, '015d181-closed');
   writeFileSync(exported, readFileSync(exported).fill(8, 8, 9));
   const before = bytesIn(folder);

@@ -101,7 +101,7 @@ test.serial(
   },
 );
 
-test.serial('import --replace refuses a file of other state machines', async (t) => {
+test.serial('import --replace rejects a file written for other state machines', async (t) => {
   const [store, machine] = [unpack(t, '015d181-closed'), unpack(t, '015d181-machine')];
 
   for (const [{ exported }, { dataDir }] of [

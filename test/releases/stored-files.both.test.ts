@@ -85,19 +85,22 @@ for (const name of ['30e91bd-refused', '93bf763-replayed']) {
   });
 }
 
-soak('one node of data format 2 is recovered whole, and one of format 1 is refused', async (t) => {
-  const [first, second] = ['015d181-closed', '8a61e6b-json'].map((name) => unpack(t, name));
-  const recover = (dataDir: string): Promise<{ stderr: string }> => {
-    for (const id of ['n1', 'n2']) rmSync(join(dataDir, id), { recursive: true });
-    return balsaHere(['member', 'recover', '--data-dir', dataDir, '--accept-data-loss']);
-  };
+soak(
+  'a single node in data format 2 is fully recovered, and one in format 1 is rejected',
+  async (t) => {
+    const [first, second] = ['015d181-closed', '8a61e6b-json'].map((name) => unpack(t, name));
+    const recover = (dataDir: string): Promise<{ stderr: string }> => {
+      for (const id of ['n1', 'n2']) rmSync(join(dataDir, id), { recursive: true });
+      return balsaHere(['member', 'recover', '--data-dir', dataDir, '--accept-data-loss']);
+    };
 
-  t.regex((await recover(first.dataDir)).stderr, /data format 1/);
-  t.is((await recover(second.dataDir)).stderr, '');
+    t.regex((await recover(first.dataDir)).stderr, /data format 1/);
+    t.is((await recover(second.dataDir)).stderr, '');
 
-  await using cluster = await createCluster({ dataDir: second.dataDir, codec: 'json' });
-  t.deepEqual(await contentsOf(cluster), second.expected);
-});
+    await using cluster = await createCluster({ dataDir: second.dataDir, codec: 'json' });
+    t.deepEqual(await contentsOf(cluster), second.expected);
+  },
+);
 
 for (const name of [
   '015d181-closed',
@@ -186,7 +189,7 @@ function otherMachine(): URL {
 }
 
 for (const [what, name, options, code] of refusals) {
-  test.serial(`with ${what}, a directory of format 1 is refused and not upgraded`, async (t) => {
+  test.serial(`with ${what}, a directory in format 1 is rejected and not upgraded`, async (t) => {
     const { dataDir } = unpack(t, name);
     const before = bytesIn(dataDir);
 

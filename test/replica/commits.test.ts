@@ -32,7 +32,7 @@ test('with a full memory, a commit that only deletes passes, and no part of one 
   t.deepEqual([...machine.entries().keys()], ['a']);
 });
 
-test('with a full disk, a commit passes by its reserve, as long as the log has room', (t) => {
+test('on a full disk, a commit that uses reserved space is admitted while the log has space', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [set('a', 1), set('b', 1)] });
   const reserved = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length, 0] }, ...parts];
@@ -53,7 +53,7 @@ test('with a full disk, a commit passes by its reserve, as long as the log has r
   t.deepEqual([...machine.entries().keys()], ['c', 'f']);
 });
 
-test('an entry ends with a batch that has a move', (t) => {
+test('a batch that contains a move is the last one in its entry', (t) => {
   const proposals = new Proposals(2 ** 20);
 
   proposals.add(payloadOf([{ commands: commit(move('a', 'b', 1)) }]), nobody, 0);
@@ -61,7 +61,7 @@ test('an entry ends with a batch that has a move', (t) => {
   t.true(proposals.isFull);
 });
 
-test('an entry ends with a batch that copies stored values, and the copies are counted', (t) => {
+test('a batch that copies stored values is the last one in its entry, and the copies are counted', (t) => {
   const proposals = new Proposals(2 ** 20);
   const machine = new StateMachine();
   const expire = { kind: 'expire', key: 'a', args: [1_000] };

@@ -123,7 +123,7 @@ function piecesPerTick({
   return counts.slice(1);
 }
 
-test('a busy node spreads a check evenly, and ends it before the writes would wait', (t) => {
+test('a busy node spreads a digest check evenly, and finishes it before writes would have to wait', (t) => {
   // 128 KiB per tick are about 100,000 writes a second, and take 32 ticks to fill the lead of 4 MiB.
   const counts = piecesPerTick({ bytesPerTick: 2 ** 17 });
 
@@ -131,7 +131,7 @@ test('a busy node spreads a check evenly, and ends it before the writes would wa
   t.is(Math.max(...counts), 8);
 });
 
-test('a check under a light load ends within half a second, or half an interval', (t) => {
+test('under a light load, a digest check finishes within half a second or half an interval', (t) => {
   t.is(piecesPerTick({ bytesPerTick: 100 }).length, 50);
   t.is(piecesPerTick({ bytesPerTick: 100, intervalMs: 400 }).length, 20);
 });

@@ -13,7 +13,7 @@ function inDoubt(): { fleet: Fleet; leader: FleetNode; follower: FleetNode } {
   return { fleet, leader, follower };
 }
 
-test('a node is not given the answer to what it forwarded in an earlier incarnation', (t) => {
+test('a node does not get the response to a request that it forwarded in an earlier incarnation', (t) => {
   const { fleet, leader, follower } = inDoubt();
   const before = leader.raft.lastLogIndex;
 
@@ -30,7 +30,7 @@ test('a node is not given the answer to what it forwarded in an earlier incarnat
   t.is(answer.kind === 'ok' && answer.index, before + 1);
 });
 
-test('a client is not given the answer to what its predecessor asked', (t) => {
+test('a client does not get the response to a request from its predecessor', (t) => {
   const { fleet, leader } = inDoubt();
   const early = fleet.set(leader.id, 'early', 1);
   fleet.until(() => leader.replica.gauges.entriesProposed === 2);

@@ -36,7 +36,7 @@ function open(): { readonly expiry: LeaseExpiry; readonly revoked: (ticks: numbe
   return { expiry, revoked };
 }
 
-test('a lease stays if the leader hears of its client later than of the lease', (t) => {
+test('a lease survives if the leader learns of its client after it learns of the lease', (t) => {
   const { expiry, revoked } = open();
   expiry.clientCame(actor, 1);
   expiry.clientLeft(actor);
@@ -48,7 +48,7 @@ test('a lease stays if the leader hears of its client later than of the lease', 
   t.is(expiry.dueTicks(noticeTicks), Number.POSITIVE_INFINITY);
 });
 
-test('a lease ends as soon as its client has left', (t) => {
+test('a lease is revoked as soon as its client has left', (t) => {
   const { expiry, revoked } = open();
   expiry.clientCame(actor, 2);
   t.deepEqual(revoked(0), []);
@@ -58,7 +58,7 @@ test('a lease ends as soon as its client has left', (t) => {
   t.deepEqual(revoked(1), [owner]);
 });
 
-test('a lease ends if the leader never hears of its client', (t) => {
+test('a lease is revoked if the leader never learns of its client', (t) => {
   const { expiry, revoked } = open();
   t.deepEqual(revoked(0), []);
 

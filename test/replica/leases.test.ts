@@ -52,7 +52,7 @@ test('a key keeps its deadline when its leader fails', (t) => {
   t.true(rounds >= ttlMs - 5 && rounds < ttlMs + 15, `${rounds}`);
 });
 
-test('a leader that has stood still deletes what is overdue before it answers a read', (t) => {
+test('after a stall, a leader deletes expired keys before it responds to a read', (t) => {
   const fleet = new Fleet();
   const { id } = fleet.elect();
   fleet.answer(fleet.write(id, (batch) => batch.set('k', 1, [-1, 0, ttlMs])));
@@ -72,7 +72,7 @@ function reopen(fleet: Fleet, closedMs: number): FleetNode {
 }
 
 for (const role of ['leader', 'follower']) {
-  test(`the first read of a run at a ${role} finds no key that ended while it was closed`, (t) => {
+  test(`the first read at a ${role} after reopening finds no key that expired while it was closed`, (t) => {
     const fleet = new Fleet();
     const { id } = fleet.elect();
     fleet.answer(
@@ -93,7 +93,7 @@ for (const role of ['leader', 'follower']) {
   });
 }
 
-test('the lease of a thread lasts as long as the thread, and ends with it', (t) => {
+test("a thread's lease lasts as long as the thread, and is revoked when the thread exits", (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   setFor(fleet, leader, ownerName('fleet', clientActor, 1));
@@ -106,7 +106,7 @@ test('the lease of a thread lasts as long as the thread, and ends with it', (t) 
   t.true(rounds < 15, `${rounds}`);
 });
 
-test('the lease of a thread ends even if the log accepted nothing when the thread ended', (t) => {
+test("a thread's lease is revoked even if the log was accepting nothing when the thread exited", (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   const [other] = fleet.nodes.filter((node) => node !== leader);
@@ -141,7 +141,7 @@ test('a thread may leave thousands of leases @slow', (t) => {
   t.is(leader.replica.gauges.lastLogIndex, lastLogIndex, 'the leader has nothing left to say');
 });
 
-test('a thread of an earlier run cannot come back: its lease ends after its time', (t) => {
+test('a thread from an earlier run cannot come back, so its lease expires after its TTL', (t) => {
   const fleet = new Fleet();
   setFor(fleet, fleet.elect(), ownerName('fleet', clientActor, 1));
 

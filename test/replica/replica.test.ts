@@ -13,7 +13,7 @@ function register(fleet: Fleet, id: string): number {
   return (answer as Extract<Answer, { kind: 'registered' }>).clientId;
 }
 
-test('a leader commits a write, applies it everywhere and answers who asked', (t) => {
+test('a leader commits a write, applies it everywhere and responds to the client', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
 
@@ -45,7 +45,7 @@ test('a leader sends an entry before it stores it, and may end in between (§10.
   t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
 });
 
-test('a follower acknowledges before the upkeep of a tick, and then needs no other turn', (t) => {
+test("a follower acknowledges before a tick's maintenance, and needs no further loop iteration", (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   const { storage, replica, links } = follower(fleet);
@@ -67,7 +67,7 @@ test('a follower acknowledges before the upkeep of a tick, and then needs no oth
   t.true(replica.dueTicks > 1);
 });
 
-test('a follower whose sync outlasts the turn of a tick does its upkeep again', (t) => {
+test('a follower whose sync outlasts the loop iteration of a tick repeats its maintenance', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   const { storage, replica, raft } = follower(fleet);
@@ -98,7 +98,7 @@ test('a read at a follower whose acknowledgement is late waits for no tick', (t)
   t.like(fleet.answers.get(read), { kind: 'values', values: [2] });
 });
 
-test('the answer to a forwarded write wakes its follower, even the slower one', (t) => {
+test('the response to a forwarded write wakes its follower, even the slower one', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   fleet.answer(fleet.set(leader.id, 'a', 0));
@@ -132,7 +132,7 @@ test('a short write does not ask whether a checkpoint is due, and the next tick 
   t.is(looks, 1);
 });
 
-test('what one drain finds becomes one entry, and every batch gets its own answer', (t) => {
+test('the batches from one mailbox drain become one entry, and each gets its own response', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
 
@@ -219,7 +219,7 @@ test('what was proposed in a drain that deposes the leader is in doubt, and not 
   t.is(leader.machine.size, 0);
 });
 
-test('a follower passes a write on, and answers it itself (etcd TestProposalByProxy)', (t) => {
+test('a follower forwards a write, and responds to it itself (etcd TestProposalByProxy)', (t) => {
   const fleet = new Fleet();
   fleet.elect();
   const node = follower(fleet);
@@ -229,7 +229,7 @@ test('a follower passes a write on, and answers it itself (etcd TestProposalByPr
   t.is(node.replica.gauges.pending, 0);
 });
 
-test('a node that knows no leader refuses at once, and says that there is none', (t) => {
+test('a node that knows no leader rejects a request immediately, and reports that there is none', (t) => {
   const fleet = new Fleet();
 
   const answer = fleet.answer(fleet.set('n1', 'a', 1), 2);
@@ -237,7 +237,7 @@ test('a node that knows no leader refuses at once, and says that there is none',
   t.deepEqual(answer, { kind: 'refused', reason: 'no-leader', leader: noActor });
 });
 
-test('a write that was refused is not done when a copy of it arrives later', (t) => {
+test('a rejected write is not applied when a duplicate of it arrives later', (t) => {
   const fleet = new Fleet();
   const requestId = fleet.set('n1', 'a', 1);
   t.is(fleet.answer(requestId).kind, 'refused');
@@ -249,7 +249,7 @@ test('a write that was refused is not done when a copy of it arrives later', (t)
   t.is(fleet.leader?.machine.size, 1);
 });
 
-test('clients are told who leads, again at each change', (t) => {
+test('clients are notified of the leader, and again whenever it changes', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
 
@@ -259,7 +259,7 @@ test('clients are told who leads, again at each change', (t) => {
   t.not(fleet.leader, leader);
 });
 
-test('pitfall 35: a leader that loses its office answers "in doubt", never ok', (t) => {
+test('pitfall 35: a leader that loses leadership responds "in doubt", never ok', (t) => {
   const fleet = new Fleet();
   const old = fleet.elect();
   fleet.isolate(old.id);
@@ -295,7 +295,7 @@ for (const { patienceTicks, cause } of [
   });
 }
 
-test('pitfall 32: every node, and every incarnation of a node, draws timeouts of its own @slow', (t) => {
+test('pitfall 32: every node, and every incarnation of it, has its own random timeouts @slow', (t) => {
   const roundsToCampaign = (fleet: Fleet, { id, replica }: FleetNode): number => {
     let rounds = 0;
     fleet.isolate(id);
@@ -320,7 +320,7 @@ test('pitfall 32: every node, and every incarnation of a node, draws timeouts of
   t.true(new Set(nodes).size > 2, `${nodes}`);
 });
 
-test('pitfall 33: a write that is sent again is applied once, and answered as the first time', (t) => {
+test('pitfall 33: a retried write is applied once, and gets the original response', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   const clientId = register(fleet, leader.id);
@@ -355,7 +355,7 @@ for (const role of ['leader', 'follower'] as const) {
   });
 }
 
-test('a read at a node without a quorum ends with a word, and may be asked again', (t) => {
+test('a read at a node without a quorum is explicitly rejected, and can be retried', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   fleet.answer(fleet.set(leader.id, 'a', 1));
@@ -369,7 +369,7 @@ test('a read at a node without a quorum ends with a word, and may be asked again
   t.deepEqual(stale.kind === 'values' && stale.values, [1]);
 });
 
-test('a lease read is served at once while the lease holds, and waits when it does not', (t) => {
+test('a lease read is served immediately while the lease is valid, and waits otherwise', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   fleet.answer(fleet.set(leader.id, 'a', 1));
@@ -385,7 +385,7 @@ test('a lease read is served at once while the lease holds, and waits when it do
   t.false(fleet.answers.get(request)?.kind === 'values');
 });
 
-test('an answer that is larger than a frame comes in pieces', (t) => {
+test('a response that is larger than a frame arrives in pieces', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   const keys = Array.from({ length: 4 }, (_, at) => `k${at}`);
@@ -399,7 +399,7 @@ test('an answer that is larger than a frame comes in pieces', (t) => {
   );
 });
 
-test('a full ring holds answers back, in order, until the client reads', (t) => {
+test('a full ring holds responses back, in order, until the client reads', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   fleet.answer(fleet.set(leader.id, 'big', 'x'.repeat(60_000)));
@@ -475,7 +475,7 @@ test('a node that restarts has its state from snapshot and log, each command app
   t.deepEqual(read.kind === 'values' && read.values, [200, 1]);
 });
 
-test('pitfall 41: a node that restarts does not hear what was sent to the one before it', (t) => {
+test('pitfall 41: a restarted node does not receive messages sent to its previous incarnation', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   const node = follower(fleet);

@@ -37,7 +37,7 @@ for (const size of [1, 3]) {
   });
 }
 
-test('a leader does not answer from a lease that ended during a stall', (t) => {
+test('a leader does not serve reads from a lease that expired during a stall', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   fleet.answer(fleet.set(leader.id, 'k', 1));

@@ -36,7 +36,7 @@ function quotaWith(sizes): number[] {
   return [quota.bytesMax / mebi, quota.bytesMin / mebi];
 }
 
-test('a store above its floor has room for a custom machine, which is not measured all the time', (t) => {
+test('a store above its floor leaves space for a custom state machine, which is not always measured', (t) => {
   t.is(limitWith({ keysBytes: 1 }).fullBytes, 22 * mebi);
   t.is(limitWith({ keysBytes: 40 }).fullBytes, 48 * mebi);
 });

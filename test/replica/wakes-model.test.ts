@@ -113,7 +113,7 @@ class Run {
   }
 }
 
-test('a leader wakes a quorum at once, and the others once in a tick, by the next one at the latest', (t) => {
+test('a leader wakes a quorum immediately, and the others once per tick, by the next tick at the latest', (t) => {
   const reasons = new Set<string>();
 
   for (let seed = 1; seed <= 30; seed += 1) {

@@ -55,7 +55,7 @@ test('a write after a pause wakes the others when it is committed, and not befor
   t.deepEqual(woken, [3]);
 });
 
-test('if a majority is late at a tick, all are woken until some have answered', (t) => {
+test('if a majority is late at a tick, all followers are woken until some have responded', (t) => {
   const { wakes, raft } = wakesOf(3);
   wakes.answered(2);
   t.true(wakes.mayWait(heartbeat, 3));

@@ -38,7 +38,7 @@ test('the index finds exactly the watches whose range has a key @slow', (t) => {
   t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 500 }));
 });
 
-soak('a change looks at a few of 100,000 watches that it does not concern', (t) => {
+soak('a change checks only a few of 100,000 unrelated watches', (t) => {
   const machine = new StateMachine();
   const watcher = new Watcher(machine);
   const opened = range(100_000).map((at) => {

@@ -112,25 +112,28 @@ test.serial('the turns together run each job once, and each runs the fixed ones'
   ]);
 });
 
-test.serial('a wrong name, commit or turn, or a job in no part, is refused at once', async (t) => {
-  const { write, run } = repositoryOf(t);
-  const refuses = async (words, message) => {
-    const { status, output, called } = await run(words);
-    t.not(status, 0);
-    t.regex(output, message);
-    t.is(called, '');
-  };
+test.serial(
+  'an invalid name, commit or .ci/turn, or a job in no part, is rejected immediately',
+  async (t) => {
+    const { write, run } = repositoryOf(t);
+    const refuses = async (words, message) => {
+      const { status, output, called } = await run(words);
+      t.not(status, 0);
+      t.regex(output, message);
+      t.is(called, '');
+    };
 
-  await refuses(['99'], /there is no job "99"/);
-  await refuses(['--since', 'nowhere'], /git finds no commit "nowhere"/);
-  await refuses(['--resume'], /is for the release check/);
-  write('.ci/turn', 'next');
-  await refuses([], /\.ci\/turn has "next"/);
-  write('test/new/a.soak.test.ts');
-  await refuses([], /soak:new is in no part/);
-  write('.ci/parts.json', '["newest"]');
-  await refuses([], /parts\.json cannot be read: expected a list of parts/);
-});
+    await refuses(['99'], /there is no job "99"/);
+    await refuses(['--since', 'nowhere'], /git finds no commit "nowhere"/);
+    await refuses(['--resume'], /is for the release check/);
+    write('.ci/turn', 'next');
+    await refuses([], /\.ci\/turn has "next"/);
+    write('test/new/a.soak.test.ts');
+    await refuses([], /soak:new is in no part/);
+    write('.ci/parts.json', '["newest"]');
+    await refuses([], /parts\.json cannot be read: expected a list of parts/);
+  },
+);
 
 test.serial('--since sees both places of a moved file, and one that git lacks', async (t) => {
   const { cwd, write, git, run } = repositoryOf(t);
@@ -172,7 +175,7 @@ test.serial('a resumed release check runs what has not passed on these files', a
   t.deepEqual(fifth.soaked.sort(), soakFiles);
 });
 
-test.serial('Ctrl-C ends the job that runs, and it has not passed', async (t) => {
+test.serial('Ctrl-C stops the running job, which does not count as passed', async (t) => {
   const { calls, start, run } = repositoryOf(t);
   const { child, ended } = start(['--full', 'quick', 'checks', 'programs'], { HANG: 'knip' });
   const pidOf = () => (existsSync(`${calls}.pid`) ? Number(readFileSync(`${calls}.pid`)) : 0);

@@ -46,7 +46,7 @@ const parts = [
   ['soak:c', 'platforms:bun'],
 ];
 
-test('a name is a job, a part or a kind, and any other is refused', (t) => {
+test('a name must be a job, a part or a kind, and any other name is rejected', (t) => {
   const named = (...names) => jobsOf(names, { parts, part: 2, isFull: false });
 
   t.deepEqual(named(), [...everyRun, 'soak:c', 'platforms:bun']);
@@ -63,7 +63,7 @@ test('a job that is named twice runs once, and quick runs first', (t) => {
   t.deepEqual(stepsOf(jobs, parts), [['quick'], ['soak:a', 'soak:b'], ['soak:c']]);
 });
 
-test('a job has passed only if its last run on the same files has ended well', (t) => {
+test('a job has passed only if its last run on the same files succeeded', (t) => {
   const log = 'x passed a b c\ny passed d\nx begun b\ny begun c\nx passed soak:cli';
 
   t.deepEqual([...passedJobs(log, 'x')], ['a', 'c']);

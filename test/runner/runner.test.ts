@@ -22,12 +22,12 @@ test('each test file belongs to npm test, to the soak, or to both', (t) => {
   t.deepEqual(filesOf(paths, { mode: 'short' }), paths.slice(0, 3));
 });
 
-test('BALSA_ONLY chooses files, and refuses a name that fits none', (t) => {
+test('BALSA_ONLY selects files, and rejects a name that matches none', (t) => {
   t.deepEqual(filesOf(paths, { mode: '1', only: 'b' }), ['b/y.soak.test.ts']);
   t.throws(() => filesOf(paths, { only: 'a,b' }), { message: /no file in test\/b$/ });
 });
 
-test('BALSA_SOAK refuses what is no mode', (t) => {
+test('BALSA_SOAK rejects an unknown mode', (t) => {
   for (const mode of [undefined, '1', 'full', 'failed', 'short']) t.is(checkMode(mode), mode);
   for (const mode of ['', '0', 'Full']) t.throws(() => checkMode(mode), { message: /expected 1,/ });
 });
@@ -47,7 +47,7 @@ test('a command keeps its files if another one chooses others of the same group'
   t.regex(readFileSync(join(root, first), 'utf8'), /quorum/);
 });
 
-test('a file that says it needs a process of its own gets one', (t) => {
+test('a file that declares that it needs a separate process gets one', (t) => {
   const folder = join(root, 'test');
   const all = readdirSync(folder, { recursive: true, encoding: 'utf8' });
   const asking = filesOf(all, { mode: 'short' }).filter((path) => {
@@ -80,7 +80,7 @@ test('every run of CI has fresh seeds, which are not those of the soak', (t) => 
   t.deepEqual(seeds(1), [1, 200_002, 200_003]);
 });
 
-test('the checksum follows the code, and not its line ends or stray files', (t) => {
+test('the checksum depends on the code, but not on line endings or stray files', (t) => {
   const sumOf = (files) => {
     const folder = directoryOf(t);
     mkdirSync(join(folder, 'sub'));
@@ -94,7 +94,7 @@ test('the checksum follows the code, and not its line ends or stray files', (t) 
   t.not(sumOf({ 'sub/a.ts': 'b\n' }), sum);
 });
 
-test('a property without a seed of its own draws the same values each time', (t) => {
+test('a property without an explicit seed generates the same values each time', (t) => {
   t.deepEqual(fc.sample(fc.nat(), 20), fc.sample(fc.nat(), 20));
 });
 

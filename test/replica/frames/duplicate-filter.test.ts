@@ -35,7 +35,7 @@ test('of any requests in nearly any order, each is taken in once', (t) => {
   );
 });
 
-test('what comes too late to tell is passed over', (t) => {
+test('a request that is too old to be checked for duplication is dropped', (t) => {
   const filter = new DuplicateFilter();
 
   t.true(filter.isFirst(request(1)));

@@ -32,7 +32,7 @@ const nonsense: Readonly<Record<string, Buffer>> = {
 const malformed: Answer = { kind: 'refused', reason: 'malformed', leader: 0 };
 
 for (const [name, body] of Object.entries(nonsense)) {
-  test(`a leader refuses ${name}, and nothing of it gets into the log`, (t) => {
+  test(`a leader rejects ${name}, and none of it reaches the log`, (t) => {
     const fleet = new Fleet();
     const leader = fleet.elect();
     const { lastLogIndex } = leader.replica.gauges;
@@ -61,7 +61,7 @@ test('a malformed batch costs its own client only: the others of its drain are s
   fleet.until(() => fleet.nodes.every(({ machine }) => machine.size === 2));
 });
 
-test('a read that is none is refused, at any consistency, and the replica lives on', (t) => {
+test('a malformed read is rejected at any consistency level, and the replica keeps running', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   fleet.answer(fleet.set(leader.id, 'a', 1));

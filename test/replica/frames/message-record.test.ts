@@ -90,7 +90,7 @@ test('every kind of message between nodes has a record', (t) => {
   t.deepEqual([...kinds].sort(), Object.keys(messageCode).sort());
 });
 
-test('the fields of a message arrive where the core looks for them', (t) => {
+test('the fields of a message arrive where the core expects them', (t) => {
   const record = {
     type: 'appendEntries',
     fields: { ...append, entries: [noop, { term: 3, commands }], ...rest },
@@ -143,7 +143,7 @@ test('a redirectSet may have its key and value as in the course project', (t) =>
   });
 });
 
-test('the answer to a redirectSet has an error when the leader refused', (t) => {
+test('the response to a redirectSet contains an error if the leader rejected it', (t) => {
   const refusal = Buffer.alloc(8);
   refusal.writeUInt32LE(refusalCode['not-leader'], 0);
 
@@ -177,7 +177,7 @@ const refused: readonly (readonly [type: string, fields: MessageRecord['fields']
   ];
 
 for (const [type, fields, says] of refused) {
-  test(`a ${type} whose ${says} is refused`, (t) => {
+  test(`a ${type} whose ${says} is rejected`, (t) => {
     const error = t.throws(() => frameOfRecord({ type, fields }), { code: 'RAFT_INVALID_OPTION' });
 
     t.true(error.message.startsWith(says), error.message);

@@ -31,7 +31,7 @@ class Narrow implements Channel {
   }
 }
 
-test('answers that wait for room keep their own bytes (seed 3009 of the simulator)', (t) => {
+test('responses that wait for ring space keep their own bytes (seed 3009 of the simulator)', (t) => {
   const channel = new Narrow();
   const exchange = { channel: () => channel, hold: () => {}, unhold: () => {} };
   const replies = new Replies(exchange, () => true);
@@ -57,7 +57,7 @@ for (const [kind, reason] of [
   [clientFrame.partOfReply, 'answer-too-large'],
   [clientFrame.writeReply, 'in-doubt'],
 ] as const) {
-  test(`an answer of kind ${kind} that fits into no ring is refused as ${reason}`, (t) => {
+  test(`a response of kind ${kind} that is too large for any ring is rejected as ${reason}`, (t) => {
     const channel = new Narrow();
     channel.isOpen = true;
     const exchange = { channel: () => channel, hold: () => {}, unhold: () => {} };
@@ -72,7 +72,7 @@ for (const [kind, reason] of [
   });
 }
 
-test('a client that ends with unread answers is held no longer (seed 2640015491210)', (t) => {
+test('a client that exits with unread responses is no longer held (seed 2640015491210)', (t) => {
   const held = new Set<number>();
   const exchange = {
     channel: () => new Narrow(),

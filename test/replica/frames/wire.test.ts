@@ -147,7 +147,7 @@ for (const [at, message] of messages.entries()) {
   });
 }
 
-test('every kind of message has a code of its own, and messages in the list above', (t) => {
+test('every kind of message has a unique code, and examples in the list above', (t) => {
   const kinds = Object.keys(messageCode);
 
   t.is(new Set(Object.values(messageCode)).size, kinds.length);

@@ -127,7 +127,7 @@ test('an export fails when the node installs a snapshot, so that its reader begi
   await t.throwsAsync(job.done, { code: 'RAFT_NODE_DOWN' });
 });
 
-test('an export goes on where the checkpoint beside it finds no room', async (t) => {
+test('an export continues when the concurrent checkpoint runs out of space', async (t) => {
   const { storage, checkpoint, job } = exporting(2 ** 16);
   checkpoint.note(limits.checkpointBytes, 1);
 
@@ -154,7 +154,7 @@ test('pitfall 19: a snapshot has the index of what was applied, whatever is comm
   t.is(storage.log.snapshotIndex, 30);
 });
 
-test('a small state is saved where its history has no room', (t) => {
+test('a small state is saved even if there is no space for its history', (t) => {
   const storage = openMemoryStorage(createMemory({ snapshotBytesMax: 2 ** 16 }));
   const machine = new StateMachine();
   for (let index = 1; index <= 100; index += 1) {
@@ -170,7 +170,7 @@ test('a small state is saved where its history has no room', (t) => {
   t.is(storage.log.snapshotIndex, 100);
 });
 
-test('the frames of one turn share the room that is left in the log', (t) => {
+test('the frames of one loop iteration share the space that is left in the log', (t) => {
   const { entryBytesMax } = limits;
   const storage = openMemoryStorage(createMemory({ logBytesMax: 16 * entryBytesMax }));
   const space = new LogSpace({ raft, storage, limits });
@@ -183,7 +183,7 @@ test('the frames of one turn share the room that is left in the log', (t) => {
   t.is(accepted(), 13);
 });
 
-test('a closing cluster waits for a snapshot only if the log is long beside the state', (t) => {
+test('a closing cluster waits for a snapshot only if the log is long relative to the state', (t) => {
   const storage = openMemoryStorage(createMemory({}));
   const machine = new StateMachine();
   for (let index = 1; index <= 24; index += 1) {

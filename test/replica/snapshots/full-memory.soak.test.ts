@@ -3,7 +3,7 @@ import { op } from '../../../src/protocol/command.js';
 import { outcome } from '../../../src/protocol/outcome.js';
 import { type Answer, Fleet } from '../fleet.js';
 
-test('a node whose memory is full refuses new data, and takes it again after deletes', (t) => {
+test('a node whose memory is full rejects new data, and accepts it again after deletes', (t) => {
   const fleet = new Fleet({ memoryBytes: 2 ** 23 });
   const { id, machine } = fleet.elect();
   const set = (at: number): Answer => fleet.answer(fleet.set(id, `k${at}`, 'x'.repeat(20_000)));

@@ -18,7 +18,7 @@ function storageWith(entries: readonly (readonly Batch[])[]): Storage {
 
 const atomic: Command = { kind: 'atomic', key: '' };
 
-test('each entry of a log is told in a few words', (t) => {
+test('each log entry is summarized in a few words', (t) => {
   const cases: readonly (readonly [Batch[], string])[] = [
     [[], 'new term'],
     [[{ commands: [] }], 'time'],
@@ -39,7 +39,7 @@ test('each entry of a log is told in a few words', (t) => {
   t.true(entries.every(({ term }) => term === 3));
 });
 
-test('only the last entries are told, and none that were trimmed', (t) => {
+test('only the last entries are listed, and none that were trimmed', (t) => {
   const storage = storageWith(Array.from({ length: 9 }, () => []));
 
   const last = tailOf(storage.log, 2);

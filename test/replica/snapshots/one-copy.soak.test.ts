@@ -70,7 +70,7 @@ test.serial('a follower loads in short turns, and what waits gets the new state'
   t.is(step.value.digest, leader.machine.digest());
 });
 
-test.serial('nodes need room for one whole snapshot, with or without writes in between', (t) => {
+test.serial('nodes need space for one full snapshot, with or without writes in between', (t) => {
   const { fleet, leader, away, write, lag, agree } = lagging();
 
   // The log of the leader fills up while its snapshot is under way.

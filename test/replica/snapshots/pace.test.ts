@@ -123,7 +123,7 @@ function fleetWithLaggard(options = {}) {
   return { fleet, leader, away, parts, write, hasSnapshot };
 }
 
-test('a busy leader sends a snapshot over many ticks, and an idle one at once @slow', (t) => {
+test('a busy leader spreads a snapshot over many ticks, and an idle one sends it immediately @slow', (t) => {
   const [busy = 0, idle] = [true, false].map((isBusy) => {
     const { fleet, parts, write, hasSnapshot } = fleetWithLaggard();
     const tick = (): void => {
@@ -147,7 +147,7 @@ test('a busy leader sends a snapshot over many ticks, and an idle one at once @s
   t.is(idle, 0);
 });
 
-test('a paced transfer ends, although the writes cease in the middle of it @slow', (t) => {
+test('a paced transfer finishes even if the writes stop in the middle of it @slow', (t) => {
   const { fleet, parts, write } = fleetWithLaggard();
   fleet.heal();
   fleet.until(() => {
@@ -160,7 +160,7 @@ test('a paced transfer ends, although the writes cease in the middle of it @slow
   t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
 });
 
-test('a part that found no room on its link is sent in the next tick @slow', (t) => {
+test('a part that found no space on its link is sent in the next tick @slow', (t) => {
   const { fleet, leader, away, parts } = fleetWithLaggard();
   const link = leader.links.get(away.actor);
   const begin = link.begin.bind(link);

@@ -39,7 +39,7 @@ function digestsOf({ nodes }: Fleet): string[] {
   return [...new Set(nodes.map(({ machine }) => machine.digest()))];
 }
 
-test('nodes with partial snapshots that all end at once come back with every key', (t) => {
+test('nodes with partial snapshots that all stop at the same time recover every key', (t) => {
   const { fleet } = written();
   const entries = fleet.nodes.map(({ machine }) => machine.entries());
   t.true(fleet.nodes.every(hasPartial));
@@ -81,7 +81,7 @@ test('a short log does not delay the checkpoint that lets the history forget @sl
   t.true(leader.replica.gauges.logBytes <= 2 ** 22);
 });
 
-test('a snapshot stays whole if its keys might find no room later', (t) => {
+test('a full snapshot is written if there might be no space for its keys later', (t) => {
   const { fleet } = written({ snapshotBytesMax: 90_000 });
 
   t.false(fleet.nodes.some(hasPartial));
