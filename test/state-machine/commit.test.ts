@@ -32,7 +32,7 @@ test('a range holds unless a key has appeared in it, changed or gone', (t) => {
   }
 });
 
-test('no commit stops a node, and pauses change neither its answer nor the state @slow', (t) => {
+test('no commit crashes a node, and pauses change neither its response nor the state @slow', (t) => {
   const record = storedRecord({ method: 'set', result: { succeeded: true } }, codecs.balsa, 999);
   const key = fc.constantFrom('a', 'b', 'c');
   const args = fc.array(fc.constantFrom(0, 1, 2, 3, 7, 999, -1, 0.5, Number.NaN), { maxLength: 4 });

@@ -94,7 +94,7 @@ test('a command that is repeated gets its first result and is not applied again 
   t.deepEqual(journal.commands, ['a', 'long', 'b', 'c', 'd']);
 });
 
-test('whatever a machine throws is the answer to its command, on every replica', (t) => {
+test('whatever a state machine throws becomes the response to its command, on every replica', (t) => {
   const thrown = [new Error('no'), new RangeError('too far'), 'a text', undefined, { code: 7 }];
   class Moody extends Journal {
     override apply(command: Value): Value {
@@ -158,7 +158,7 @@ test('only an entry of data format 7 has long results, and commands with a recor
   ]);
 });
 
-test('what was thrown is told in at most 1,000 characters', (t) => {
+test('a thrown value is reported in at most 1,000 characters', (t) => {
   const [answer] = apply(withClient(), 2, by(1, 'throw'));
 
   t.regex(String(answer?.result), /^at 0: x+$/);
@@ -191,7 +191,7 @@ test('a session that was evicted is not known, and its commands are not applied'
   t.deepEqual(journal.commands, []);
 });
 
-test('a machine is told the time of the leader, which never goes back', (t) => {
+test("a state machine receives the leader's time, which never goes backwards", (t) => {
   const machine = withClient(new Curious());
 
   const times = [50, 70.5, 60, 71].map((timeMs, at) => {
@@ -259,7 +259,7 @@ test('a snapshot carries machine, sessions and results', (t) => {
   t.deepEqual(snapshotOf(copy), snapshotOf(machine));
 });
 
-test('the digest tells states, sessions and results apart', (t) => {
+test('the digest distinguishes states, sessions and results', (t) => {
   const digestOf = (...batches: Batch[]): string => {
     const machine = withClient();
     apply(machine, 2, ...batches);
@@ -340,14 +340,14 @@ test('a malformed entry throws before the machine sees anything of it (pitfall 3
   t.deepEqual(journal.commands, []);
 });
 
-test('questions are answered in their order', (t) => {
+test('the results of queries are returned in order', (t) => {
   const machine = withClient();
   apply(machine, 2, by(1, 'a', 'b'));
 
   t.deepEqual(ask(machine, 5, query('x'), query(null)), [done(5, ['x', 2]), done(5, [null, 2])]);
 });
 
-test('a question that throws, or has too long an answer, is told why', (t) => {
+test('a query that throws, or whose result is too long, fails with the reason', (t) => {
   const machine = withClient({
     ...new Journal(),
     apply: () => null,

@@ -41,7 +41,7 @@ function play(
   }
 }
 
-test('a log has the answers and the state of a plain map with exactly-once clients @slow', (t) => {
+test('a log yields the responses and state of a plain map with exactly-once clients @slow', (t) => {
   const property = fc.property(logs, (log) => {
     const machine = new StateMachine(limits);
     const model = new StoreModel(limits);
@@ -111,7 +111,7 @@ test('every revision since the last compaction can be read: keys, pages and chan
   );
 });
 
-test('replicas agree at every index, whoever answers and whoever restored (pitfalls 25, 34) @slow', (t) => {
+test('replicas agree at every index, whichever of them responds or was restored (pitfalls 25, 34) @slow', (t) => {
   const moments = fc.array(fc.boolean(), { maxLength: 30, size: 'max' });
   const property = fc.property(logs, moments, fc.array(question), (log, when, asked) => {
     const answering = new StateMachine(limits);

@@ -79,7 +79,7 @@ soak('a move takes the first keys, whatever was set, deleted and forgotten', (t)
   fc.assert(property, { numRuns: trials(20, 300) });
 });
 
-test('a move that no client writes is refused, and changes nothing', (t) => {
+test('a move that no client would send is rejected, and changes nothing', (t) => {
   const { machine, run } = filled(1);
   const { revision } = machine;
   const wrong = [

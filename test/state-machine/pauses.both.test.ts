@@ -112,7 +112,7 @@ soak('a store that was emptied uses few pages, however large it was', (t) => {
   t.true(machine.records.memory.count < 32, `${machine.records.memory.count} pages`);
 });
 
-soak('a session with many answers is saved in short pieces, and comes back whole', (t) => {
+soak('a session with many responses is saved in short pieces, and is restored intact', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [{ kind: 'register', key: 'import', args: [] }] });
   const writes = keys.map((_, at) => ({
@@ -133,7 +133,7 @@ soak('a session with many answers is saved in short pieces, and comes back whole
   t.deepEqual(apply(copy, 3, ...writes), answers);
 });
 
-sized('answers and state do not depend on where the work pauses @slow', (t) => {
+sized('responses and state do not depend on where the work pauses @slow', (t) => {
   const steps = fc.integer({ min: 1, max: 6 });
   const property = fc.property(logs, steps, fc.nat(40), (log, steps, runAt) => {
     const [slow, quick] = [new StateMachine(), new StateMachine()];

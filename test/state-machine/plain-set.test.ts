@@ -7,7 +7,7 @@ import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { apply, type Command, del, set } from '../protocol/batches.js';
 import { snapshotOf } from '../protocol/snapshots.js';
 
-test('both ways of a set give the same answers and the same state, also at the limits', (t) => {
+test('the fast and general paths of set give the same responses and state, even at the limits', (t) => {
   const step = fc.record({
     kind: fc.constantFrom('set', 'set', 'set', 'ttl', 'delete'),
     key: fc.constantFrom('a', 'b', 'c', 'd', 'e'),

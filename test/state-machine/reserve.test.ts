@@ -148,7 +148,7 @@ test('no new leader, lower limit or snapshot renews the reserve', (t) => {
   t.deepEqual([add(2 * kibi), add(100)], ['full', 'ok']);
 });
 
-test('a store above its limit cannot take back the room that it has freed', (t) => {
+test('a store above its limit cannot reuse the space that it has freed', (t) => {
   const { run, add } = storeOf(kibi);
 
   run(del('a'), del('b'));
@@ -169,7 +169,7 @@ test('a store that has grown under a higher limit, or none, has its whole reserv
   }
 });
 
-test('in a log of data format 6, each call has a reserve of its own', (t) => {
+test('in a log of data format 6, each call has its own reserved space', (t) => {
   const { add, lease } = storeOf(kibi, 6);
 
   t.deepEqual([add(mebi - 100), add(mebi - 100), lease()], ['ok', 'ok', 'done']);

@@ -74,11 +74,11 @@ function answersOf(machine: StateMachine, settings?: object, draw = commandsOf):
   return hash.update(JSON.stringify([...machine.entries()])).digest('hex');
 }
 
-test('a log of data format 3 gets the answers that its release gave', (t) => {
+test('a log of data format 3 gets the responses that its release gave', (t) => {
   t.is(answersOf(new StateMachine(limits)), answersOfFormat3);
 });
 
-test('a log of data format 4 gets the same answers, whatever limits the machine begins with', (t) => {
+test("a log of data format 4 gets the same responses, whatever the state machine's initial limits", (t) => {
   for (const initial of [{}, { sessionsMax: 1, sessionTtlMs: 1, keysMax: 1 }]) {
     t.is(
       answersOf(new StateMachine(initial), { ...limits, rules: 4, machines: [] }),

@@ -75,7 +75,7 @@ test('a background digest shows its first moment, however a machine cuts its pie
   t.not(digest, finish(wrong.digestingInBackground()));
 });
 
-test('a background digest never makes a machine write two snapshots at once', (t) => {
+test('a background digest never makes a state machine write two snapshots concurrently', (t) => {
   let open = 0;
   const machine = withMachine({
     *snapshot() {

@@ -37,7 +37,7 @@ test('a snapshot loses its members and nothing else, in parts of any length', (t
   }
 });
 
-test('a snapshot that ends within its header has no members to drop', (t) => {
+test('a snapshot that is truncated within its header has no members to drop', (t) => {
   const parts = [snapshotWith(header).subarray(0, 9)];
 
   t.throws(() => joined(withoutMembership(parts)), { code: 'RAFT_STORAGE_CORRUPT' });

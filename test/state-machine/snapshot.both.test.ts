@@ -51,7 +51,7 @@ test('client records survive two compactions with plain writes between (pitfall 
   t.is(twice.digest(), original.digest());
 });
 
-test('an answer that is remembered does not say how much history this replica has', (t) => {
+test('a stored response does not depend on how much history this replica has', (t) => {
   const machines = [new StateMachine(), new StateMachine()];
   const compact = (revision: number) => ({ kind: 'compact', key: '', args: [revision] }) as const;
 
@@ -178,7 +178,7 @@ test('keys that come and go between the pieces of a snapshot are not in it twice
   t.true(Buffer.concat(pieces).equals(expected));
 });
 
-test('a restored store has the history, and knows where that ends @slow', (t) => {
+test('a restored store has the history, and knows its oldest revision @slow', (t) => {
   const machine = new StateMachine({}, { history: { historyBytes: 2 ** 20 } });
   const commands = Array.from({ length: 3000 }, (_, at) =>
     set(`key${at % 7}`, `${at}`.repeat(250)),
@@ -244,7 +244,7 @@ test('a snapshot that is cut, too long or of another kind changes nothing @slow'
   t.is(machine.digest(), before);
 });
 
-test('a snapshot is bytes of its own, whatever is done to the machine or to them', (t) => {
+test('a snapshot shares no memory with a state machine, so changing one never affects the other', (t) => {
   const machine = populated();
   const snapshot = snapshotOf(machine);
   const copy = new StateMachine();

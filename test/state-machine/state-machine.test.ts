@@ -142,7 +142,7 @@ test('a value without bytes is not taken for a missing key, nor the other way ro
   t.deepEqual(outcomes(machine, 3, { commands: [cas('k', empty)] }), ['ok']);
 });
 
-test('the end of the last run is told by the clock of the machine, not by the calendar', (t) => {
+test("the end of the last run is recorded by the state machine's clock, not by the wall clock", (t) => {
   const machine = new StateMachine();
   const calendarMs = Date.UTC(2027, 0, 1);
   apply(machine, 1, { timeMs: 1_000, commands: [clock('first', 1_000, calendarMs)] });
@@ -214,7 +214,7 @@ test('100 conditional writes over a link that loses messages are each done once'
   t.deepEqual(contents(machine), { k: 100 });
 });
 
-test('a batch keeps the outcomes of its own commands, wherever it stands in the entry', (t) => {
+test('a batch keeps the outcomes of its own commands, whatever its position in the entry', (t) => {
   const machine = withClient();
 
   const answers = applyEach(
@@ -332,7 +332,7 @@ test('logs and serial numbers that begin near 2^31 and 2^32 are like any other (
   }
 });
 
-test('100,000 commands in one batch are applied once and answered in short form @slow', (t) => {
+test('100,000 commands in one batch are applied once and get a compact response @slow', (t) => {
   const machine = withClient();
   const count = 100_000;
   const writer = new BatchWriter();
@@ -351,7 +351,7 @@ test('100,000 commands in one batch are applied once and answered in short form 
   t.deepEqual(sizes, [24, 24]);
 });
 
-test('reads are answered from the state, in the order of the keys', (t) => {
+test('reads are served from the state, in the order of the keys', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [set('a', 'x'), set('é', { deep: [1] })] });
 
@@ -362,7 +362,7 @@ test('reads are answered from the state, in the order of the keys', (t) => {
   ]);
 });
 
-test('a read between two commands of an entry changes nothing, and writes are no reads', (t) => {
+test('a read between two commands of an entry changes nothing, and writes are not accepted as reads', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [set('a', 1)] });
   const before = machine.digest();

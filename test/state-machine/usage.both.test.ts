@@ -45,7 +45,7 @@ const jobs = (queue: string, state: string) => (at) => `balsa-queue/v1/${queue}/
 const under = (prefix: string) => (at) => `${prefix}${at}`;
 const shareIn = (note: string) => Number(/(\d+) %/.exec(note)?.[1]);
 
-test('the note of a full store names jobs by their state, with advice', (t) => {
+test('the usage hint of a full store names jobs by their state, and gives advice', (t) => {
   const expected = {
     failed:
       /^About 100 % .* failed jobs of the queue 'a\/b': .*remove a\/b --all-failed.*failedMax/,
@@ -100,7 +100,7 @@ soak('sizes that repeat in a cycle do not mislead the sample', (t) => {
   t.true(Math.abs(shareIn(note) - 49) <= 8, note);
 });
 
-test('what is small beside the limit is not blamed, even if nothing else is stored', (t) => {
+test('data that is small relative to the limit is not blamed, even if nothing else is stored', (t) => {
   const store = new Filled([jobs('q', 'failed'), 1, 10]);
 
   t.is(store.note(1_000), '');
@@ -114,7 +114,7 @@ test('at the limit on keys, their number counts', (t) => {
   t.regex(store.note(2 ** 30), /^About 90 % .* failed jobs(?!.*big)/);
 });
 
-test('a note shows only a first segment, and only text', (t) => {
+test('a usage hint shows only the first segment of a key, and only if it is text', (t) => {
   const noteOn = (keyOf) => new Filled([keyOf, 10, 100]).note();
   const binary = (at) => Buffer.from(`\xff\xfe/${at}`, 'latin1');
 
@@ -126,7 +126,7 @@ test('a note shows only a first segment, and only text', (t) => {
   t.regex(noteOn(jobs('\x1b[2J', 'failed')), /failed jobs: .*remove NAME --all/);
 });
 
-test('a note follows deletes, and only the answer to a refusal has one', (t) => {
+test('a usage hint reflects deletes, and is included only in a rejection', (t) => {
   const store = new Filled([jobs('q', 'failed'), 50, 1_000], [under('a/'), 10, 100]);
   const { kept, sent } = store.write();
   t.deepEqual(sent.subarray(0, kept.length), kept);

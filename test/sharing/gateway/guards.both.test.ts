@@ -67,7 +67,7 @@ function readOf(key: string, { isPinned }: { isPinned: boolean }): Buffer {
 const toNode = { actor: 1, incarnation: 1, correlationId: 1 };
 
 sized(
-  'garbage gets a refusal or no answer, and hurts neither the nodes nor the data @slow',
+  'garbage input is rejected or ignored, and harms neither the nodes nor the data @slow',
   async (t) => {
     const machine = machineOf(t, { size: 1, syncPolicy: 'none' });
     const host = await machine.open();
@@ -108,28 +108,25 @@ sized(
   },
 );
 
-soak(
-  'another version, a frame that is too long and a hello without a name are refused',
-  async (t) => {
-    const machine = machineOf(t, { size: 1 });
-    await machine.open();
-    const refusalOf = async (raw: Raw): Promise<string> => {
-      await raw.closed;
-      return raw.notices.at(-1).error.code;
-    };
+soak('another version, an oversized frame and a hello without a name are rejected', async (t) => {
+  const machine = machineOf(t, { size: 1 });
+  await machine.open();
+  const refusalOf = async (raw: Raw): Promise<string> => {
+    await raw.closed;
+    return raw.notices.at(-1).error.code;
+  };
 
-    t.is(
-      await refusalOf(await greet(t, machine, { protocol: protocolVersion + 1 })),
-      'RAFT_WRONG_SERVER',
-    );
-    t.is(await refusalOf(await greet(t, machine, { owner: '../n1' })), 'RAFT_WRONG_SERVER');
-    const raw = await greet(t, machine);
-    raw.socket.write(Buffer.alloc(16, 0x7f));
-    t.is(await refusalOf(raw), 'RAFT_VALUE_TOO_LARGE');
-  },
-);
+  t.is(
+    await refusalOf(await greet(t, machine, { protocol: protocolVersion + 1 })),
+    'RAFT_WRONG_SERVER',
+  );
+  t.is(await refusalOf(await greet(t, machine, { owner: '../n1' })), 'RAFT_WRONG_SERVER');
+  const raw = await greet(t, machine);
+  raw.socket.write(Buffer.alloc(16, 0x7f));
+  t.is(await refusalOf(raw), 'RAFT_VALUE_TOO_LARGE');
+});
 
-soak('a client refuses a host that speaks another protocol', async (t) => {
+soak('a client rejects a host that uses another protocol', async (t) => {
   const machine = machineOf(t, { size: 1 });
   await (await machine.open()).close();
   const folder = new SocketFolder([join(machine.dataDir, '.sockets')]);
@@ -153,7 +150,7 @@ soak('a client refuses a host that speaks another protocol', async (t) => {
 for (const isPinned of [false, true]) {
   const from = isPinned ? 'a node' : 'memory';
   soak(
-    `a client that reads no answers from ${from} is not read, and gets them later`,
+    `the host stops reading from a client that reads no responses from ${from}, and sends them later`,
     async (t) => {
       const machine = machineOf(t, { size: 1 });
       const host = await machine.fork();
@@ -195,24 +192,27 @@ soak('connections that hold too much memory together are closed', async (t) => {
   t.is(await guest.increment('n'), 1);
 });
 
-soak('500 stores work at once, leave nothing behind, and beyond 1,024 are refused', async (t) => {
-  const machine = machineOf(t, { size: 1, syncPolicy: 'none' });
-  await machine.fork();
-  const stores = await Promise.all(Array.from({ length: 500 }, () => machine.open()));
+soak(
+  '500 stores work concurrently and leave nothing behind, and any beyond 1,024 are rejected',
+  async (t) => {
+    const machine = machineOf(t, { size: 1, syncPolicy: 'none' });
+    await machine.fork();
+    const stores = await Promise.all(Array.from({ length: 500 }, () => machine.open()));
 
-  const counts = stores.map(async (store) => {
-    await using _ = await store.lock('turn');
-    const count = ((await store.get('n')) ?? 0) + 1;
-    await store.set('n', count);
-    return count;
-  });
+    const counts = stores.map(async (store) => {
+      await using _ = await store.lock('turn');
+      const count = ((await store.get('n')) ?? 0) + 1;
+      await store.set('n', count);
+      return count;
+    });
 
-  t.is(new Set(await Promise.all(counts)).size, 500);
-  const others = [];
-  while (others.length < 523) others.push(await greet(t, machine));
-  await t.throwsAsync(machine.open(), { code: 'RAFT_OVERLOADED' });
-  await Promise.all(stores.map((store) => store.close()));
-  // The gateway, the sign of life of the host, and the file and the socket of its claim.
-  t.is(readdirSync(join(machine.dataDir, '.sockets')).length, 4);
-  t.is(await (await machine.open()).get('n'), 500);
-});
+    t.is(new Set(await Promise.all(counts)).size, 500);
+    const others = [];
+    while (others.length < 523) others.push(await greet(t, machine));
+    await t.throwsAsync(machine.open(), { code: 'RAFT_OVERLOADED' });
+    await Promise.all(stores.map((store) => store.close()));
+    // The gateway, the sign of life of the host, and the file and the socket of its claim.
+    t.is(readdirSync(join(machine.dataDir, '.sockets')).length, 4);
+    t.is(await (await machine.open()).get('n'), 500);
+  },
+);

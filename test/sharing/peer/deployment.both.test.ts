@@ -107,24 +107,27 @@ soak(
   },
 );
 
-test.serial('a copy for a reader locks nothing, and is refused after a change @slow', async (t) => {
-  const { dataDir, open } = machineOf(t, { size: 1, threads: 0 });
-  const n1 = join(dataDir, 'n1');
-  await (await open()).close();
+test.serial(
+  'a copy for a reader takes no lock, and is rejected if the files change @slow',
+  async (t) => {
+    const { dataDir, open } = machineOf(t, { size: 1, threads: 0 });
+    const n1 = join(dataDir, 'n1');
+    await (await open()).close();
 
-  await using _copy = await copyAtRest({ n1 });
-  const store = await open();
-  await t.throwsAsync(copyAtRest({ n1 }), { code: 'RAFT_STORAGE_LOCKED' });
-  await store.close();
+    await using _copy = await copyAtRest({ n1 });
+    const store = await open();
+    await t.throwsAsync(copyAtRest({ n1 }), { code: 'RAFT_STORAGE_LOCKED' });
+    await store.close();
 
-  // The list of nodes is read before the copy, for it, and after it.
-  let reads = 0;
-  const changing = {
-    get n1() {
-      reads += 1;
-      if (reads === 2) writeFileSync(join(n1, 'late.wal'), '');
-      return n1;
-    },
-  };
-  await t.throwsAsync(copyAtRest(changing), { code: 'RAFT_STORAGE_LOCKED' });
-});
+    // The list of nodes is read before the copy, for it, and after it.
+    let reads = 0;
+    const changing = {
+      get n1() {
+        reads += 1;
+        if (reads === 2) writeFileSync(join(n1, 'late.wal'), '');
+        return n1;
+      },
+    };
+    await t.throwsAsync(copyAtRest(changing), { code: 'RAFT_STORAGE_LOCKED' });
+  },
+);

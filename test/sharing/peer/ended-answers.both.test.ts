@@ -27,37 +27,43 @@ const ends = {
 
 for (const [how, end] of Object.entries(ends)) {
   for (const who of ['guest', 'host']) {
-    soak(`a ${who} that ${how} leaves no answer, and a frozen guest keeps its own`, async (t) => {
-      const machine = machineOf(t, { size: 1 });
-      const host = who === 'host' ? await machine.fork() : undefined;
-      const store = await machine.open();
-      const [ending, frozen] = [host ?? (await machine.fork()), await machine.fork()];
-      for (const one of [ending, frozen]) await one.run(leaveAnswer);
-      frozen.child.kill('SIGSTOP');
-      t.is(await keptAnswers(machine), 2);
+    soak(
+      `a ${who} that ${how} leaves no stored response, and a frozen client process keeps its own`,
+      async (t) => {
+        const machine = machineOf(t, { size: 1 });
+        const host = who === 'host' ? await machine.fork() : undefined;
+        const store = await machine.open();
+        const [ending, frozen] = [host ?? (await machine.fork()), await machine.fork()];
+        for (const one of [ending, frozen]) await one.run(leaveAnswer);
+        frozen.child.kill('SIGSTOP');
+        t.is(await keptAnswers(machine), 2);
 
-      await end(ending);
-      await until(async () => store.isHost && (await keptAnswers(machine)) < 2);
+        await end(ending);
+        await until(async () => store.isHost && (await keptAnswers(machine)) < 2);
 
-      await store.set('later', 1);
-      t.is(await keptAnswers(machine), 1);
-    });
+        await store.set('later', 1);
+        t.is(await keptAnswers(machine), 1);
+      },
+    );
   }
 
-  soak(`the only process of a store ${how}, and the next start frees its answers`, async (t) => {
-    const machine = machineOf(t);
-    const first = await machine.fork();
-    await first.run(leaveAnswer);
+  soak(
+    `the only process of a store ${how}, and the next start frees its stored responses`,
+    async (t) => {
+      const machine = machineOf(t);
+      const first = await machine.fork();
+      await first.run(leaveAnswer);
 
-    await end(first);
-    const store = await machine.open();
+      await end(first);
+      const store = await machine.open();
 
-    t.true(await until(async () => store.isHost && (await keptAnswers(machine)) === 0));
-  });
+      t.true(await until(async () => store.isHost && (await keptAnswers(machine)) === 0));
+    },
+  );
 }
 
 test.serial(
-  'neither a restart nor a restore keeps the answers of the earlier run @slow',
+  'neither a restart nor a restore keeps the stored responses of the earlier run @slow',
   async (t) => {
     const [shared, plain] = [machineOf(t, { size: 1, threads: 0 }), machineOf(t)];
     const options = { size: 1, threads: 0, dataDir: plain.dataDir };

@@ -69,15 +69,18 @@ test.serial('a watch fails when its store was replaced by a backup', async (t) =
   await t.throwsAsync(next, { code: 'RAFT_STORAGE_LOST' });
 });
 
-test.serial('a watch goes on after a takeover, and a later start is checked', async (t) => {
-  const { machine, next } = await frozenWatcher(t);
-  const host = await machine.open();
-  const { revision } = await host.set('a', 21);
-  const late = await machine.fork();
-  const first = (since: number): Promise<unknown> =>
-    late.run(async (store, _, since) => (await store.watch('a', { since }).next()).value, since);
+test.serial(
+  "a watch continues after a host failover, and a later watch's start revision is validated",
+  async (t) => {
+    const { machine, next } = await frozenWatcher(t);
+    const host = await machine.open();
+    const { revision } = await host.set('a', 21);
+    const late = await machine.fork();
+    const first = (since: number): Promise<unknown> =>
+      late.run(async (store, _, since) => (await store.watch('a', { since }).next()).value, since);
 
-  t.like(await first(revision - 1), { revision });
-  t.like(await next(), { revision });
-  await t.throwsAsync(first(revision + 1), { code: 'RAFT_INVALID_OPTION' });
-});
+    t.like(await first(revision - 1), { revision });
+    t.like(await next(), { revision });
+    await t.throwsAsync(first(revision + 1), { code: 'RAFT_INVALID_OPTION' });
+  },
+);

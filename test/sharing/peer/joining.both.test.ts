@@ -12,7 +12,7 @@ import { pretend } from '../../support/pretence.js';
 import { soak, test } from '../../support/soak.js';
 import { machineOf } from './puppet.js';
 
-test.serial('a second call joins, and is refused if an option differs', async (t) => {
+test.serial('a second call joins the store, and is rejected if an option differs', async (t) => {
   const machine = machineOf(t, { size: 1, codec: 'json' });
   const host = await machine.open();
   const guest = await machine.open({ size: undefined, codec: undefined });
@@ -51,7 +51,7 @@ test.serial('shared and private do not mix, and both errors name the option @slo
   await t.throwsAsync(machine.open({ shared: false }), refusal);
 });
 
-test.serial('options that cannot be shared are refused, and nothing is made', async (t) => {
+test.serial('options that cannot be shared are rejected, and nothing is created', async (t) => {
   const { dataDir, open } = machineOf(t);
   const wrong = [
     () => openStore({ shared: true }),
@@ -75,7 +75,7 @@ soak('a start that fails leaves no directory', async (t) => {
   t.false(existsSync(dataDir));
 });
 
-soak('processes that start at once on a new directory have one host', async (t) => {
+soak('processes that start concurrently on a new directory have exactly one host', async (t) => {
   const machine = machineOf(t);
 
   const puppets = await Promise.all(Array.from({ length: 8 }, () => machine.fork()));
@@ -116,7 +116,7 @@ soak('nodes on several disks are shared, too', async (t) => {
   t.is(await guest.get('a', { node: 'n1' }), 2);
 });
 
-soak('custom machines serve all processes, also after a takeover', async (t) => {
+soak('custom state machines serve all processes, even after a host failover', async (t) => {
   const pile = new URL('../../cluster/fixtures/pile-machine.js', import.meta.url);
   const machine = machineOf(t, { machines: { pile } });
   const host = await machine.fork();
@@ -143,21 +143,24 @@ soak('a process that exits without a close leaves a directory that can be copied
   t.is((await store.lock('a', { timeoutMs: 60_000 })).name, 'a');
 });
 
-soak('a store whose data was replaced says so, and founds no other', async (t) => {
-  const machine = machineOf(t, { size: 1 });
-  const host = await machine.fork();
-  const guest = await machine.fork({ requestTimeoutMs: 2_000 });
-  guest.child.kill('SIGSTOP');
-  await host.kill();
-  rmSync(machine.dataDir, { recursive: true });
-  const other = await machine.open();
-  guest.child.kill('SIGCONT');
+soak(
+  'a store whose data was replaced reports it, and does not bootstrap a new cluster',
+  async (t) => {
+    const machine = machineOf(t, { size: 1 });
+    const host = await machine.fork();
+    const guest = await machine.fork({ requestTimeoutMs: 2_000 });
+    guest.child.kill('SIGSTOP');
+    await host.kill();
+    rmSync(machine.dataDir, { recursive: true });
+    const other = await machine.open();
+    guest.child.kill('SIGCONT');
 
-  const writing = guest.run((store) => store.set('a', 1, { timeoutMs: 60_000 }));
+    const writing = guest.run((store) => store.set('a', 1, { timeoutMs: 60_000 }));
 
-  await t.throwsAsync(writing, { code: 'RAFT_STORAGE_LOST', message: /removed or replaced/ });
-  t.is(await other.get('a'), undefined);
-});
+    await t.throwsAsync(writing, { code: 'RAFT_STORAGE_LOST', message: /removed or replaced/ });
+    t.is(await other.get('a'), undefined);
+  },
+);
 
 soak('a cluster that is not shared warns once in a worker of node:cluster', async (t) => {
   const { dataDir } = machineOf(t);

@@ -150,24 +150,27 @@ test.serial('a start removes a folder that has only a dead claim, and no other',
   t.true(fs.existsSync(lock.file));
 });
 
-test.serial('the roster leads to the folder of a removed node until that is gone', async (t) => {
-  const dataDir = dataDirOf(t);
-  const elsewhere = `${dataDir}-elsewhere`;
-  await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
-  const node = await cluster.addNode('far', { dataDir: elsewhere });
-  let [isRemoving, wasForgotten] = [true, false];
+test.serial(
+  "the membership record lists a removed node's directory until it has been deleted",
+  async (t) => {
+    const dataDir = dataDirOf(t);
+    const elsewhere = `${dataDir}-elsewhere`;
+    await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
+    const node = await cluster.addNode('far', { dataDir: elsewhere });
+    let [isRemoving, wasForgotten] = [true, false];
 
-  const removal = cluster.removeNode(node).finally(() => {
-    isRemoving = false;
-  });
-  // Each step of the removal waits for a turn of the event loop.
-  while (isRemoving) {
-    const roster = fs.readFileSync(join(dataDir, 'n1', 'members.json'), 'utf8');
-    wasForgotten ||= fs.existsSync(elsewhere) && !roster.includes(elsewhere);
-    await setImmediate();
-  }
-  await removal;
+    const removal = cluster.removeNode(node).finally(() => {
+      isRemoving = false;
+    });
+    // Each step of the removal waits for a turn of the event loop.
+    while (isRemoving) {
+      const roster = fs.readFileSync(join(dataDir, 'n1', 'members.json'), 'utf8');
+      wasForgotten ||= fs.existsSync(elsewhere) && !roster.includes(elsewhere);
+      await setImmediate();
+    }
+    await removal;
 
-  t.false(wasForgotten);
-  t.false(fs.existsSync(elsewhere));
-});
+    t.false(wasForgotten);
+    t.false(fs.existsSync(elsewhere));
+  },
+);

@@ -50,22 +50,25 @@ for (const [how, end] of Object.entries(ends)) {
   });
 }
 
-soak('the locks of a dead process end at once, though its child lives', async (t) => {
-  const machine = machineOf(t, { size: 1 });
-  const host = await machine.open();
-  const guest = await machine.fork();
-  const pid = await guest.run(async (store, _, ttlMs) => {
-    await store.lock('a', { ttlMs });
-    return process.getBuiltinModule('node:child_process').spawn('sleep', ['600']).pid;
-  }, hourMs);
-  t.teardown(() => process.kill(pid));
+soak(
+  'the locks of a dead process are released immediately, even if its child is still alive',
+  async (t) => {
+    const machine = machineOf(t, { size: 1 });
+    const host = await machine.open();
+    const guest = await machine.fork();
+    const pid = await guest.run(async (store, _, ttlMs) => {
+      await store.lock('a', { ttlMs });
+      return process.getBuiltinModule('node:child_process').spawn('sleep', ['600']).pid;
+    }, hourMs);
+    t.teardown(() => process.kill(pid));
 
-  await guest.kill();
+    await guest.kill();
 
-  t.is((await host.lock('a', { timeoutMs: 60_000 })).name, 'a');
-  const names = () => readdirSync(join(machine.dataDir, '.sockets'));
-  await until(() => names().filter((name) => name.startsWith('@')).length === 1);
-});
+    t.is((await host.lock('a', { timeoutMs: 60_000 })).name, 'a');
+    const names = () => readdirSync(join(machine.dataDir, '.sockets'));
+    await until(() => names().filter((name) => name.startsWith('@')).length === 1);
+  },
+);
 
 soak('after all processes have died, the first read finds none of their leases', async (t) => {
   // A leader waits two election timeouts for the gateway, and a test must not depend on that.
@@ -81,7 +84,7 @@ soak('after all processes have died, the first read finds none of their leases',
   t.is(await store.get('a'), undefined);
 });
 
-soak('a frozen process keeps its lock and its watch through a takeover', async (t) => {
+soak('a frozen process keeps its lock and its watch across a host failover', async (t) => {
   const machine = machineOf(t, { size: 1, historyBytes: 0 });
   const host = await machine.fork();
   const [frozen, store] = [await machine.fork(), await machine.open()];
@@ -112,7 +115,7 @@ soak('a frozen process keeps its lock and its watch through a takeover', async (
 });
 
 soak(
-  'a process whose sign was removed loses its lock after its ttlMs, and hears of it',
+  'a process whose liveness socket was removed loses its lock after its ttlMs, and is notified',
   async (t) => {
     const machine = machineOf(t, { size: 1 });
     const host = await machine.fork();
@@ -175,23 +178,26 @@ soak('a host whose thread is blocked serves the others, and lets new ones in', a
   t.deepEqual(await all(other.keys({})), ['a']);
 });
 
-soak('answers count that came while the thread was busy beyond their time limit', async (t) => {
-  const machine = machineOf(t, { size: 1 });
-  await machine.open();
-  const guest = await machine.fork();
+soak(
+  'responses that arrived while the thread was busy past their timeout are accepted',
+  async (t) => {
+    const machine = machineOf(t, { size: 1 });
+    await machine.open();
+    const guest = await machine.fork();
 
-  const value = await guest.run(async (store) => {
-    await store.set('a', 1);
-    const reading = store.get('a', { timeoutMs: 100 });
-    await new Promise((resolve) => process.nextTick(resolve));
-    for (const endMs = Date.now() + 3_000; Date.now() < endMs; );
-    return await reading;
-  });
+    const value = await guest.run(async (store) => {
+      await store.set('a', 1);
+      const reading = store.get('a', { timeoutMs: 100 });
+      await new Promise((resolve) => process.nextTick(resolve));
+      for (const endMs = Date.now() + 3_000; Date.now() < endMs; );
+      return await reading;
+    });
 
-  t.is(value, 1);
-});
+    t.is(value, 1);
+  },
+);
 
-soak('a watch begins at its call, though the host hears of it later', async (t) => {
+soak('a watch starts at the time of its call, although the host receives it later', async (t) => {
   const machine = machineOf(t, { size: 1 });
   const first = await machine.fork();
   const guest = await machine.open();

@@ -120,7 +120,7 @@ test('a writer does not touch bytes that its socket still has to send', (t) => {
   t.is(rooms, 1);
 });
 
-test('a notice is an object with a kind, and another version or cluster is refused', (t) => {
+test('a notice must be an object with a kind, and another version or cluster is rejected', (t) => {
   for (const text of ['', '{', 'null', '[]', '{"kind":1}']) {
     const bytes = Buffer.from(text);
     t.throws(() => readNotice({ bytes, start: 0, end: bytes.length }), {

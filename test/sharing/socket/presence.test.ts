@@ -5,7 +5,7 @@ import { mergeHosts, takeoversOf } from '../../../src/sharing/socket/presence.js
 const run = (pid: number) => ({ pid, name: 'shop', since: 1_000 * pid });
 const host = (pid: number, facts = {}) => ({ ...run(pid), ...facts });
 
-test('a takeover has its cause, and lasts from the first loss until the new host is ready', (t) => {
+test('a host failover records its cause, and lasts from the first loss until the new host is ready', (t) => {
   const hosts = [
     host(1, { followsCrash: false, lostAt: 1_900 }),
     host(2, { followsCrash: false, readyAt: 2_150, lostAt: 2_990 }),

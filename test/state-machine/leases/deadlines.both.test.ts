@@ -17,7 +17,7 @@ function started(): StateMachine {
 }
 
 sized(
-  'a key ends exactly at its deadline, whatever leaders, runs and snapshots come @slow',
+  'a key expires exactly at its expiry time, across any leaders, runs and snapshots @slow',
   (t) => {
     const key = fc.constantFrom('a', 'b', 'c', 'd');
     const kind = fc.constantFrom('set', 'set', 'plain', 'add', 'delete', 'term', 'run', 'snapshot');
@@ -115,7 +115,7 @@ test('a key of data format 2 gets its whole time once more, and never again', (t
   t.is(machine.leases.size, 0);
 });
 
-test('a named write is not done again after a start with a calendar that is years ahead', (t) => {
+test('an idempotent write is not reapplied after a start with a wall clock that is years ahead', (t) => {
   const machine = started();
   apply(machine, 2, { commands: [{ kind: 'register', key: 'import', args: [] }] });
   const add = { kind: 'increment', key: 'paid', value: 1 } as const;

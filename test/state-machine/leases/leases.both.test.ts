@@ -72,7 +72,7 @@ for (const power of [31, 32]) {
   });
 }
 
-test('a clock that is behind prolongs nothing, and one that jumps ends nothing early', (t) => {
+test('a clock that is behind extends nothing, and one that jumps expires nothing early', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [forMs('a', 100)], timeMs: 1000 });
 
@@ -103,7 +103,7 @@ test('a lease of a thread has no end until somebody else renews it', (t) => {
   t.like(apply(machine, 6, { commands: [under('a', 1)] }), [{ outcome: 'lease-ended' }]);
 });
 
-soak('of thousands of leases each ends in its time, on a restored replica as well', (t) => {
+soak('each of thousands of leases expires on time, on a restored replica as well', (t) => {
   const prng = new Prng('leases');
   const times = Array.from({ length: 5000 }, () => prng.int(1, 1000));
   const machine = new StateMachine();
@@ -142,7 +142,7 @@ soak('a key that is set for a day, again and again, needs the memory of one leas
   t.is(leases.nextEndMs, 86_600_000);
 });
 
-test('a session ends by the same time, and its repeats are not applied', (t) => {
+test('a session expires by the same clock as leases, and its retries are not applied', (t) => {
   const machine = new StateMachine({ sessionTtlMs: 100 });
   apply(machine, 1, { commands: [{ kind: 'register', key: 'worker' }], timeMs: 0 });
   const write = { clientId: 1, firstSerial: 1, commands: [set('k', 1)] };

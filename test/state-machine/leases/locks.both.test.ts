@@ -22,7 +22,7 @@ interface Place {
   readonly token: number;
 }
 
-sized('the lines are those of a plain list, and each new holder is told once @slow', (t) => {
+sized('lock wait queues match a plain list, and each new holder is notified once @slow', (t) => {
   const kind = fc.constantFrom('lock', 'lock', 'lock', 'release', 'break', 'leave', 'snapshot');
   const step = fc.tuple(kind, fc.constantFrom('a', 'b'), fc.constantFrom('x', 'y'), fc.nat(4));
   const property = fc.property(fc.array(step, { size: 'large' }), (steps) => {
@@ -78,7 +78,7 @@ test('a token is above that of a lock that data format 2 kept in a key', (t) => 
   t.like(joined?.result, { token: (old?.revision ?? 0) + 1, state: localLeaseState.held });
 });
 
-test('in a new run the old waiters are gone, and the old holder ends after its time', (t) => {
+test("in a new run, the old waiters are gone and the old holder's lock expires after its TTL", (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [clock('first'), lock('l', 'x', 1), lock('l', 'y', 1)] });
 

@@ -22,7 +22,7 @@ function movesOf(time: StoreTime, deed: () => void): number[] {
   return read().map((ms, at) => ms - (before[at] ?? 0));
 }
 
-test('a correction moves only the calendar, and is not counted again by the next run', (t) => {
+test('a correction moves only the wall clock, and is not counted again by the next run', (t) => {
   const time = running();
   const offsetMs = epochMs + dayMs;
 
@@ -52,7 +52,7 @@ test('sessions count only as much of a pause as the machine was switched on', (t
   }
 });
 
-test('a run whose calendar is behind goes on where the last one ended', (t) => {
+test('a run whose wall clock is behind continues from where the last run ended', (t) => {
   const time = running();
 
   const next = { run: 'second', clockMs: 5_000, offsetMs: epochMs - dayMs };
@@ -66,7 +66,7 @@ test('a run whose calendar is behind goes on where the last one ended', (t) => {
   );
 });
 
-test('a calendar that was set back a little is met again at half speed', (t) => {
+test('after the wall clock is set back a little, time runs at half speed until it matches again', (t) => {
   const time = running();
   time.correctWallClock(epochMs - 400);
 

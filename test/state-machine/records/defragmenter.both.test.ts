@@ -68,7 +68,7 @@ soak('a move changes nothing that can be seen, and a partial snapshot survives i
   t.true(Buffer.concat(pieces).equals(before));
 });
 
-test('a reader that is copying a value notices that it has moved @slow', (t) => {
+test('a reader that is copying a value detects that the value has moved @slow', (t) => {
   const { machine, memory, write } = withGaps();
   const reader = new StoreReader([memory]);
   const bytes = Buffer.from('key1990');

@@ -162,7 +162,7 @@ test('a copy at any step of the installation of a snapshot is right, or does not
   t.deepEqual(new Set(copies), new Set([1, 'outdated']));
 });
 
-test('the past is read from the oldest revision that a node would answer up to the present', (t) => {
+test('history is readable from the oldest revision that a node would serve up to the present', (t) => {
   const nodes = threeNodes();
   const [{ machine }] = nodes;
   const reader = new StoreReader(memoriesOf(nodes));

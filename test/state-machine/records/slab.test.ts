@@ -54,6 +54,6 @@ test('the memory of many small records is used again for large ones', (t) => {
   t.is(pages.shared.byteLength, byteLength);
 });
 
-test('a memory without room refuses with a code', (t) => {
+test('an allocation in full memory fails with an error code', (t) => {
   t.throws(() => create().slab.allocate(2 ** 28), { code: 'RAFT_OVERLOADED' });
 });

@@ -98,7 +98,7 @@ test('neither a client nor a log of an earlier release gets a deferral', (t) => 
   }
 });
 
-test('above 64 MiB in all, only long answers wait, and only a silent client loses some @slow', (t) => {
+test('above 64 MiB in total, only long responses are deferred, and only a silent client loses any @slow', (t) => {
   const nodes = new Nodes(Array(8).fill(''));
   nodes.send(7, 1, adding);
   for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
@@ -118,7 +118,7 @@ test('above 64 MiB in all, only long answers wait, and only a silent client lose
   t.is(nodes.machine.entries().get('sum'), 3);
 });
 
-test('clients that die in a burst leave room for the answers of others, up to 128 MiB @slow', (t) => {
+test('clients that die in a burst leave space for the responses of others, up to 128 MiB @slow', (t) => {
   const nodes = new Nodes(Array(23).fill(''));
   for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
 
@@ -130,7 +130,7 @@ test('clients that die in a burst leave room for the answers of others, up to 12
   t.is(nodes.send(23, 1, failing(1)), 'mismatch');
 });
 
-test('a silent client keeps its answers if those of the others make up the 64 MiB @slow', (t) => {
+test('a silent client keeps its responses if those of other clients make up the 64 MiB @slow', (t) => {
   const nodes = new Nodes(Array(6).fill(''));
   nodes.send(1, 1, failing(26));
   nodes.nowMs = 3_600_000;
@@ -140,7 +140,7 @@ test('a silent client keeps its answers if those of the others make up the 64 Mi
   t.is(nodes.send(1, 1, failing(26)), 'mismatch');
 });
 
-test('an empty batch confirms answers, and so makes room for other clients @slow', (t) => {
+test('an empty batch acknowledges responses, which frees space for other clients @slow', (t) => {
   const nodes = new Nodes(Array(6).fill(''));
   for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
 
@@ -150,7 +150,7 @@ test('an empty batch confirms answers, and so makes room for other clients @slow
 });
 
 for (const name of ['', 'import']) {
-  test(`a session that cannot be deferred loses its own oldest answers only (name: '${name}') @slow`, (t) => {
+  test(`a session that cannot be deferred loses only its own oldest responses (name: '${name}') @slow`, (t) => {
     const nodes = new Nodes([name && 'other', name]);
     const old = { isOld: true, lowestSerial: 0 };
     nodes.send(1, 1, adding, old);
@@ -164,7 +164,7 @@ for (const name of ['', 'import']) {
   });
 }
 
-test('a session that loses its answers keeps its deferrals, so no later batch overtakes', (t) => {
+test('a session that loses its responses keeps its deferrals, so no later batch overtakes them', (t) => {
   const session = new Session({ clientId: 1, name: '', usedAtMs: 0 });
   const writer = new AnswerWriter();
   for (const [at, code] of [outcome.done, outcome.deferred].entries()) {

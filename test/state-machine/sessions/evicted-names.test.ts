@@ -39,7 +39,7 @@ class Shop {
   }
 }
 
-test('an evicted session refuses the numbers it has seen, however often it is evicted', (t) => {
+test('an evicted session rejects the serial numbers it has seen, however often it is evicted', (t) => {
   const shop = new Shop();
   shop.write('ann', 5);
 
@@ -74,7 +74,7 @@ test('a name is forgotten sessionTtlMs after its last use, and not before', (t) 
   t.is(shop.paid, 3);
 });
 
-test('a full table refuses new names, serves known ones, and empties with time', (t) => {
+test('a full session table rejects new names, serves known ones, and empties over time', (t) => {
   const shop = new Shop({ evictedNamesMax: 3 });
   for (const name of 'abcde') shop.write(name);
   const full = snapshotOf(shop.machine).length;

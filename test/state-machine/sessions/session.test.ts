@@ -9,7 +9,7 @@ import type { StoreLimits } from '../../../src/state-machine/settings.js';
 const windowMax = 8;
 const answer = Uint8Array.of(1);
 
-test('an answer is kept until its client has it, whatever batches come in whatever order', (t) => {
+test('a response is kept until its client has it, whatever batches arrive in whatever order', (t) => {
   const step = fc.record({
     firstSerial: fc.oneof(fc.integer({ min: 1, max: 40 }), fc.integer({ min: 1, max: 2_000 })),
     count: fc.oneof(fc.nat({ max: 6 }), fc.nat({ max: 70 })),
@@ -42,7 +42,7 @@ test('a batch longer than the window does not push itself out', (t) => {
   t.is(session.floor, 1);
 });
 
-test('only one answer is kept for a client that has no other call under way', (t) => {
+test('only one response is kept for a client that has no other call in flight', (t) => {
   const session = new Session({ clientId: 1, name: '', usedAtMs: 0 });
   for (let serial = 1; serial <= 10_000; serial++) {
     session.open({ firstSerial: serial, count: 1, lowestSerial: serial }, 8_192);
@@ -99,7 +99,7 @@ test('whoever registers with a name again continues its session, and nobody else
   t.not(table.register('', 0).clientId, table.register('', 0).clientId);
 });
 
-test('a session ends after its time without a batch, and its name is free again', (t) => {
+test('a session expires after its TTL without a batch, and its name becomes available again', (t) => {
   const table = tableOf(0, { sessionTtlMs: 100 });
   table.register('idle', 0);
   const busy = table.register('busy', 0);
@@ -129,7 +129,7 @@ test('a full table does not forget the session that is asked for by its name', (
   t.deepEqual(idsOf(table), [2, 1]);
 });
 
-test('under earlier rules, answers of more than 64 MiB cost the least recently used sessions', (t) => {
+test('under earlier rules, more than 64 MiB of responses evicts the least recently used sessions', (t) => {
   const table = tableOf(3, {});
   const large = new Uint8Array(2 ** 24);
   const write = (clientId: number, firstSerial: number): void => {
@@ -160,7 +160,7 @@ test('clients without a name push out no session that has one @slow', (t) => {
   t.is(table.open(clientId, batch, 0), undefined, 'the others with a name do');
 });
 
-test('the limits of the table are whole numbers above 0', (t) => {
+test('the limits of the session table must be positive integers', (t) => {
   for (const bad of [0, -1, 1.5, Number.NaN]) {
     const sessions = t.throws(() => new SessionTable({ sessionsMax: bad }));
     const window = t.throws(() => new SessionTable({ serialWindowMax: bad }));
