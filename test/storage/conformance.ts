@@ -394,7 +394,7 @@ function testIncarnations(fact: Fact): void {
 }
 
 function testLimits(name: string, create: CreatePlace): void {
-  test(`${name}: a full log refuses the whole append, and trimming makes room`, (t) => {
+  test(`${name}: a full log rejects the whole append, and trimming frees space`, (t) => {
     const place = create(tight);
     const storage = place.open();
     let last = 0;
@@ -413,7 +413,7 @@ function testLimits(name: string, create: CreatePlace): void {
     t.is(place.open().log.lastIndex, last + 1);
   });
 
-  test(`${name}: what an append replaces makes room for it`, (t) => {
+  test(`${name}: an append can use the space of the entries that it replaces`, (t) => {
     const storage = create(tight).open();
     let last = 0;
     while (storage.append([makeEntry(last + 1, 1, 40)]) === 'ok') last++;
@@ -436,7 +436,7 @@ function testLimits(name: string, create: CreatePlace): void {
     t.is(storage.log.termAt(last), 2);
   });
 
-  test(`${name}: a snapshot that is too large is refused, and the old one stays`, (t) => {
+  test(`${name}: an oversized snapshot is rejected, and the old one is kept`, (t) => {
     const place = create(tight);
     const storage = place.open();
     saveSnapshot(storage, { index: 1, term: 1, bytes: Uint8Array.of(9) });

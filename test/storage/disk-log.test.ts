@@ -62,7 +62,7 @@ test('an entry stays in memory until the file system has it', (t) => {
   t.deepEqual(wrongEntries(storage), []);
 });
 
-test('an old entry that the disk has damaged is never handed out, and ends the storage', (t) => {
+test('an old entry that is corrupt on disk is never returned, and makes the storage fail', (t) => {
   const { storage, disk } = opened();
   append(storage, 200);
   const path = segmentPath(directory, 1);
@@ -75,7 +75,7 @@ test('an old entry that the disk has damaged is never handed out, and ends the s
   t.throws(() => storage.append([entryAt(201)]), { is: error });
 });
 
-test('an old entry whose segment was removed ends the storage as lost', (t) => {
+test('an old entry whose segment was removed makes the storage fail as lost', (t) => {
   const { storage, disk } = opened();
   append(storage, 200);
 
@@ -84,7 +84,7 @@ test('an old entry whose segment was removed ends the storage as lost', (t) => {
   t.throws(() => storage.log.payload(1), { code: 'RAFT_STORAGE_LOST' });
 });
 
-test('the log grows with its snapshot only if it may, and keeps that room after a start', (t) => {
+test('the log grows with its snapshot only if allowed to, and keeps that capacity after a restart', (t) => {
   const rooms = [true, false].map((logGrows) => {
     const { storage, open } = opened({ logGrows });
     saveSnapshot(storage, { index: 1, term: 1, bytes: new Uint8Array(2 ** 20) });

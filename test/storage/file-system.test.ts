@@ -57,7 +57,7 @@ onLinux('a file that is made takes the place of a link, and does not follow it',
   t.deepEqual(readdirSync(directory).sort(), ['next.wal', 'victim']);
 });
 
-onLinux('a FIFO or a device in the place of a file is refused, and keeps nobody waiting', (t) => {
+onLinux('a FIFO or a device in place of a file is rejected without blocking', (t) => {
   const fifo = join(directoryOf(t), 'fifo');
   execFileSync('mkfifo', [fifo]);
 

@@ -52,7 +52,7 @@ testConformance('file', (limits) => {
   };
 });
 
-test('a sync notices removed files, also right after the upkeep has looked', (t) => {
+test('a sync detects removed files, even right after a maintenance check', (t) => {
   const directory = join(root, 'removed');
   const storage = openFileStorage({ directory, directoryId: 7, nowMs: () => 1_000 });
   t.teardown(() => storage.abandon());

@@ -90,7 +90,7 @@ function entriesOfOneSegment(): number {
   return storage.log.lastIndex - 1;
 }
 
-test('a disk without room for the next segment ends a log only when it needs that room', (t) => {
+test('a disk without space for the next segment fails the log only when that space is needed', (t) => {
   const small = new SmallDisk();
   const storage = open(small);
   small.bytesMax = 1.5 * segmentBytes;
@@ -110,7 +110,7 @@ test('a disk without room for the next segment ends a log only when it needs tha
   t.is(open(small.disk).log.lastIndex, acknowledged);
 });
 
-test('a part of a segment that found no room takes none, and is made when there is some', (t) => {
+test('a segment that did not fit leaves no partial file, and is created once there is space', (t) => {
   const small = new SmallDisk();
   const storage = open(small);
   small.bytesMax = 1.5 * segmentBytes;
@@ -129,7 +129,7 @@ test('a part of a segment that found no room takes none, and is made when there 
   t.is(open(small.disk).log.lastIndex, 70);
 });
 
-test('a torn part of the next segment is no part of the log, however much of it is there', (t) => {
+test('a partially written next segment is not part of the log, however much of it exists', (t) => {
   const small = new SmallDisk();
   const storage = open(small);
   small.bytesMax = 1.5 * segmentBytes;
@@ -193,7 +193,7 @@ for (const [what, snapshotMebi] of [
   ['ballast', 4.75],
   ['spare segment', 6.5],
 ]) {
-  test(`the room that the ${what} gave up is kept for the snapshot, however long that takes`, (t) => {
+  test(`the space that the ${what} gave up is kept for the snapshot, however long that takes`, (t) => {
     const { fileSystem, storage, maintain } = openScarce(t);
     fileSystem.faults = { freeBytes: 4 * mebi };
     const bytes = new Uint8Array(snapshotMebi * mebi);
@@ -210,7 +210,7 @@ for (const [what, snapshotMebi] of [
   });
 }
 
-test('a snapshot from the leader that never ends keeps no spare segment from being made', (t) => {
+test('a snapshot from the leader that never finishes does not prevent creating a spare segment', (t) => {
   const { fileSystem, storage, maintain } = openScarce(t);
   fileSystem.faults = { freeBytes: 4 * mebi };
   storage.disk.makeSpace(6.5 * mebi);
@@ -221,7 +221,7 @@ test('a snapshot from the leader that never ends keeps no spare segment from bei
   t.true(fileSystem.exists(nextPath));
 });
 
-test('the log gets the room that it needs during a long snapshot', (t) => {
+test('the log gets the space that it needs during a long snapshot', (t) => {
   const { fileSystem, storage, maintain } = openScarce(t);
   fileSystem.faults = { freeBytes: 4 * mebi };
   storage.disk.makeSpace(6.5 * mebi);

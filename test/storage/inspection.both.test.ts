@@ -40,7 +40,7 @@ function nodeIn(root: string, nodeId: string, clusterId = 'abc'): string {
   return directory;
 }
 
-test('a log that rolls on and drops its oldest part while it is read is no damaged one @slow', (t) => {
+test('a log that rolls over and drops its oldest part while being read is not seen as corrupt @slow', (t) => {
   const directory = nodeIn(directoryOf(t), 'n1');
   const storage = openFileStorage({
     directory,

@@ -51,7 +51,7 @@ test('a payload never crosses a segment', (t) => {
   }
 });
 
-test('an entry longer than entryBytesMax is refused', (t) => {
+test('an entry longer than entryBytesMax is rejected', (t) => {
   const storage = openMemoryStorage(createMemory({ entryBytesMax: 100 }));
 
   t.throws(() => storage.append([makeEntry(1, 1, 101)]), { code: 'RAFT_BROKEN_INVARIANT' });
@@ -98,7 +98,7 @@ test('no two held entries share a row when indexes pass 2^32 (pitfall 44)', (t) 
   }
 });
 
-test('an id that does not fit the stored vote is refused', (t) => {
+test('an id that is too long for the stored vote is rejected', (t) => {
   const storage = openMemoryStorage(createMemory());
   storage.saveHardState({ currentTerm: 1, votedFor: 'n'.repeat(64) });
 
@@ -107,7 +107,7 @@ test('an id that does not fit the stored vote is refused', (t) => {
   t.is(storage.log.hardState.votedFor?.length, 64);
 });
 
-test('buffers that no storage wrote are refused', (t) => {
+test('buffers that were not written by a storage are rejected', (t) => {
   const create = (): ReturnType<typeof createMemory> => {
     const buffers = createMemory({ entriesMax: 8 });
     openMemoryStorage(buffers).append([makeEntry(1, 1), makeEntry(2, 2), makeEntry(3, 3)]);
@@ -155,7 +155,7 @@ for (const [option, value] of [
   ['segmentBytes', mebi + 4],
   ['segmentBytes', 256 * mebi],
 ] as const) {
-  test(`createMemory refuses ${option} ${value}`, (t) => {
+  test(`createMemory rejects ${option} ${value}`, (t) => {
     const error = t.throws(() => createMemory({ [option]: value }), {
       code: 'RAFT_INVALID_OPTION',
     });

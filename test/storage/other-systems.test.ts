@@ -132,13 +132,16 @@ test.serial('a new file waits for the name of a removed one, but not for a right
   t.is(refusals, 2);
 });
 
-test.serial('where open files block nothing, a refused renaming fails at once', (t) => {
-  const path = fileIn(directoryOf(t), 'file');
-  pretend(t, platformOf('linux'));
-  refuse(t, 'renameSync', 'EPERM', threeTimes());
+test.serial(
+  'on systems where open files do not block renames, a rejected rename fails immediately',
+  (t) => {
+    const path = fileIn(directoryOf(t), 'file');
+    pretend(t, platformOf('linux'));
+    refuse(t, 'renameSync', 'EPERM', threeTimes());
 
-  t.throws(() => nodeFileSystem.rename(path, `${path}2`), { code: 'EPERM' });
-});
+    t.throws(() => nodeFileSystem.rename(path, `${path}2`), { code: 'EPERM' });
+  },
+);
 
 test.serial('a claim that is lost during the wait for a held file stops the change', (t) => {
   const directory = directoryOf(t);
@@ -208,7 +211,7 @@ test.serial('a stat without a device loses no file, and joins no two disks', (t)
 });
 
 test.serial(
-  'nodes whose names differ only in case are refused where they would meet @slow',
+  'nodes whose names differ only in case are rejected if their directories would collide @slow',
   async (t) => {
     const dataDir = directoryOf(t);
     const options = { dataDir, nodes: ['a', 'A', 'b'], threads: 0 };

@@ -261,7 +261,7 @@ test('a damaged snapshot is replaced by the one before it and the log behind', (
   t.regex(error?.message ?? '', /snapshot, offset \d+: this piece of the snapshot is damaged/);
 });
 
-test('power lost around a vote leaves the old pair or the new one, and what was told (pitfalls 1, 2)', (t) => {
+test('power loss around a vote keeps the old or new term and vote, and any acknowledged one (pitfalls 1, 2)', (t) => {
   const disk = new SimulatedDisk();
   const storage = open(disk);
   storage.saveHardState({ currentTerm: 4, votedFor: 'n1' });

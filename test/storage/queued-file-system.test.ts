@@ -58,39 +58,42 @@ test('what was acknowledged is there after a kill at any moment, through segment
   }
 });
 
-test.serial('no call waits for the disk, and many syncs under way become one', async (t) => {
-  const { queue, storage } = openQueued(t);
-  await queue.settled();
-  const waits: string[] = [];
-  const originals = { fdatasyncSync: fs.fdatasyncSync, fsyncSync: fs.fsyncSync };
-  for (const name of ['fdatasyncSync', 'fsyncSync'] as const) {
-    Object.assign(fs, { [name]: () => waits.push(name) });
-  }
-  const pooled = fs.fdatasync;
-  let syncs = 0;
-  Object.assign(fs, {
-    fdatasync: (...args: Parameters<typeof pooled>) => {
-      syncs += 1;
-      pooled(...args);
-    },
-  });
-  syncBuiltinESMExports();
-  t.teardown(() => {
-    Object.assign(fs, { ...originals, fdatasync: pooled });
+test.serial(
+  'no call waits for the disk, and many pending syncs are coalesced into one',
+  async (t) => {
+    const { queue, storage } = openQueued(t);
+    await queue.settled();
+    const waits: string[] = [];
+    const originals = { fdatasyncSync: fs.fdatasyncSync, fsyncSync: fs.fsyncSync };
+    for (const name of ['fdatasyncSync', 'fsyncSync'] as const) {
+      Object.assign(fs, { [name]: () => waits.push(name) });
+    }
+    const pooled = fs.fdatasync;
+    let syncs = 0;
+    Object.assign(fs, {
+      fdatasync: (...args: Parameters<typeof pooled>) => {
+        syncs += 1;
+        pooled(...args);
+      },
+    });
     syncBuiltinESMExports();
-  });
+    t.teardown(() => {
+      Object.assign(fs, { ...originals, fdatasync: pooled });
+      syncBuiltinESMExports();
+    });
 
-  const durable = Array.from({ length: 10 }, (_, at) => {
-    storage.append([makeEntry(at + 1, 1)]);
-    return new Promise<void>((resolve) => storage.sync(resolve));
-  });
-  await Promise.all(durable);
+    const durable = Array.from({ length: 10 }, (_, at) => {
+      storage.append([makeEntry(at + 1, 1)]);
+      return new Promise<void>((resolve) => storage.sync(resolve));
+    });
+    await Promise.all(durable);
 
-  t.deepEqual(waits, []);
-  t.is(syncs, 2, 'the first one, and one for all that came meanwhile');
-  storage.close();
-  await queue.settled();
-});
+    t.deepEqual(waits, []);
+    t.is(syncs, 2, 'the first one, and one for all that came meanwhile');
+    storage.close();
+    await queue.settled();
+  },
+);
 
 test('whenDone reports an earlier error of the queue', async (t) => {
   const directory = directoryOf(t);
@@ -110,7 +113,7 @@ test('a sync that cannot begin leaves the queue free', (t) => {
   t.true(queue.isIdle);
 });
 
-test('a sync fails at once if the queue never opened its file', async (t) => {
+test('a sync fails immediately if the queue never opened its file', async (t) => {
   const directory = directoryOf(t);
   const queue = new QueuedFileSystem();
   queue.syncDirectory(directory);
@@ -209,7 +212,7 @@ test('a snapshot can be read while its rename waits in the queue, also behind an
 
 const onLinux = needing(process.platform === 'linux');
 
-onLinux('a thread that ends while it reads ahead leaves no file open', async (t) => {
+onLinux('a thread that exits during read-ahead leaves no file open', async (t) => {
   const directory = fs.realpathSync(directoryOf(t));
   fs.writeFileSync(`${directory}/file`, 'x');
   const url = import.meta.resolve('../../src/storage/file-system/queued-file-system.js');

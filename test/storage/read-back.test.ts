@@ -75,7 +75,7 @@ test('verify reads in small steps, while the log grows and is trimmed', (t) => {
   t.true(steps >= 12);
 });
 
-test('a file that is removed and emptied while verify reads it is no damage', (t) => {
+test('a file that is removed and emptied while verify reads it is not reported as corrupt', (t) => {
   const sizes = { segmentBytes: 2 ** 20, count: 12, byteLength: 200_000 };
   const { disk, storage } = filled(sizes);
   const steps = storage.verify();

@@ -98,7 +98,7 @@ test('payloads fit as long as there are segments for them, and only then', (t) =
   t.true(segments.fits(payloads(6), undefined));
 });
 
-test('an empty payload has a place of its own', (t) => {
+test('an empty payload gets a distinct position', (t) => {
   const segments = new Segments({ logBytes, segmentBytes });
 
   t.not(segments.place(1, 0), segments.place(2, 0));

@@ -61,7 +61,7 @@ function verified(disk: SimulatedDisk): string {
   }
 }
 
-test('a snapshot that ends at any byte is not believed: the one before it is (pitfall 2) @slow', (t) => {
+test('a snapshot that is truncated at any byte is ignored in favour of the previous one (pitfall 2) @slow', (t) => {
   const disk = write();
   t.deepEqual([beginning(disk), verified(disk)], ['30 with 30', 'sound']);
 
@@ -155,7 +155,7 @@ for (const end of ['closed', 'killed'] as const) {
   });
 }
 
-test('each full piece of a snapshot is synced at once, wherever its parts end', (t) => {
+test('each full piece of a snapshot is synced immediately, regardless of part boundaries', (t) => {
   const fileSystem = new SimulatedDisk();
   const storage = openFileStorage({ ...options, snapshotBytesMax: 2 ** 22, fileSystem });
   const sync = mock.fn();

@@ -144,7 +144,7 @@ test('a write that went to the wrong place is found: a record is valid in one pl
   }
 });
 
-test('a segment of another directory is no part of this log', (t) => {
+test('a segment from another directory is not part of this log', (t) => {
   const { disk, paths } = closedLog();
   const other = new SimulatedDisk();
   const storage = openFileStorage({ ...options, directoryId: 1, fileSystem: other });
@@ -182,7 +182,7 @@ test('a tail that was on its way is cut; the same damage is corruption once it w
   t.like(error, { details: { file: '/node/0000000001.wal', offset: at - 40 } });
 });
 
-test('a tick after the last write even its damage is told from a torn tail', (t) => {
+test('one tick after the last write, corruption even of that write is distinguished from a torn tail', (t) => {
   const disk = new SimulatedDisk();
   const storage = open(disk);
   storage.append([makeEntry(1, 1)]);

@@ -42,7 +42,7 @@ test('each step waits for the write-back before it, and only the last one syncs'
   t.deepEqual(calls, [0, 1, 2, 'header', 'sync']);
 });
 
-test('a segment that is needed during a write-back is completed and synced at once', (t) => {
+test('a segment that is needed during a write-back is completed and synced immediately', (t) => {
   const { maker, calls } = makerOf(t);
   maker.stepDurably();
 

@@ -56,7 +56,7 @@ test('a constant named …Max is listed as fixed, with a reason', (t) => {
   t.deepEqual({ unlisted, outdated }, { unlisted: [], outdated: [] });
 });
 
-test('each bound that is a parameter has a name of its own, and values below its default', (t) => {
+test('each parameterized limit has a unique name, and small values below its default', (t) => {
   const names = [nodeBounds, storageBounds, clientBounds, gatewayBounds].flatMap(Object.keys);
   const notSmall = (defaults, small) =>
     Object.keys(defaults).filter((name) => !small[name]?.every((one) => one < defaults[name]));
@@ -67,7 +67,7 @@ test('each bound that is a parameter has a name of its own, and values below its
   t.deepEqual(notSmall(cacheLimits, smallCacheLimits), []);
 });
 
-test('the pages of the limits have the value of each bound that a user can meet', (t) => {
+test('the limits documentation gives the value of each limit that a user can reach', (t) => {
   const ofConstants = Object.entries(promised).map(([name, words]) => {
     return [words, new Function(`return ${constants.get(name)}`)()];
   });

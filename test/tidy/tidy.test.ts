@@ -115,7 +115,7 @@ for (const { title, rule, where } of held) {
   });
 }
 
-test('the rules look at all of the project', (t) => {
+test('the rules cover the whole project', (t) => {
   for (const path of ['src/base/errors.ts', 'src/raft/index.ts', 'test/tidy/tidy.test.ts']) {
     t.true(
       files.some((file) => file.path === path),
@@ -168,7 +168,7 @@ test('the import table is enforced, types and values apart', (t) => {
   t.is(count(rule, `import '../../test/model.js';`, 'src/storage/sample.ts'), 1);
 });
 
-test('nobody may import the command line, and raft and the leaves nothing at all', (t) => {
+test('no module may import the command line, and raft and the leaf modules may import nothing', (t) => {
   for (const [module, allowed] of Object.entries(importTable)) {
     t.false(allowed.includes('cli'), module);
   }
@@ -209,7 +209,7 @@ test('a missing first comment and a vague name are found', (t) => {
   }
 });
 
-test('what stands in comments, strings and regular expressions is told from code', (t) => {
+test('the contents of comments, strings and regular expressions are distinguished from code', (t) => {
   const source: SourceFile = parseSource(
     'src/raft/sample.ts',
     lines(
@@ -232,7 +232,7 @@ test('what stands in comments, strings and regular expressions is told from code
   t.false(source.code.includes('import\n'));
 });
 
-test('imports are found with their lines', (t) => {
+test('imports are found with their line numbers', (t) => {
   const text = lines(
     '/** import { no } from "./no.js"; */',
     `import type { A } from './a.js';`,

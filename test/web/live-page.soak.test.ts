@@ -134,34 +134,37 @@ withBrowser('a click kills the leader, and the page shows the next one', async (
   await page.getByRole('heading', { name: `${next} leads term ${term}.` }).waitFor();
 });
 
-withBrowser('a line across links cuts them, and the page shows it until they heal', async (t) => {
-  const { cluster, page } = await openLive(t);
-  t.is(await page.evaluate(cutPixels), 0);
+withBrowser(
+  'dragging a line across links cuts them, and the page shows the cut until they heal',
+  async (t) => {
+    const { cluster, page } = await openLive(t);
+    t.is(await page.evaluate(cutPixels), 0);
 
-  // Just below n1, at the top of the ring, from the left to the right.
-  const ring = await page.locator('#ring').boundingBox();
-  const n1 = await page.getByRole('button', { name: /^n1 \w+ term/ }).boundingBox();
-  if (ring === null || n1 === null) return t.fail();
-  const y = n1.y + n1.height + 4;
-  await page.mouse.move(ring.x + 2, y);
-  await page.mouse.down();
-  await page.mouse.move(ring.x + ring.width - 2, y, { steps: 10 });
-  await page.mouse.up();
-  await page
-    .getByRole('button', { name: /^Heal: / })
-    .nth(3)
-    .waitFor();
+    // Just below n1, at the top of the ring, from the left to the right.
+    const ring = await page.locator('#ring').boundingBox();
+    const n1 = await page.getByRole('button', { name: /^n1 \w+ term/ }).boundingBox();
+    if (ring === null || n1 === null) return t.fail();
+    const y = n1.y + n1.height + 4;
+    await page.mouse.move(ring.x + 2, y);
+    await page.mouse.down();
+    await page.mouse.move(ring.x + ring.width - 2, y, { steps: 10 });
+    await page.mouse.up();
+    await page
+      .getByRole('button', { name: /^Heal: / })
+      .nth(3)
+      .waitFor();
 
-  t.is(cluster.faults.length, 4);
-  await page.waitForFunction(`${cutPixels} > 0`);
-  await press(page, 'Heal everything');
-  await page
-    .getByRole('button', { name: /^Heal: / })
-    .first()
-    .waitFor({ state: 'detached' });
-  await page.waitForFunction(`${cutPixels} === 0`);
-  t.is(cluster.faults.length, 0);
-});
+    t.is(cluster.faults.length, 4);
+    await page.waitForFunction(`${cutPixels} > 0`);
+    await press(page, 'Heal everything');
+    await page
+      .getByRole('button', { name: /^Heal: / })
+      .first()
+      .waitFor({ state: 'detached' });
+    await page.waitForFunction(`${cutPixels} === 0`);
+    t.is(cluster.faults.length, 0);
+  },
+);
 
 withBrowser('the keyboard alone cuts a link', async (t) => {
   const { cluster, page } = await openLive(t);
@@ -188,7 +191,7 @@ withBrowser('the past of a live cluster can be seen, and Now leads back', async 
   t.not(cluster.status().leaderId, leaderId);
 });
 
-withBrowser('the console asks a node, and its answer stays text', async (t) => {
+withBrowser('the console queries a node, and shows the response as plain text', async (t) => {
   const { cluster, page } = await openLive(t);
   const hostile = '<img src=x onerror=alert(1)>';
   await cluster.set('x', hostile);
@@ -213,7 +216,7 @@ withBrowser('a watch at the console shows each change', async (t) => {
   await t.notThrowsAsync(page.getByRole('button', { name: /watch x: x = 7/ }).waitFor());
 });
 
-withBrowser('the page tells whether what clients saw was linearizable', async (t) => {
+withBrowser('the page shows whether the history that clients saw was linearizable', async (t) => {
   const { page } = await openLive(t);
   await press(page, 'Start clients');
   await page.locator('#calls').filter({ hasNotText: /^0$/ }).waitFor();
@@ -227,7 +230,7 @@ withBrowser('the page tells whether what clients saw was linearizable', async (t
   t.pass();
 });
 
-withBrowser('buttons add, promote and remove nodes, and a refusal is told', async (t) => {
+withBrowser('buttons add, promote and remove nodes, and a rejection is reported', async (t) => {
   await using cluster = await steadyCluster({ size: 1, dataDir: directoryOf(t) });
   const page = await open(t);
   await page.goto((await dashboard(cluster)).url);
@@ -250,7 +253,7 @@ withBrowser('buttons add, promote and remove nodes, and a refusal is told', asyn
   t.deepEqual(cluster.nodes, ['n1']);
 });
 
-withBrowser('a lost connection is told, and the page connects again', async (t) => {
+withBrowser('a lost connection is reported, and the page reconnects', async (t) => {
   const { page } = await openLive(t);
   let isRefused = true;
   await page.route('**/events?*', (route) => (isRefused ? route.abort() : route.continue()));
@@ -265,7 +268,7 @@ withBrowser('a lost connection is told, and the page connects again', async (t) 
   t.pass();
 });
 
-withBrowser('a page that only looks offers no change, and shows keys as text', async (t) => {
+withBrowser('a read-only page offers no way to make changes, and shows keys as text', async (t) => {
   const dataDir = directoryOf(t);
   const cluster = await steadyCluster({ dataDir });
   t.teardown(() => cluster.close());

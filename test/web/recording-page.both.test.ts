@@ -56,19 +56,22 @@ soakWithBrowser(
   },
 );
 
-soakWithBrowser('entries that differ from the leader’s log are told in words, too', async (t) => {
-  const page = await open(t);
-  await showRecording(page, sampleRecording());
+soakWithBrowser(
+  'entries that differ from the leader’s log are also described in words',
+  async (t) => {
+    const page = await open(t);
+    await showRecording(page, sampleRecording());
 
-  await scrubTo(page, 10_600);
-  await headlineIs(page, 'n1 leads term 5.');
+    await scrubTo(page, 10_600);
+    await headlineIs(page, 'n1 leads term 5.');
 
-  const text = await page.getByRole('row', { name: /^n4/ }).textContent();
-  t.regex(
-    text ?? '',
-    /7: set seats\/7 "Eve", term 4, not committed, differs from the leader’s log/,
-  );
-});
+    const text = await page.getByRole('row', { name: /^n4/ }).textContent();
+    t.regex(
+      text ?? '',
+      /7: set seats\/7 "Eve", term 4, not committed, differs from the leader’s log/,
+    );
+  },
+);
 
 withBrowser('hostile keys, names and titles stay text', async (t) => {
   const page = await open(t);
@@ -175,7 +178,7 @@ soakWithBrowser(
   },
 );
 
-soakWithBrowser('a recording is opened from a file, and any other file is refused', async (t) => {
+soakWithBrowser('a recording is opened from a file, and any other file is rejected', async (t) => {
   const page = await open(t);
   const recording: Recording = { ...sampleRecording(), title: 'from a file' };
   const { title, nodes, events } = recording;

@@ -72,7 +72,7 @@ async function untilFilled(page: Page): Promise<void> {
 }
 
 withBrowser(
-  'an attached page opens on the store, shows text as text, and only looks',
+  'an attached page opens on the store, shows text as text, and is read-only',
   async (t) => {
     const page = await attach(t, [(await shop(t)).dataDir]);
     await untilFilled(page);
@@ -238,7 +238,7 @@ withBrowser('a prefix leads to its keys, which come in pages', async (t) => {
 });
 
 withBrowser(
-  'processes, holders and waiters have their pids, and a takeover its time',
+  'processes, holders and waiters are shown with their pids, and a host failover with its time',
   async (t) => {
     const { dataDir } = placeOf(t);
     const first = await startSharing(t, dataDir);

@@ -62,7 +62,7 @@ test.serial(
   },
 );
 
-test.serial('of many that come at once, one has the directory', async (t) => {
+test.serial('exactly one of many concurrent contenders acquires the directory', async (t) => {
   const directory = directoryOf(t);
 
   const holders = await Promise.all(Array.from({ length: 6 }, () => hold(t, directory)));

@@ -3,7 +3,7 @@ import test from 'ava';
 import { runSeeds } from '../../lab/sim/ownership/simulation.js';
 import { seedsOf } from '../../support/seeds.js';
 
-test('a directory never has two owners, and a dead one never blocks it for good @slow', async (t) => {
+test('a directory never has two owners, and a dead owner never blocks it permanently @slow', async (t) => {
   t.timeout(600_000);
   const seen = new Set<string>();
 

@@ -67,7 +67,7 @@ for (const shared of [false, true]) {
 }
 
 test.serial(
-  'balsa unlock refuses a process that runs, and a path that is no directory',
+  'balsa unlock rejects a running process, and a path that is not a directory',
   async (t) => {
     const dataDir = directoryOf(t);
     await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
@@ -147,30 +147,36 @@ soak('an idle cluster without its claims stops answering reads', async (t) => {
   await t.throwsAsync(cluster.get('k'), { code: 'RAFT_NO_QUORUM' });
 });
 
-test.serial('nodes that find the loss of their claims themselves answer no read', async (t) => {
-  const dataDir = directoryOf(t);
-  await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
-  await cluster.set('k', 1);
+test.serial(
+  'nodes that detect the loss of their own ownership claims serve no reads',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
+    await cluster.set('k', 1);
 
-  for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
-  await t.throwsAsync(cluster.set('k', 2), { message: /owner~.* was removed/ });
+    for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
+    await t.throwsAsync(cluster.set('k', 2), { message: /owner~.* was removed/ });
 
-  await t.throwsAsync(cluster.get('k'), { code: 'RAFT_NO_QUORUM' });
-});
+    await t.throwsAsync(cluster.get('k'), { code: 'RAFT_NO_QUORUM' });
+  },
+);
 
-test.serial('no read is answered once the first of three nodes has missed its claim', async (t) => {
-  const dataDir = directoryOf(t);
-  await using cluster = await createCluster({ dataDir, threads: 0 });
-  await cluster.set('k', 1);
-  const read = new Promise((resolve) => {
-    cluster.on('storage-failed', () => resolve(cluster.get('k').catch(({ code }) => code)));
-  });
+test.serial(
+  'no read is served once the first of three nodes finds its ownership claim missing',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await using cluster = await createCluster({ dataDir, threads: 0 });
+    await cluster.set('k', 1);
+    const read = new Promise((resolve) => {
+      cluster.on('storage-failed', () => resolve(cluster.get('k').catch(({ code }) => code)));
+    });
 
-  for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
-  await t.throwsAsync(cluster.set('k', 2));
+    for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
+    await t.throwsAsync(cluster.set('k', 2));
 
-  t.is(await read, 'RAFT_NO_QUORUM');
-});
+    t.is(await read, 'RAFT_NO_QUORUM');
+  },
+);
 
 test.serial('a restart keeps its claim, so that nobody gets in between', async (t) => {
   const dataDir = directoryOf(t);
@@ -246,7 +252,7 @@ for (const [state, stop] of Object.entries(stops)) {
 
 for (const how of ['was removed', 'is only a copy']) {
   test.serial(
-    `a node that a successor keeps out answers no read if its claim ${how}`,
+    `a node that a successor locks out serves no reads if its ownership claim ${how}`,
     async (t) => {
       const dataDir = directoryOf(t);
       await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
