@@ -1,7 +1,13 @@
 /**
- * How long an export and an import take, and who waits for them.
+ * `balsa bench backup` measures how long it takes to export a cluster's state to a file and import
+ * it again, and how much each operation delays concurrent writes.
  *
- *     write the keys │ each round: only writes │ export │ change keys │ import │ read back
+ * After the keys are written, one client writes continuously while these steps repeat:
+ *
+ *     writes only (baseline) │ export │ change some keys │ import │ verify the keys
+ *
+ * Changing keys after the export lets the verification prove that the import restored the exported
+ * values.
  */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,11 +25,11 @@ import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.j
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 
-/** How long only the client writes, in each round. */
+/** The duration of each round's baseline stage, in which the client writes undisturbed. */
 const aloneMs = 1_000;
-/** Keys that are changed between the export and the import. */
+/** The maximum number of keys that are changed between the export and the import. */
 const changedMax = 1_000;
-/** The present state and the imported one both need room. */
+/** Large enough to hold both the current state and the imported one. */
 const snapshotBytesMax = 2 ** 30;
 const timeoutMs = 600_000;
 
@@ -67,7 +73,7 @@ export const backup: Benchmark = benchmark({
       const elapsed = stopwatch();
       await work();
       tookMs[stage].push(elapsed().ms);
-      // A write that the work has held up belongs to it.
+      // Wait for one more write, so that a write that this stage delayed is attributed to it.
       await load.nextAcknowledged();
       load.begin();
     };
@@ -77,7 +83,7 @@ export const backup: Benchmark = benchmark({
       await measure('exporting', () => cluster.exportSnapshot(file, { timeoutMs, signal }));
       await cluster.setMany(changed.map((key) => [key, 'changed']));
       await measure('importing', () => cluster.importSnapshot(file, { timeoutMs, signal }));
-      // The verdict below says what is wrong.
+      // Stop on a mismatch. `verifyRun` below reports the details.
       if ((await verifyLoad(cluster, [writeRecord], signal)).samples.length > 0) break;
     }
     const { errors } = await load.end();

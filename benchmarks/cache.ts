@@ -1,4 +1,17 @@
-/** What a cache achieves and costs, beside references from the same run, and beside Redis. */
+/**
+ * `balsa bench cache` measures the hit ratio, speed and resource use of `balsa/cache`, the
+ * size-limited cache built on the store.
+ *
+ * Each result is compared with a reference from the same run, such as an exact LRU or a plain store
+ * call, and with Redis if it is installed. This file defines the command and runs the five parts,
+ * which are in `cache/`:
+ *
+ * - `cache/hit-ratios.ts`: the hit ratio on traces of key accesses.
+ * - `cache/hits.ts`: the time per cache hit.
+ * - `cache/sets.ts`: write throughput when the cache is full.
+ * - `cache/memory.ts`: memory and disk use under continuous eviction.
+ * - `cache/writes.ts`: the bytes written to the store per miss and per hit.
+ */
 
 import { count, ratioText } from '../src/base/format/figures.js';
 import type { ValuesOf } from '../src/base/options/setting.js';
@@ -56,6 +69,10 @@ export const cache: Benchmark = benchmark({
   ],
 });
 
+/**
+ * Runs the selected parts in order. By default all parts run, but `--trace` selects only the hit
+ * ratio.
+ */
 async function measure(size: ValuesOf<typeof options>, context: Context) {
   const { trace: file, accesses, only = file === undefined ? undefined : 'hit-ratio' } = size;
   const traces =

@@ -1,4 +1,17 @@
-/** All benchmarks, in the order of the help. `balsa bench` alone is the first one. */
+/**
+ * The list of all benchmarks behind the `balsa bench` command, and the entry point to this
+ * directory.
+ *
+ * Each benchmark is one file here that exports a `Benchmark` record: the question that it answers,
+ * its method, its options, a `run` function and the columns of its result table. The CLI turns each
+ * record into a subcommand with help text, a table and `--json` output. To add a benchmark, write
+ * such a file and list it below.
+ *
+ * - `harness/` defines the `Benchmark` type and the shared measuring tools.
+ * - `jobs/` contains measurements that run in a child process.
+ * - `cache/` and `cluster/` contain the parts of the cache and throughput benchmarks.
+ * - `report/` runs the benchmarks and generates docs/benchmarks.md from their results.
+ */
 import { backup } from './backup.js';
 import { cache } from './cache.js';
 import { catchUp } from './catch-up.js';
@@ -31,6 +44,7 @@ import { throughput } from './throughput.js';
 import { transactions } from './transactions.js';
 import { verbs } from './verbs.js';
 
+/** All benchmarks, in the order of the help text. Plain `balsa bench` runs the first one. */
 export const benchmarks: readonly Benchmark[] = [
   throughput,
   ratios,
@@ -64,7 +78,7 @@ export const benchmarks: readonly Benchmark[] = [
   simulate,
 ];
 
-/** `balsa bench failover`. */
+/** Returns the command that runs a benchmark, such as `balsa bench failover`. */
 export function commandOf({ name }: Benchmark): string {
   return name === benchmarks[0]?.name ? 'balsa bench' : `balsa bench ${name}`;
 }

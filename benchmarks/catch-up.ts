@@ -1,8 +1,12 @@
 /**
- * How long a follower that was away takes to catch up, and what clients notice meanwhile.
+ * `balsa bench catch-up` measures how long a follower takes to catch up after missing many writes,
+ * and how that affects the write latency of clients.
  *
- *     writes without it │ steady load: before │ during │ after
- *                                        restart    level
+ * The follower is stopped while the keys are written, and then restarted under a fixed-rate write
+ * load. Latencies are recorded separately for three stages:
+ *
+ *     writes without the follower │ steady load: before │ during │ after
+ *                                                    restart  caught up
  */
 
 import { micros, ms } from '../src/base/format/figures.js';
@@ -78,9 +82,9 @@ export const catchUp: Benchmark = benchmark({
     const { elections } = await cluster.metrics();
     return {
       away,
-      /** Entries that it lacked when it was started again. */
+      /** The number of committed entries that the follower was missing when it restarted. */
       entries: leads.commitIndex - lacks.lastLogIndex,
-      /** Whether the leader still had them all: otherwise the state came as a snapshot. */
+      /** `log` if the leader still had all those entries. Otherwise it had to send a snapshot. */
       by: leads.firstLogIndex > lacks.lastLogIndex + 1 ? 'snapshot' : 'log',
       ...{ startedMs, caughtUpMs },
       stages: {
@@ -108,7 +112,10 @@ export const catchUp: Benchmark = benchmark({
 
 const lookEveryMs = 5;
 
-/** Resolves when the node has applied what anybody had committed at the look before. */
+/**
+ * Resolves once `node` has caught up, which means that it has applied the highest commit index seen
+ * on any node at the previous poll.
+ */
 async function level(cluster: Cluster, node: NodeId, signal: AbortSignal): Promise<void> {
   let committed = Number.POSITIVE_INFINITY;
   while (statusOf(cluster, node).lastApplied < committed) {

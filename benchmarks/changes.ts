@@ -1,4 +1,11 @@
-/** Whether the simulator finds anything while the members change. */
+/**
+ * `balsa bench changes` runs the deterministic simulator on many random scenarios with membership
+ * changes, and reports how many changes were exercised and which scenarios failed.
+ *
+ * This benchmark measures correctness, not speed. Each seed generates one scenario, which fails if
+ * it violates an invariant or its history is not shown to be linearizable. A change counts as
+ * "taken back" if another leader overwrites its log entry.
+ */
 import { availableParallelism } from 'node:os';
 import { whole } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';

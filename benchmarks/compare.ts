@@ -1,7 +1,10 @@
 /**
- * Compares balsa with other stores: one call after the other, and many calls at once.
+ * `balsa bench compare` compares the speed of `set` and `get` on an embedded balsa cluster with a
+ * `Map`, SQLite, lmdb, Redis and etcd, for both sequential and concurrent calls.
  *
- * It uses the packages that are installed in the working directory.
+ * The stores differ in durability, so each row also states what a completed `set` guarantees. balsa
+ * does not depend on the other stores' packages. They are loaded from the working directory, and a
+ * missing one is listed as not installed.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,17 +20,26 @@ import { type Benchmark, benchmark, type Context } from './harness/benchmark.js'
 import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.js';
 import { loadInstalled } from './harness/installed-package.js';
 
-/** What all stores can do. Some return the answer, others a promise. */
+/**
+ * The common interface of the stores under comparison. Methods may be synchronous or return a
+ * promise.
+ */
 interface Peer {
   set(key: string, value: Buffer): unknown;
   get(key: string): unknown;
   close(): unknown;
 }
 
-/** The time of one call, and that of all calls at once. */
+/**
+ * `micros` is the time per sequential call. `atOnceMs` is the total time when all calls are made
+ * concurrently.
+ */
 export type Times = Readonly<Record<'micros' | 'atOnceMs', number>>;
 
-/** A store that is not installed, or has failed, says so in its name, and has nothing else. */
+/**
+ * The results for one store. If the store is not installed or failed, `name` says so and the other
+ * fields are absent.
+ */
 export interface Compared {
   readonly name: string;
   readonly guarantee?: string;
@@ -72,7 +84,10 @@ type Entry = 'DatabaseSync' | 'Etcd3' | 'Redis' | 'open';
 type Method = 'buffer' | 'close' | 'disconnect' | 'exec' | 'get' | 'on' | Change;
 type Change = 'prepare' | 'put' | 'run' | 'set' | 'value';
 
-/** An export of a package that balsa does not depend on, so it has no types here. */
+/**
+ * A loose type for the exports of packages that balsa does not depend on, whose own types are
+ * unavailable.
+ */
 type Foreign = { readonly [Name in Entry | Method]: Foreign } & {
   (...args: unknown[]): Foreign;
   new (...args: unknown[]): Foreign;
@@ -80,10 +95,10 @@ type Foreign = { readonly [Name in Entry | Method]: Foreign } & {
 
 const load = loadInstalled<Foreign>;
 
-/** Opens a peer in an empty directory, or resolves to `undefined` if it is not installed. */
+/** Opens a store in an empty directory. Resolves to `undefined` if the store is not installed. */
 type Open = (directory: string, signal: AbortSignal) => Promise<Peer | undefined>;
 
-/** What is true of a set when it has returned, with the settings of `peers`. */
+/** What each store guarantees once a `set` has completed, as configured in `peers`. */
 const guarantees = {
   'balsa, 3 nodes in memory': 'on a majority; ends with the process',
   'balsa, 3 nodes on disk': 'synced by a majority',
@@ -125,7 +140,7 @@ const peers: Readonly<Record<Name, Open>> = {
     const server = spawn('redis-server', ['--port', '0', '--unixsocket', path, '--save', '']);
     if (!(await once(server, 'spawn').catch(() => undefined))) return undefined;
     const redis = new client.Redis({ path });
-    // Each attempt to connect emits an error until the server has started.
+    // Every connection attempt emits an error until the server has started.
     redis.on('error', () => {});
     const close = (): void => {
       redis.disconnect();
@@ -146,7 +161,10 @@ const peers: Readonly<Record<Name, Open>> = {
   },
 };
 
-/** Runs at most `count` calls at once. Each further call waits for an earlier one. */
+/**
+ * Returns a wrapper that limits concurrency to `count` calls. Each further call waits for an
+ * earlier one.
+ */
 function atMost(count: number): (call: () => unknown) => unknown {
   const lanes: Promise<unknown>[] = [];
   let lane = 0;
@@ -183,15 +201,19 @@ async function run({ calls }: ValuesOf<typeof options>, { signal, tell }: Contex
 }
 
 const rounds = 5;
-/** The limit for sequential calls in a round. The compiler needs a few thousand to warm up. */
+/**
+ * The maximum number of sequential calls per round. The JIT compiler needs a few thousand to warm
+ * up.
+ */
 const inTurnMax = 4_000;
 
+/** Times `call` sequentially and then concurrently in each round, and returns the medians. */
 async function measure(calls: number, signal: AbortSignal, call: (key: string) => unknown) {
   const keys = Array.from({ length: calls }, (_, at) => `key ${at}`);
   const few = keys.slice(0, inTurnMax);
   const micros: number[] = [];
   const atOnceMs: number[] = [];
-  // The first round only warms up the compiler.
+  // Round 0 only warms up the JIT compiler, and is excluded from the medians.
   for (let round = 0; round <= rounds; round += 1) {
     signal.throwIfAborted();
     const startMs = systemClock.nowMs();

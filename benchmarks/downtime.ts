@@ -1,4 +1,11 @@
-/** How long writes stand still after each kind of fault. */
+/**
+ * `balsa bench downtime` measures how long writes stall after each kind of fault, such as a leader
+ * crash, a disk failure or a network partition.
+ *
+ * An on-disk cluster receives writes at a fixed rate. Each trial injects one fault, records the
+ * longest gap between acknowledged writes, and then repairs the fault and waits for all nodes to
+ * catch up. At the end, the writes are read back to check that none was lost.
+ */
 
 import { ms } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';
@@ -14,7 +21,7 @@ import { type Benchmark, benchmark, type Context } from './harness/benchmark.js'
 import * as settings from './harness/settings.js';
 import { type Trial, untilWhole } from './jobs/failovers.js';
 
-/** Begins a fault, and resolves to what takes it back. */
+/** Injects a fault, and resolves to a function that undoes it. */
 type Begin = (trial: Trial, leader: NodeId) => Promise<() => unknown>;
 
 const faults: Readonly<Record<string, Begin>> = {
@@ -103,10 +110,14 @@ export const downtime: Benchmark = benchmark({
   ],
 });
 
-/** One fault, from a whole cluster back to a whole cluster. */
+/**
+ * Runs one trial, which starts and ends with a healthy cluster. Returns the longest gap between
+ * acknowledged writes, in ms.
+ */
 async function silenceOf(begin: Begin, trial: Trial): Promise<number> {
   const { cluster, load, signal } = trial;
   const { nodeId: leader } = await leaderOf(cluster, signal);
+  // Reading the longest gap resets it.
   load.longestSilenceMs();
   const end = await begin(trial, leader);
   await load.nextAcknowledged();

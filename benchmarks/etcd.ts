@@ -1,8 +1,15 @@
 /**
- * Compares balsa on disk with etcd. Both clusters run all the time, and both get the same number of
- * writes at a time. They are measured in turn, because the speed of the disk changes.
+ * `balsa bench etcd` compares the throughput and latency of durable writes on an on-disk balsa
+ * cluster and on a real etcd cluster of the same size.
  *
- *     disk │ for each number outstanding: warm-up both │ balsa etcd balsa etcd … │ count both
+ * Both clusters stay up for the whole run and get the same number of concurrent writes
+ * (`outstanding`). Because disk speed varies over time, they are measured in short alternating
+ * windows. The steps are:
+ *
+ * 1. Measure the disk by itself.
+ * 2. For each concurrency level, warm up both clusters, and then alternate: balsa, etcd, balsa,
+ *    etcd, and so on.
+ * 3. Verify that both clusters performed the writes that they acknowledged.
  */
 
 import { spreadOf } from '../src/base/format/spread.js';
@@ -30,14 +37,17 @@ interface Comparison extends Result {
   readonly cases: readonly Case[];
 }
 
-/** The results of balsa and etcd for one number of writes under way. */
+/**
+ * The results of balsa and etcd at one concurrency level. The ratios are balsa's value divided by
+ * etcd's.
+ */
 interface Case {
   readonly outstanding: number;
   readonly balsa: Figures;
   readonly etcd: Figures;
   readonly ratio?: number;
   readonly p99Ratio?: number;
-  /** @deprecated Repeats `etcd` and the ratios, if h2load made the load. */
+  /** @deprecated A copy of `etcd` and the ratios. Present only if h2load generated the load. */
   readonly h2load?: Figures;
 }
 
@@ -86,7 +96,7 @@ export const etcd: Benchmark = benchmark({
 });
 
 const rounds = 5;
-/** Before a window, so that what the other one has left to do is done. */
+/** The pause before each window, which lets the other cluster finish its remaining work. */
 const restMs = 250;
 
 async function run(
@@ -165,7 +175,10 @@ function skipped(program: string, advice: string): Comparison {
 
 type Figures = ReturnType<typeof figuresOf>;
 
-/** `cores` is the CPU time of this process divided by the time; `memberCores` that of etcd. */
+/**
+ * Summarizes the measurement windows of one cluster. `cores` is this process's CPU time divided by
+ * the elapsed time, and `memberCores` is the same for the etcd processes.
+ */
 function figuresOf(windows: Windows, memberSeconds = Number.NaN) {
   const { windows: speeds, latencyMicros, errors, cpuSeconds, seconds } = windows.summary();
   return {
@@ -174,7 +187,10 @@ function figuresOf(windows: Windows, memberSeconds = Number.NaN) {
   };
 }
 
-/** There is no ratio if etcd got nothing done. */
+/**
+ * Divides balsa's throughput and p99 latency by etcd's. The ratios are omitted if etcd completed no
+ * writes.
+ */
 function ratiosOf(balsa: Figures, theirs: Figures): Pick<Case, 'ratio' | 'p99Ratio'> {
   const speed = theirs.writesPerSecond.median;
   const { p99 } = theirs.latencyMicros;

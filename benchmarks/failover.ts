@@ -1,4 +1,13 @@
-/** How long writes stand still when the leader dies. */
+/**
+ * `balsa bench failover` measures how long writes stall when the leader crashes.
+ *
+ * The leader's thread is killed repeatedly under a fixed-rate write load. Each sample is the time
+ * from the kill until a write sent after it is acknowledged.
+ *
+ * By default the crash is announced: the cluster's supervisor immediately notifies the other nodes,
+ * so they don't wait for an election timeout. `--no-announce` disables this optimization, which is
+ * only possible within one process, to match the behaviour on a real network.
+ */
 
 import { ms } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';

@@ -1,4 +1,10 @@
-/** How the cost of a call, the memory and the time to open grow with the data. */
+/**
+ * `balsa bench growth` measures how call latency, peak memory and startup time scale with the
+ * number of keys, in order to detect anything that grows faster than the data.
+ *
+ * Each store size is measured in fresh child processes. For each size after the first, the table
+ * names the metric that grew the most and compares its growth with that of the data.
+ */
 import { count, mebibytes, micros, ms, ratioText } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';
 import { whole } from '../src/base/options/options.js';
@@ -12,7 +18,7 @@ import { dataBytesOf } from './jobs/keys.js';
 
 type FigureName = 'getMicros' | 'setMicros' | 'rangeMicros' | 'fillMicros' | 'peakBytes' | 'openMs';
 
-/** The figures of each size, in the order of the table and the plot. */
+/** The column heading and formatter of each metric, in the order of the table and the plot. */
 const figures: Record<FigureName, { head: string; show: (value: number) => string }> = {
   getMicros: { head: 'get', show: micros },
   setMicros: { head: 'set', show: micros },
@@ -86,6 +92,10 @@ interface SizeInput extends Readonly<Record<'keys' | 'seconds' | 'rounds', numbe
   readonly dataDir: string;
 }
 
+/**
+ * Measures one store size: calls and memory on an in-memory cluster, and then the time to reopen an
+ * on-disk cluster with the same keys.
+ */
 async function measureSize(input: SizeInput, { seed, signal }: Context): Promise<SizeFigures> {
   const { keys, seconds, rounds } = input;
   const calls = { names: ['get', 'set', 'entries'] as const, keys, seconds, seed };
@@ -101,7 +111,10 @@ async function measureSize(input: SizeInput, { seed, signal }: Context): Promise
   };
 }
 
-/** The figure that has grown most, and its growth divided by that of the data. */
+/**
+ * Returns the metric that grew by the largest factor between two sizes, and that factor divided by
+ * the data's growth factor. A ratio above 1 means superlinear growth.
+ */
 export function steepestOf(
   before: SizeFigures,
   after: SizeFigures,

@@ -1,4 +1,11 @@
-/** How much CPU a cluster uses at rest, and under a light load. */
+/**
+ * `balsa bench idle` measures the CPU use of a cluster when it is idle and under a light write
+ * load.
+ *
+ * The idle cluster runs in this process. The light loads run on disk in fresh processes, and also
+ * against etcd and Redis if they are installed. CPU use is reported in `cores`: CPU time divided by
+ * elapsed time.
+ */
 
 import { mebibytes, percent } from '../src/base/format/figures.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
@@ -10,13 +17,16 @@ import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 import type { LightLoad } from './jobs/light-load.js';
 
-/** Time until the nodes sleep. */
+/** How long to wait after the last write so that the idle nodes go to sleep. */
 const calmMs = 2_000;
 
-/** V8 tidies its memory once, some 8 s after the last work: 0.1 s of CPU that is no idle load. */
+/**
+ * The default is long because V8 runs a one-time memory cleanup about 8 s after the last work. That
+ * costs 0.1 s of CPU, which is not part of the steady idle load.
+ */
 const seconds = { ...settings.seconds, default: 60 };
 
-/** Writes a second. */
+/** The light loads, in writes per second. */
 const rates = [5, 50];
 const loadSecondsMax = 20;
 
@@ -75,6 +85,7 @@ async function atRest({ nodes: size, seconds, ...data }: Setup, context: Context
   return { cores: cpuMs / ms, rssBytes: process.memoryUsage.rss(), ...(disk && { disk }) };
 }
 
+/** Measures each store at each write rate. Stores that are not available get no row. */
 async function underLoads(setup: Setup, { signal, tell }: Context): Promise<Row[]> {
   const { syncPolicy } = setup;
   const ofBalsa = (load: LightLoad, { size, directory: dataDir }: Place): Promise<number> =>

@@ -1,5 +1,14 @@
 /**
- * What a mailbox costs on this machine. No other figure of balsa can be better than these.
+ * `balsa bench mailbox` measures the round-trip latency and the throughput of messages between two
+ * threads.
+ *
+ * balsa's nodes and clients are actors that communicate through mailboxes, which are ring buffers
+ * in shared memory. These figures are therefore the best that messaging in balsa can achieve on
+ * this machine, and other benchmarks use the round trip as a reference.
+ *
+ * The receiver is a worker thread (`harness/mailbox-peer.ts`) that echoes pings and counts flood
+ * messages. The sender is a `Guest`, an actor that runs on the calling thread. An actor's `turn` is
+ * one iteration of its loop.
  */
 import {
   type ActorContext,
@@ -44,16 +53,20 @@ export const mailbox: Benchmark = benchmark({
 
 const bodyBytes = 16;
 /**
- * A turn of the flood ends after this many messages, so that the thread's timers have their say.
+ * The maximum number of flood messages per loop iteration, so that the thread's timers can still
+ * fire.
  */
 const floodFramesMax = 16_384;
 
-/** The share of the measured time that goes before it, for the compiler to have done its work. */
+/** The length of the JIT warm-up, as a fraction of the measured time. */
 const warmUpShare = 0.25;
 
 const worker = builtFile('workers/mailbox-peer.js');
 
-/** Floods a ring with messages and gives how many arrive in a second. */
+/**
+ * Floods the other thread's mailbox, and returns the number of messages that it receives per
+ * second.
+ */
 export async function measureRing(seconds: number, signal: AbortSignal): Promise<number> {
   await using supervisor = new Supervisor();
   const peer = await supervisor.start({ id: 'peer', worker });
@@ -63,7 +76,7 @@ export async function measureRing(seconds: number, signal: AbortSignal): Promise
   await pause(seconds * warmUpShare * 1_000, signal);
   const first = await arrivals(peer);
   let last = first;
-  // On a busy machine nothing may arrive in that time.
+  // On a busy machine, a whole period may pass without any message arriving.
   while (last.count === first.count) {
     await pause(seconds * 1_000, signal);
     last = await arrivals(peer);
@@ -71,7 +84,9 @@ export async function measureRing(seconds: number, signal: AbortSignal): Promise
   return Math.round((1_000 * (last.count - first.count)) / (last.atMs - first.atMs));
 }
 
-/** Sends a message there and back, one at a time. */
+/**
+ * Sends messages to another thread and back, one at a time, and returns the round-trip latencies.
+ */
 export async function measureRoundTrip(
   seconds: number,
   signal: AbortSignal,
@@ -87,12 +102,15 @@ export async function measureRoundTrip(
   for (;;) {
     await pause(seconds * 1_000, signal);
     const latencies = summarizeLatencies([counts]);
-    // On a busy machine no message may come back in that time.
+    // On a busy machine, a whole period may pass without any message coming back.
     if (latencies.max > 0) return latencies;
   }
 }
 
-/** Sends until the ring is full; the next turn comes when the peer has given room back. */
+/**
+ * An actor that sends until the ring buffer is full. Its next loop iteration runs when the peer has
+ * freed some space.
+ */
 function flood(context: ActorContext, peer: number): Behavior {
   return {
     turn() {
@@ -107,7 +125,10 @@ function flood(context: ActorContext, peer: number): Behavior {
   };
 }
 
-/** Sends a message whenever the one before has come back. */
+/**
+ * An actor that sends the next ping as soon as the previous one returns, and reports each
+ * round-trip time.
+ */
 function pingPong(context: ActorContext, peer: number, onPong: (ms: number) => void): Behavior {
   const body = new Uint8Array(bodyBytes);
   let sentMs = systemClock.nowMs();

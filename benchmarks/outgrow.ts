@@ -1,4 +1,12 @@
-/** What the store costs on a real etcd, beside a bare client that makes the same calls. */
+/**
+ * `balsa bench outgrow` measures the overhead of balsa's etcd engine, compared with a bare gRPC
+ * client that makes the same writes.
+ *
+ * An application that outgrows the embedded cluster can use the same `Store` API on a real etcd.
+ * This benchmark starts three local etcd members and measures writes with 1 and with 64 calls in
+ * flight. It then measures the throughput of a watch, and checks that the watch delivers every
+ * change in order.
+ */
 import type { Store } from '../src/api/store.js';
 import { count, micros } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';
@@ -31,13 +39,16 @@ const options = {
   ),
 };
 
-/** One line of the table. */
+/** One row of the result table. */
 interface Figure {
   readonly what: string;
   readonly client: string;
   readonly perSecond: number;
   readonly latencyMicros?: LatencyMicros;
-  /** The speed and the median latency, divided by those of the bare client. */
+  /**
+   * `speedRatio` and `p50Ratio` are the throughput and the median latency, divided by those of the
+   * bare client.
+   */
   readonly speedRatio?: number;
   readonly p50Ratio?: number;
 }
@@ -83,7 +94,7 @@ async function run({ dataDir, ...load }: ValuesOf<typeof options>, context: Cont
 type Load = Omit<ValuesOf<typeof options>, 'dataDir'>;
 type Put = () => Promise<unknown>;
 
-/** Many short ones, because a machine may be busy with something else. */
+/** There are many short rounds, because the machine may be busy with other work at times. */
 const rounds = 20;
 
 async function measure(members: EtcdMembers, load: Load, context: Context): Promise<Figure[]> {
@@ -130,14 +141,18 @@ async function measure(members: EtcdMembers, load: Load, context: Context): Prom
   }
 }
 
-/** What one client came to, window by window. */
+/** A client's write function and its results, with one array element per measurement window. */
 interface Score {
   readonly put: Put;
   readonly latencies: LatencyCounts[];
   readonly speeds: number[];
 }
 
-/** The clients take turns, because the speed of a machine changes. */
+/**
+ * Measures each client with `outstanding` writes in flight. The first client is the reference for
+ * the ratios. The clients alternate in short windows, because the speed of the machine varies over
+ * time.
+ */
 async function compare(
   puts: Readonly<Record<string, Put>>,
   outstanding: number,
@@ -167,6 +182,10 @@ async function compare(
   });
 }
 
+/**
+ * Keeps `outstanding` writes in flight for `seconds`, and appends the results to the client's
+ * `Score`.
+ */
 async function window(
   { put, latencies, speeds }: Score,
   outstanding: number,
@@ -192,10 +211,13 @@ async function window(
   speeds.push((1_000 * writes) / (systemClock.nowMs() - beganMs));
 }
 
-/** Changes that one revision has. */
+/** The number of keys that each revision changes in the watch measurement. */
 const changesEach = 100;
 
-/** Throws if a change is missing, or comes twice or too early. */
+/**
+ * Measures how many changes per second a watch delivers. Throws if a change is missing, duplicated
+ * or out of order.
+ */
 async function watch(store: Store, events: number, signal: AbortSignal): Promise<Figure> {
   const revisions = Math.ceil(events / changesEach);
   const changes = store.watch<Uint8Array>({ prefix: 'watched/' }, { signal });
