@@ -1,4 +1,11 @@
-/** How long a node works on a large state without a break. No disk and no thread is involved. */
+/**
+ * `balsa bench pauses` measures how long a large state blocks a node's thread in a single
+ * synchronous step.
+ *
+ * The steps are applying a log entry, starting a snapshot, producing or restoring one piece of a
+ * snapshot, and finishing a restore. While such a step runs, the node cannot handle messages. The
+ * benchmark drives the state machine directly, without Raft, disk or worker threads.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { RaftError } from '../src/base/errors.js';
 import { ms } from '../src/base/format/figures.js';
@@ -70,6 +77,7 @@ export const pauses: Benchmark = benchmark({
   ],
 });
 
+/** A standalone state machine, and an encoder for the log entries that fill it. */
 class FilledStore {
   readonly machine = new StateMachine();
   readonly #writer = new BatchWriter();
@@ -77,7 +85,10 @@ class FilledStore {
   readonly #value = 'v'.repeat(100);
   #index = 0;
 
-  /** Encodes an entry of sets, and returns the function that applies it. */
+  /**
+   * Encodes a log entry of `entrySets` writes, and returns a function that applies it. This keeps
+   * the encoding out of the measured time.
+   */
   entry(keyAt: (at: number) => number): () => void {
     const bytes = this.#bytes;
     this.#writer.reset(bytes);
@@ -88,10 +99,10 @@ class FilledStore {
   }
 }
 
-/** The times of each kind of work. */
+/** Collects the durations of each kind of step, per round. */
 class Times {
   round = 0;
-  /** For each round. */
+  /** The statistics for each kind of step, indexed by round. */
   readonly #kinds = new Map<string, { count: number; sumMs: number; longestMs: number }[]>();
 
   measure<T>(name: string, work: () => T): T {
@@ -109,6 +120,10 @@ class Times {
     return result;
   }
 
+  /**
+   * Returns the statistics of each kind of step from its least disturbed round, the one with the
+   * smallest maximum.
+   */
   summary() {
     return Array.from(this.#kinds, ([name, rounds]) => {
       const { count, sumMs, longestMs } = rounds.reduce((best, one) =>

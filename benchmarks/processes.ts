@@ -1,4 +1,24 @@
-/** What a store costs that processes share, each figure against a reference from the same run. */
+/**
+ * `balsa bench processes` measures the cost of sharing one store between processes.
+ *
+ * With `shared: true`, the first process to open a data directory becomes the host and runs the
+ * nodes. Later processes ("joiners") are its clients over a Unix socket. If the host dies, a joiner
+ * becomes the new host, which the output calls a "takeover".
+ *
+ * The benchmark has four parts, and divides each result by a reference from the same run:
+ *
+ * - `serve`: typical web server calls from a joiner, compared with Redis, and contention on one
+ *   key.
+ * - `calls`: sets and gets from a joiner and from the host, compared with an unshared store, Redis
+ *   and a bare socket.
+ * - `handOvers`: the time for a host failover and for opening a shared store, compared with opening
+ *   an unshared one.
+ * - `openIdle` and `cpuMeter`: the CPU use of an idle shared store, compared with an unshared one.
+ *
+ * Every client runs in a participant, a child process that executes the methods of
+ * `jobs/participant.ts` on request. The clients under comparison alternate in short time slices, so
+ * that changes in machine speed affect them equally.
+ */
 
 import { join } from 'node:path';
 import { count } from '../src/base/format/figures.js';
@@ -27,7 +47,7 @@ import { recordTtlMs, type SafeKind } from './jobs/safe-calls.js';
 import { echoBytes } from './jobs/targets.js';
 
 interface ProcessRow extends RatioRow {
-  /** Present in the rows of a web server beside redis. */
+  /** The workload. Present only in the rows that compare web server calls with Redis. */
   readonly load?: ServerLoad;
 }
 
@@ -35,7 +55,10 @@ const smallKeys = 1_000;
 const sliceMs = { sets: 200, gets: 20, server: 100, transactions: 200 } as const;
 const serverLoads = [1, 16, 64, 1_024];
 const idleJoiners = 2;
-/** Those with `once` come last, so that their records do not expire during the others. */
+/**
+ * The row labels for idempotent and TTL-related writes. The writes with `once` (an idempotency key)
+ * come last, so that their records do not expire while the others are being measured.
+ */
 const safeKinds: Readonly<Record<SafeKind, string>> = {
   expire: 'expires of 4 kB',
   keepTtl: 'sets with keepTtl',
@@ -127,7 +150,7 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
   run.tell(0, 'opening the idle stores');
   const idle = await openIdle(idlers, run);
   const { joined, alone } = await calls(run);
-  // By now V8 has tidied the memory of the idle processes, which it does once.
+  // By now V8 has finished its one-time memory cleanup in the idle processes.
   const meters = { shared: await cpuMeter(idle.shared), plain: await cpuMeter(idle.plain) };
   const { takeovers, openings } = await handOvers(run);
   const what = `CPU in a second, idle host and ${idleJoiners} joined`;
@@ -139,7 +162,7 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
   return { ratios, disk: subject.disk };
 }
 
-/** One row for each reference. */
+/** Returns one row per reference, each comparing `own` with that reference. */
 function rowsOf(
   own: Omit<ProcessRow, 'reference' | 'ratio'>,
   references: Readonly<Record<string, number | undefined>>,
@@ -147,12 +170,18 @@ function rowsOf(
   return Object.entries(references).map(([what, figure]) => beside(own, what, figure));
 }
 
+/** Starts a participant process and opens a store in it. */
 async function opened(group: ParticipantGroup, input: OpenInput): Promise<ParticipantProcess> {
   const one = await group.start();
   await one.ask('open', { ...input, key: 'key0' });
   return one;
 }
 
+/**
+ * Compares a joiner with a Redis client. `served` has the rows for sets, increments, gets and
+ * transactions. `safe` has those for idempotent and TTL-related writes, and for contention on one
+ * key.
+ */
 async function serve(run: Run): Promise<Record<'served' | 'safe', ProcessRow[]>> {
   const { nodes: size, seconds, signal } = run;
   using directory = new ScratchDirectory(run.dataDir);
@@ -197,6 +226,9 @@ async function serve(run: Run): Promise<Record<'served' | 'safe', ProcessRow[]>>
 
 type Pair = Readonly<{ joiner: ParticipantProcess; redis: ParticipantProcess | undefined }>;
 
+/**
+ * Compares the throughput of read-modify-write transactions on counters, and verifies the totals.
+ */
 async function transactions(pair: Pair, socket: string, run: Run): Promise<ProcessRow> {
   const [{ joiner, redis }, { keys, outstanding }] = [pair, counterLoad];
   const what = `transactions a second, ${outstanding} in flight`;
@@ -212,6 +244,7 @@ async function transactions(pair: Pair, socket: string, run: Run): Promise<Proce
   return beside({ what, unit: 'perSecond', figure: speeds.joiner }, 'redis', speeds.redis);
 }
 
+/** Compares each of the `safeKinds` of writes with Redis, on many keys and on a single key. */
 async function safeCalls(contestants: Pair, { seconds, tell }: Run): Promise<ProcessRow[]> {
   const { joiner, redis } = contestants;
   for (const one of [joiner, redis]) {
@@ -235,13 +268,16 @@ async function safeCalls(contestants: Pair, { seconds, tell }: Run): Promise<Pro
   return rows;
 }
 
-/** All processes of `crowd` write one key at the same time. `single` is one that has joined. */
+/**
+ * Measures throughput and fairness when all processes in `crowd` write the same key concurrently.
+ * `single` is a joiner that provides the uncontended reference for transactions.
+ */
 async function onOneKey(
   crowd: readonly ParticipantProcess[],
   single: ParticipantProcess,
   { seconds, tell }: Run,
 ): Promise<ProcessRow[]> {
-  // A round must be long enough for each process to have several turns at a transaction.
+  // A round must be long enough for each process to complete several transactions.
   const roundMs = 500 * seconds;
   const together = (kind: SafeLoad['kind'], forMs = roundMs): Promise<number[]> => {
     const load = { kind, outstanding: hotKey.outstanding, keys: 1 };
@@ -284,9 +320,13 @@ function sumOf(figures: readonly number[]): number {
   return figures.reduce((sum, one) => sum + one);
 }
 
+/**
+ * Measures plain sets and gets. `alone` compares a host without joiners with an unshared store.
+ * `joined` compares a joiner with the host, pipelined Redis and a bare socket round trip.
+ */
 async function calls(run: Run): Promise<Record<'joined' | 'alone', ProcessRow[]>> {
   const { dataDir, signal, tell } = run;
-  // The path of a socket must be short, whatever `--data-dir` is.
+  // Socket paths must be short, so they cannot be placed under `--data-dir`.
   using sockets = new ScratchDirectory();
   const [redisPath, echoPath] = [join(sockets.path, 'redis'), join(sockets.path, 'echo')];
   await using server = (await isRedisInstalled())
@@ -336,13 +376,16 @@ async function calls(run: Run): Promise<Record<'joined' | 'alone', ProcessRow[]>
   return { joined, alone };
 }
 
-/** The calls a second of each contestant that is there, after a warm-up. */
+/**
+ * Returns each contestant's calls per second after a warm-up. Contestants that are `undefined` are
+ * skipped.
+ */
 async function inTurns<All extends Contestants>(
   order: 'sets' | 'gets',
   contestants: All,
   { seconds }: Run,
 ): Promise<Speeds<All>> {
-  // Under load, the threads of a store compile their code for some seconds.
+  // Under load, a store's threads need several seconds of JIT compilation.
   for (let round = 0; round < (order === 'sets' ? 3 : 1); round += 1) {
     for (const one of Object.values(contestants)) await one?.ask(order, 1_000 * seconds);
   }
@@ -350,6 +393,10 @@ async function inTurns<All extends Contestants>(
   return await medians(contestants, slices, (one) => one.ask(order, sliceMs[order]));
 }
 
+/**
+ * Measures host failovers and opening times for a small and a large store, and then a failover with
+ * many joiners.
+ */
 async function handOvers(run: Run): Promise<Record<'takeovers' | 'openings', ProcessRow[]>> {
   const [takeovers, openings] = [[] as ProcessRow[], [] as ProcessRow[]];
   for (const keys of new Set([smallKeys, run.keys])) {
@@ -363,8 +410,9 @@ async function handOvers(run: Run): Promise<Record<'takeovers' | 'openings', Pro
 }
 
 /**
- * Passes one directory from process to process, and kills each. In a round, one opens it without
- * `shared`, one opens it with `shared`, and one takes over. Each of them adds a key.
+ * Passes one data directory from process to process, killing the previous owner each time. Each
+ * round times three ways to become the owner: opening without `shared`, opening with `shared`, and
+ * a host failover. Every new owner adds a key and checks that no key is missing.
  */
 async function handOver(run: Run): Promise<Record<'takeover' | 'opening', ProcessRow>> {
   using directory = new ScratchDirectory(run.dataDir);
@@ -402,7 +450,10 @@ async function handOver(run: Run): Promise<Record<'takeover' | 'opening', Proces
   };
 }
 
-/** In a round, a process opens a directory of the same size, and then the host of a crowd dies. */
+/**
+ * Times a host failover with `run.waiters` joiners, until each of them has had a write
+ * acknowledged. As the reference, each round first opens an unshared directory of the same size.
+ */
 async function handOverInCrowd(run: Run): Promise<ProcessRow> {
   using directory = new ScratchDirectory(run.dataDir);
   await using group = new ParticipantGroup(run.signal);
@@ -429,7 +480,10 @@ async function handOverInCrowd(run: Run): Promise<ProcessRow> {
   return beside(own, 'an opening, not shared', spreadOf(openings).median);
 }
 
-/** The processes of a shared store, and that of one that is not shared. */
+/**
+ * Starts the processes whose idle CPU use is measured: a host with its joiners, and one process
+ * with an unshared store.
+ */
 async function openIdle(
   group: ParticipantGroup,
   run: Run,
@@ -454,7 +508,10 @@ async function openIdle(
   return { shared, plain };
 }
 
-/** Gives the CPU time that these processes have used since this call, in µs for each second. */
+/**
+ * Starts measuring the combined CPU time of these processes. The returned function reports it in µs
+ * per elapsed second.
+ */
 async function cpuMeter(all: readonly ParticipantProcess[]): Promise<() => Promise<number>> {
   const cpuMs = async (): Promise<number> =>
     sumOf(await Promise.all(all.map((one) => one.ask('cpuMs'))));

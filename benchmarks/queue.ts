@@ -1,4 +1,15 @@
-/** The job queue on a store that processes share, beside BullMQ. */
+/**
+ * `balsa bench queue` measures the throughput and latency of `balsa/queue`, the job queue, on a
+ * store that several processes share.
+ *
+ * One child process hosts the store and adds the jobs. Four more each run a worker whose handler
+ * does nothing. This process controls them through `askQueue`, which calls the methods of the
+ * `QueueDriver` in `jobs/queues.ts`. A round times how long the workers take to finish `--jobs`
+ * jobs.
+ *
+ * `speeds` and `waits` compare balsa with BullMQ on Redis, if both are installed. `features` and
+ * `longQueues` measure how much job results, groups, limits and large backlogs slow balsa down.
+ */
 
 import { join } from 'node:path';
 import { count } from '../src/base/format/figures.js';
@@ -80,13 +91,13 @@ export const queue: Benchmark = benchmark({
 interface Run extends ValuesOf<typeof options>, Context {
   readonly host: ParticipantProcess;
   readonly workers: readonly ParticipantProcess[];
-  /** The socket, if BullMQ takes part. */
+  /** The path of the Redis socket, or `undefined` if BullMQ is not being measured. */
   readonly redis: string | undefined;
 }
 
 async function measure(size: ValuesOf<typeof options>, context: Context) {
   using subject = new Subject(size, context);
-  // The path of a socket must be short, whatever `--data-dir` is.
+  // Socket paths must be short, so they cannot be placed under `--data-dir`.
   using sockets = new ScratchDirectory();
   const socket = join(sockets.path, 'redis');
   await using server =
@@ -118,6 +129,10 @@ function medianOf<Name extends string>(
   return spreadOf(rounds.map((one) => one[name])).median;
 }
 
+/**
+ * Measures jobs per second, compared with BullMQ, and store commits per job, at each worker
+ * concurrency.
+ */
 async function speeds(run: Run): Promise<RatioRow[]> {
   const rows: RatioRow[] = [];
   for (const [at, concurrency] of concurrencies.entries()) {
@@ -139,13 +154,17 @@ async function speeds(run: Run): Promise<RatioRow[]> {
   return rows;
 }
 
+/**
+ * Measures the latency from `add` to the start of the handler when the workers are idle, compared
+ * with BullMQ.
+ */
 async function waits(run: Run): Promise<RatioRow[]> {
   const { host, samples } = run;
   run.tell(0.5, 'from add to the handler');
   const spreadIn = async (redis?: string) => {
     await useQueue(run, redis);
     await startWorkers(run, concurrencies[0]);
-    // The first jobs find workers that are still starting.
+    // Run some untimed jobs first, because the workers are still starting.
     await host.askQueue('fill', 2 * batchJobs);
     await host.askQueue('untilLeft', 0);
     await host.askQueue('trickle', samples);
@@ -162,6 +181,10 @@ async function waits(run: Run): Promise<RatioRow[]> {
   });
 }
 
+/**
+ * Compares the throughput of plain jobs with that of jobs with stored results, in groups, and under
+ * limits that are never reached.
+ */
 async function features(run: Run): Promise<RatioRow[]> {
   run.tell(0.55, 'results and groups');
   const groups = Math.min(groupsMax, run.jobs);
@@ -172,7 +195,7 @@ async function features(run: Run): Promise<RatioRow[]> {
     entry(`in ${count(groups)} groups`, { groups }),
     entry('under limits that are not reached', { limits: farLimits }),
   ];
-  // The first turn warms up the code of each kind.
+  // The first pass only warms up the code for each kind of job.
   for (let turn = 0; turn <= run.rounds; turn += 1) {
     for (const { kind, rounds } of [plain, ...others]) {
       const figures = await freshRound(run, concurrencies[1], { kind });
@@ -189,9 +212,17 @@ function speedOf(name: string, rounds: readonly Round[]): Figure {
   return { what, unit: 'perSecond', figure: medianOf(rounds, 'perSecond') };
 }
 
+/**
+ * Measures how a large backlog affects throughput and the time of `counts()`, compared with a short
+ * queue. The backlog consists of waiting jobs, delayed jobs, or jobs blocked behind a running job
+ * of their group.
+ */
 async function longQueues(run: Run): Promise<RatioRow[]> {
   const { host, jobs, backlog } = run;
-  /** `behind`: a backlog that no round touches. */
+  /**
+   * Runs the rounds with `left` jobs waiting or active at the start of each. If `behind` is given,
+   * the queue first gets a backlog of that kind, which the rounds never process.
+   */
   const roundsWith = async (left: number, behind?: JobKind): Promise<Round[]> => {
     await useQueue(run);
     if (behind) await host.askQueue('fill', backlog, behind);
@@ -223,8 +254,13 @@ async function longQueues(run: Run): Promise<RatioRow[]> {
   return rows;
 }
 
+/**
+ * The results of a round: jobs per second, store commits per job, and the time to read the job
+ * counts.
+ */
 type Round = Readonly<Record<'perSecond' | 'commits' | 'countingMs', number>>;
 
+/** Runs one round on an empty queue, and clears the queue afterwards. */
 async function freshRound(
   run: Run,
   concurrency: number,
@@ -237,7 +273,10 @@ async function freshRound(
   return figures;
 }
 
-/** Fills the queue up to `waiting` jobs, and has the workers finish those of a round. */
+/**
+ * Tops the queue up to `waiting` jobs, and times the workers until they have finished `run.jobs` of
+ * them.
+ */
 async function round(run: Run, concurrency: number, waiting: number): Promise<Round> {
   const { host } = run;
   const left = (countMax: number): Promise<number> => host.askQueue('untilLeft', countMax);
@@ -253,7 +292,10 @@ async function round(run: Run, concurrency: number, waiting: number): Promise<Ro
   return { perSecond, commits, countingMs };
 }
 
-/** From now on, all processes mean an empty queue of balsa, or of BullMQ on this redis. */
+/**
+ * Switches all processes to an empty queue: BullMQ's if a Redis socket is given, and otherwise
+ * balsa's.
+ */
 async function useQueue({ host, workers }: Run, redis?: string): Promise<void> {
   await Promise.all([host, ...workers].map((one) => one.ask('useQueue', { name: 'jobs', redis })));
 }
@@ -262,7 +304,10 @@ async function startWorkers({ workers }: Run, concurrency: number): Promise<void
   await Promise.all(workers.map((one) => one.askQueue('work', concurrency)));
 }
 
-/** `total`: the jobs that the queue has had since they started. */
+/**
+ * Stops the workers, and throws unless the number of handler calls equals the number of finished
+ * jobs. `total` is the number of jobs that the queue has held since the workers started.
+ */
 async function stopWorkers({ host, workers }: Run, total: number): Promise<Worked[]> {
   const worked = await Promise.all(workers.map((one) => one.askQueue('stop')));
   const gone = total - (await host.askQueue('untilLeft', total));

@@ -1,6 +1,11 @@
 /**
- * What memory, disk, calls, the warm-up and the tail cost, each against a reference from the same run.
- * A ratio says more about balsa, and less about the machine, than a figure does.
+ * `balsa bench ratios` measures memory use, disk use, the cost of each kind of call, JIT warm-up
+ * and tail latency, each divided by a reference from the same run. For example, peak memory is
+ * divided by the size of the data. Such ratios depend less on the machine than absolute figures do.
+ *
+ * With `--against`, throughput, failover time and opening time are also compared with another build
+ * of balsa. This file defines the command and computes the ratios. The measurements, called parts,
+ * are in `harness/ratio-parts.ts`.
  */
 import { count } from '../src/base/format/figures.js';
 import { decimal, oneOf, optional, whole } from '../src/base/options/options.js';
@@ -12,6 +17,7 @@ import { type RatioRow, ratioColumns, ratioRowsOf } from './harness/ratio-row.js
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 
+/** A result row, tagged with the name of the part that produced it. */
 export interface PartRow extends RatioRow {
   readonly part: string;
 }

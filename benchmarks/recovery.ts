@@ -1,9 +1,11 @@
 /**
- * How long a node takes to come back from a long log.
+ * `balsa bench recovery` measures how long a node takes to recover from a crash by replaying a long
+ * log.
  *
- * It writes until its log has the size that is asked for, without ever saving its state, and its
- * thread is ended. Then the cluster is opened again, some times: from the disk, where the operating
- * system can be made to forget the files, and from its cache.
+ * A single node, configured never to take a snapshot, is written to until its log has the requested
+ * size. Its thread is then killed. The cluster is reopened several times, and must have the same
+ * state digest each time. This is done with a cold page cache, where the files can be evicted from
+ * it, and with a warm one.
  */
 import { execFile } from 'node:child_process';
 import { closeSync, fsyncSync, openSync, readdirSync, statfsSync } from 'node:fs';
@@ -24,7 +26,7 @@ import { Subject } from './harness/subject.js';
 import { timeOpening } from './jobs/opening.js';
 import { bytesIn } from './restart.js';
 
-/** `cold`: from the disk. `warm`: the operating system has the files in its cache. */
+/** `cold`: the log is read from disk. `warm`: the log is in the operating system's page cache. */
 type CacheState = 'cold' | 'warm';
 
 export const recovery: Benchmark = benchmark({
@@ -37,14 +39,14 @@ export const recovery: Benchmark = benchmark({
     'not in the cache of the operating system. The node must have the same state as before. ' +
     'The columns on the right are the steps of a start, measured once more on one thread.',
   options: {
-    // The files of a log grow in steps of up to 16 MiB, so a short one cannot be measured well.
+    // Log files grow in steps of up to 16 MiB, so a short log cannot be measured accurately.
     bytes: {
       help: 'size of the log',
       ...settings.byteSize({ min: 2 ** 25, max: 2 ** 30 }),
       default: 2 ** 30,
     },
     keys: { ...settings.keys, default: 100_000 },
-    // A value is at most half of an entry.
+    // A value must fit into half of a log entry.
     valueBytes: { ...settings.valueBytes, ...whole({ min: 8, max: 30_000, default: 100 }) },
     recoveries: setting('how often each', whole({ min: 1, max: 100, default: 3 })),
     dataDir: settings.dataDir,
@@ -74,7 +76,7 @@ export const recovery: Benchmark = benchmark({
         await endUnsaved(cluster, path);
         subject.signal.throwIfAborted();
       }
-      // Until a read was answered, and the CPU time of the whole process until then.
+      // The elapsed time and the process's CPU time until the first read returned.
       const servedMs = served.map((one) => one.ms);
       const cpuMs = served.map((one) => one.cpuMs);
       if (cache === 'cold') await forget(path);
@@ -97,22 +99,33 @@ export const recovery: Benchmark = benchmark({
 });
 
 const nodeId = 'n1';
-/** Of the log: not the segment that is made in advance, which comes and goes. */
+/**
+ * Matches the log's segment files, but not the preallocated next segment, which exists only some of
+ * the time.
+ */
 const segmentName = /^\d+\.wal$/;
-/** So much more than the log may be on the disk: the segment made in advance, and some. */
+/** The disk space needed in addition to the log: the preallocated segment, plus a margin. */
 const spareBytes = 2 ** 26;
-/** Of one call, about: two of them fill an entry. Small entries would be saved too early. */
+/**
+ * The approximate size of one `setMany` call, chosen so that two calls fill a log entry. With small
+ * entries, the node would take a snapshot too early.
+ */
 const callBytes = 2 ** 15;
-/** What a command has around its value, about. */
+/** The approximate size of an encoded command, excluding its value. */
 const commandBytes = 24;
 const callsUnderWay = 8;
 const logBytesMax = 2 ** 31;
-/** A node saves its state when half of its log is in use. This stays a segment below that. */
+/**
+ * The largest log that is written. A node takes a snapshot when half of its log capacity is in use,
+ * so this stays one segment below that.
+ */
 const unsavedBytesMax = logBytesMax / 2 - 2 ** 24;
 
 /**
- * A log of this length is never saved by itself: nothing is due below half of it. Small entries, or
- * the room that they leave at the ends of segments would count as much as another half.
+ * Cluster options with a log so large that the node never takes a snapshot automatically, because
+ * none is due until the log is half full. The size of the entries matters too: small entries, or
+ * the space that entries leave unused at the ends of segments, could make the log count as half
+ * full earlier.
  */
 const longest: ClusterOptions = {
   nodes: [nodeId],
@@ -120,7 +133,7 @@ const longest: ClusterOptions = {
   ...{ requestTimeoutMs: 600_000, startTimeoutMs: 600_000 },
 };
 
-/** Throws `RAFT_INVALID_OPTION` if the disk has no room for the log. */
+/** Throws `RAFT_INVALID_OPTION` if the disk does not have enough free space for the log. */
 function assertSpace(directory: string, bytes: number): void {
   const { bavail, bsize } = statfsSync(directory);
   if (bavail * bsize >= bytes + spareBytes) return;
@@ -135,7 +148,7 @@ interface LogSize {
   readonly tell: Context['tell'];
 }
 
-/** Writes until the log is long enough, and ends the node before it can save its state. */
+/** Writes until the log is long enough, and then kills the node before it can take a snapshot. */
 async function writeLog(subject: Subject, options: LogSize) {
   const { bytes, keys, valueBytes, tell } = options;
   const { path, signal } = subject;
@@ -160,7 +173,10 @@ async function writeLog(subject: Subject, options: LogSize) {
   return { entries, writes, digest };
 }
 
-/** A node that closes saves its state, and the next start would have nothing to apply. */
+/**
+ * Kills the node, and throws if it has taken a snapshot. A clean shutdown would take one, leaving
+ * the next start with nothing to replay.
+ */
 async function endUnsaved(cluster: Cluster, directory: string): Promise<void> {
   await cluster.crash(nodeId, { restart: false });
   const names = readdirSync(join(directory, nodeId));
@@ -172,12 +188,15 @@ function logBytesIn(directory: string): number {
   return bytesIn(join(directory, nodeId), segmentName);
 }
 
-/** Has the operating system forget what it has of the log; false where that is impossible. */
+/**
+ * Evicts the log's files from the operating system's page cache. Returns false if that is not
+ * possible here.
+ */
 async function forget(directory: string): Promise<boolean> {
   const names = readdirSync(join(directory, nodeId)).filter((name) => segmentName.test(name));
   for (const name of names) {
     const path = join(directory, nodeId, name);
-    // Only what is on the disk can be forgotten.
+    // Dirty pages cannot be evicted, so flush the file first.
     const file = openSync(path, 'r+');
     fsyncSync(file);
     closeSync(file);

@@ -1,6 +1,10 @@
 /**
- * How many terms it takes to have a leader again: the experiment of a course on distributed
- * systems, with eight nodes of which one, two or three fail, the leader always among them.
+ * `balsa bench reelection` measures how many terms and how much time it takes to elect a new leader
+ * when several nodes fail together.
+ *
+ * The benchmark repeats an experiment from a student project in a distributed systems course, and
+ * shows that project's results for comparison. By default, one, two or three of eight nodes fail,
+ * always including the leader. Needing more than one term means that the vote was split.
  */
 
 import { count, counted, ms, percent } from '../src/base/format/figures.js';
@@ -19,10 +23,16 @@ import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 
-/** `cut`: cut off from the other nodes, as `fail_node` does. `crash`: their threads are ended. */
+/**
+ * How the nodes fail. `cut` isolates them from the other nodes, like the `fail_node` command of the
+ * course's simulator, chistributed. `crash` kills their threads.
+ */
 type Fault = 'cut' | 'crash';
 
-/** What the report of the course gives for its own nodes: terms by the number that failed. */
+/**
+ * The number of terms that the course project reported for its own implementation, indexed by the
+ * number of failed nodes.
+ */
 const courseTerms: readonly (PlotMark | undefined)[] = [
   undefined,
   { min: 3, median: 3.5, max: 4, text: '3 to 4' },
@@ -121,11 +131,11 @@ interface Trial {
 }
 
 /**
- * One failure, from a whole cluster back to a whole cluster. Gives the terms from that of the
- * leader that failed to that of the next one, and the time between them.
+ * Runs one trial: fails `count` nodes including the leader, waits for a new leader, and restores
+ * the failed nodes. Returns how many terms and how many ms the election took.
  */
 async function fail(cluster: Cluster, { count, fault, prng, signal }: Trial) {
-  // Failures that always come right after a heartbeat would measure something else.
+  // Wait a random time, because failing always right after a heartbeat would bias the result.
   const waitMs = prng.int(0, cluster.options.heartbeatMs);
   const { nodeId: leader, term } = await steadyLeader(cluster, { waitMs, signal });
   const others = prng.shuffle(cluster.nodes.filter((id) => id !== leader));
@@ -141,7 +151,10 @@ async function fail(cluster: Cluster, { count, fault, prng, signal }: Trial) {
   return { terms: newTerm - term, ms: at - beganMs };
 }
 
-/** The leader of a whole cluster that has led it for so long. */
+/**
+ * Waits until the cluster is healthy and has kept the same leader for `waitMs`, and returns that
+ * leader.
+ */
 async function steadyLeader(
   cluster: Cluster,
   { waitMs, signal }: { waitMs: number; signal: AbortSignal },
@@ -150,13 +163,16 @@ async function steadyLeader(
     const nodeId = await settled(cluster, signal);
     const term = statusOf(cluster, nodeId).currentTerm;
     await pause(waitMs, signal);
-    // On a busy machine it may have lost its leadership, and nobody would miss it.
+    // On a busy machine the node may have lost its leadership in the meantime, and then its failure
+    // would not cause an election.
     const now = await leaderOf(cluster, signal);
     if (now.nodeId === nodeId && now.term === term) return now;
   }
 }
 
-/** Resolves to the leader once all nodes run, follow it and have applied the same log. */
+/**
+ * Resolves to the leader once all nodes are running, follow it, and have applied the same entries.
+ */
 async function settled(cluster: Cluster, signal: AbortSignal): Promise<NodeId> {
   for (;;) {
     await cluster.waitForConverged({ signal, timeoutMs: 30_000 });
@@ -166,7 +182,7 @@ async function settled(cluster: Cluster, signal: AbortSignal): Promise<NodeId> {
   }
 }
 
-/** Lets nodes fail; gives what brings them back. */
+/** Makes the given nodes fail, and returns a function that restores them. */
 async function begin(
   cluster: Cluster,
   failed: readonly NodeId[],

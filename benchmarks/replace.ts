@@ -1,8 +1,11 @@
 /**
- * What clients notice while a node of a large store is replaced.
+ * `balsa bench replace` measures how long it takes to replace a follower of a large store with a
+ * new node, and how that affects the write latency of clients.
+ *
+ * A fixed-rate write load runs throughout, and latencies are recorded separately for three stages:
  *
  *     keys are written │ steady load: before │ during │ after
- *                                   replaceNode      resolved
+ *                               replaceNode called   resolved
  */
 import { micros, ms, ratioText } from '../src/base/format/figures.js';
 import { writeKeys } from '../src/lab/load/load.js';
@@ -13,9 +16,12 @@ import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 
-/** The load runs for this share of the measured time first, so that its code is compiled. */
+/** The length of the JIT warm-up, as a fraction of `--seconds`. */
 const warmUpShare = 0.5;
-/** It goes on for this share afterwards, while the process frees the memory of the old node. */
+/**
+ * How long the load continues after the replacement, as a fraction of `--seconds`. The process
+ * frees the old node's memory during this time.
+ */
 const afterShare = 0.2;
 
 export const replace: Benchmark = benchmark({

@@ -1,4 +1,10 @@
-/** How long a cluster takes that was closed, and comes back with its data. */
+/**
+ * `balsa bench restart` measures how long an on-disk cluster takes to serve reads again after a
+ * clean shutdown, and how much disk space a node uses.
+ *
+ * The keys are written once or many times, and the cluster is closed. It is then reopened, verified
+ * and closed again several times. `recovery.ts` measures the start after a crash instead.
+ */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { mebibytes, ms } from '../src/base/format/figures.js';
@@ -35,7 +41,7 @@ export const restart: Benchmark = benchmark({
   examples: { '100,000 writes': '', '2,000,000 writes': '--writes 2000000' },
   tiny: '--keys 100 --writes 1000 --restarts 1',
   readsBack: true,
-  // A state must fit into `snapshotBytesMax`.
+  // The state must fit within the cluster's `snapshotBytesMax`.
   dataBytesMax: 2 ** 29 - 2 ** 26,
   run: async ({ restarts, writes = 0, dataDir, ...size }, context) => {
     using subject = new Subject({ dataDir }, context);
@@ -94,15 +100,15 @@ export const restart: Benchmark = benchmark({
 
 const patience = { requestTimeoutMs: 60_000, startTimeoutMs: 60_000 };
 
-/** Of the directories of all nodes. */
+/** Returns the size of the largest node directory. */
 function bytesOfFullest({ path }: Subject): number {
   return Math.max(...readdirSync(path).map((node) => bytesIn(join(path, node))));
 }
 
-/** Of the files in a directory whose names fit. */
+/** Returns the total size of the files in `directory` whose names match `name`. */
 export function bytesIn(directory: string, name: RegExp = /^/): number {
   return readdirSync(directory).reduce((sum, file) => {
-    // It may be gone by now.
+    // A running node may have deleted the file since the directory was listed.
     const stat = statSync(join(directory, file), { throwIfNoEntry: false });
     return name.test(file) ? sum + (stat?.size ?? 0) : sum;
   }, 0);

@@ -1,4 +1,11 @@
-/** How many seeds a second a test of `balsa/test` gets, on one thread. */
+/**
+ * `balsa bench simulate` measures how many seeds per second a user's test achieves on one thread
+ * with `simulate` from `balsa/test`.
+ *
+ * `simulate` runs a test function against a deterministic simulated cluster, once for each random
+ * seed. The benchmark runs a small test without faults and then with all kinds of faults.
+ * `simulation.ts` measures the underlying simulator on balsa's own scenarios instead.
+ */
 import { RaftError } from '../src/base/errors.js';
 import { whole } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
@@ -19,7 +26,7 @@ export const simulate: Benchmark = benchmark({
   examples: { 'one thread': '' },
   tiny: '--seeds 1',
   run: async ({ seeds }, { signal, tell }) => {
-    // Loaded here, because it changes what other commands would import from Node.js.
+    // Imported lazily, because this module changes what other commands would import from Node.js.
     const entry = await import('../src/lab/test/index.js');
     const rows = [];
     for (const faults of kinds) {
@@ -49,6 +56,7 @@ export const simulate: Benchmark = benchmark({
   ],
 });
 
+/** The test under measurement: two clients each increment a counter, which must then be 2. */
 async function countTwice(sim: Sim): Promise<void> {
   await Promise.all(['a', 'b'].map((name) => sim.run(name, (store) => store.increment('n'))));
   const count = await sim.cluster.get('n');

@@ -1,4 +1,11 @@
-/** How fast virtual time passes in the simulator, on one thread. */
+/**
+ * `balsa bench simulation` measures the speed of balsa's deterministic simulator on one thread, in
+ * simulated seconds per real second.
+ *
+ * Two kinds of scenarios are run for each seed. `swarm` scenarios are the random clusters,
+ * workloads and faults that `balsa sim` tests. `calm` is a fixed scenario without faults.
+ * `simulate.ts` measures the public `balsa/test` API instead.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { RaftError } from '../src/base/errors.js';
 import { whole } from '../src/base/options/options.js';
@@ -61,7 +68,10 @@ export const simulation: Benchmark = benchmark({
   ],
 });
 
-/** Three nodes in memory, with the timing of a real cluster, for ten seconds. */
+/**
+ * Returns a fault-free scenario: three in-memory nodes with realistic timing handle 1,000 calls in
+ * ten simulated seconds.
+ */
 function calm(seed: number): Scenario {
   const drawn = drawScenario(1);
   const { syncMs: _syncMs, disk: _disk, ...options } = drawn.options;
