@@ -1,4 +1,12 @@
-/** How long a call takes if a program makes only one at a time. */
+/**
+ * `balsa bench single` measures write latency when an application awaits each write before it makes
+ * the next.
+ *
+ * A three-node cluster is measured in memory and on disk, with three different thread counts. Two
+ * references put the latency in context: the round trip of a message to another thread, and the
+ * "floor". The floor is a practical lower limit, measured on bare threads that only wake each other
+ * and sync a file, as a leader and one follower must.
+ */
 
 import { micros } from '../src/base/format/figures.js';
 import { systemClock } from '../src/base/time/clock.js';
@@ -14,7 +22,10 @@ import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 import { measureRoundTrip } from './mailbox.js';
 
-/** Threads that the three nodes share. With 0 they run on the thread of the program. */
+/**
+ * The numbers of worker threads that the three nodes share. With 0, the nodes run on the
+ * application's thread.
+ */
 const threadCounts = [3, 1, 0];
 
 interface Single {
@@ -22,7 +33,7 @@ interface Single {
   readonly latencyMicros: LatencyMicros;
   readonly roundTripMicros: number;
   readonly roundTrips: number;
-  /** The median of the floor. Only where each node has its own thread. */
+  /** The median latency of the floor. Present only if each node has its own thread. */
   readonly floorMicros?: number;
 }
 
@@ -39,7 +50,7 @@ export const single: Benchmark = benchmark({
   examples: { '3 nodes': '' },
   tiny: '--seconds 0.1',
   run: async ({ seconds, dataDir }, context) => {
-    // This comes first, so that a directory that cannot be used is refused at once.
+    // Created first, so that an unusable directory is rejected before anything is measured.
     using probe = new Subject({ dataDir }, context);
     const places = [{}, { dataDir }];
     const rows: Single[] = [];
@@ -85,13 +96,15 @@ async function measure(
   return { threads, latencyMicros, roundTripMicros, roundTrips };
 }
 
+/** Returns the median latency of a write on bare threads, in µs. */
 async function floorOf({ path, signal }: Subject, seconds: number): Promise<number> {
   await using floor = new Floor(path);
-  // The first write waits for the start of the threads.
+  // The first write is not timed, because it has to wait for the threads to start.
   await floor.write();
   return (await timeWrites(() => floor.write(), seconds / 2, signal)).p50;
 }
 
+/** Calls `write` sequentially for twice `seconds`, and returns the latencies of the second half. */
 async function timeWrites(
   write: () => Promise<unknown>,
   seconds: number,
@@ -104,7 +117,7 @@ async function timeWrites(
     const beganMs = systemClock.nowMs();
     await write();
     const answeredMs = systemClock.nowMs();
-    // The first half only warms up the compiler.
+    // The first half only warms up the JIT compiler.
     if (answeredMs > countFromMs) countLatency(latencies, answeredMs - beganMs);
     isDone = answeredMs > countFromMs + 1_000 * seconds;
   }

@@ -1,4 +1,10 @@
-/** What another node costs. On few cores this is CPU time at least as much as messages. */
+/**
+ * `balsa bench sizes` measures how throughput, latency, CPU time and memory change with the number
+ * of nodes, by running the same load on clusters of different sizes.
+ *
+ * All nodes run in this process and share the machine's cores. With few cores, the cost of an
+ * additional node is therefore its CPU time at least as much as its messages.
+ */
 
 import { mebibytes } from '../src/base/format/figures.js';
 import { whole } from '../src/base/options/options.js';
@@ -9,9 +15,9 @@ import * as settings from './harness/settings.js';
 
 interface Size extends Throughput {
   readonly nodes: number;
-  /** CPU time of one operation, on all threads together. */
+  /** The CPU time per operation, summed over all threads. */
   readonly cpuMicrosPerOp: number;
-  /** This speed divided by that of the first size. */
+  /** This cluster's throughput divided by that of the first cluster measured. */
   readonly ratioToFirst: number;
   readonly seed: number;
 }

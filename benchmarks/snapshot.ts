@@ -1,4 +1,12 @@
-/** How long the saving of a large state holds up a node, and what its clients notice. */
+/**
+ * `balsa bench snapshot` measures how much taking a snapshot of a large state blocks a node and
+ * delays its clients.
+ *
+ * The cluster receives writes at a fixed rate, with a log so short that snapshots are frequent.
+ * Results are split into two periods: while a node is saving a snapshot (`saving`), and the rest of
+ * the time (`otherwise`). For each, the benchmark reports the write latencies and the longest turn.
+ * A turn is one iteration of a node's loop, during which the node cannot do anything else.
+ */
 
 import { ms, ratioText } from '../src/base/format/figures.js';
 import { invalidOption } from '../src/base/options/options.js';
@@ -28,7 +36,7 @@ const options = {
   ...settings.durability,
 };
 
-/** The time in which a node saved its state, or the rest. */
+/** One row of the table: the results either during snapshots or outside them. */
 interface Side extends TurnTimes {
   readonly name: string;
   readonly writes: number;
@@ -75,7 +83,7 @@ export const snapshot: Benchmark = benchmark({
   ],
 });
 
-/** With a short log, states are saved often. */
+/** A short log makes the nodes take snapshots often. */
 const limits = { logBytesMax: 2 ** 27, checkpointBytes: 2 ** 20 };
 const warmupSecondsMax = 2;
 
@@ -97,6 +105,7 @@ async function run(
     loadId: 2,
     seconds: Math.min(seconds, warmupSecondsMax),
   });
+  // Discard the turn statistics so far, so that the next reports cover only the measurement.
   await turnsOf(cluster);
   const beganMs = systemClock.nowMs();
   const calls: number[] = [];
@@ -145,7 +154,10 @@ function turnsOf(cluster: Cluster): Promise<TurnReport[]> {
   return Promise.all(cluster.nodes.map((node) => cluster.turns(node)));
 }
 
-/** The calls that overlap a save, and the others. `calls` has the start and end of each in turn. */
+/**
+ * Summarizes latencies separately for the calls that overlap a snapshot and for the others. `calls`
+ * is a flat list of start and end times, two per call.
+ */
 function splitCalls(calls: readonly number[], saves: readonly Save[]) {
   const sides = [emptyLatencies(), emptyLatencies()] as const;
   let saving = 0;
@@ -161,7 +173,10 @@ function splitCalls(calls: readonly number[], saves: readonly Save[]) {
   };
 }
 
-/** The turns of all nodes: counts are added, and the longest time stands. */
+/**
+ * Merges the turn statistics of all nodes by adding the counts and taking the maximum of each
+ * duration.
+ */
 function join(all: readonly TurnTimes[]): TurnTimes {
   const latest = (name: keyof TurnTimes['loopDelayMs']): number =>
     Math.max(...all.map(({ loopDelayMs }) => loopDelayMs[name]));

@@ -1,4 +1,11 @@
-/** How long a program waits for its first write. */
+/**
+ * `balsa bench start` measures cold-start time: how long it takes to import balsa, and to get from
+ * `createCluster` to the first acknowledged write.
+ *
+ * Each case is a small generated program that runs in a fresh Node.js process and prints its own
+ * timing. For reference, some cases only start bare worker threads, which is the least that
+ * starting a node can cost.
+ */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { ms } from '../src/base/format/figures.js';
@@ -12,7 +19,7 @@ import { type Benchmark, benchmark } from './harness/benchmark.js';
 
 interface Case {
   readonly what: string;
-  /** A module that prints how many ms it took. */
+  /** The source of an ES module that prints the measured time in ms. */
   readonly program: string;
 }
 
@@ -42,7 +49,7 @@ export const start: Benchmark = benchmark({
   tiny: '--rounds 1',
   run: async ({ rounds }, { signal, tell }) => {
     const runs = cases.map((one) => ({ ...one, timesMs: [] as number[] }));
-    // The cases take turns, so a slow phase of the machine affects all of them.
+    // The cases are interleaved, so that a temporary slowdown of the machine affects all of them.
     for (let round = 0; round < rounds; round += 1) {
       tell(round / rounds, `round ${round + 1}`);
       for (const { program, timesMs } of runs) timesMs.push(await measure(program, signal));
@@ -72,6 +79,7 @@ function timed(statement: string): string {
   return `const began = performance.now(); ${statement}; console.log(performance.now() - began);`;
 }
 
+/** Returns a program that concurrently creates this many clusters and writes one key to each. */
 function firstWrites(clusters: number, options: ClusterOptions): string {
   return `
     const { createCluster } = ${importBalsa};
@@ -84,6 +92,9 @@ function firstWrites(clusters: number, options: ClusterOptions): string {
     for (const cluster of all) await cluster.close();`;
 }
 
+/**
+ * Returns a program that starts this many empty worker threads and waits for a message from each.
+ */
 function bareThreads(threads: number): string {
   const source = "require('node:worker_threads').parentPort.postMessage(1)";
   return `

@@ -1,4 +1,10 @@
-/** What it costs to wait for a disk in the thread pool of Node.js instead of in the call. */
+/**
+ * `balsa bench sync` compares two ways to write and `fdatasync` a 4 KiB page: with blocking calls
+ * (`inTheCall`), and with the promise API, which uses the Node.js thread pool (`throughThePool`).
+ *
+ * The difference shows what waiting for the disk asynchronously would add to each write to the Raft
+ * log. The two ways alternate on one preallocated file, and no cluster is involved.
+ */
 import { fdatasyncSync, writeSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -8,7 +14,7 @@ import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.j
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 
-/** As long as a segment of the log. */
+/** The size of the test file, which equals that of a log segment. */
 const fileBytes = 2 ** 24;
 
 export const sync: Benchmark = benchmark({

@@ -1,4 +1,12 @@
-/** Load on a cluster. `cluster/` has its options, one run, and the sweep of several. */
+/**
+ * The default benchmark, `balsa bench`, measures the throughput and latency of a cluster under
+ * load. To show the cost of consensus, it also measures a baseline: the same store on one thread
+ * without Raft.
+ *
+ * This file only defines the help text, table and plots. `cluster/` contains the options, the code
+ * for one run (`measurePoint` measures one combination of options), and parameter sweeps over
+ * several combinations.
+ */
 import { count, mebibytes, micros } from '../src/base/format/figures.js';
 import { pointSettings } from './cluster/point.js';
 import { measurePoint } from './cluster/sweep.js';

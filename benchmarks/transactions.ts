@@ -1,4 +1,12 @@
-/** Transactions in flight, on balsa and on other stores, each with its guarantee. */
+/**
+ * `balsa bench transactions` compares the throughput of concurrent read-modify-write transactions
+ * on balsa, lmdb, SQLite and Redis. Each store is listed with its durability guarantee, and is
+ * compared with balsa in memory or on disk accordingly.
+ *
+ * A transaction increments one of many counters (`jobs/counters.ts`). Each store is driven by its
+ * own child process, and the processes alternate in short time slices so that changes in machine
+ * speed affect them equally. Finally, each store's counters must add up to its number of commits.
+ */
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { count, ratioText } from '../src/base/format/figures.js';
@@ -62,7 +70,10 @@ export const transactions: Benchmark = benchmark({
   ],
 });
 
-/** A store that is not installed says so in its name, and has nothing else. */
+/**
+ * One row of the table. If the store is not installed, `name` says so and the other fields are
+ * absent.
+ */
 interface Row {
   readonly name: string;
   readonly guarantee?: string;
@@ -73,9 +84,9 @@ interface Row {
 
 interface Contestant {
   readonly name: string;
-  /** What is true of a transaction when it has returned. */
+  /** What the store guarantees once a transaction has completed. */
   readonly guarantee: string;
-  /** The nodes of balsa, or another store. */
+  /** For balsa, the number of nodes. Otherwise, the kind of store. */
   readonly store: number | OtherStore['kind'];
   readonly data: 'in memory' | 'written' | 'synced';
 }
@@ -97,14 +108,17 @@ const contestants: readonly Contestant[] = (
 
 interface Run extends ValuesOf<typeof options>, Context {
   readonly group: ParticipantGroup;
-  /** The sockets of the two servers, if redis is installed. */
+  /**
+   * The socket paths of two Redis servers, one that syncs every write and one without persistence.
+   * `undefined` if Redis is not installed.
+   */
   readonly redis: Readonly<Record<'synced' | 'unsaved', string>> | undefined;
 }
 
 async function measure(size: ValuesOf<typeof options>, context: Context) {
   const { signal, tell } = context;
   using subject = new Subject(size, context);
-  // The path of a socket must be short, whatever `--data-dir` is.
+  // Socket paths must be short, so they cannot be placed under `--data-dir`.
   using sockets = new ScratchDirectory();
   const redis = (await isRedisInstalled())
     ? { synced: join(sockets.path, 'synced'), unsaved: join(sockets.path, 'unsaved') }
@@ -133,7 +147,10 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
   return { stores: contestants.map((one) => rowOf(one, speeds)), disk: subject.disk };
 }
 
-/** `undefined` if the store is not installed. */
+/**
+ * Starts a process for a contestant, creates its counters and warms it up. Returns `undefined` if
+ * the store is not installed.
+ */
 async function warmedUp(
   { store, data }: Contestant,
   { group, redis, dataDir, keys, outstanding, seconds }: Run,
@@ -150,7 +167,8 @@ async function warmedUp(
     await one.ask('open', { ...place, shared: false, size: store, key: 'key0' });
   }
   if (!(await one.ask('useCounters', { keys, other }))) return undefined;
-  // The other stores are native code, and the threads of balsa compile theirs for some seconds.
+  // balsa gets a longer warm-up, because its threads need several seconds of JIT compilation,
+  // whereas the other stores are native code.
   await one.ask('transactions', { outstanding }, (other ? 500 : 2_000) * seconds);
   return one;
 }

@@ -1,4 +1,13 @@
-/** What the methods of the store cost beside `set`, and what a key costs. */
+/**
+ * `balsa bench verbs` measures the store's operations other than `set`, each on a fresh three-node
+ * cluster in memory:
+ *
+ * - `reads`: `peek` (a synchronous read from shared memory) and `get`, with and without concurrent
+ *   writes.
+ * - `transactions`: many concurrent transactions that contend for the same two keys.
+ * - `ranges`: a scan of a tenth of the keys, and the memory overhead per key.
+ * - `watches`: the delay from a write until all watchers have received the change.
+ */
 import { Worker } from 'node:worker_threads';
 import { openGuest } from '../src/actor/guest.js';
 import { isRaftError } from '../src/base/errors.js';
@@ -16,22 +25,25 @@ import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 import { measureRoundTrip } from './mailbox.js';
 
-/** One line of the table. */
+/** One row of the result table. */
 interface Figure {
   readonly what: string;
-  /** A time. */
+  /** The measured time in µs. */
   readonly micros?: number;
-  /** The same time, divided by that of a message to another thread and back. */
+  /** `micros` divided by the round-trip time of a message to another thread. */
   readonly roundTrips?: number;
   readonly bytes?: number;
 }
 
 const readKeys = 10_000;
-/** Writes a second of another thread, while this one reads. */
+/** The writes per second that another thread makes while this one reads. */
 const rate = 300_000;
 const transfers = 200;
 const watchers = 100;
-/** Changes before the measurement: by then the compiler has done its work. */
+/**
+ * The maximum number of untimed changes before the watch measurement, enough for the JIT compiler
+ * to warm up.
+ */
 const warmUpChanges = 5_000;
 
 export const verbs: Benchmark = benchmark({
@@ -91,7 +103,7 @@ async function reads(cluster: Cluster, { seconds, context }: Size): Promise<Figu
       micros: await timeOf(seconds / 4, (key) => cluster.get(key)),
     },
   ];
-  // The first time warms the compiler up.
+  // The first run only warms up the JIT compiler.
   await both('');
   const alone = await both('');
   const pool = openLoadPool(1);
@@ -113,7 +125,10 @@ async function reads(cluster: Cluster, { seconds, context }: Size): Promise<Figu
   }
 }
 
-/** As programs do it: during an election the leader has to be asked. */
+/**
+ * Reads a key as an application would: with `peek`, falling back to `get` when the leader must be
+ * queried, as during an election.
+ */
 function peekOrGet(cluster: Cluster, key: string): unknown {
   try {
     return cluster.peek(key);
@@ -123,7 +138,10 @@ function peekOrGet(cluster: Cluster, key: string): unknown {
   }
 }
 
-/** The mean time of a read in µs. All keys are timed together: a clock costs as much as a read. */
+/**
+ * Returns the time per read in µs, as the median over repeated passes through all keys. Each pass
+ * is timed as a whole, because reading the clock costs as much as reading a key.
+ */
 async function timeOf(seconds: number, read: (key: string) => unknown): Promise<number> {
   const names = Array.from({ length: readKeys }, (_, at) => `key${at}`);
   const times: number[] = [];
@@ -159,7 +177,7 @@ async function transactions(cluster: Cluster, { seconds, context }: Size): Promi
     times.push(systemClock.nowMs() - beganMs);
   }
   const what = `${transfers} transfers at once between two keys`;
-  // The first half only warms up the compiler.
+  // The first half only warms up the JIT compiler.
   const { median } = spreadOf(times.slice(times.length >> 1));
   return [{ what, micros: 1_000 * median }];
 }
@@ -198,10 +216,13 @@ async function ranges(cluster: Cluster, { keys, context }: Size): Promise<Figure
   ];
 }
 
-/** Bytes of one node's store. */
+/**
+ * Returns the size in bytes of the shared memory that holds a node's keys and values, taking the
+ * largest node.
+ */
 async function memoryOf(cluster: Cluster): Promise<number> {
   let stores: readonly SharedArrayBuffer[] = [];
-  // Each guest of a cluster is given the memories of the nodes.
+  // Every `Guest` actor that connects to a cluster receives the nodes' shared memory buffers.
   const guest = await openGuest((await cluster.port()).guest, ({ data }) => {
     stores = (data as { memories: SharedArrayBuffer[] }).memories;
     return { turn: () => false };
@@ -210,7 +231,10 @@ async function memoryOf(cluster: Cluster): Promise<number> {
   return Math.max(...stores.map(({ byteLength }) => byteLength));
 }
 
-/** Sets a key to the time at which it does so, whenever `turns` says that it is time for that. */
+/**
+ * Returns the source of a worker thread that writes the current time to the watched key whenever
+ * the shared counter `turns` is incremented.
+ */
 const writer = (name: string): string => `
   import { workerData as turns } from 'node:worker_threads';
   const { connect } = await import(${JSON.stringify(builtFile('src/index.js').href)});
