@@ -1,16 +1,25 @@
-/** The share of hits on each trace, beside an exact LRU. */
+/**
+ * The hit-ratio part of `balsa bench cache`. It replays traces (sequences of key accesses) against
+ * balsa's cache, and compares the hit ratio with that of an exact LRU cache with the same number of
+ * entries, and with Redis if it is installed.
+ */
 import { beside } from '../harness/ratio-row.js';
 import { textBytes } from '../jobs/caches.js';
 import { besideRedis, type CacheRow, type Run } from './run.js';
 import { renew, Stage } from './stage.js';
 import { hitsOfLru, type Trace } from './traces.js';
 
-/** Below this, the buffers of its client would take all the room of Redis. */
+/**
+ * The smallest cache size limit used. Below this, Redis's client buffers would take up all of its
+ * allowed memory.
+ */
 const boundBytesMin = 100_000;
 
+/** Returns one row per trace. The cache is sized for about a tenth of the trace's distinct keys. */
 export async function hitRatios(run: Run, traces: readonly Trace[]): Promise<CacheRow[]> {
   await using stage = new Stage(run, 'in memory');
-  // The hits do not depend on the nodes, and one call after the other is fastest without threads.
+  // The hit ratio does not depend on the number of nodes, and sequential calls are fastest without
+  // worker threads.
   const one = await stage.join({ size: 1, threads: 0 });
   const rows = [];
   for (const [at, { name, keys }] of traces.entries()) {

@@ -1,4 +1,11 @@
-/** What a hit costs, in plain gets. */
+/**
+ * The part of `balsa bench cache` that measures the time per cache hit, compared with a plain `get`
+ * on the same store and with Redis.
+ *
+ * The store is shared between processes. Hits are measured in the host, the process that runs the
+ * nodes, and in a client process (`guest`) that reaches the host over a socket. Reads of tagged
+ * entries have no Redis equivalent.
+ */
 import { beside } from '../harness/ratio-row.js';
 import type { HitLoad } from '../jobs/caches.js';
 import { besideRedis, type CacheRow, type Run } from './run.js';
@@ -6,7 +13,7 @@ import { inTurns, renew, Stage } from './stage.js';
 
 export const hitKeys = 1_000;
 export const hitSliceMs = 100;
-/** All keys fit. */
+/** A cache size limit large enough for all keys, so that every read is a hit. */
 const bytesMax = 2 ** 23;
 
 const usual = { call: 'get', value: 'text', isTagged: false, keys: hitKeys } as const;
@@ -15,7 +22,10 @@ const calls = {
   getOrLoad: { ...usual, call: 'getOrLoad' },
   'get with a tag': { ...usual, isTagged: true },
 } as const;
-/** In the host these show best what the cache adds to a get. */
+/**
+ * Small values, measured only in the host, where they best reveal the cache's overhead over a plain
+ * `get`.
+ */
 const small = {
   'get of 20 bytes': { ...usual, value: 'short' },
   'get of a small object': { ...usual, value: 'object' },

@@ -1,4 +1,12 @@
-/** Whether memory and disk still grow after the bound has gone through a cache many times. */
+/**
+ * The part of `balsa bench cache` that checks whether memory and disk use level off while the cache
+ * evicts continuously.
+ *
+ * A "flood" writes new entries whose total size equals the cache's size limit. Usage is sampled
+ * after each flood, and the peak of the second half of the run is compared with the peak of the
+ * first. A ratio near 1 means that usage has stopped growing. Redis gets the same load if it is
+ * installed.
+ */
 import { count } from '../../src/base/format/figures.js';
 import { bytesBelow } from '../harness/disk.js';
 import { beside } from '../harness/ratio-row.js';

@@ -1,4 +1,7 @@
-/** What all parts of `balsa bench cache` have: the options, and the kind of row. */
+/**
+ * The command-line options and the types that all parts of `balsa bench cache` share. Each part is
+ * a function that receives a `Run` and returns `CacheRow`s for the result table.
+ */
 import { oneOf, optional, text, whole } from '../../src/base/options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../src/base/options/setting.js';
 import type { Context } from '../harness/benchmark.js';
@@ -46,15 +49,23 @@ export const options: Options = {
   dataDir: settings.dataDir,
 };
 
+/**
+ * The input of a part: the parsed options, the benchmark context, and whether Redis is installed.
+ */
 export interface Run extends ValuesOf<Options>, Context {
   readonly hasRedis: boolean;
 }
 
+/** A result row that compares balsa's cache with a reference, and optionally with Redis. */
 export interface CacheRow extends RatioRow {
-  /** Absent if Redis cannot do the same. It has no figure if it is not installed. */
+  /**
+   * Redis's result, and balsa's divided by it. Absent if Redis has no equivalent. Both fields are
+   * `undefined` if Redis is not installed.
+   */
   readonly redis?: { readonly figure: number | undefined; readonly ratio: number | undefined };
 }
 
+/** Adds Redis's result for the same measurement to a row. */
 export function besideRedis(row: RatioRow, figure: number | undefined): CacheRow {
   return { ...row, redis: { figure, ratio: figure ? row.figure / figure : undefined } };
 }

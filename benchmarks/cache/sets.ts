@@ -1,4 +1,11 @@
-/** The speed of sets into a full cache, as a share of that of plain sets. */
+/**
+ * The part of `balsa bench cache` that measures write throughput on a full cache, where each new
+ * key forces an eviction. The result is compared with plain `set` calls on the same store, and with
+ * Redis.
+ *
+ * The in-memory cases use one process. On disk the store is shared, and the writers are the host
+ * (the process that runs the nodes), a client process (`guest`), or four processes together.
+ */
 import type { ParticipantProcess } from '../harness/participant-process.js';
 import { beside } from '../harness/ratio-row.js';
 import type { SetLoad } from '../jobs/caches.js';
@@ -45,9 +52,10 @@ function casesOf(name: string, one: ParticipantProcess): Case[] {
   ]);
 }
 
+/** Fills a new cache, and then measures the combined writes per second of each case's processes. */
 async function measure(run: Run, all: Writers, cases: readonly Case[]): Promise<CacheRow[]> {
   await renew(all, run.bytesMax);
-  // Each process writes, so that its code is warm before its first row.
+  // Every process takes part in filling the cache, so that its code is warm before it is measured.
   for (const side of ['cache', 'cache', 'plain'] as const) {
     await Promise.all(all.map((one) => one.askCaches('flood', side)));
   }

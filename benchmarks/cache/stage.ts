@@ -1,4 +1,11 @@
-/** The processes of one measurement: those of a new store, and a Redis if that is installed. */
+/**
+ * The test setup for the parts of `balsa bench cache`: child processes that use a new store, and a
+ * Redis server if one is installed.
+ *
+ * Each child process is a participant, which runs the methods of the `CacheDriver` in
+ * `jobs/caches.ts` on request. A measurement compares up to three "sides": balsa's cache, plain
+ * calls on the same store, and Redis.
+ */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
@@ -9,13 +16,19 @@ import type { CacheSide } from '../jobs/caches.js';
 import type { OpenInput } from '../jobs/participant.js';
 import type { Run } from './run.js';
 
+/**
+ * Owns the processes and temporary directories of one measurement, and removes them when disposed.
+ */
 export class Stage implements AsyncDisposable {
   readonly storeDirectory: string;
   readonly redisDirectory: string;
   readonly #run: Run;
   readonly #isOnDisk: boolean;
   readonly #directory: ScratchDirectory;
-  /** The path of a socket must be short, whatever `--data-dir` is. */
+  /**
+   * A separate directory for the Redis socket, because a path under `--data-dir` could be too long
+   * for a socket.
+   */
   readonly #sockets = new ScratchDirectory();
   readonly #group: ParticipantGroup;
   #server: AsyncDisposable | undefined;
@@ -30,7 +43,10 @@ export class Stage implements AsyncDisposable {
     mkdirSync(this.redisDirectory);
   }
 
-  /** A new process with the store, and a client of Redis. The first one is the host. */
+  /**
+   * Starts a process that opens the store and connects to Redis, if installed. An on-disk store is
+   * shared, and the first process becomes its host, which runs the nodes.
+   */
   async join(own: Partial<OpenInput> = {}): Promise<ParticipantProcess> {
     const { hasRedis, nodes: size, signal } = this.#run;
     const socket = join(this.#sockets.path, 'redis');
@@ -53,13 +69,19 @@ export class Stage implements AsyncDisposable {
   }
 }
 
-/** Gives all processes an empty cache with this bound, and empties Redis. */
+/**
+ * Opens an empty cache with the size limit `bytesMax` in all processes. Redis is emptied and gets
+ * the same limit.
+ */
 export async function renew(all: readonly ParticipantProcess[], bytesMax: number): Promise<void> {
   for (const one of all) await one.askCaches('open', bytesMax);
   await all[0]?.askCaches('empty');
 }
 
-/** The median of the slices of each side, after a warm-up. */
+/**
+ * Calls `measureSlice` for the sides in alternation, and returns the median result of each. The two
+ * balsa sides are warmed up first.
+ */
 export async function inTurns(
   { rounds, hasRedis }: Pick<Run, 'rounds' | 'hasRedis'>,
   measureSlice: (side: CacheSide) => Promise<number>,

@@ -1,4 +1,8 @@
-/** Sequences of accesses to a cache: generated ones, and those in a file. */
+/**
+ * Traces for the hit-ratio part of `balsa bench cache`. A trace is a sequence of cache accesses,
+ * with each key represented by a number. This file generates synthetic traces, reads traces from
+ * files, and computes the hits of an exact LRU cache as a reference.
+ */
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { counted } from '../../src/base/format/figures.js';
@@ -12,17 +16,23 @@ export interface Trace {
 
 export const accessesMax = 1_000_000;
 
-/** Requests for web pages have exponents a little below 1. */
+/** The exponent of the Zipf distribution. Web page requests have exponents slightly below 1. */
 const exponent = 0.9;
 const phases = 5;
-/** The end of each phase that a scan takes. */
+/** The fraction at the end of each phase that consists of a scan. */
 const scanShare = 0.15;
 
-/** The same seed gives the same traces. */
+/**
+ * Generates three traces, deterministically for a given seed:
+ *
+ * - Zipf-distributed keys.
+ * - The same, with a scan of keys that are never used again at the end of each phase.
+ * - Zipf-distributed keys whose popular keys change with each phase.
+ */
 export function generatedTraces(seed: number, accesses: number = 10_000): Trace[] {
   const population = Math.ceil(accesses / 2);
   const rank = zipfOf(new Prng(seed), population);
-  /** `phase` runs from 0 to `phases`, with fractions. */
+  /** Builds a trace from `keyAt`, whose `phase` argument rises continuously from 0 to `phases`. */
   const trace = (name: string, keyAt: (phase: number, at: number) => number): Trace => {
     const keys = Array.from({ length: accesses }, (_, at) => keyAt((phases * at) / accesses, at));
     return { name, keys };
@@ -35,7 +45,9 @@ export function generatedTraces(seed: number, accesses: number = 10_000): Trace[
   ];
 }
 
-/** Draws ranks from 0, which is the most frequent one. */
+/**
+ * Returns a generator of Zipf-distributed ranks below `population`. Rank 0 is the most frequent.
+ */
 function zipfOf(prng: Prng, population: number): () => number {
   let total = 0;
   const sums = Array.from({ length: population }, (_, rank) => (total += (rank + 1) ** -exponent));
@@ -51,7 +63,10 @@ function zipfOf(prng: Prng, population: number): () => number {
   };
 }
 
-/** The first accesses of a file. Throws `RAFT_INVALID_OPTION` if it is no trace. */
+/**
+ * Reads up to `accesses` keys from a file of 32-bit big-endian integers. Throws
+ * `RAFT_INVALID_OPTION` if the file is unreadable or not in that format.
+ */
 export function readTrace(path: string, accesses: number = accessesMax): Trace {
   const refusal = (why: string, cause?: unknown): Error => {
     const found = `is ${describe(path)}, which ${why}`;
@@ -66,7 +81,7 @@ export function readTrace(path: string, accesses: number = accessesMax): Trace {
   if (start === undefined) throw refusal('is no regular file');
   const { bytes, size } = start;
   if (size === 0) throw refusal('is empty');
-  // The files of xz, gzip and zstd begin like this.
+  // The magic numbers of xz, gzip and zstd.
   if (/^(?:fd377a585a00|1f8b08|28b52ffd)/.test(bytes.toString('hex', 0, 6))) {
     throw refusal('is compressed');
   }
@@ -76,7 +91,10 @@ export function readTrace(path: string, accesses: number = accessesMax): Trace {
   return { name: basename(path), keys };
 }
 
-/** `undefined` for a directory or a pipe. To open the latter could wait for ever. */
+/**
+ * Reads the first `bytesMax` bytes of a file, and returns them with the file's size. Returns
+ * `undefined` for a directory or a pipe, because opening a pipe could block forever.
+ */
 function startOf(path: string, bytesMax: number): { bytes: Buffer; size: number } | undefined {
   const stats = statSync(path);
   if (!stats.isFile()) return undefined;
@@ -89,9 +107,12 @@ function startOf(path: string, bytesMax: number): { bytes: Buffer; size: number 
   }
 }
 
-/** The hits of an exact LRU with room for so many entries. */
+/**
+ * Returns the number of hits that an exact LRU cache with a capacity of `entries` gets on a trace.
+ */
 export function hitsOfLru(keys: readonly number[], entries: number): number {
-  // A set keeps the order of insertion, and its iterator stays valid. So that is at the oldest key.
+  // A `Set` keeps insertion order and its iterator survives modifications, so `oldest` always
+  // yields the least recently used key.
   const kept = new Set<number>();
   const oldest = kept.values();
   let hits = 0;

@@ -1,4 +1,10 @@
-/** The bytes that a miss and a hit write, beside those of a plain set. */
+/**
+ * The part of `balsa bench cache` that measures write amplification: how many bytes the cache
+ * writes to the underlying store per miss and per hit, compared with a plain `set`.
+ *
+ * The counting happens in a child process (`jobs/cache-writes.ts`). This file sets that process up
+ * and turns its results into table rows.
+ */
 import { beside } from '../harness/ratio-row.js';
 import type { CacheRow, Run } from './run.js';
 import { renew, Stage } from './stage.js';
