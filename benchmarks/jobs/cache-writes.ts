@@ -1,13 +1,23 @@
-/** The bytes that a miss and a hit add to the history of a store, beside those of a plain set. */
+/**
+ * Measures the write amplification of balsa's cache for `balsa bench cache`: the bytes that a miss
+ * and a hit add to the store's change history, compared with a plain `set`. The bytes are counted
+ * by watching all keys of the store while the calls run.
+ */
 import type { BalsaStore } from '../../src/api/balsa-store.js';
 import type { Cache } from '../../src/features/cache/index.js';
 
-/** About what etcd stores with each change, beside its key and its value. */
+/**
+ * The bytes counted per change in addition to its key and value. This approximates etcd's overhead.
+ */
 export const changeBytes = 50;
 const value = 'v'.repeat(200);
 
 export type WrittenBytes = Readonly<Record<'plain' | 'miss' | 'hit', number>>;
 
+/**
+ * Returns the mean bytes written per plain `set`, per miss and per hit, over `accesses` calls of
+ * each. The cache is filled before the misses, and the hits read each entry ten times.
+ */
 export async function writtenBytes(
   store: BalsaStore,
   cache: Cache,
@@ -25,6 +35,10 @@ export async function writtenBytes(
   return { plain, miss, hit };
 }
 
+/**
+ * Returns the total size of the changes made during `work`. Writes to the key `end` mark the start
+ * and the end.
+ */
 async function writtenBy(store: BalsaStore, work: () => Promise<void>): Promise<number> {
   const { revision: since } = await store.set('end', '');
   const sum = async (): Promise<number> => {

@@ -1,4 +1,10 @@
-/** What a participant does with a cache, with plain keys of the same store, and with Redis. */
+/**
+ * The workloads of `balsa bench cache`. They run in a participant, a child process that the
+ * benchmark controls by calling the methods of `CacheDriver` over IPC.
+ *
+ * Most workloads can run against any of three "sides", so that the results are comparable: balsa's
+ * cache, plain keys in the same store, or Redis.
+ */
 
 import type { BalsaStore } from '../../src/api/balsa-store.js';
 import type { Cluster } from '../../src/cluster/cluster.js';
@@ -27,19 +33,26 @@ export interface HitLoad {
 
 export interface SetLoad {
   readonly outstanding: number;
-  /** All processes write the same key. */
+  /** If set, all processes write the same key. */
   readonly isOneKey?: true;
 }
 
 export type Sizes = Readonly<Record<'residentBytes' | 'storeBytes', number>>;
 
-/** The entry of this package, as a program gets it. A literal would put a copy into the bundle. */
+/**
+ * The cache is imported through the package's public entry, as an application would. A string
+ * literal in `import()` would make the bundler include a copy.
+ */
 const cacheEntry = 'balsa/cache';
 
-/** The clock costs a good part of a read from memory, so it is not read after each. */
+/**
+ * The number of reads per clock check. Reading the clock costs a significant fraction of an
+ * in-memory read.
+ */
 const hitsTogether = 16;
 const floodOutstanding = 256;
 
+/** Runs cache workloads in this process. Call `open` first. */
 export class CacheDriver {
   readonly #store: BalsaStore;
   readonly #redis: RedisCache | undefined;
@@ -62,14 +75,15 @@ export class CacheDriver {
     return this.#redis;
   }
 
-  /** So many values are as large as the bound. */
+  /** The number of text values whose total size equals the cache's size limit. */
   get #boundKeys(): number {
     return Math.ceil(this.#bytesMax / textBytes);
   }
 
   async open(bytesMax: number): Promise<void> {
     const entry: { openCache: typeof openCache } = await import(cacheEntry);
-    // On a slow machine `getOrLoad` would go on without the store, and cache nothing.
+    // With the default `storeWaitMs`, `getOrLoad` could bypass the store on a slow machine and
+    // cache nothing.
     const options = { bytesMax, storeWaitMs: 600_000 };
     this.#opened = entry.openCache(this.#store, `c${bytesMax}`, options);
     this.#bytesMax = bytesMax;
@@ -88,7 +102,7 @@ export class CacheDriver {
     return writtenBytes(this.#store, this.#cache, accesses);
   }
 
-  /** Gives the hits. */
+  /** Calls `getOrLoad` for each key of a trace, and returns the number of hits. */
   async replay(side: 'cache' | 'redis', keys: readonly number[]): Promise<number> {
     const target: Pick<RedisCache, 'getOrLoad'> = side === 'cache' ? this.#cache : this.#server;
     let hits = keys.length;
@@ -103,7 +117,7 @@ export class CacheDriver {
     return hits;
   }
 
-  /** Writes what `hits` reads, on all sides. */
+  /** Writes the keys that `hits` reads, on all sides. */
   async prepare({ value: kind, isTagged, keys }: HitLoad): Promise<void> {
     const value = values[kind];
     const writes = Array.from({ length: keys }, (_, at) => [
@@ -114,7 +128,7 @@ export class CacheDriver {
     await Promise.all(writes.flat());
   }
 
-  /** Hits a second. A miss throws. */
+  /** Reads for `sliceMs` and returns the hits per second. Throws on a miss. */
   async hits(side: CacheSide, load: HitLoad, sliceMs: number): Promise<number> {
     const read = this.#readerOf(side, load);
     const { keys, outstanding: loops } = load;
@@ -130,13 +144,13 @@ export class CacheDriver {
     return hitsTogether * (await rateOf(several, { loops, keys: 1, sliceMs }));
   }
 
-  /** Sets a second. */
+  /** Writes for `sliceMs` and returns the writes per second. */
   sets(side: CacheSide, load: SetLoad, sliceMs: number): Promise<number> {
     const set = (): Promise<unknown> => this.#set(side, load.isOneKey ? 'hot' : this.#keyFor(side));
     return rateOf(set, { loops: load.outstanding, keys: 1, sliceMs });
   }
 
-  /** Sets values that are together as large as the bound. */
+  /** Writes values whose total size equals the cache's size limit. */
   async flood(side: CacheSide): Promise<void> {
     let left = this.#boundKeys;
     const loop = async (): Promise<void> => {
@@ -148,14 +162,20 @@ export class CacheDriver {
     await Promise.all(Array.from({ length: floodOutstanding }, loop));
   }
 
-  /** A figure of a cache that need not evict, or that keeps too much, would flatter it. */
+  /**
+   * Throws unless the cache has evicted entries and is within its size limit. Otherwise its results
+   * would look better than they should.
+   */
   async assertFull(): Promise<void> {
     const { bytes, bytesMax, evictions } = await this.stats();
     if (evictions > 0 && bytes <= bytesMax) return;
     throw new Error(`the cache has ${bytes} of ${bytesMax} bytes, after ${evictions} evictions`);
   }
 
-  /** Only in the host. */
+  /**
+   * Returns the resident memory and the size of the stored data. For balsa, this works only in the
+   * host, the process that runs the nodes.
+   */
   async sizes(side: 'cache' | 'redis'): Promise<Sizes> {
     if (side === 'redis') return await this.#server.sizes();
     const { nodes } = await (this.#store as Cluster).status();
@@ -174,7 +194,10 @@ export class CacheDriver {
     return async (key) => JSON.parse((await redis.get(key)) ?? missing(key));
   }
 
-  /** A cache always gets a new key. Plain keys return, because nothing would evict them. */
+  /**
+   * Returns the next key to write. The caches always get a new key. Plain keys are reused, because
+   * nothing would evict them.
+   */
   #keyFor(side: CacheSide): string {
     this.#sets[side] += 1;
     const sets = this.#sets[side];
@@ -191,7 +214,7 @@ function missing(key: string): never {
   throw new Error(`the key ${key} is missing`);
 }
 
-/** `socket`: that of Redis, if it takes part. */
+/** Creates a driver. `socket` is the path of the Redis socket, if Redis is being measured. */
 export async function cacheDriverOf(store: BalsaStore, socket?: string): Promise<CacheDriver> {
   const redis = socket === undefined ? undefined : new RedisCache(socket);
   await redis?.connect();

@@ -1,4 +1,11 @@
-/** Times calls of the store, one at a time, in slices that take turns. */
+/**
+ * Measures the latency of the store's different calls (`get`, `set`, transactions, locks and so on)
+ * for the `ratios` and `growth` benchmarks.
+ *
+ * Calls are made sequentially. The kinds of calls alternate in short time slices, so that changes
+ * in machine speed affect them equally. The "keyed" kinds pass an idempotency key in the `once`
+ * option.
+ */
 import type { Store } from '../../src/api/store.js';
 import { spreadOf } from '../../src/base/format/spread.js';
 import { Prng } from '../../src/base/prng.js';
@@ -6,10 +13,13 @@ import { systemClock } from '../../src/base/time/clock.js';
 import type { Client } from '../../src/client/client.js';
 import { value } from './keys.js';
 
-/** Makes one call, or a few that belong together. */
+/** The unit that is timed: one call, or several that belong together. */
 type Call = (store: Store, nextKey: () => string) => Promise<unknown>;
 
-/** The keys of `setMany`, and the sets that it is compared with. */
+/**
+ * The batch size: the number of keys in `setMany`, and of calls in `sets`, `keyedSets` and
+ * `keyedSubmits`.
+ */
 const together = 1_000;
 const { signal } = new AbortController();
 
@@ -18,7 +28,10 @@ export type CallName =
   | ('set' | 'transaction' | 'lock' | 'sets' | 'setMany')
   | ('keyedSet' | 'keyedSubmit' | 'keyedSets' | 'keyedSubmits');
 
-/** The machine for `submit`. Like a `set`, a command stores a value under a key. */
+/**
+ * The custom state machine for the `submit` calls. Like a `set`, each command stores a value under
+ * a key.
+ */
 export const mapMachine: URL = new URL(
   `data:text/javascript,${encodeURIComponent(`import { deserialize, serialize } from 'node:v8';
   export function createStateMachine() {
@@ -33,7 +46,10 @@ export const mapMachine: URL = new URL(
 );
 
 let lastOnce = 0;
-/** With this TTL, the records of the longest run fit into the store. */
+/**
+ * Returns options with a new idempotency key. The TTL is short enough that the records of the
+ * longest run fit into the store.
+ */
 const nextOnce = () => ({ once: { key: `call/${++lastOnce}`, ttlMs: 20_000 } });
 const keyedSet: Call = (store, key) => store.set(key(), value, nextOnce());
 const keyedSubmit: Call = (store, key) => (store as Client).submit([key(), value], nextOnce());
@@ -68,17 +84,20 @@ const calls: Readonly<Record<CallName, Call>> = {
 export interface CallsInput {
   readonly names: readonly CallName[];
   readonly keys: number;
-  /** Time that is measured, for all of them together. A warm-up of half that time comes first. */
+  /** The total measured time for all kinds of calls. A warm-up of half that time comes first. */
   readonly seconds: number;
   readonly seed: number;
 }
 
-/** Short enough that a slow phase of the machine meets all calls. */
+/** Short enough that a temporary slowdown of the machine affects all kinds of calls. */
 const sliceMs = 20;
-/** So many keys do not fit into the caches of a CPU. */
+/** The maximum number of distinct keys used, which is enough to exceed the CPU caches. */
 const drawnKeysMax = 2 ** 18;
 
-/** The time of each named call in µs: the median of the means of its slices. */
+/**
+ * Returns the time in µs of each kind of call in `names`: the median, over its slices, of the mean
+ * time per call.
+ */
 export async function timeCalls(
   store: Store,
   { names, keys, seconds, seed }: CallsInput,
@@ -91,7 +110,8 @@ export async function timeCalls(
     do {
       for (const one of timed) {
         const call = calls[one.name];
-        // A slice is a number of calls, because the clock costs a good part of a read.
+        // A slice runs a precomputed number of calls, because reading the clock after each would
+        // cost a significant fraction of a read.
         const beganMs = systemClock.nowMs();
         for (let left = one.count; left > 0; left -= 1) await call(store, nextKey);
         const eachMs = (systemClock.nowMs() - beganMs) / one.count;
@@ -104,7 +124,10 @@ export async function timeCalls(
   return Object.fromEntries(medians);
 }
 
-/** Gives keys from all over the store. They are made in advance, and differ until all are used. */
+/**
+ * Returns a function that cycles through a shuffled sample of keys from the whole store. The key
+ * strings are built in advance.
+ */
 function keysInTurn(keys: number, prng: Prng): () => string {
   const count = Math.min(keys, drawnKeysMax);
   const spread = Array.from({ length: count }, (_, at) => Math.floor((at * keys) / count));

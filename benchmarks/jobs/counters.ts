@@ -1,27 +1,45 @@
-/** Transactions that read a counter and write it again: on balsa, lmdb, SQLite and redis. */
+/**
+ * The transaction workload of the `transactions` and `processes` benchmarks: each transaction reads
+ * a counter and writes it back incremented.
+ *
+ * `Counters` runs and verifies the workload on a `CounterStore`. This file implements that
+ * interface for balsa, lmdb, SQLite and Redis.
+ */
 import { join } from 'node:path';
 import type { Store } from '../../src/api/store.js';
 import { count } from '../../src/base/format/figures.js';
 import { loadInstalled } from '../harness/installed-package.js';
 
-/** What the transactions need of a store. Some return the answer, others a promise. */
+/**
+ * The operations that the workload needs from a store. Methods may be synchronous or return a
+ * promise.
+ */
 export interface CounterStore {
   /** Sets each key to 0. */
   create(keys: readonly string[]): unknown;
-  /** Reads the key and writes one more, in a transaction that is repeated until it commits. */
+  /**
+   * Increments a counter by reading and writing it in a transaction, which is retried until it
+   * commits.
+   */
   addOne(key: string): unknown;
   read(key: string): unknown;
 }
 
-/** A store other than balsa. `isSynced`: a transaction waits until the disk has it. */
+/**
+ * The configuration of a store other than balsa. With `isSynced`, a transaction waits until it is
+ * synced to disk.
+ */
 export type OtherStore =
   | { readonly kind: 'lmdb' | 'sqlite'; readonly directory: string; readonly isSynced: boolean }
   | { readonly kind: 'redis'; readonly socket: string };
 
-/** The load that the page and the README show. */
+/** The default workload, which docs/benchmarks.md and the README show. */
 export const counterLoad = { keys: 10_000, outstanding: 256 } as const;
 
-/** Takes the keys in turn, also from one slice to the next, and counts the commits. */
+/**
+ * Increments the counters in round-robin order, continuing from one time slice to the next, and
+ * counts the commits.
+ */
 export class Counters {
   readonly #store: CounterStore;
   readonly #keys: readonly string[];
@@ -37,13 +55,13 @@ export class Counters {
     await this.#store.create(this.#keys);
   }
 
-  /** Gives how many transactions have committed. */
+  /** Increments the next counter, and returns the total number of committed transactions. */
   async commitOne(): Promise<number> {
     await this.#store.addOne(this.#keys[this.#begun++ % this.#keys.length] as string);
     return ++this.#committed;
   }
 
-  /** Throws unless the counters add up to the commits. */
+  /** Throws unless the sum of the counters equals the number of commits. */
   async verify(): Promise<void> {
     const values = await Promise.all(this.#keys.map((key) => this.#store.read(key)));
     const sum = values.reduce<number>((all, one) => all + Number(one), 0);
@@ -60,11 +78,14 @@ export function countersInBalsa(store: Store): CounterStore {
   };
 }
 
-/** `undefined` if its package is not installed. */
+/**
+ * Opens lmdb, SQLite or Redis as a `CounterStore`. Returns `undefined` if the package is not
+ * installed.
+ */
 export function countersIn(other: OtherStore): CounterStore | undefined {
   if (other.kind !== 'redis') return (other.kind === 'lmdb' ? inLmdb : inSqlite)(other);
   const ioredis = loadInstalled<{ Redis: new (options: object) => WatchingRedis }>('ioredis');
-  // Without a retry, calls fail when the server is gone.
+  // Disable reconnection, so that calls fail if the server exits.
   const options = { path: other.socket, retryStrategy: null };
   return ioredis && countersInRedis(() => new ioredis.Redis(options));
 }
@@ -79,7 +100,7 @@ interface Lmdb {
 
 function inLmdb({ directory, isSynced }: InFiles): CounterStore | undefined {
   const lmdb = loadInstalled<{ open(options: object): Lmdb }>('lmdb');
-  // Without the overlap, a commit includes its sync. That is faster than to await `flushed`.
+  // With `overlappingSync` off, a commit includes its sync. That is faster than awaiting `flushed`.
   const syncing = isSynced && { overlappingSync: false };
   const database = lmdb?.open({ path: join(directory, 'lmdb'), ...syncing });
   if (database === undefined) return undefined;
@@ -132,14 +153,20 @@ interface WatchingRedis {
   watch(key: string): Promise<unknown>;
   get(key: string): Promise<string>;
   set(key: string, value: number): Promise<unknown>;
-  /** `exec` gives `null` if a watched key has changed. */
+  /** `exec` resolves to `null` if a watched key has changed. */
   multi(): { set(key: string, value: number): { exec(): Promise<unknown[] | null> } };
 }
 
-/** A pool of 256, one for each transaction in flight, makes redis slower. */
+/**
+ * The size of the connection pool. A pool of 256, one per transaction in flight, makes Redis
+ * slower.
+ */
 export const redisConnections = 32;
 
-/** A `WATCH` belongs to its connection, so a transaction waits for one that is free. */
+/**
+ * Implements the counters with Redis's optimistic `WATCH` and `MULTI`. A `WATCH` applies to a whole
+ * connection, so each transaction waits for a free connection from a pool.
+ */
 export function countersInRedis(connect: () => WatchingRedis): CounterStore {
   const plain = connect();
   const idle = Array.from({ length: redisConnections }, connect);
@@ -149,7 +176,7 @@ export function countersInRedis(connect: () => WatchingRedis): CounterStore {
     addOne: async (key) => {
       const redis = idle.pop() ?? (await new Promise<WatchingRedis>((take) => waiting.push(take)));
       for (let replies: unknown[] | null = null; replies === null; ) {
-        // A connection keeps the order, so the two share a round trip.
+        // Commands on one connection run in order, so these two can share a round trip.
         const [, value] = await Promise.all([redis.watch(key), redis.get(key)]);
         const write = redis.multi().set(key, Number(value) + 1);
         replies = await write.exec();

@@ -1,6 +1,7 @@
 /**
- * Measures `submit` on a state machine that does nothing. This is the cost of consensus alone, and
- * the figure that most Raft libraries publish.
+ * Measures the throughput of `submit` on a custom state machine that does nothing, for
+ * `balsa bench ratios`. This is the cost of consensus alone, and the figure that most Raft
+ * libraries publish. Ordinary `set` calls on the same cluster are the reference.
  */
 
 import { sleep, systemClock } from '../../src/base/time/clock.js';
@@ -13,10 +14,16 @@ const stateMachine = new URL(
   }`)}`,
 );
 
-/** Short enough that a slow phase of the machine affects both kinds of calls. */
+/**
+ * The longest time slice. Short enough that a temporary slowdown of the machine affects both kinds
+ * of calls.
+ */
 const sliceMsMax = 200;
 
-/** Returns the submits and the sets per second, which take turns on one cluster. */
+/**
+ * Returns the submits per second and the sets per second, measured in alternating time slices on
+ * one cluster.
+ */
 export async function emptyMachine(
   balsa: PublicEntry,
   input: KeysInput & { readonly seconds: number },
@@ -27,7 +34,7 @@ export async function emptyMachine(
     () => cluster.submit(null),
     (count: number) => cluster.set(keys[count % keys.length] as string, value),
   ];
-  // The first round only warms up the compiler.
+  // The first round only warms up the JIT compiler.
   await ratesOf(calls, input.seconds);
   const [submits = 0, sets = 0] = await ratesOf(calls, input.seconds);
   return { submits, sets };

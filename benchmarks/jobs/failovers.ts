@@ -1,16 +1,23 @@
-/** Kills one leader after the other. */
+/**
+ * Times leader failovers by repeatedly killing the leader of a cluster that is under a fixed-rate
+ * write load. The `failover`, `downtime` and `ratios` benchmarks share this code.
+ */
 import type { Cluster } from '../../src/cluster/cluster.js';
 import { endLeader } from '../../src/lab/load/end-leader.js';
 import type { SteadyLoad } from '../../src/lab/load/steady-load.js';
 
-/** A cluster under a steady load. */
+/** A cluster and the fixed-rate write load that is running on it. */
 export interface Trial {
   readonly cluster: Cluster;
   readonly load: SteadyLoad;
   readonly signal: AbortSignal;
 }
 
-/** For each kill, the ms until a write that was sent after it is acknowledged. */
+/**
+ * Kills the current leader `kills` times. Returns, for each kill, the ms until a write sent after
+ * it was acknowledged. With `announce`, the other nodes are notified of the crash immediately
+ * instead of waiting for their election timeout.
+ */
 export async function timeFailovers(
   trial: Trial,
   { kills, announce = true }: { readonly kills: number; readonly announce?: boolean },
@@ -27,7 +34,10 @@ export async function timeFailovers(
   return resumedAfterMs;
 }
 
-/** The next fault must meet a whole cluster: it is the loss of one node that is measured. */
+/**
+ * Waits until every node has applied all entries committed so far. The next fault must hit a
+ * healthy cluster, because the benchmarks measure the loss of a single node.
+ */
 export async function untilWhole({ cluster, signal }: Trial): Promise<void> {
   const { nodes } = cluster.status();
   const index = Math.max(...nodes.map(({ commitIndex }) => commitIndex));

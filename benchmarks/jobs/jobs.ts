@@ -1,8 +1,15 @@
 /**
- * Jobs: measurements that need a fresh process. `runJob` starts one.
+ * The benchmark jobs, and the child process's code for running one. A job is a measurement that
+ * needs a fresh process, for example because it measures peak memory or JIT warm-up. These jobs are
+ * unrelated to those of `balsa/queue`.
  *
- * A job uses only the public entry of balsa, so it can measure another build, too. Its input and
- * its result are JSON.
+ * A benchmark calls `runJob` (`harness/job-process.ts`), which starts a process that calls
+ * `serveJob`. The job's name and JSON input arrive as command-line arguments, and its result is
+ * printed to stdout as JSON. `Jobs` lists all jobs. One of them, `participate`, never finishes and
+ * instead executes requests from the parent.
+ *
+ * A job receives balsa's public entry module as its first argument and uses only that API, so it
+ * can also measure another build of balsa.
  */
 import type { LatencyMicros } from '../../src/lab/load/latency.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
@@ -22,7 +29,9 @@ import { participate } from './participant.js';
 import { peakResidentBytes } from './peak-memory.js';
 import { failovers, firstSlices } from './young-cluster.js';
 
-/** Writes all keys several times and closes the cluster. Gives the peak of memory, in bytes. */
+/**
+ * Writes all keys `passes` times and closes the cluster. Returns the peak resident memory in bytes.
+ */
 async function write(
   balsa: PublicEntry,
   input: KeysInput & { readonly passes: number },
@@ -33,7 +42,9 @@ async function write(
   return peakResidentBytes();
 }
 
-/** Opens what `write` has left. Gives the ms until a linearizable read is answered. */
+/**
+ * Opens the data directory that `write` created. Returns the ms until a linearizable read succeeds.
+ */
 async function open(balsa: PublicEntry, input: KeysInput): Promise<number> {
   const { store, elapsed } = await timeOpening(() => openCluster(balsa, input));
   await using cluster = store;
@@ -41,7 +52,7 @@ async function open(balsa: PublicEntry, input: KeysInput): Promise<number> {
   return elapsed.ms;
 }
 
-/** Writes one key again and again, 200 times at once, and closes the cluster. */
+/** Overwrites a single key `writes` times, with 200 writes in flight, and closes the cluster. */
 async function churn(
   balsa: PublicEntry,
   input: Omit<KeysInput, 'keys'> & { readonly writes: number; readonly valueBytes: number },
@@ -54,7 +65,7 @@ async function churn(
   return null;
 }
 
-/** Opens what `write` has left, deletes all keys, and closes the cluster. */
+/** Opens the data directory that `write` created, deletes all keys, and closes the cluster. */
 async function empty(balsa: PublicEntry, input: KeysInput): Promise<null> {
   await using cluster = await openCluster(balsa, input);
   await assertCount(cluster, input.keys);
@@ -64,14 +75,15 @@ async function empty(balsa: PublicEntry, input: KeysInput): Promise<null> {
 }
 
 interface CallFigures {
-  /** Of the calls that were asked for. */
+  /** The time per call in µs. Only the requested kinds of calls are present. */
   readonly micros: Readonly<Record<CallName, number>>;
-  /** The time of writing all keys, divided by their number. */
+  /** The time to write all keys, divided by the number of keys. */
   readonly fillMicros: number;
-  /** The peak of memory until all keys were written. */
+  /** The peak resident memory up to the point when all keys had been written. */
   readonly peakBytes: number;
 }
 
+/** Fills a new cluster with keys, and times the kinds of calls in `input.names`. */
 async function calls(balsa: PublicEntry, input: CallsInput & KeysInput): Promise<CallFigures> {
   const machine = input.names.some((name) => name.startsWith('keyedSubmit'))
     ? { stateMachine: mapMachine }
@@ -85,10 +97,13 @@ async function calls(balsa: PublicEntry, input: CallsInput & KeysInput): Promise
   return { micros: await timeCalls(cluster, input), fillMicros, peakBytes };
 }
 
-/** How long the latencies of a new cluster are measured, unless the whole measurement is shorter. */
+/** How long latencies are measured on a cold cluster, unless the whole measurement is shorter. */
 const coldSecondsMax = 3;
 
-/** The same loop at a fixed rate: without a store, on a new cluster, and after the warm-up. */
+/**
+ * Measures write latencies at a fixed rate three times: without a store (`loop`, the load
+ * generator's own delay), on a new cluster (`cold`), and after a warm-up (`store`).
+ */
 async function tail(
   balsa: PublicEntry,
   { corruptionCheckMs, ...input }: RateInput & { readonly corruptionCheckMs?: number },
@@ -102,14 +117,18 @@ async function tail(
   return { loop, cold, store: await latenciesAtRate(cluster, input) };
 }
 
-/** Sets a second, for each number of outstanding calls. The last figure is gets a second. */
+/**
+ * Returns the sets per second for each number of calls in flight, followed by the sequential gets
+ * per second.
+ */
 async function speeds(
   balsa: PublicEntry,
   { outstanding: counts, ...input }: LoadInput & { readonly outstanding: readonly number[] },
 ): Promise<number[]> {
   await using cluster = await openCluster(balsa, input);
   await fill(cluster, input);
-  // The compiler needs longer for the threads of a fresh process than for one more load.
+  // An extra warm-up run, because JIT compilation takes longer in the threads of a fresh process
+  // than it does for each further load.
   await setsPerSecond(cluster, { ...input, outstanding: Math.max(...counts) });
   const found: number[] = [];
   for (const outstanding of counts) {
@@ -119,6 +138,7 @@ async function speeds(
   return [...found, 1e6 / get];
 }
 
+/** All jobs by name. `runJob` derives its input and result types from this interface. */
 export interface Jobs {
   readonly write: typeof write;
   readonly open: typeof open;
@@ -149,9 +169,13 @@ const jobs: Jobs = {
   participate,
 };
 
-/** Runs the job that the words of this process name, prints its result, and ends the process. */
+/**
+ * The main function of a job's process: runs the job, prints its result, and exits. The
+ * command-line arguments are the URL of balsa's public entry, the job's name and its JSON input.
+ */
 export async function serveJob([entry = '', name, input = '']: readonly string[]): Promise<void> {
-  // The parent holds the other end. So this process ends with it, even if it was killed.
+  // The parent holds the other end of stdin, so this process exits with the parent, even if the
+  // parent is killed.
   process.stdin.on('end', () => process.exit(1)).resume();
   try {
     const result = await jobs[name as keyof Jobs](await import(entry), JSON.parse(input));

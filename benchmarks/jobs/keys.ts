@@ -1,10 +1,17 @@
-/** The cluster of a job, and the keys in it: `key0`, `key1` and so on, with values of 100 bytes. */
+/**
+ * The shared setup for benchmark jobs, which are measurements that run in a child process. It opens
+ * a cluster and fills it with the standard data set: the keys `key0`, `key1` and so on, with
+ * 100-byte values.
+ */
 import type { Store } from '../../src/api/store.js';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import type { createCluster } from '../../src/cluster/create-cluster.js';
 import type { openStore } from '../../src/open-store.js';
 
-/** All that a job gets of a build of balsa: its public entry. */
+/**
+ * The public entry module of the balsa build under measurement. A job uses nothing else from that
+ * build.
+ */
 export interface PublicEntry {
   readonly createCluster: typeof createCluster;
   readonly openStore: typeof openStore;
@@ -12,19 +19,19 @@ export interface PublicEntry {
 
 export interface KeysInput {
   readonly keys: number;
-  /** Default 3. */
+  /** The cluster size. Default 3. */
   readonly nodes?: number;
-  /** Default: in memory. */
+  /** The data directory. Default: in memory. */
   readonly dataDir?: string;
 }
 
 export const value: Uint8Array = new Uint8Array(100).fill(0x61);
 
-/** Longer time limits make nothing faster. They only let a slow machine finish. */
+/** Generous timeouts, so that a slow machine can finish. They do not make anything faster. */
 export const patience = { requestTimeoutMs: 600_000, startTimeoutMs: 600_000 } as const;
 export const outstanding = 1_024;
 
-/** A cluster with the default options. */
+/** Creates a cluster with long timeouts and otherwise default options. */
 export function openCluster(
   balsa: PublicEntry,
   input: Omit<KeysInput, 'keys'>,
@@ -40,8 +47,9 @@ export function openCluster(
 }
 
 /**
- * Writes the keys in turn. A load would keep a name and a row of its ledger for each key, and that
- * would count as memory of balsa.
+ * Writes all keys in order, `passes` times, and checks the key count. This avoids the general load
+ * generator, which keeps a name and a write record for each key that would be counted as balsa's
+ * memory.
  */
 export async function fill(
   store: Store,
@@ -58,13 +66,16 @@ export async function fill(
   await assertCount(store, keys);
 }
 
-/** A figure of a store that lacks keys would flatter it. */
+/**
+ * Throws unless the store has exactly `keys` keys. Missing keys would make its results look better
+ * than they should.
+ */
 export async function assertCount(store: Store, keys: number): Promise<void> {
   const found = await store.count();
   if (found !== keys) throw new Error(`the store has ${found} keys; expected ${keys}`);
 }
 
-/** The bytes of so many keys with their values. */
+/** Returns the total size of the keys and values in the standard data set with this many keys. */
 export function dataBytesOf(keys: number): number {
   let bytes = keys * ('key0'.length + value.length);
   for (let longer = 10; longer < keys; longer *= 10) bytes += keys - longer;

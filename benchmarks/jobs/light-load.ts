@@ -1,4 +1,8 @@
-/** The CPU that a few writes a second cost, when each is awaited before the next. */
+/**
+ * Measures the CPU use of a store that receives only a few sequential writes per second, for
+ * `balsa bench idle`. `coresUnder` works with any store, and `lightLoad` applies it to balsa in a
+ * child process.
+ */
 
 import { systemClock } from '../../src/base/time/clock.js';
 import { pause, stopwatch } from '../../src/lab/measure/stopwatch.js';
@@ -6,21 +10,21 @@ import type { SyncPolicy } from '../../src/storage/file-storage-options.js';
 import { type PublicEntry, patience, value } from './keys.js';
 
 export interface LightLoad {
-  /** Writes a second. */
+  /** Writes per second. */
   readonly rate: number;
-  /** The time that is measured. A warm-up of half that length comes first. */
+  /** The measured time. A warm-up of half that length comes first. */
   readonly seconds: number;
 }
 
 interface LoadedStore {
   set(key: string): Promise<unknown>;
-  /** Its CPU time so far. */
+  /** Returns the CPU time that the store has used so far. */
   cpuSeconds(): number | Promise<number>;
 }
 
 const keys = 500;
 
-/** The share of one core that the store uses under this load. */
+/** Runs the load, and returns the store's CPU use as a fraction of one core. */
 export async function coresUnder(
   store: LoadedStore,
   { rate, seconds }: LightLoad,
@@ -48,7 +52,10 @@ interface LightLoadInput extends LightLoad {
   readonly syncPolicy?: SyncPolicy;
 }
 
-/** The job: a store on disk, together with its caller. */
+/**
+ * Measures an on-disk balsa cluster. The result is the whole process's CPU use, so it includes the
+ * caller.
+ */
 export async function lightLoad(
   balsa: PublicEntry,
   { rate, seconds, ...options }: LightLoadInput,

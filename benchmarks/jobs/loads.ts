@@ -1,4 +1,8 @@
-/** The loads of jobs: sets as fast as they are answered, and sets at a fixed rate. */
+/**
+ * Two write loads for the benchmark measurements that run in child processes (`jobs.ts`).
+ * `setsPerSecond` measures throughput with a fixed number of calls in flight. `latenciesAtRate`
+ * measures latency at a fixed rate of calls.
+ */
 import type { SetResult } from '../../src/api/store.js';
 import { Prng } from '../../src/base/prng.js';
 import {
@@ -16,12 +20,15 @@ import {
 import type { KeysInput } from './keys.js';
 
 export interface LoadInput extends KeysInput {
-  /** Time that is measured. */
+  /** The measured time, excluding the warm-up. */
   readonly seconds: number;
   readonly seed: number;
 }
 
-/** Sets a second, after a warm-up that is half as long. */
+/**
+ * Returns the sets per second with `outstanding` calls in flight, after a warm-up of half the
+ * measured time.
+ */
 export async function setsPerSecond(
   store: LoadTarget,
   { seed, seconds, ...size }: LoadInput & { readonly outstanding: number },
@@ -32,18 +39,24 @@ export async function setsPerSecond(
   return report.operations / report.seconds;
 }
 
-/** V8 has optimized most of a cluster's code after this time under load. */
+/** After this many seconds under load, V8 has optimized most of a cluster's code. */
 const warmupSecondsMax = 10;
-/** If more calls are due, they wait for a slot, and that counts as latency. */
+/**
+ * The maximum number of calls in flight at a fixed rate. Further calls wait for a slot, and the
+ * wait counts as latency.
+ */
 const outstanding = 16_384;
 
 export interface RateInput extends LoadInput {
   readonly rate: number;
-  /** Time before the measurement. Default: as long as the measurement, but at most 10 s. */
+  /** The length of the warm-up. Default: as long as the measurement, but at most 10 s. */
   readonly warmupSeconds?: number;
 }
 
-/** Latencies of sets at a fixed rate, each from when it was due. */
+/**
+ * Makes `rate` sets per second and returns their latencies. Each is measured from the time when the
+ * call was scheduled, so it includes any delay in sending it.
+ */
 export async function latenciesAtRate(store: LoadTarget, input: RateInput): Promise<LatencyMicros> {
   const { seed, seconds, keys, rate, warmupSeconds = Math.min(warmupSecondsMax, seconds) } = input;
   const latencies = emptyLatencies();
@@ -61,7 +74,7 @@ export async function latenciesAtRate(store: LoadTarget, input: RateInput): Prom
 
 const done = { index: 1 } as SetResult;
 
-/** Answers at once, so what remains is the delay of the loop itself. */
+/** A stub store that responds immediately, for measuring the delay of the load generator itself. */
 export const noStore: LoadTarget = { get: async () => undefined, set: async () => done };
 
 async function runWithoutErrors(options: LoadOptions): Promise<LoadReport> {
@@ -70,7 +83,7 @@ async function runWithoutErrors(options: LoadOptions): Promise<LoadReport> {
   return report;
 }
 
-/** A call that failed would be in no figure. */
+/** Throws if any call failed, because failed calls would not show up in the results. */
 export function assertNoErrors(report: LoadReport): void {
   const errors = Object.keys(report.errors);
   if (errors.length > 0) throw new Error(`sets failed with ${errors.join(', ')}`);

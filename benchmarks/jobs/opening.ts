@@ -1,10 +1,14 @@
-/** Times the opening of a store, for every benchmark that asks how long that takes. */
+/**
+ * Times the opening of a store. All benchmarks that report an opening time use this function, so
+ * that they measure it in the same way.
+ */
 import type { Store } from '../../src/api/store.js';
 import { type Elapsed, stopwatch } from '../../src/lab/measure/stopwatch.js';
 
 /**
- * An opening lasts until the store has answered its first call, by default a linearizable read.
- * The caller closes the store, unless that call fails.
+ * Opens a store and measures the time until its first call succeeds, by default a linearizable
+ * read. The caller must close the returned store. If the first call fails, the store is closed
+ * here.
  */
 export async function timeOpening<Opened extends Store>(
   open: () => Promise<Opened>,

@@ -1,6 +1,15 @@
 /**
- * A participant: a job that stays, and does what its parent orders. So several processes can take
- * turns in short slices, and all of them run the same loops.
+ * A participant is a long-lived child process that runs workloads on request, for the multi-process
+ * benchmarks (`processes`, `queue`, `cache` and `transactions`).
+ *
+ * The parent (`harness/participant-process.ts`) sends an IPC message with the name of a
+ * `Participant` method, called an `order`, and its arguments. The participant replies with the
+ * result or the error. Most workloads run for one short time slice and return a rate. The parent
+ * can therefore alternate between processes that use different stores, all of which run the same
+ * measuring loops.
+ *
+ * With `shared: true`, several participants use one store. One of them is the host, which runs the
+ * nodes, and the others are its clients.
  */
 import type { BalsaStore } from '../../src/api/balsa-store.js';
 import { systemClock } from '../../src/base/time/clock.js';
@@ -29,38 +38,52 @@ export interface ParticipantReply {
 }
 
 export interface OpenInput {
-  /** Default: in memory. */
+  /** The data directory. Default: in memory. */
   readonly dataDir?: string;
   readonly shared: boolean;
   readonly size: number;
-  /** Default: that of the store. */
+  /** The number of worker threads for the nodes. Default: the store's default. */
   readonly threads?: number;
 }
 
-/** So many calls of one kind are in flight. */
+/** A web server workload: the kind of call, and how many calls are in flight. */
 export interface ServerLoad {
   readonly kind: keyof ServerCalls;
   readonly outstanding: number;
 }
 
-/** So many calls of one kind are in flight, on so many keys. */
+/**
+ * A workload from `safe-calls.ts`: the kind of call, how many calls are in flight, and how many
+ * keys they use.
+ */
 export interface SafeLoad {
   readonly kind: keyof SafeCalls;
   readonly outstanding: number;
   readonly keys: number;
 }
 
-/** The keys of `serve`. */
+/** The number of keys that `serve` uses. */
 export const serverKeys = 500;
 
-/** The keys of `sets` and `gets`. */
+/** The number of keys that `sets` and `gets` use. */
 export const loadKeys = 10_000;
-/** The clock costs a good part of a read from memory, so it is not read after each. */
+/**
+ * The number of gets per clock check. Reading the clock costs a significant fraction of an
+ * in-memory read.
+ */
 const getsTogether = 32;
 
+/**
+ * The state of a participant process, and the methods that the parent can call. `sets`, `gets`,
+ * `serve` and `safe` use the store from `open`, unless the process has connected to Redis or to an
+ * echo server.
+ */
 export class Participant {
   readonly #balsa: PublicEntry;
-  /** No other participant writes them. Their length is the same in all. */
+  /**
+   * The keys of `sets` and `gets`. They are unique to this process, but have the same length in all
+   * processes.
+   */
   readonly #keys = Array.from({ length: loadKeys }, (_, at) => `${ownName()}/${at}`);
   #opened: BalsaStore | undefined;
   #connected:
@@ -91,13 +114,13 @@ export class Participant {
     return this.#connected ?? this.#store;
   }
 
-  /** The CPU time of this process until now. */
+  /** Returns the CPU time that this process has used so far. */
   cpuMs(): number {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1_000;
   }
 
-  /** Gives the ms until the store is open and has acknowledged a write of a new key. */
+  /** Opens the store, and returns the ms until it has acknowledged a write of `key`. */
   async open(input: OpenInput & { readonly key: string }): Promise<number> {
     const { key, ...options } = input;
     const { store, elapsed } = await timeOpening(
@@ -108,19 +131,22 @@ export class Participant {
     return elapsed.ms;
   }
 
-  /** Kills the host. Gives the ms until this process, as the host, has a write acknowledged. */
+  /**
+   * Kills the host process `pid`. Returns the ms until this process has become the host and a write
+   * has been acknowledged.
+   */
   async takeOver({ pid, key }: { readonly pid: number; readonly key: string }): Promise<number> {
     const store = this.#store as SharedStore;
     if (store.isHost) throw new Error('a process that should have joined is the host');
     const elapsed = stopwatch();
     process.kill(pid, 'SIGKILL');
-    // The old host may answer once more before the signal reaches it.
+    // The old host may still acknowledge a write before the signal reaches it.
     do await store.set(key, value);
     while (!store.isHost);
     return elapsed().ms;
   }
 
-  /** Gives whether this process is the host afterwards. */
+  /** Writes `key`, and returns whether this process is the host afterwards. */
   async write(key: string): Promise<boolean> {
     await this.#store.set(key, value);
     return (this.#store as SharedStore).isHost;
@@ -146,6 +172,7 @@ export class Participant {
     this.#connected = await connectEcho(path);
   }
 
+  /** Returns the store's current revision, by committing an empty atomic operation. */
   async revision(): Promise<number> {
     return (await this.#store.atomic().commit()).revision;
   }
@@ -154,24 +181,29 @@ export class Participant {
     this.#queue = await driverOf(this.#store, name);
   }
 
-  /** Passes an order on to the queue of `useQueue`. */
+  /** Calls a method of the `QueueDriver` that `useQueue` created. */
   queue(order: keyof QueueDriver, input: readonly unknown[]): Promise<unknown> {
     if (this.#queue === undefined) throw new Error('no queue is open');
     return Reflect.apply(this.#queue[order], this.#queue, input);
   }
 
-  /** `redis`: its socket, if it takes part. */
+  /**
+   * Creates the `CacheDriver`. `redis` is the path of the Redis socket, if Redis is being measured.
+   */
   async useCaches({ redis }: { readonly redis: string | undefined }): Promise<void> {
     this.#caches = await cacheDriverOf(this.#store, redis);
   }
 
-  /** Passes an order on to the driver of `useCaches`. */
+  /** Calls a method of the `CacheDriver` that `useCaches` created. */
   caches(order: keyof CacheDriver, input: readonly unknown[]): Promise<unknown> {
     if (this.#caches === undefined) throw new Error('no cache is open');
     return Reflect.apply(this.#caches[order], this.#caches, input);
   }
 
-  /** Sets a second. It writes the keys in turn, and the first slice writes all of them. */
+  /**
+   * Writes the keys in round-robin order for `sliceMs`, and returns the sets per second. The first
+   * slice continues until every key has been written.
+   */
   async sets(sliceMs: number): Promise<number> {
     const [target, before, beganMs] = [this.#target, this.#sets, systemClock.nowMs()];
     let stamped = valueOfSet(before);
@@ -187,7 +219,9 @@ export class Participant {
     return (1_000 * (this.#sets - before)) / (systemClock.nowMs() - beganMs);
   }
 
-  /** Gets a second, one at a time, of the keys that `sets` has written. */
+  /**
+   * Reads the keys that `sets` wrote, one at a time for `sliceMs`, and returns the gets per second.
+   */
   async gets(sliceMs: number): Promise<number> {
     const [target, before, beganMs] = [this.#target, this.#gets, systemClock.nowMs()];
     do {
@@ -199,13 +233,19 @@ export class Participant {
     return (1_000 * (this.#gets - before)) / (systemClock.nowMs() - beganMs);
   }
 
-  /** Calls a second. Only a key that was set can be read. */
+  /**
+   * Runs a web server workload for `sliceMs`, and returns the calls per second. Keys must be set
+   * before they are read.
+   */
   async serve({ kind, outstanding: loops }: ServerLoad, sliceMs: number): Promise<number> {
     const call = (this.#connected?.server ?? serverCallsOf(this.#store))[kind];
     return await rateOf(call, { loops, keys: serverKeys, sliceMs });
   }
 
-  /** Calls a second. `prepare` must have come to each key before. */
+  /**
+   * Runs a workload from `safe-calls.ts` for `sliceMs`, and returns the calls per second. The
+   * `prepare` workload must have run on every key first.
+   */
   async safe({ kind, outstanding: loops, keys }: SafeLoad, sliceMs: number): Promise<number> {
     const call = (this.#connected?.safe ?? safeCallsOf(this.#store))[kind];
     if (call === undefined) throw new Error(`redis has no ${kind}`);
@@ -213,7 +253,10 @@ export class Participant {
     return await rateOf((key) => call(key, `${name}/${this.#ids++}`), { loops, keys, sliceMs });
   }
 
-  /** Creates counters in the open store, or in another one. Gives whether that is installed. */
+  /**
+   * Creates the counters for `transactions`, in the open store or in `input.other`. Returns false
+   * if that other store is not installed.
+   */
   async useCounters(input: { keys: number; other?: OtherStore | undefined }): Promise<boolean> {
     const store = input.other ? countersIn(input.other) : countersInBalsa(this.#store);
     if (store === undefined) return false;
@@ -222,7 +265,9 @@ export class Participant {
     return true;
   }
 
-  /** Transactions a second, on the counters. */
+  /**
+   * Increments the counters in transactions for `sliceMs`, and returns the transactions per second.
+   */
   async transactions(load: { readonly outstanding: number }, sliceMs: number): Promise<number> {
     const counters = this.#counters;
     return await rateOf(() => counters.commitOne(), { loops: load.outstanding, keys: 1, sliceMs });
@@ -232,7 +277,7 @@ export class Participant {
     await this.#counters.verify();
   }
 
-  /** Throws unless each key has what `sets` wrote last. */
+  /** Throws unless every key has the value that `sets` last wrote to it. */
   async verify(): Promise<void> {
     const check = async (_: unknown, back: number): Promise<void> => {
       const set = this.#sets - 1 - back;
@@ -245,11 +290,14 @@ export class Participant {
   }
 }
 
+/** Returns a fixed-width name that is unique to this process. */
 function ownName(): string {
   return process.pid.toString(36).padStart(5, '0');
 }
 
-/** The value of the set with this number. It changes with each pass over the keys. */
+/**
+ * Returns the value that write number `set` stores. The value changes with each pass over the keys.
+ */
 function valueOfSet(set: number): Buffer {
   const stamped = Buffer.from(value);
   stamped.writeUInt32LE(Math.floor(set / loadKeys));
@@ -261,7 +309,9 @@ interface Message {
   readonly input: readonly unknown[];
 }
 
-/** Follows orders until the parent ends this process. */
+/**
+ * Executes the parent's requests until the parent kills this process. The promise never settles.
+ */
 export function participate(balsa: PublicEntry, _: object): Promise<never> {
   const participant = new Participant(balsa);
   process.on('message', async ({ order, input }: Message) => {

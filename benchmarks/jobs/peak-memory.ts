@@ -1,11 +1,15 @@
-/** The most memory that this process has had. */
+/**
+ * Reads the current process's peak memory use, for benchmarks and tests that measure balsa's
+ * memory.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 
 const status = '/proc/self/status';
 
 /**
- * The peak of resident memory, as the operating system has noted it: samples would miss a short
- * one. On Linux, `maxRSS` begins with the memory of the parent process, and `VmHWM` does not.
+ * Returns the peak resident memory as recorded by the operating system, because sampling would miss
+ * a short peak. On Linux this reads `VmHWM`, since `maxRSS` there starts from the parent process's
+ * memory.
  */
 export function peakResidentBytes(): number {
   const text = existsSync(status) ? readFileSync(status, 'utf8') : '';

@@ -1,4 +1,11 @@
-/** What a participant does with a job queue: that of balsa, or BullMQ. */
+/**
+ * The workloads of `balsa bench queue`. They run in a participant, a child process that the
+ * benchmark controls by calling the methods of `QueueDriver` over IPC.
+ *
+ * The driver adds jobs, runs a worker and reads the job counts through the `Product` interface,
+ * which has one implementation for balsa's queue and one for BullMQ. Both therefore get the same
+ * workload.
+ */
 import type { BalsaStore } from '../../src/api/balsa-store.js';
 import { spreadOf } from '../../src/base/format/spread.js';
 import { sleep, systemClock } from '../../src/base/time/clock.js';
@@ -9,25 +16,25 @@ import { loadInstalled } from '../harness/installed-package.js';
 
 export interface QueueName {
   readonly name: string;
-  /** The socket of redis, for BullMQ. Default: the queue is that of balsa. */
+  /** The path of a Redis socket, which selects BullMQ. Default: balsa's queue. */
   readonly redis?: string | undefined;
 }
 
-/** What a worker has done. */
+/** A worker's results. `count` is the number of handler calls. */
 export interface Worked {
   readonly count: number;
-  /** From `add` to the handler, for the jobs of `trickle`. */
+  /** The delay from `add` to the handler, for each job that `trickle` added. */
   readonly waitsMs: readonly number[];
 }
 
-/** How the jobs of `fill` differ from plain ones. Only balsa knows more than `delayMs`. */
+/** Options for the jobs that `fill` adds. With BullMQ, only `delayMs` is supported. */
 export interface JobKind {
   readonly delayMs?: number;
-  /** Their handler then returns a short text. */
+  /** How long to keep each job's result. If set, the handler returns a short string. */
   readonly keepMs?: number;
-  /** The jobs go to so many groups, in turn. */
+  /** The number of groups that the jobs are distributed over, round-robin. */
   readonly groups?: number;
-  /** Of the queue, until it is cleared. */
+  /** Limits that are set on the whole queue, until it is cleared. */
   readonly limits?: WorkLimits;
 }
 
@@ -36,7 +43,10 @@ export const pollMs = 25;
 export const pauseMs = 5;
 const countings = 21;
 
-/** The entry of this package, as a program gets it. A literal would put a copy into the bundle. */
+/**
+ * The queue is imported through the package's public entry, as an application would. A string
+ * literal in `import()` would make the bundler include a copy.
+ */
 const queueEntry = 'balsa/queue';
 
 type JobData = { readonly order: number; readonly addedAtMs?: number; readonly isKept?: true };
@@ -45,17 +55,17 @@ interface Closable {
   close(): Promise<void>;
 }
 
-/** What both products have. */
+/** The common interface of balsa's queue and BullMQ. */
 interface Product {
   add(data: JobData): Promise<unknown>;
   addMany(list: JobData[], kind: JobKind): Promise<unknown>;
-  /** The jobs that are waiting or active. */
+  /** Returns the number of jobs that are waiting or active. */
   left(): Promise<number>;
   work(handler: (job: { data: JobData }) => Promise<unknown>, concurrency: number): Closable;
   clear(): Promise<void>;
 }
 
-/** One queue, in one process. */
+/** Acts as a producer or a worker for one queue in this process. */
 export class QueueDriver {
   readonly #product: Product;
   #worked = { count: 0, waitsMs: [] as number[] };
@@ -66,6 +76,7 @@ export class QueueDriver {
     this.#product = product;
   }
 
+  /** Adds `count` jobs in batches of `batchJobs`. */
   async fill(count: number, kind: JobKind = {}): Promise<void> {
     const mark = kind.keepMs === undefined ? {} : ({ isKept: true } as const);
     for (let added = 0; added < count; added += batchJobs) {
@@ -75,7 +86,9 @@ export class QueueDriver {
     }
   }
 
-  /** Adds jobs one by one, so that each finds the workers idle. */
+  /**
+   * Adds timestamped jobs one by one with pauses, so that each arrives while the workers are idle.
+   */
   async trickle(count: number): Promise<void> {
     for (let order = 0; order < count; order += 1) {
       await this.#product.add({ order, addedAtMs: machineMs() });
@@ -83,7 +96,7 @@ export class QueueDriver {
     }
   }
 
-  /** Gives how many jobs are left, as soon as that is at most so many. */
+  /** Polls until at most `countMax` jobs are waiting or active, and returns their number. */
   async untilLeft(countMax: number): Promise<number> {
     for (;;) {
       const left = await this.#product.left();
@@ -92,7 +105,7 @@ export class QueueDriver {
     }
   }
 
-  /** The median time of reading the counts. */
+  /** Returns the median time that it takes to read the job counts. */
   async countingMs(): Promise<number> {
     const timesMs: number[] = [];
     while (timesMs.length < countings) {
@@ -103,6 +116,7 @@ export class QueueDriver {
     return spreadOf(timesMs).median;
   }
 
+  /** Starts a worker whose handler only records statistics, which `stop` returns. */
   async work(concurrency: number): Promise<void> {
     this.#worked = { count: 0, waitsMs: [] };
     this.#worker = this.#product.work(async ({ data: { order, addedAtMs, isKept } }) => {
@@ -112,7 +126,10 @@ export class QueueDriver {
     }, concurrency);
   }
 
-  /** Starts the first job, and keeps it running until `stop`. */
+  /**
+   * Starts a worker that keeps the first job running until `stop`. Resolves when that job has
+   * started.
+   */
   hold(): Promise<void> {
     const stopped = new Promise<void>((resolve) => {
       this.#letGo = resolve;
@@ -136,7 +153,10 @@ export class QueueDriver {
   }
 }
 
-/** The same in all processes, also in Bun and Deno. */
+/**
+ * Returns a timestamp in ms that is comparable between the processes on this machine, including in
+ * Bun and Deno.
+ */
 function machineMs(): number {
   return systemClock.nowMs() + (timeToAdopt() ?? 0);
 }
@@ -182,10 +202,10 @@ interface BullMq {
 function bullQueue(path: string, name: string): Product {
   const bullmq = loadInstalled<BullMq>('bullmq');
   if (bullmq === undefined) throw new Error('bullmq is not installed');
-  // Without a retry, calls fail when the server is gone.
+  // Disable reconnection, so that calls fail if the server exits.
   const connection = { path, retryStrategy: null };
   let opened: BullQueue | undefined;
-  // A process that only works needs no such connection.
+  // Opened lazily, because a process that only runs a worker does not need this connection.
   const queue = (): BullQueue => (opened ??= new bullmq.Queue(name, { connection }));
   return {
     add: (data) => queue().add(name, data),

@@ -1,9 +1,16 @@
-/** The speed of a call during one slice of time. */
+/**
+ * The loop that the multi-process benchmarks use to measure the throughput of a call during one
+ * short time slice.
+ */
 
 import { systemClock } from '../../src/base/time/clock.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
 
-/** Calls a second. The loops take the keys in turn, and each makes at least one call. */
+/**
+ * Keeps `loops` calls in flight for `sliceMs`, and returns the calls per second. The keys `'0'` to
+ * `keys - 1` are used round-robin, and each loop makes at least one call. Throws if a call resolves
+ * to a falsy value, which indicates a missing key.
+ */
 export async function rateOf(
   call: (key: string) => Promise<unknown>,
   { loops, keys, sliceMs }: Readonly<Record<'loops' | 'keys' | 'sliceMs', number>>,

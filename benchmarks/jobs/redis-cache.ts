@@ -1,4 +1,8 @@
-/** Redis as a cache with a bound. */
+/**
+ * Uses a Redis server as a size-limited LRU cache, so that `balsa bench cache` can run the same
+ * workloads on Redis as on balsa's cache. It connects over a Unix socket, and requires the ioredis
+ * package to be installed.
+ */
 import { loadInstalled } from '../harness/installed-package.js';
 
 interface Redis {
@@ -10,13 +14,13 @@ interface Redis {
 
 export class RedisCache {
   readonly #redis: Redis;
-  /** What it uses without a key. */
+  /** The memory that Redis uses when it has no keys. */
   #emptyBytes = 0;
 
   constructor(path: string) {
     const ioredis = loadInstalled<{ Redis: new (options: object) => Redis }>('ioredis');
     if (ioredis === undefined) throw new Error('ioredis is not installed');
-    // Without a retry, calls fail when the server is gone.
+    // Disable reconnection, so that calls fail if the server exits.
     this.#redis = new ioredis.Redis({ path, lazyConnect: true, retryStrategy: null });
   }
 
@@ -24,11 +28,12 @@ export class RedisCache {
     await this.#redis.connect();
   }
 
-  /** Removes all keys, and leaves so many bytes for new ones. */
+  /** Removes all keys, and limits Redis's memory to `bytesMax` more than it uses when empty. */
   async empty(bytesMax: number): Promise<void> {
     const redis = this.#redis;
     await redis.call('CONFIG', 'SET', 'maxmemory-policy', 'allkeys-lru');
-    // Redis allocates statistics at the first use of each command, and they count as its memory.
+    // Run each command once before measuring the empty size. Redis allocates statistics on a
+    // command's first use, and they count toward its memory.
     await Promise.all([this.set('key', ''), this.get('key'), this.sizes()]);
     await redis.call('FLUSHALL');
     this.#emptyBytes = 0;
@@ -40,7 +45,7 @@ export class RedisCache {
     return (await this.#redis.get(key)) ?? undefined;
   }
 
-  /** An object is stored as JSON. */
+  /** Stores a string as it is, and any other value as JSON. */
   set(key: string, value: unknown): Promise<unknown> {
     return this.#redis.set(key, typeof value === 'string' ? value : JSON.stringify(value));
   }
@@ -53,7 +58,10 @@ export class RedisCache {
     return value;
   }
 
-  /** `storeBytes` is what counts against the bound. */
+  /**
+   * Returns the server's resident memory, and in `storeBytes` the memory that counts toward the
+   * cache's size limit.
+   */
   async sizes(): Promise<Record<'residentBytes' | 'storeBytes', number>> {
     const info = String(await this.#redis.call('INFO', 'memory'));
     const field = (name: string): number => Number(RegExp(`^${name}:(\\d+)`, 'm').exec(info)?.[1]);

@@ -1,17 +1,32 @@
-/** The writes that may be repeated or that keep a TTL, as balsa and as redis make them. */
+/**
+ * The "safe" writes that `balsa bench processes` compares on balsa and Redis: idempotent writes,
+ * which can be retried safely, and writes that renew or preserve a key's TTL.
+ *
+ * balsa makes a write idempotent with the `once` option, which records the result under an
+ * idempotency key. The Redis version does the same in a Lua script.
+ */
 import type { BalsaStore } from '../../src/api/balsa-store.js';
 
 export type SafeKind = 'expire' | 'keepTtl' | 'incrementOnce' | 'setOnce';
 
-/** `id` is new in each call. A call resolves to something falsy if its key is missing. */
+/**
+ * One write. `id` is unique to the call, and serves as its idempotency key or value. Resolves to a
+ * falsy value if the key is missing.
+ */
 type Call = (key: string, id: string) => Promise<unknown>;
 
-/** `prepare` creates the keys that the others need. Only balsa has the last two. */
+/**
+ * The writes by kind. `prepare` creates the keys that the others need. `increment` and
+ * `transaction` exist only for balsa.
+ */
 export type SafeCalls = Readonly<
   Record<SafeKind | 'prepare', Call> & Partial<Record<'increment' | 'transaction', Call>>
 >;
 
-/** Short enough that the records of the longest run fit into a store. */
+/**
+ * How long idempotency records are kept. Short enough that the records of the longest run fit into
+ * a store.
+ */
 export const recordTtlMs = 60_000;
 const keyTtlMs = 86_400_000;
 const session = 'x'.repeat(4_000);
@@ -45,6 +60,7 @@ export interface ScriptingRedis {
   evalsha(sha: string, keyCount: number, ...words: string[]): Promise<unknown>;
 }
 
+/** Loads the Lua scripts for the idempotent writes, and returns the Redis versions of the calls. */
 export async function safeCallsOfRedis(redis: ScriptingRedis): Promise<SafeCalls> {
   const loadOnce = (write: string): Promise<string> =>
     redis.script(

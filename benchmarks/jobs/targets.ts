@@ -1,16 +1,27 @@
-/** What a participant calls beside a store: redis, and the echo on a bare socket. */
+/**
+ * The targets that the benchmarks' client processes call for comparison with a balsa store: a Redis
+ * server, and an echo server on a bare Unix socket, which shows the minimum cost of a request to
+ * another process.
+ *
+ * This file also defines the web server workload of `balsa bench processes`, for both balsa and
+ * Redis.
+ */
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import type { Store } from '../../src/api/store.js';
 import { loadInstalled } from '../harness/installed-package.js';
 import { type SafeCalls, type ScriptingRedis, safeCallsOfRedis } from './safe-calls.js';
 
+/** The calls that a balsa store, Redis and the echo client have in common. */
 export interface CallTarget {
   set(key: string, value: Buffer): Promise<unknown>;
   get(key: string): Promise<unknown>;
 }
 
-/** What a web server does: it keeps carts, and counts. */
+/**
+ * Typical calls of a web server: storing a shopping cart, incrementing a hit counter and reading a
+ * cart.
+ */
 export type ServerCalls = Readonly<
   Record<'set' | 'increment' | 'get', (key: string) => Promise<unknown>>
 >;
@@ -45,14 +56,14 @@ export interface RedisInput {
 interface RedisTarget extends CallTarget {
   readonly server: ServerCalls;
   readonly safe: SafeCalls;
-  /** The CPU time of the server so far. */
+  /** Returns the CPU time that the Redis server has used so far. */
   cpuSeconds(): Promise<number>;
 }
 
 export async function connectRedis(input: RedisInput): Promise<RedisTarget> {
   const ioredis = loadInstalled<{ Redis: new (options: object) => Redis }>('ioredis');
   if (ioredis === undefined) throw new Error('ioredis is not installed');
-  // Without a retry, calls fail when the server is gone.
+  // Disable reconnection, so that calls fail if the server exits.
   const redis = new ioredis.Redis({ ...input, lazyConnect: true, retryStrategy: null });
   await redis.connect();
   const server: ServerCalls = {
@@ -73,15 +84,22 @@ export async function connectRedis(input: RedisInput): Promise<RedisTarget> {
   };
 }
 
+/** Starts a server on the Unix socket `path` that sends back whatever it receives. */
 export async function serveEcho(path: string): Promise<void> {
   const server = createServer((socket) => socket.on('data', (chunk) => socket.write(chunk)));
   await once(server.listen(path), 'listening');
 }
 
-/** Between the lengths of the frames of a `get` and of its answer. */
+/**
+ * The size of an echo message, which lies between the sizes of balsa's `get` request and its
+ * response.
+ */
 export const echoBytes = 128;
 
-/** Its `get` is one round trip, and only one may be under way. It stores nothing. */
+/**
+ * Connects to an echo server. Each `get` makes one round trip, and only one may be in flight at a
+ * time. `set` always rejects.
+ */
 export async function connectEcho(path: string): Promise<CallTarget> {
   const socket = connect(path);
   await once(socket, 'connect');

@@ -1,4 +1,7 @@
-/** Jobs on a cluster that has just started, and whose code V8 has not optimized yet. */
+/**
+ * Measures throughput and failover time on a newly started cluster, before V8 has optimized its
+ * code. `balsa bench ratios` runs each of these functions in a fresh child process.
+ */
 import { spreadOf } from '../../src/base/format/spread.js';
 import { sleep, systemClock } from '../../src/base/time/clock.js';
 import { SteadyLoad } from '../../src/lab/load/steady-load.js';
@@ -13,7 +16,10 @@ export interface SlicesInput extends KeysInput {
   readonly sliceMs: number;
 }
 
-/** Sets a second in each slice of time, from the start of the cluster on. */
+/**
+ * Writes continuously from the moment the cluster starts, and returns the sets per second in each
+ * consecutive time slice.
+ */
 export async function firstSlices(balsa: PublicEntry, input: SlicesInput): Promise<number[]> {
   await using cluster = await openCluster(balsa, input);
   const speeds: number[] = [];
@@ -35,10 +41,14 @@ export async function firstSlices(balsa: PublicEntry, input: SlicesInput): Promi
   return speeds;
 }
 
-/** Sets a second during the failovers. */
+/** The sets per second during the failovers. */
 const rate = 5_000;
 
-/** The median ms from the announced crash of a leader until a later write is acknowledged. */
+/**
+ * Kills the leader repeatedly, and returns the median ms from a crash until a write sent after it
+ * is acknowledged. The other nodes are notified of each crash immediately, so they skip the
+ * election timeout.
+ */
 export async function failovers(
   balsa: PublicEntry,
   input: KeysInput & { readonly kills: number },
