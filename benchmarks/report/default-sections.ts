@@ -1,6 +1,12 @@
 /**
- * The sections that docs/benchmarks.md has. A question has its figure in one of them. Where another
- * needs that figure as a reference, it shows only the ratio.
+ * Defines the sections of docs/benchmarks.md that `balsa bench report` measures by default.
+ *
+ * Most sections are excerpts of a benchmark (`excerptOf`): they choose the commands to run
+ * (`examples`), keep some rows and columns of the table, and have a shorter description.
+ * `ofFixedSize` gives a section its own size options in place of the report's `--seconds`.
+ *
+ * Each measurement is published in only one section. A section that needs the same measurement as a
+ * reference shows only the ratio.
  */
 import { mebibytes, ms, ratioText } from '../../src/base/format/figures.js';
 import { backup } from '../backup.js';
@@ -102,7 +108,7 @@ const costs: Section = {
   examplesAgainst: {
     speed: '--only speed',
     failover: '--only failover',
-    // An opening takes long, and varies less than a speed.
+    // Fewer rounds suffice, because opening a store is slow and varies less than throughput.
     opening: '--only opening --rounds 3',
   },
 };
@@ -211,12 +217,15 @@ const caching = excerptOf(cache, {
   isSteady: true,
 });
 
+/** The results of another store, with those of the balsa configuration that it is compared with. */
 interface Peer extends Compared {
   readonly place: string;
   readonly balsa: Compared | undefined;
 }
 
-/** The speed of balsa, divided by that of the other store. */
+/**
+ * Returns a column that shows balsa's speed divided by the other store's. Above 1, balsa is faster.
+ */
 function speedColumn(head: string, call: 'set' | 'get', time: keyof Times): Column<Peer> {
   return {
     head,
@@ -324,7 +333,7 @@ const seeds = excerptOf(simulate, {
   columns: ['faults', 'seeds/s'],
 });
 
-/** By name, in the order of the page. */
+/** The default sections by name, in page order. */
 export const defaultSections: ReadonlyMap<string, Section> = new Map([
   ['throughput', manyCalls],
   ['sweep', sweep],

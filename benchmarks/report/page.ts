@@ -1,7 +1,12 @@
 /**
- * The text of docs/benchmarks.md.
+ * Renders docs/benchmarks.md, the page of published results, for `balsa bench report`.
  *
- * Each section says where its figures come from, so one can be renewed while the others stay.
+ * The command takes each section from `sections.ts` and measures it with `runs.ts`. `sectionOf`
+ * renders the results as Markdown and SVG plots, and `withSection` merges that text into the
+ * existing page. Finally, `readme.ts` copies the headline figures to the README.
+ *
+ * Each section states the commit and the machine that it was measured on, so it can be updated
+ * independently of the others.
  */
 import { counted } from '../../src/base/format/figures.js';
 import { growthPlotFile } from '../../src/base/format/plot/growth-plot.js';
@@ -15,16 +20,19 @@ import type { Measured } from './runs.js';
 import type { Section } from './section.js';
 import { otherBenchmarks, sections } from './sections.js';
 
-/** The folder of the plots, beside the page. */
+/** The directory for the plots, relative to the page. */
 export const plotFolder = 'plots';
 
 export interface WrittenSection {
   readonly text: string;
-  /** SVG by the name of its file. */
+  /** The SVG source of each plot, by file name. */
   readonly plots: Readonly<Record<string, string>>;
 }
 
-/** The section of one benchmark: its method, its table, where that comes from, and its plots. */
+/**
+ * Renders one section: its heading, its method, the result table, a line that says where it was
+ * measured, and its plots.
+ */
 export function sectionOf(benchmark: Section, measured: readonly Measured[]): WrittenSection {
   const opening = `## ${benchmark.question}\n\n${withLinks(benchmark.method)}`;
   const [skipped] = measured.flatMap(({ runs }) => runs.flatMap((one) => one.skipped ?? []));
@@ -56,12 +64,18 @@ function plotsOf(
     .map((plot) => ({ ...plot, svg: (plot.panels ? growthPlotFile : plotFile)(plot, note) }));
 }
 
-/** The page lies in docs/, and a method is also the help of a command. */
+/**
+ * Turns paths under docs/ into links relative to the page. The method text has plain paths because
+ * it also serves as command help.
+ */
 function withLinks(method: string): string {
   return method.replaceAll(/\bdocs\/([\w/-]+\.md)/g, '[$1]($1)');
 }
 
-/** The rows of all examples, each with its label and its command. */
+/**
+ * Combines the tables of all examples vertically, adding the example's label and command to each
+ * row.
+ */
 function stacked({ table }: Section, measured: readonly Measured[]): Table {
   const rows = measured.flatMap(({ label, command, runs }) =>
     table(runs).rows.map((row) => [label, ...row, `\`${command}\``]),
@@ -69,7 +83,7 @@ function stacked({ table }: Section, measured: readonly Measured[]): Table {
   return { head: ['', ...table([]).head, 'command'], rows };
 }
 
-/** The table of the first example, and that of each other one without its first column. */
+/** Combines the tables of all examples horizontally, keeping the first column only once. */
 function sideBySide({ table, isSideBySide }: Section, measured: readonly Measured[]): Table {
   const tables = measured.map(({ label, runs }) => {
     const { head, rows } = table(runs);
@@ -82,8 +96,9 @@ function sideBySide({ table, isSideBySide }: Section, measured: readonly Measure
 }
 
 /**
- * The page with a new section, in the place of one with the same title. The others stay if they say
- * where their figures come from, and if a benchmark still asks their question.
+ * Returns the page with `section` added, replacing any section with the same title. Other sections
+ * are kept if they say where they were measured (or why they were not), and their title still
+ * belongs to a known section.
  */
 export function withSection(page: string, section: string): string {
   const kept = page
@@ -143,7 +158,10 @@ function runCount([first]: readonly Measured[]): number {
   return first?.runs.length ?? 0;
 }
 
-/** `Measured at commit 1234abcd in 3 runs: AMD EPYC, 2 cores, 24 GiB, linux x64, Node.js v20.1.` */
+/**
+ * Returns a section's provenance line, such as `Measured at commit 1234abcd in 3 runs: AMD EPYC, 2
+ * cores, 24 GiB, linux x64, Node.js v20.1.`
+ */
 function originOf(measured: readonly Measured[]): string {
   const { cpu, cores, memoryBytes, system, node } = describeMachine();
   const memory = `${Math.round(memoryBytes / 2 ** 30)} GiB`;
@@ -152,7 +170,10 @@ function originOf(measured: readonly Measured[]): string {
   return `Measured at commit ${commitsOf(measured)} in ${runs}: ${machine}.`;
 }
 
-/** `AMD EPYC, 2 cores; commit 1234abcd; medians and ranges of 3 runs of balsa bench`. */
+/**
+ * Returns a plot's caption, such as `AMD EPYC, 2 cores; commit 1234abcd; medians and ranges of 3
+ * runs of balsa bench`.
+ */
 function noteOf(benchmark: Benchmark, measured: readonly Measured[]): string {
   const { cpu, cores } = describeMachine();
   const runs = runCount(measured);

@@ -1,16 +1,26 @@
 /**
- * The figures of the README. Each is a copy of a cell in docs/benchmarks.md. So are the ratios: a
- * median of ratios is not the quotient of two medians.
+ * Regenerates the performance summary in the README from docs/benchmarks.md, for
+ * `balsa bench report`. The summary is the text between the `<!-- speed -->` and
+ * `<!-- end of speed -->` markers.
+ *
+ * Every figure is copied from a table cell of that page. Ratios are copied too, not recomputed,
+ * because a median of ratios differs from the ratio of two medians.
  */
 import { markdownLines } from '../../src/base/format/table.js';
 import { defaultSections } from './default-sections.js';
 
-/** A cell without its range. `row` has the first cells of its row. Of equal heads, the last counts. */
+/**
+ * Returns the text of a table cell on the page, without the range in parentheses. `row` identifies
+ * the row by its leading cells. If several columns have the heading `head`, the last one is used.
+ */
 type CellReader = (section: string, row: readonly string[], head: string) => string;
 
 const betweenMarks = /(?<=<!-- speed -->\n).*(?=<!-- end of speed -->)/s;
 
-/** What the README calls the figures of each section, if they come from different machines. */
+/**
+ * How the README refers to each section's figures when it has to say that they were measured on
+ * different machines.
+ */
 const subjects: Record<string, string> = {
   throughput: 'the table',
   ratios: 'the state machine',
@@ -43,7 +53,10 @@ function textOf(cell: CellReader): string {
   ].join('\n');
 }
 
-/** The README with the figures of this page. It stays as it is if the page lacks one of them. */
+/**
+ * Returns `readme` with its performance summary updated from `page`. The README is returned
+ * unchanged if the page lacks any of the figures.
+ */
 export function withSpeeds(readme: string, page: string): string {
   const sections = unaligned(page).split(/^(?=## )/m);
   const machines = new Map<string, Set<string>>();
@@ -75,7 +88,7 @@ function cellOf(section: string, row: readonly string[], head: string): string {
   return cells?.[heads.lastIndexOf(head)]?.split(' (')[0] ?? '';
 }
 
-/** Without the padding that a formatter gives to tables. */
+/** Removes the padding that a formatter adds to Markdown tables. */
 function unaligned(markdown: string): string {
   return markdown.replaceAll(/ *\| */g, '|').replaceAll(/-{3,}/g, '---');
 }

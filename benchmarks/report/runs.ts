@@ -1,43 +1,49 @@
 /**
- * Measures what docs/benchmarks.md shows.
+ * Runs the benchmarks for docs/benchmarks.md and collects their JSON results.
  *
- * Each figure comes from several runs, each in a process of its own, by the very command that
- * stands beside it: an example of the benchmark.
+ * Each section of the page has examples, which are labelled sets of command-line flags. Every
+ * example is run one or more times as `balsa bench … --json`, each time in a fresh process. The
+ * page prints that same command next to the figures, so that readers can reproduce them.
  */
 import { runBalsa } from '../../src/lab/measure/balsa-process.js';
 import { commandOf } from '../catalogue.js';
 import type { Benchmark, Result } from '../harness/benchmark.js';
 import type { Section } from './section.js';
 
+/** The options of `balsa bench report`. */
 export interface ReportOptions {
-  /** Runs of each command. Default: 3, or 1 for a steady section. */
+  /** The number of runs per command. Default: 3, or 1 for a section with `isSteady`. */
   readonly runs: number | undefined;
-  /** Time that is measured, where a benchmark has that option. Default: that of the benchmark. */
+  /**
+   * The measured time, for benchmarks that have a `--seconds` option. Default: the benchmark's own.
+   */
   readonly seconds: number | undefined;
-  /** For `failover`. Default: that of the benchmark. */
+  /** The `--kills` option of the `failover` benchmark. Default: the benchmark's own. */
   readonly kills: number | undefined;
-  /** For `reelection`. Default: that of the benchmark. */
+  /** The `--trials` option of the `reelection` benchmark. Default: the benchmark's own. */
   readonly trials: number | undefined;
-  /** The folder of another build, for `ratios`. Default: none. */
+  /**
+   * The directory of another balsa build for the `ratios` benchmark to compare with. Default: none.
+   */
   readonly against: string | undefined;
-  /** Whether to make the smallest runs that there are. */
+  /** Whether to make the smallest possible runs, as a smoke test. */
   readonly tiny: boolean;
   readonly signal: AbortSignal;
 }
 
-/** What `--json` of a benchmark prints. */
+/** The `--json` output of one benchmark run. */
 export interface RunReport extends Result {
   readonly commit?: string;
 }
 
-/** One command, and what its runs gave. */
+/** One example's command, and the results of its runs. */
 export interface Measured {
   readonly label: string;
   readonly command: string;
   readonly runs: readonly RunReport[];
 }
 
-/** What is to be measured for a section. */
+/** Determines a section's examples, common flags and number of runs from the report's options. */
 export function planOf(section: Section, options: ReportOptions): Omit<ExampleOptions, 'onRun'> {
   const { runs = section.isSteady ? 1 : 3, against, signal } = options;
   const examples = { ...section.examples, ...(against !== undefined && section.examplesAgainst) };
@@ -45,11 +51,14 @@ export function planOf(section: Section, options: ReportOptions): Omit<ExampleOp
 }
 
 export interface ExampleOptions {
-  /** What to measure: options by what they stand for. */
+  /** The flags of each example, by label. */
   readonly examples: Benchmark['examples'];
-  /** Options that all of them get. */
+  /** Additional flags for every example. */
   readonly words: string;
-  /** The folder of another build, for a benchmark that has this option. Default: none. */
+  /**
+   * The directory of another balsa build, passed to benchmarks that have an `--against` option.
+   * Default: none.
+   */
   readonly against?: string | undefined;
   readonly runs: number;
   readonly signal: AbortSignal;
@@ -57,7 +66,7 @@ export interface ExampleOptions {
   readonly onRun: (command: string) => void;
 }
 
-/** Runs each example some times, each time in a process of its own. Throws if a run fails. */
+/** Runs each example `runs` times, each time in a fresh process. Throws if a run fails. */
 export async function measureExamples(
   benchmark: Benchmark,
   { examples, words: common, runs: count, against, signal, onRun }: ExampleOptions,
@@ -72,20 +81,22 @@ export async function measureExamples(
       onRun(command);
       runs.push(await measure(command, other, signal));
     }
-    // The folder means nothing on another machine.
+    // Show a generic path, because the actual directory is meaningless on another machine.
     const shown = other.length === 0 ? command : `${command} --against ../other`;
     measured.push({ label, command: shown, runs });
   }
   return measured;
 }
 
-/** A command refuses a flag that is given twice. */
+/** Keeps only the last value of each repeated flag, because the CLI rejects duplicates. */
 function withLastFlags(command: string): string {
   const parts = command.trim().split(/ +(?=--)/);
   return [...new Map(parts.map((part) => [part.split(/[ =]/)[0], part])).values()].join(' ');
 }
 
-/** The options that all commands of a benchmark get beside their own. */
+/**
+ * Returns the flags that set the size of a run, which are appended to every example of the section.
+ */
 function sizeOf({ name, tiny, options, wordsFor }: Section, asked: ReportOptions): string {
   if (asked.tiny) return tiny;
   if (wordsFor !== undefined) return wordsFor(asked.seconds);

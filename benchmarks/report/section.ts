@@ -1,35 +1,61 @@
-/** What a section of docs/benchmarks.md is, and how one is made of a benchmark. */
+/**
+ * Defines `Section`, the description of one section of the generated page docs/benchmarks.md, and
+ * two functions that derive sections from benchmarks.
+ *
+ * A section is a `Benchmark` with extra settings for `balsa bench report`. Its `question` is the
+ * heading, its `method` is the introduction, and its `examples` (labelled sets of command-line
+ * flags) are run to fill the table.
+ */
 import type { LinePlot } from '../../src/base/format/plot/line-plot.js';
 import type { Benchmark, Result } from '../harness/benchmark.js';
 
 export interface Section extends Benchmark {
-  /** The options for `--seconds` of the report. Default: the same, if the benchmark has it. */
+  /**
+   * Translates the report's `--seconds` into flags for this benchmark. By default `--seconds` is
+   * passed on, if the benchmark has that option.
+   */
   readonly wordsFor?: (seconds: number | undefined) => string;
-  /** Examples that are measured only beside another build. */
+  /** Additional examples that run only if `--against` names another build to compare with. */
   readonly examplesAgainst?: Benchmark['examples'];
-  /** One run is the default, because it repeats its measurement itself, or varies little. */
+  /**
+   * If set, the default is one run instead of three, because the benchmark repeats its measurement
+   * internally or varies little.
+   */
   readonly isSteady?: true;
-  /** The examples have the same rows. The label of each becomes the head of its second column. */
+  /**
+   * If set, the examples have the same rows and their tables are placed side by side. Each
+   * example's label becomes the heading of its second column.
+   */
   readonly isSideBySide?: true;
-  /** Draws the first run. */
+  /** Builds a line plot from the first run, which replaces the benchmark's own plots. */
   readonly linePlot?: (run: Result) => LinePlot;
 }
 
-/** For a benchmark whose size is not only a time. Less than a second asks for a trial run. */
+/**
+ * Returns a section that runs with the flags `words` regardless of the report's `--seconds`, for
+ * benchmarks whose size is not just a duration. As an exception, a `--seconds` below 1 selects the
+ * benchmark's `tiny` smoke test.
+ */
 export function ofFixedSize(one: Section, words = ''): Section {
   return { ...one, wordsFor: (seconds = 1) => (seconds < 1 ? one.tiny : words) };
 }
 
 export interface Excerpt extends Partial<Omit<Section, 'table' | 'plots'>> {
-  /** The columns that stay, by their heads in the table of the command. A pair renames one. */
+  /**
+   * The columns to keep, by their headings in the benchmark's own table. A pair also renames the
+   * column.
+   */
   readonly columns: readonly (string | readonly [from: string, to: string])[];
-  /** The rows that stay, by their cell in this column. Default: all. */
+  /** The rows to keep: those whose cell in this column matches the pattern. Default: all. */
   readonly rows?: readonly [column: string, fits: RegExp];
-  /** The names of the plots that stay. Default: none. */
+  /** The names of the plots to keep. Default: none. */
   readonly drawn?: readonly string[];
 }
 
-/** A section with a part of what the command prints. */
+/**
+ * Returns a section that shows only some of a benchmark's rows, columns and plots. Any other fields
+ * of the `Excerpt` override the benchmark's. Throws if a column does not exist.
+ */
 export function excerptOf(
   whole: Benchmark,
   { columns, rows, drawn = [], ...own }: Excerpt,

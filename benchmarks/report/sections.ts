@@ -1,4 +1,10 @@
-/** The sections that `balsa bench report` can write. Those beyond the default show whole tables. */
+/**
+ * Lists every section that `balsa bench report` can write to docs/benchmarks.md.
+ *
+ * In addition to the default sections, there are optional ones that are measured only when
+ * requested by name: one for each remaining benchmark, and two variants of the throughput benchmark
+ * (`memory` and `durable`). The optional sections show their full tables.
+ */
 
 import { mebibytes } from '../../src/base/format/figures.js';
 import { benchmarks } from '../catalogue.js';
@@ -42,6 +48,11 @@ const memory: Section = {
   wordsFor: (seconds = 10) => `--seconds ${Math.min(3_600, Math.round(60 * seconds) / 10)}`,
 };
 
+/**
+ * The name and definition of the section for benchmarks that need their own size flags, by
+ * benchmark name. The names can differ: the section `snapshot` runs the benchmark `pauses`, and the
+ * section `saving` runs `snapshot`.
+ */
 const byBenchmark: Readonly<Record<string, readonly [string, Section]>> = {
   [recovery.name]: ['recovery', ofFixedSize(recovery, '--recoveries 1')],
   [pauses.name]: ['snapshot', ofFixedSize(pauses)],
@@ -55,7 +66,7 @@ export const otherBenchmarks: readonly Benchmark[] = benchmarks.filter(
   ({ name }) => !defaultSections.has(name),
 );
 
-/** By name, in the order of the page. */
+/** All sections by name, in page order. */
 export const sections: ReadonlyMap<string, Section> = new Map([
   ...defaultSections,
   ...otherBenchmarks.map((one) => byBenchmark[one.name] ?? ([one.name, one] as const)),

@@ -1,4 +1,11 @@
-/** The section with a sweep: what the delay between the nodes costs, by the calls in flight. */
+/**
+ * The section of docs/benchmarks.md that shows how network delay between the nodes affects write
+ * throughput and latency.
+ *
+ * The section runs the throughput benchmark as a parameter sweep over the delay and the number of
+ * calls in flight. Each combination, called a point, becomes a table row. The plot shows throughput
+ * against delay, with one line for each number of calls in flight.
+ */
 import { count, micros } from '../../src/base/format/figures.js';
 import type { LinePlot } from '../../src/base/format/plot/line-plot.js';
 import type { Figures } from '../cluster/sweep.js';
@@ -6,7 +13,7 @@ import { benchmark, type Result } from '../harness/benchmark.js';
 import { throughput } from '../throughput.js';
 import type { Section } from './section.js';
 
-/** One of the `points` in the JSON of a sweep. */
+/** One element of `points` in the JSON output of a parameter sweep. */
 type SweptPoint = Figures & {
   readonly config: { readonly delayMs: number; readonly outstanding: number };
 };
