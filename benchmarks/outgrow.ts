@@ -116,9 +116,9 @@ async function measure(members: EtcdMembers, load: Load, context: Context): Prom
     'bare grpc-js': () =>
       new Promise((resolve, reject) => {
         const bytes = encode('PutRequest', { key: Buffer.from(nextKey()), value });
-        bare.makeUnaryRequest(path, asIs, asIs, bytes, (error, answer) => {
+        bare.makeUnaryRequest(path, asIs, asIs, bytes, (error, response) => {
           if (error) reject(error);
-          else resolve(answer);
+          else resolve(response);
         });
       }),
     store: () => store.set(nextKey(), value),
@@ -200,10 +200,10 @@ async function window(
     for (let nowMs = beganMs; nowMs < endMs; ) {
       signal.throwIfAborted();
       await put();
-      const answeredMs = systemClock.nowMs();
-      countLatency(counts, answeredMs - nowMs);
+      const respondedMs = systemClock.nowMs();
+      countLatency(counts, respondedMs - nowMs);
       writes += 1;
-      nowMs = answeredMs;
+      nowMs = respondedMs;
     }
   };
   await Promise.all(Array.from({ length: outstanding }, caller));

@@ -116,10 +116,10 @@ async function timeWrites(
     signal.throwIfAborted();
     const beganMs = systemClock.nowMs();
     await write();
-    const answeredMs = systemClock.nowMs();
+    const respondedMs = systemClock.nowMs();
     // The first half only warms up the JIT compiler.
-    if (answeredMs > countFromMs) countLatency(latencies, answeredMs - beganMs);
-    isDone = answeredMs > countFromMs + 1_000 * seconds;
+    if (respondedMs > countFromMs) countLatency(latencies, respondedMs - beganMs);
+    isDone = respondedMs > countFromMs + 1_000 * seconds;
   }
   return summarizeLatencies([latencies]);
 }

@@ -14,7 +14,7 @@ import { fdatasyncSync, openSync, writeSync } from 'node:fs';
  * The indexes of the four counters, in the order of a write's stages. Each counts the writes that
  * have reached its stage. They are spaced apart so that they are in different cache lines.
  */
-export const counter = { asked: 0, sent: 32, stored: 64, answered: 96 } as const;
+export const counter = { asked: 0, sent: 32, stored: 64, acknowledged: 96 } as const;
 
 export interface BareNode {
   readonly counters: Int32Array;
@@ -48,6 +48,6 @@ export function runBareNode({ counters, isLeader, file }: BareNode): never {
       fdatasyncSync(descriptor);
     }
     if (isLeader) waitBeyond(counter.stored, done);
-    raise(counters, isLeader ? counter.answered : counter.stored);
+    raise(counters, isLeader ? counter.acknowledged : counter.stored);
   }
 }

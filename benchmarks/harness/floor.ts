@@ -27,7 +27,7 @@ export class Floor implements AsyncDisposable {
       const workerData: BareNode = { counters, isLeader: role === 'leader', file };
       return new Worker(builtFile('workers/bare-node.js'), { workerData }).on('error', (cause) => {
         this.#failure = new PeerFailure(`a bare thread has failed: ${cause}`, { cause });
-        raise(counters, counter.answered);
+        raise(counters, counter.acknowledged);
       });
     });
   }
@@ -40,8 +40,8 @@ export class Floor implements AsyncDisposable {
     const counters = this.#counters;
     const done = Atomics.load(counters, counter.asked);
     raise(counters, counter.asked);
-    while (Atomics.load(counters, counter.answered) === done) {
-      await Atomics.waitAsync(counters, counter.answered, done).value;
+    while (Atomics.load(counters, counter.acknowledged) === done) {
+      await Atomics.waitAsync(counters, counter.acknowledged, done).value;
     }
     if (this.#failure !== undefined) throw this.#failure;
   }

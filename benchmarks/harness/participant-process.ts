@@ -19,7 +19,7 @@ export class ParticipantProcess {
   /** Resolves when the process has exited. */
   readonly #closed: Promise<void>;
   #failure: string | undefined;
-  #onAnswer: (answer: ParticipantReply) => void = () => {};
+  #onReply: (reply: ParticipantReply) => void = () => {};
 
   constructor(signal: AbortSignal) {
     this.#signal = signal;
@@ -36,11 +36,11 @@ export class ParticipantProcess {
     this.#child.stderr?.on('data', note);
     this.#child
       .on('error', note)
-      .on('message', (answer) => this.#onAnswer(answer as ParticipantReply));
+      .on('message', (reply) => this.#onReply(reply as ParticipantReply));
     this.#closed = new Promise((resolve) => {
       this.#child.once('close', (code, signalName) => {
         this.#failure = said.trim() || `its process ended with ${signalName ?? code}`;
-        this.#onAnswer({ failure: this.#failure });
+        this.#onReply({ failure: this.#failure });
         resolve();
       });
     });
@@ -60,7 +60,7 @@ export class ParticipantProcess {
     ...input: Parameters<Participant[Order]>
   ): Promise<Awaited<ReturnType<Participant[Order]>>> {
     const { result, failure } = await new Promise<ParticipantReply>((resolve) => {
-      this.#onAnswer = resolve;
+      this.#onReply = resolve;
       if (this.#failure === undefined) this.#child.send({ order, input });
       else resolve({ failure: this.#failure });
     });

@@ -12,7 +12,7 @@ import type { ActorContext, Behavior } from '../../src/actor/behavior.js';
 import type { Frame } from '../../src/actor/mailbox/mailbox.js';
 import { clientFrame, leaderHintBytes, readHeaderBytes } from '../../src/protocol/frames.js';
 import type { StoreOptions } from '../../src/replica/boot.js';
-import { answerRead } from '../../src/replica/read-answer.js';
+import { respondToRead } from '../../src/replica/read-answer.js';
 import { originOf, Replies } from '../../src/replica/replies.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 
@@ -71,7 +71,7 @@ class Solo implements Behavior {
     } else if (frame.kind === clientFrame.read) {
       const batch = { bytes: frame.bytes, start: frame.start + readHeaderBytes, end: frame.end };
       const options = { index: this.#lastApplied, entryBytesMax };
-      answerRead(this.#machine, { ...origin, batch }, options, this.#replies);
+      respondToRead(this.#machine, { ...origin, batch }, options, this.#replies);
     }
   };
 }

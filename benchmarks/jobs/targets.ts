@@ -105,17 +105,17 @@ export async function connectEcho(path: string): Promise<CallTarget> {
   await once(socket, 'connect');
   const message = Buffer.alloc(echoBytes, 'e');
   let missingBytes = 0;
-  let answer: (chunk: Buffer) => void = () => {};
+  let onResponse: (chunk: Buffer) => void = () => {};
   socket.on('data', (chunk: Buffer) => {
     missingBytes -= chunk.length;
-    if (missingBytes === 0) answer(chunk);
+    if (missingBytes === 0) onResponse(chunk);
   });
   socket.on('end', () => socket.destroy(new Error('the echo has ended')));
   return {
     set: () => Promise.reject(new Error('an echo stores nothing')),
     get: () =>
       new Promise((resolve) => {
-        answer = resolve;
+        onResponse = resolve;
         missingBytes = echoBytes;
         socket.write(message);
       }),

@@ -38,10 +38,10 @@ const callsMax = 1024;
 /**
  * The outcome of a call. A thrown error would lose its code in transit, so it is returned as data.
  */
-type ControlAnswer = { readonly value: unknown } | { readonly error: ErrorRecord };
+type ControlResponse = { readonly value: unknown } | { readonly error: ErrorRecord };
 
 interface Server {
-  call(method: string, ...args: unknown[]): Promise<ControlAnswer>;
+  call(method: string, ...args: unknown[]): Promise<ControlResponse>;
 }
 
 /**
@@ -119,9 +119,9 @@ export class ControlClient {
     this.#pending.add(wait);
     this.#port.ref();
     this.#remote.call(method, ...args).then(
-      (answer) => {
-        if ('error' in answer) wait.reject(unpackError(answer.error));
-        else wait.resolve(answer.value);
+      (response) => {
+        if ('error' in response) wait.reject(unpackError(response.error));
+        else wait.resolve(response.value);
       },
       // Comlink itself rejects only when an argument or a result cannot be cloned.
       (cause: unknown) => {

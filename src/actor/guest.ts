@@ -105,12 +105,12 @@ export function openGuest(
         throw error;
       };
     };
-    const admit = (answer: ActorRecord | ErrorRecord): void => {
+    const admit = (response: ActorRecord | ErrorRecord): void => {
       try {
-        if ('message' in answer) throw unpackError(answer);
+        if ('message' in response) throw unpackError(response);
         // A guest in the supervisor's own thread shares the supervisor's loop.
         const loop = port.threadId === threadId ? receptions.get(port.supervisor)?.loop : undefined;
-        guest = enter(control as MessagePort, answer, { start, loop, clock });
+        guest = enter(control as MessagePort, response, { start, loop, clock });
         resolve(guest);
       } catch (error) {
         fail(error);
@@ -119,7 +119,7 @@ export function openGuest(
     now = () => {
       if (guest === undefined) {
         control?.off('message', admit);
-        admit(waitForAnswer(control as MessagePort, port));
+        admit(waitForResponse(control as MessagePort, port));
       }
       return guest ?? now();
     };
@@ -144,12 +144,12 @@ const blockMsMax = 10_000;
  * Blocks this thread until the supervisor responds, and returns the guest's record or an error. A
  * supervisor in the same thread has always responded already.
  */
-function waitForAnswer(control: MessagePort, port: GuestPort): ActorRecord | ErrorRecord {
+function waitForResponse(control: MessagePort, port: GuestPort): ActorRecord | ErrorRecord {
   const sleeper = new Int32Array(new SharedArrayBuffer(4));
   const space = new Space(port.space);
   for (let waitedMs = 0; waitedMs < blockMsMax; waitedMs += 1) {
-    const answer = receiveMessageOnPort(control);
-    if (answer !== undefined) return answer.message;
+    const response = receiveMessageOnPort(control);
+    if (response !== undefined) return response.message;
     if (space.incarnation(supervisorId) === 0) return packError(portClosed());
     Atomics.wait(sleeper, 0, 0, 1);
   }

@@ -191,7 +191,7 @@ export class Contender {
 
   /** Records a successful commit that changed these keys after reading them. */
   won(keys: Iterable<string>): void {
-    const nowMs = this.#answered();
+    const nowMs = this.#recordResponse();
     for (const key of keys) {
       const standing = this.#contention.standingOf(key, this.#sentMs);
       standing.commits += 1;
@@ -207,7 +207,7 @@ export class Contender {
    * before it retries.
    */
   lost(key: string): boolean {
-    const nowMs = this.#answered();
+    const nowMs = this.#recordResponse();
     const standing = this.#contention.standingOf(key, this.#sentMs);
     standing.lastMs = nowMs;
     standing.hasWon = false;
@@ -263,7 +263,7 @@ export class Contender {
     return Math.min(patience.trips * tripMs, patience.msMax, this.#call.timeoutMs / 8);
   }
 
-  #answered(): number {
+  #recordResponse(): number {
     const nowMs = this.#contention.clock.nowMs();
     this.#contention.noteTrip(nowMs - this.#sentMs);
     return nowMs;

@@ -122,7 +122,7 @@ class Runs<T> implements RunOwner {
    * Whether a commit has received a response, which means that the event loop has had a chance to
    * run.
    */
-  #isAnswered = false;
+  #hasResponse = false;
 
   constructor(engine: TransactionEngine, call: CheckedTransaction, code: Code<T>) {
     const use = call.once && new OnceUse(call.once);
@@ -216,7 +216,7 @@ class Runs<T> implements RunOwner {
     this.#deadline[Symbol.dispose]();
     this.locker.end();
     // A loop of transactions that send no requests must not starve the event loop.
-    return !this.#isAnswered && readBudget?.isSpent() ? readBudget.wait() : undefined;
+    return !this.#hasResponse && readBudget?.isSpent() ? readBudget.wait() : undefined;
   }
 
   #done(value: T): T {
@@ -374,7 +374,7 @@ class Runs<T> implements RunOwner {
     return request.then(
       (result) => {
         this.#progress.isCommitting = false;
-        this.#isAnswered = true;
+        this.#hasResponse = true;
         if (typeof result.succeeded !== 'boolean') throw brokenCommit('has no verdict');
         return result.succeeded ? this.#won(run, result) : this.#lost(run, guards, result);
       },

@@ -87,16 +87,16 @@ export async function runHostProcess(): Promise<void> {
   const left = new AbortController();
   process.once('disconnect', () => left.abort());
   const { signal } = left;
-  const answer = (error?: ErrorRecord): Promise<unknown> =>
+  const respond = (error?: ErrorRecord): Promise<unknown> =>
     new Promise((resolve) => process.send?.({ error }, resolve));
   try {
     if (!process.connected) return;
     await using operator = await openAsOperator(dataDir, { ...options, isRaw: true, signal });
     const lost = operator.store.once('host-lost', { signal }).catch(() => undefined);
-    await answer();
+    await respond();
     if (operator.isHost) await lost;
   } catch (error) {
-    await answer(packError(error));
+    await respond(packError(error));
   }
   if (process.connected) process.disconnect();
 }

@@ -46,7 +46,7 @@ import { anyList, checkOption, type Option, whole } from '../base/options/option
 import { op } from '../protocol/command.js';
 import { outcome } from '../protocol/outcome.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
-import type { CommandAnswer } from './batches/answers.js';
+import type { DecodedResponse } from './batches/answers.js';
 import type { BatchOptions } from './batches/batch.js';
 import type { Batcher } from './batches/batcher.js';
 import type { Client, ClientCounters, MachineClient } from './client.js';
@@ -303,8 +303,8 @@ export class EmbeddedClient extends StoreMethods implements Client {
     const oldest = checkOption(compactable, 'revision', revision);
     const batch = this.#optionsOf(call, false);
     const { writes } = this.#core;
-    const answer = await writes.add<CommandAnswer>(batch, op.compact, '', undefined, [oldest]);
-    refuseRevision(answer, oldest);
+    const response = await writes.add<DecodedResponse>(batch, op.compact, '', undefined, [oldest]);
+    refuseRevision(response, oldest);
   }
 
   // ── leases and locks ──
@@ -345,14 +345,14 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   async breakLock(name: string, options?: api.BreakLockOptions): Promise<boolean> {
     const call = checkOption(this.common.options.breakLock, '', options);
-    const answer = await this.#core.writes.add<CommandAnswer>(
+    const response = await this.#core.writes.add<DecodedResponse>(
       this.#optionsOf(call, false),
       op.breakLock,
       checkLockName(name, this.common),
       undefined,
       [call.token ?? 0],
     );
-    return answer.outcome !== outcome.absent;
+    return response.outcome !== outcome.absent;
   }
 
   // ── custom state machines ──
@@ -450,7 +450,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   async importStep(
     { code, id, part, args }: ImportStep,
     call: CheckedCall,
-  ): Promise<CommandAnswer> {
+  ): Promise<DecodedResponse> {
     const { writes, owner } = this.#core;
     const value = part && new EncodedValue(part);
     return await writes.add(this.#optionsOf(call, false), code, `${owner} ${id}`, value, args);

@@ -16,7 +16,7 @@ import { op } from '../protocol/command.js';
 import { submitRules } from '../protocol/custom-machine.js';
 import { onceSessionPrefix } from '../protocol/once-keys.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
-import type { Answer, BatchOptions } from './batches/batch.js';
+import type { BatchOptions, CommandResponse } from './batches/batch.js';
 import { submitResultOf } from './batches/machine-answers.js';
 import type { MachineClient } from './client.js';
 import type { ClientCore } from './core.js';
@@ -57,7 +57,10 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
     const ttlMs = Object(options.once).ttlMs === undefined ? 0 : once.ttlMs;
     const use = new OnceUse({ ...once, ttlMs }, 'submit');
     const commit = keyedCommand(core, name, sent(command), use);
-    return use.after(writes.addCommit<Answer>(caller.writeOptions(call), commit), submitResultOf);
+    return use.after(
+      writes.addCommit<CommandResponse>(caller.writeOptions(call), commit),
+      submitResultOf,
+    );
   }
 
   return {

@@ -5,10 +5,10 @@
  */
 import { compacted, notYet } from '../api/refusal.js';
 import { outcome } from '../protocol/outcome.js';
-import { CommandAnswer } from './batches/answers.js';
+import { DecodedResponse } from './batches/answers.js';
 
 /** Throws if the response says that `revision` has been compacted away or does not exist yet. */
-export function refuseRevision({ outcome: code, bytes }: CommandAnswer, revision: number): void {
+export function refuseRevision({ outcome: code, bytes }: DecodedResponse, revision: number): void {
   if (code === outcome.compacted) throw compacted(revision, bytes.readDoubleLE());
   if (code === outcome.future) throw notYet(revision, bytes.readDoubleLE());
 }
@@ -17,8 +17,8 @@ export function refuseRevision({ outcome: code, bytes }: CommandAnswer, revision
  * Awaits the response to a `get` at `revision` and returns the value. Throws if that revision is
  * unavailable.
  */
-export async function valueAt(answer: Promise<unknown>, revision: number): Promise<unknown> {
-  const value = await answer;
-  if (value instanceof CommandAnswer) refuseRevision(value, revision);
+export async function valueAt(response: Promise<unknown>, revision: number): Promise<unknown> {
+  const value = await response;
+  if (value instanceof DecodedResponse) refuseRevision(value, revision);
   return value;
 }

@@ -12,7 +12,7 @@
  */
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { allSettled } from '../base/runtime/promises.js';
-import type { NodeAnswer, NodeCall, NodeCalls } from '../replica/node/node-calls.js';
+import type { NodeCall, NodeCallResult, NodeCalls } from '../replica/node/node-calls.js';
 import { savingMsMax } from '../replica/node/saving-limit.js';
 import type { ClusterMembers } from './members.js';
 import type { ResolvedOptions } from './options.js';
@@ -40,9 +40,9 @@ export async function saveBeforeClose(cluster: ClosingCluster): Promise<void> {
     sealed.length > 0
       ? [{ index: Math.max(...sealed) }, options.startTimeoutMs]
       : [{ index: Math.max(...commitIndexes()), limitMs: savingMsMax }, savingMsMax];
-  const answers = await askAll(cluster, ['saveAtClose', order], timeoutMs);
+  const responses = await askAll(cluster, ['saveAtClose', order], timeoutMs);
   // If a node is missing, the others keep all the files that it may need to catch up.
-  if (answers.length < members.nodes.length) return;
+  if (responses.length < members.nodes.length) return;
   await askAll(cluster, ['shrinkAtClose', Math.min(...commitIndexes())]);
 }
 
@@ -54,11 +54,11 @@ async function askAll<Name extends keyof NodeCalls>(
   { supervisor, members }: ClosingCluster,
   [name, ...args]: NodeCall<Name>,
   timeoutMs: number = savingMsMax,
-): Promise<NodeAnswer<Name>[]> {
+): Promise<NodeCallResult<Name>[]> {
   const awake = members.nodes.filter(({ actor }) => !supervisor.space.isPaused(actor));
   const calls = awake.map(async ({ id }) => supervisor.child(id).call(name, args, { timeoutMs }));
   const results = await allSettled(calls);
   return results.flatMap((one) =>
-    one.status === 'fulfilled' ? [one.value as NodeAnswer<Name>] : [],
+    one.status === 'fulfilled' ? [one.value as NodeCallResult<Name>] : [],
   );
 }

@@ -5,7 +5,7 @@
  *
  * Only an error from etcd itself can prove that a write was not applied, because a proxy may return
  * any status and any text after it has forwarded the request. etcd identifies its errors by their
- * text, so an error counts as etcd's own only if its entire text matches a row of `answers`. The
+ * text, so an error counts as etcd's own only if its entire text matches a row of `etcdErrors`. The
  * gRPC status is no evidence, because `etcd grpc-proxy` replaces it.
  */
 import { type ErrorCode, isRaftError, packError, RaftError } from '../base/errors.js';
@@ -44,7 +44,7 @@ const wrongPort =
   'is this the client port of an etcd, and are credentials given if, and only if, it has TLS?';
 
 /** The names of the etcd errors that the store recognizes. */
-export type EtcdAnswer =
+export type EtcdErrorName =
   | ('badToken' | 'noUser' | 'badUser' | 'denied' | 'authOff')
   | ('tooLarge' | 'tooMany' | 'invalid' | 'compacted' | 'future' | 'leaseNotFound')
   | ('busy' | 'noLeader' | 'learner' | 'full' | 'corrupt');
@@ -53,7 +53,7 @@ export type EtcdAnswer =
  * etcd's own errors, matched without their `etcdserver:` or `auth:` prefix. All except `full` prove
  * that the request had no effect.
  */
-const answers: Readonly<Record<EtcdAnswer, Row>> = {
+const etcdErrors: Readonly<Record<EtcdErrorName, Row>> = {
   badToken: {
     text: /^(?:invalid auth token|revision of auth store is old|revision in header is old)$/,
     code: 'RAFT_ACCESS_DENIED',
@@ -167,8 +167,8 @@ interface GrpcFailure {
  * Returns the name of the etcd error in a grpc-js failure, or in the `RaftError` that `meaningOf`
  * built from it. Returns `undefined` if the failure is not one of etcd's recognized errors.
  */
-export function answerIn(failure: unknown): EtcdAnswer | undefined {
-  if (isRaftError(failure)) return failure.details?.['answer'] as EtcdAnswer | undefined;
+export function etcdErrorIn(failure: unknown): EtcdErrorName | undefined {
+  if (isRaftError(failure)) return failure.details?.['answer'] as EtcdErrorName | undefined;
   const { details, requestBytes } = detailsOf(failure);
   // The error quotes the length of this request, so it cannot refer to a response. The request was
   // therefore rejected before anyone read it.
@@ -176,7 +176,9 @@ export function answerIn(failure: unknown): EtcdAnswer | undefined {
     return 'tooLarge';
   }
   const text = /^(?:etcdserver|auth): (.*)$/.exec(details)?.[1] ?? '';
-  return (Object.keys(answers) as EtcdAnswer[]).find((name) => answers[name].text.test(text));
+  return (Object.keys(etcdErrors) as EtcdErrorName[]).find((name) =>
+    etcdErrors[name].text.test(text),
+  );
 }
 
 /** The endpoint to which the failed request was sent. */
@@ -191,9 +193,9 @@ export interface Asked {
  */
 export function meaningOf({ address, proxyNote }: Asked, failure: unknown): FailureMeaning {
   const { code: status, details } = detailsOf(failure);
-  const answer = answerIn(failure);
+  const answer = etcdErrorIn(failure);
   const row: Row | undefined = answer
-    ? answers[answer]
+    ? etcdErrors[answer]
     : hints.find(({ text }) => text.test(details));
   const error = new RaftError(
     row?.code ?? finalStatuses[status] ?? 'RAFT_NO_QUORUM',

@@ -14,7 +14,7 @@
  */
 import type { Clock, Timer } from '../base/time/clock.js';
 import type { EtcdEnvironment } from './environment.js';
-import { answerIn } from './failure.js';
+import { etcdErrorIn } from './failure.js';
 import type { EtcdTimeline, Newest } from './newest.js';
 import type { Given, Received } from './protobuf/messages.js';
 
@@ -165,8 +165,8 @@ export class RestoreCheck implements Disposable {
       if (!isSame) this.#newest.lose(timeline, header?.revision ?? 0);
       return header?.revision;
     } catch (error) {
-      const answer = answerIn(error);
-      if (answer !== 'compacted' && answer !== 'future' && answer !== 'denied') throw error;
+      const response = etcdErrorIn(error);
+      if (response !== 'compacted' && response !== 'future' && response !== 'denied') throw error;
       // A "future revision" error needs no handling here: the next response has a lower revision,
       // which `compare` detects.
       if (this.#latest === witness) this.#latest = undefined;
@@ -179,11 +179,11 @@ export class RestoreCheck implements Disposable {
 export function versionIn(
   method: string,
   request: Given<'PutRequest'> & Given<'RangeRequest'> & Given<'TxnRequest'>,
-  answer: Partial<Received<'RangeResponse'> & Received<'TxnResponse'>>,
+  response: Partial<Received<'RangeResponse'> & Received<'TxnResponse'>>,
 ): SeenVersion | undefined {
-  const found = answer.kvs?.[0];
+  const found = response.kvs?.[0];
   if (found) return request.keysOnly ? { ...found, value: undefined } : found;
-  const puts = answer.succeeded ? request.success?.find(({ put }) => put)?.put : undefined;
+  const puts = response.succeeded ? request.success?.find(({ put }) => put)?.put : undefined;
   const { key, value } = (method === 'put' ? request : puts) ?? {};
-  return key && { key, value, modRevision: answer.header?.revision ?? 0 };
+  return key && { key, value, modRevision: response.header?.revision ?? 0 };
 }

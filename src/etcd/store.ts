@@ -49,7 +49,7 @@ import { refuseClusterMethods } from './cluster-methods.js';
 import { Connection } from './connection/connection.js';
 import { changeOf, type Reading } from './entry.js';
 import { type EtcdEnvironment, loadEnvironment } from './environment.js';
-import { answerIn } from './failure.js';
+import { etcdErrorIn } from './failure.js';
 import { KeySpace } from './key-space.js';
 import { EtcdLease, grantLease } from './leases/lease.js';
 import { TtlLeases } from './leases/ttl-leases.js';
@@ -263,7 +263,7 @@ export class EtcdStore extends StoreMethods {
           await this.#connection.call('compact', { revision: checked }, remaining(), attempts);
         } catch (error) {
           // A retry fails with "compacted" if an earlier attempt succeeded, which is not an error.
-          if (!attempts.isInDoubt || answerIn(error) !== 'compacted') throw error;
+          if (!attempts.isInDoubt || etcdErrorIn(error) !== 'compacted') throw error;
         }
       });
     });
@@ -340,10 +340,10 @@ export class EtcdStore extends StoreMethods {
         ...call,
         timeoutMs: Math.max(1, Math.ceil(endMs - this.common.clock.nowMs())),
       };
-      if (answerIn(error) === 'compacted') {
+      if (etcdErrorIn(error) === 'compacted') {
         throw compacted(revision, await oldestRevision(this.#connection, this.#space, left));
       }
-      if (answerIn(error) !== 'future') throw error;
+      if (etcdErrorIn(error) !== 'future') throw error;
       throw notYet(revision, (await this.commit([], left)).revision);
     }
   }

@@ -1,6 +1,6 @@
 /**
  * Encodes and decodes the response to a batch of commands. A node writes one response for each
- * client batch (`AnswerWriter`), and the client reads it (`AnswerReader`). A response has a header,
+ * client batch (`ResponseWriter`), and the client reads it (`ResponseReader`). A response has a header,
  * followed by one outcome (a result code and an optional value) per command. Numbers are little
  * endian.
  *
@@ -39,9 +39,9 @@ const noValue = 0xffff_ffff;
 /**
  * The number of bytes reserved before each response, which the sender may use for its own header.
  */
-export const answerStart = 8;
+export const responseStart = 8;
 
-/** Encodes a list of numbers as the value of an outcome. `AnswerReader.number` decodes them. */
+/** Encodes a list of numbers as the value of an outcome. `ResponseReader.number` decodes them. */
 export function numbersAsBytes(...numbers: readonly number[]): Buffer {
   const bytes = Buffer.allocUnsafe(8 * numbers.length);
   let at = 0;
@@ -50,20 +50,20 @@ export function numbersAsBytes(...numbers: readonly number[]): Buffer {
 }
 
 /** Returns the log index from the header of a response. */
-export function indexOfAnswer(answer: Uint8Array): number {
-  return new DataView(answer.buffer, answer.byteOffset).getFloat64(8, true);
+export function indexOfResponse(response: Uint8Array): number {
+  return new DataView(response.buffer, response.byteOffset).getFloat64(8, true);
 }
 
 /** Whether a response says that its batch was deferred, meaning not applied and to be resent. */
-export function isDeferral(answer: Uint8Array): boolean {
-  return answer[headerBytes] === outcome.deferred;
+export function isDeferral(response: Uint8Array): boolean {
+  return response[headerBytes] === outcome.deferred;
 }
 
 /**
  * Builds responses one at a time, reusing the same buffer. Call `begin`, add the outcomes, and call
  * `finish`.
  */
-export class AnswerWriter {
+export class ResponseWriter {
   /**
    * The encoded errors that custom state machines have thrown since `begin`. Usually `undefined`.
    */
@@ -94,7 +94,7 @@ export class AnswerWriter {
 
   /** The length of the response so far. */
   get byteLength(): number {
-    return this.#at - answerStart;
+    return this.#at - responseStart;
   }
 
   /** The total length of the values so far, including padding. */
@@ -106,9 +106,9 @@ export class AnswerWriter {
    * Rolls the response back to an earlier `count` and `valueBytes`. At least one of the removed
    * outcomes must have a value.
    */
-  returnTo({ count, valueBytes }: Pick<AnswerWriter, 'count' | 'valueBytes'>): void {
+  returnTo({ count, valueBytes }: Pick<ResponseWriter, 'count' | 'valueBytes'>): void {
     this.#count = count;
-    this.#at = answerStart + headerBytes + count * outcomeBytes + valueBytes;
+    this.#at = responseStart + headerBytes + count * outcomeBytes + valueBytes;
   }
 
   begin(): void {
@@ -117,7 +117,7 @@ export class AnswerWriter {
       this.#bytes = Buffer.alloc(keptBytesMax);
       this.#view = viewOf(this.#bytes);
     }
-    this.#at = answerStart + headerBytes;
+    this.#at = responseStart + headerBytes;
     this.#count = 0;
     this.#isPlain = true;
     this.causes = undefined;
@@ -171,11 +171,11 @@ export class AnswerWriter {
   /** Completes the response and returns its bytes, which are valid until the next `begin`. */
   finish(index: number, revision: number): ByteRange {
     const view = this.#view;
-    view.setUint32(answerStart, this.#at - answerStart, true);
-    view.setUint32(answerStart + 4, this.#count, true);
-    view.setFloat64(answerStart + 8, index, true);
-    view.setFloat64(answerStart + 16, revision, true);
-    return { bytes: this.#bytes, start: answerStart, end: this.#at };
+    view.setUint32(responseStart, this.#at - responseStart, true);
+    view.setUint32(responseStart + 4, this.#count, true);
+    view.setFloat64(responseStart + 8, index, true);
+    view.setFloat64(responseStart + 16, revision, true);
+    return { bytes: this.#bytes, start: responseStart, end: this.#at };
   }
 
   /**
@@ -206,7 +206,7 @@ export class AnswerWriter {
   }
 
   #grow(end: number): void {
-    if (end - answerStart > this.#bytesMax) {
+    if (end - responseStart > this.#bytesMax) {
       const message = `an answer of more than ${this.#bytesMax} bytes`;
       throw new RaftError('RAFT_VALUE_TOO_LARGE', message);
     }
@@ -224,7 +224,7 @@ export class AnswerWriter {
  * command's result code. If there is a value, it is in `bytes` from `valueStart` to `valueEnd`.
  * Malformed input throws `RAFT_BROKEN_INVARIANT`.
  */
-export class AnswerReader {
+export class ResponseReader {
   bytes: Buffer = Buffer.alloc(0);
   count = 0;
   /** The log index of the batch, or of the state that was read. */

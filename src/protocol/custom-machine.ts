@@ -130,6 +130,6 @@ const resultOverhead = 24;
  * four times `entryBytesMax` (`bulkBytesOf`).
  */
 export function commandsMaxOf(entryBytesMax: number): number {
-  const answerBytesMax = 2 * entryBytesMax - 1024;
-  return Math.max(1, Math.floor(answerBytesMax / (resultBytesMax + resultOverhead)));
+  const responseBytesMax = 2 * entryBytesMax - 1024;
+  return Math.max(1, Math.floor(responseBytesMax / (resultBytesMax + resultOverhead)));
 }

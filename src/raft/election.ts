@@ -58,7 +58,7 @@ export function isDisturbance(state: RaftState, message: MessageOf<'request-vote
 }
 
 /** Handles a RequestVote for the current term. The response is sent once the vote is durable. */
-export function answerRequestVote(state: RaftState, message: MessageOf<'request-vote'>): void {
+export function handleRequestVote(state: RaftState, message: MessageOf<'request-vote'>): void {
   const { votedFor, leaderId } = state;
   const isFree = votedFor === undefined && leaderId === undefined;
   const granted = (isFree || votedFor === message.from) && isUpToDate(state, message);
@@ -79,7 +79,7 @@ export function refuseVote(state: RaftState, message: MessageOf<'request-vote'>)
 }
 
 /** Handles a PreVote. The term, vote and election timer stay unchanged (dissertation 9.6). */
-export function answerPreVote(state: RaftState, message: MessageOf<'pre-vote'>): void {
+export function handlePreVoteRequest(state: RaftState, message: MessageOf<'pre-vote'>): void {
   const granted =
     message.term > state.currentTerm &&
     isUpToDate(state, message) &&

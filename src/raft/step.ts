@@ -11,8 +11,8 @@
 
 import { isMember } from './configuration.js';
 import {
-  answerPreVote,
-  answerRequestVote,
+  handlePreVoteRequest,
+  handleRequestVote,
   isDisturbance,
   isLeaderProtected,
   refuseVote,
@@ -23,10 +23,10 @@ import { handleReadIndex, handleReadIndexResponse, refuseRead } from './reads/re
 import { handleAppendResponse } from './replication.js';
 import { handlePreVote, handleVote, succeed } from './roles/candidate.js';
 import {
-  answerHeartbeat,
   handleAppendEntries,
   handleHeartbeat,
   refuseAppend,
+  respondToHeartbeat,
 } from './roles/follower.js';
 import { handleHeartbeatResponse } from './roles/leader.js';
 import { becomeFollower, followLeader } from './roles/transition.js';
@@ -39,7 +39,7 @@ export function step(state: RaftState, message: Message): void {
   // Responses and reads from non-members have no effect, even on the term. Messages from unknown
   // leaders and candidates are still handled, because they may belong to a configuration that this
   // node has not received yet (§6).
-  if (isResponse(message) && !isAnswerExpected(state, message)) return;
+  if (isResponse(message) && !isResponseExpected(state, message)) return;
   if (message.kind === 'read-index' && !isMember(state.configuration, message.from)) {
     refuseRead(state, message);
     return;
@@ -49,7 +49,7 @@ export function step(state: RaftState, message: Message): void {
   const isCampaign = message.kind === 'pre-vote' || message.kind === 'request-vote';
   if (isCampaign && isMember(state.configuration, message.from)) endQuiescence(state);
   if (message.kind === 'pre-vote') {
-    answerPreVote(state, message);
+    handlePreVoteRequest(state, message);
     return;
   }
   if (
@@ -64,7 +64,7 @@ export function step(state: RaftState, message: Message): void {
     becomeFollower(state, message.term);
   }
   if (message.term < state.currentTerm) {
-    answerStale(state, message);
+    rejectStale(state, message);
     return;
   }
   const handle = handlers[message.kind] as (state: RaftState, message: Message) => void;
@@ -76,7 +76,7 @@ export function step(state: RaftState, message: Message): void {
  * so are those from two kinds of nodes that may not be members: the leader, and a peer whose
  * removal is not committed yet.
  */
-function isAnswerExpected(state: RaftState, { from, term }: Message): boolean {
+function isResponseExpected(state: RaftState, { from, term }: Message): boolean {
   if (isMember(state.configuration, from)) return true;
   if (term !== state.currentTerm) return false;
   return from === state.leaderId || (state.leadership?.progress.has(from) ?? false);
@@ -93,9 +93,9 @@ const handlers: { readonly [K in MessageKind]: Handler<K> } = {
   'append-entries-response': handleAppendResponse,
   heartbeat: fromLeader(handleHeartbeat),
   'heartbeat-response': handleHeartbeatResponse,
-  'request-vote': answerRequestVote,
+  'request-vote': handleRequestVote,
   'request-vote-response': handleVote,
-  'pre-vote': answerPreVote,
+  'pre-vote': handlePreVoteRequest,
   'pre-vote-response': handlePreVote,
   'timeout-now': fromLeader(succeed),
   'read-index': handleReadIndex,
@@ -125,7 +125,7 @@ function isConsentToPreVote(message: Message): boolean {
 }
 
 /** §5.1: rejects a request from an earlier term. The response tells the sender the current term. */
-function answerStale(state: RaftState, message: Message): void {
+function rejectStale(state: RaftState, message: Message): void {
   switch (message.kind) {
     case 'append-entries':
       refuseAppend(state, message);
@@ -137,7 +137,7 @@ function answerStale(state: RaftState, message: Message): void {
       // Do not echo the heartbeat's values. The sender may since have restarted and become the
       // leader of this term, and values from its earlier run would wrongly confirm its reads and
       // extend its lease.
-      answerHeartbeat(state, { ...message, readId: 0, sentAt: 0 });
+      respondToHeartbeat(state, { ...message, readId: 0, sentAt: 0 });
       return;
     case 'request-vote':
       refuseVote(state, message);

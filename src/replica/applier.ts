@@ -188,13 +188,13 @@ export class Applier {
       this.#isAwaited = waiting !== undefined;
       if (this.#takeConfiguration(index)) continue;
       const send = waiting && this.#replies.forBatches(waiting, limits.entryBytesMax);
-      const answered =
+      const onResponse =
         send &&
-        ((answer: Uint8Array): void => {
+        ((response: Uint8Array): void => {
           this.#parts.beforeResponse();
-          send(machine.withNote(answer));
+          send(machine.withNote(response));
         });
-      this.#note(this.#entryBytes > 0 ? machine.apply(payload, { index, term }, answered) : 0);
+      this.#note(this.#entryBytes > 0 ? machine.apply(payload, { index, term }, onResponse) : 0);
       if (machine.isBusy || machine.budget.left <= 0) return;
       bytesLeft -= this.#entryBytes;
     }

@@ -64,7 +64,7 @@ export class Forwards {
    * Relays the leader's response, or one part of it, to the client. A response to a request that is
    * no longer pending is ignored.
    */
-  answer({ correlationId, source, kind, bytes, start, end }: Frame): void {
+  relayResponse({ correlationId, source, kind, bytes, start, end }: Frame): void {
     const forward = this.#pending.get(correlationId);
     if (forward?.leader !== source) return;
     if (kind !== clientFrame.partOfReply || isLastPart(bytes, start, end)) {

@@ -19,7 +19,7 @@ export interface ReadRequest extends Origin {
   readonly batch: ByteRange;
 }
 
-export interface ReadAnswerOptions {
+export interface ReadResponseOptions {
   /** The index of the last entry applied to the state. */
   readonly index: number;
   /** The maximum payload size of an entry. Every ring buffer can hold a frame of this size. */
@@ -36,20 +36,20 @@ export interface ReadAnswerOptions {
  * Executes the reads, and sends the results or a rejection. Returns the size of the results in
  * bytes.
  */
-export function answerRead(
+export function respondToRead(
   machine: StateMachine,
   request: ReadRequest,
-  { index, entryBytesMax, clock, bounds = nodeBounds }: ReadAnswerOptions,
+  { index, entryBytesMax, clock, bounds = nodeBounds }: ReadResponseOptions,
   replies: Replies,
 ): number {
   const bytesWanted = Math.min(bounds.readBytesWanted, 2 * entryBytesMax);
-  const answer = query(() => machine.query(request.batch, index, bytesWanted, clock));
-  if (typeof answer === 'string') {
-    replies.refuse(request, answer);
+  const response = query(() => machine.query(request.batch, index, bytesWanted, clock));
+  if (typeof response === 'string') {
+    replies.refuse(request, response);
     return 0;
   }
-  replies.sendParts(request, answer, entryBytesMax);
-  return answer.end - answer.start;
+  replies.sendParts(request, response, entryBytesMax);
+  return response.end - response.start;
 }
 
 /**

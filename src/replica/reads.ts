@@ -17,7 +17,7 @@ import { consistencyCode, readHeaderBytes } from '../protocol/frames.js';
 import { pageLooks } from '../state-machine/queries/range-read.js';
 import type { NodeClock } from './node-clock.js';
 import type { ReplicaOptions } from './parts.js';
-import { answerRead, type ReadRequest } from './read-answer.js';
+import { type ReadRequest, respondToRead } from './read-answer.js';
 import type { ReadGate } from './read-gate.js';
 import type { Origin, Replies } from './replies.js';
 
@@ -150,7 +150,7 @@ export class Reads {
       } else {
         const time = hasClock ? { nowMs, askedMs } : undefined;
         const options = { index: lastApplied, entryBytesMax, clock: time, bounds };
-        bytesLeft -= answerRead(machine, read, options, this.#replies);
+        bytesLeft -= respondToRead(machine, read, options, this.#replies);
         this.served += 1;
       }
     }

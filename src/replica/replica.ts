@@ -457,7 +457,7 @@ export class Replica {
       case clientFrame.writeReply:
       case clientFrame.partOfReply:
       case clientFrame.refusal:
-        this.#forwards.answer(frame);
+        this.#forwards.relayResponse(frame);
         return;
       case clientFrame.writePending:
         this.#forwards.relayPending(frame, this.#raft.ticks);
@@ -473,7 +473,7 @@ export class Replica {
     // Drop entries that the log has no space for. The leader will probe this follower again later.
     const isAppend = message.kind === 'append-entries';
     if (isAppend && !this.#space.hasSpaceFor(frame.end - frame.start, 'store')) return;
-    if (this.#isLeader && isResponse(message)) this.#wakes.answered(frame.source);
+    if (this.#isLeader && isResponse(message)) this.#wakes.recordResponse(frame.source);
     this.#raft.step(message);
   }
 

@@ -121,19 +121,19 @@ export class Replies {
    * `origins`. Responses of up to `entryBytesMax` bytes fit into every ring buffer. Larger ones are
    * sent in parts.
    */
-  forBatches(origins: readonly Origin[], entryBytesMax: number): (answer: Uint8Array) => void {
+  forBatches(origins: readonly Origin[], entryBytesMax: number): (response: Uint8Array) => void {
     let next = 0;
-    return (answer) => {
+    return (response) => {
       const origin = origins[next];
       next += 1;
       if (origin === undefined || origin === nobody) return;
-      if (answer.length <= entryBytesMax) {
-        this.send(origin, this.laneOf(answer.length), clientFrame.writeReply, answer);
+      if (response.length <= entryBytesMax) {
+        this.send(origin, this.laneOf(response.length), clientFrame.writeReply, response);
         return;
       }
       // A response can be this large if many conditions failed, because it contains the actual
       // values.
-      const bytes = Buffer.concat([Buffer.alloc(partHeaderBytes), answer]);
+      const bytes = Buffer.concat([Buffer.alloc(partHeaderBytes), response]);
       this.sendParts(origin, { bytes, start: partHeaderBytes, end: bytes.length }, entryBytesMax);
     };
   }

@@ -52,7 +52,7 @@ export class Wakes {
   }
 
   /** Records a follower's response. Responders count as fast until they complete a majority. */
-  answered(actor: ActorId): void {
+  recordResponse(actor: ActorId): void {
     if (this.#areEnough || this.#quick.includes(actor)) return;
     this.#setQuick([...this.#quick, actor]);
   }

@@ -2,13 +2,13 @@
  * The internal limits of the store's state machine. No option changes them. They are collected in
  * one object so that the simulator can make them tiny and reach the edge cases.
  *
- * The limits inherited from `AnswerLimits` affect the results of commands, and `rowAnswersMax`
+ * The limits inherited from `ResponseLimits` affect the results of commands, and `rowAnswersMax`
  * affects the state digest. They are therefore part of the versioned rules for applying the log
  * (`settings.ts`): all nodes of a cluster, and every replay of its log, must use the same values.
  */
-import { type AnswerLimits, answerLimits } from './sessions/answer-limits.js';
+import { type ResponseLimits, responseLimits } from './sessions/answer-limits.js';
 
-export interface StoreBounds extends AnswerLimits {
+export interface StoreBounds extends ResponseLimits {
   /** The maximum number of cached responses in one session row of a snapshot. */
   readonly rowAnswersMax: number;
   /** How many sessions a lowered limit evicts between two checks of the work budget. */
@@ -48,7 +48,7 @@ export interface StoreBounds extends AnswerLimits {
 }
 
 export const storeBounds: StoreBounds = {
-  ...answerLimits,
+  ...responseLimits,
   rowAnswersMax: 512,
   evictedAtOnce: 1_024,
   pageLooksMax: 20_000,

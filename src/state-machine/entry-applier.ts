@@ -15,7 +15,7 @@
  * not applied, and the client sends it again later (`sessions/answer-limits.ts`).
  */
 import { RaftError } from '../base/errors.js';
-import { AnswerWriter } from '../protocol/answer.js';
+import { ResponseWriter } from '../protocol/answer.js';
 import { type ByteRange, copyOf } from '../protocol/bytes.js';
 import { BatchReader, op } from '../protocol/command.js';
 import { submitRules } from '../protocol/custom-machine.js';
@@ -27,7 +27,7 @@ import { doPlainSet } from './commands/plain-set.js';
 import { trackReserve } from './commands/reserve.js';
 import { expire, nextEndMs } from './expiry.js';
 import type { Publisher } from './publisher.js';
-import { AnswerMeter, capacityFor } from './sessions/deferral.js';
+import { capacityFor, ResponseMeter } from './sessions/deferral.js';
 import { assertNeedsNoNote } from './sessions/deferral-notes.js';
 import { RecentCauses } from './sessions/recent-causes.js';
 import type { Session } from './sessions/session.js';
@@ -46,7 +46,7 @@ export interface EntryPosition {
 
 /** The entry that is being applied, and the progress of its current batch. */
 interface OpenEntry extends EntryPosition {
-  readonly answered: ((answer: Uint8Array) => void) | undefined;
+  readonly onResponse: ((response: Uint8Array) => void) | undefined;
   commands: number;
   stage: 'next' | 'open' | 'commands' | 'answer';
   session: Session | undefined;
@@ -54,12 +54,12 @@ interface OpenEntry extends EntryPosition {
    * Measures the response, to stop the batch early. Set only if there is little space for the
    * response, or if it may contain long results.
    */
-  meter: AnswerMeter | undefined;
+  meter: ResponseMeter | undefined;
   /** Under which condition to add a deferral marker for the batch. See `DeferralNotes`. */
   note: 'never' | 'if-deferred' | 'always';
   /** The store's revision before the batch. */
   revision: number;
-  answer: Uint8Array | undefined;
+  response: Uint8Array | undefined;
   /** Paused work that must finish before `stage` continues. */
   work: Work | undefined;
 }
@@ -75,7 +75,7 @@ export class EntryApplier {
   readonly #publisher: Publisher;
   readonly #replayFormat: number | undefined;
   readonly #reader = new BatchReader();
-  readonly #answer = new AnswerWriter();
+  readonly #response = new ResponseWriter();
   /** The index of the newest entry applied since startup or the last `reset`. */
   #lastApplied = 0;
   /** The partly applied entry, if one has paused. */
@@ -102,7 +102,7 @@ export class EntryApplier {
   apply(
     payload: ByteRange,
     { index, term }: EntryPosition,
-    answered?: (answer: Uint8Array) => void,
+    onResponse?: (response: Uint8Array) => void,
   ): number {
     if (!(index > this.#lastApplied && Number.isSafeInteger(index))) {
       const expected = `a log index after ${this.#lastApplied}`;
@@ -117,14 +117,14 @@ export class EntryApplier {
     const entry: OpenEntry = {
       index,
       term,
-      answered,
+      onResponse,
       commands: 0,
       stage: 'next',
       session: undefined,
       meter: undefined,
       note: 'never',
       revision: 0,
-      answer: undefined,
+      response: undefined,
       work: undefined,
     };
     if (this.#proceed(entry)) return entry.commands;
@@ -158,7 +158,7 @@ export class EntryApplier {
         entry.work = this.#doNext(entry) ?? this.#endBatch(entry);
       } else {
         entry.stage = 'next';
-        entry.answered?.(entry.answer as Uint8Array);
+        entry.onResponse?.(entry.response as Uint8Array);
       }
     }
     this.#state.sessions.sweep(entry.index, this.#state.time.sessionMs);
@@ -192,21 +192,21 @@ export class EntryApplier {
     const { sessions, time, contents, machines } = this.#state;
     const wasDeferred = machines.size > 0 && sessions.isDeferred(clientId);
     entry.session = clientId === 0 ? undefined : sessions.open(clientId, batch, time.sessionMs);
-    entry.answer = clientId === 0 ? undefined : this.#earlierAnswer(entry.session, entry.index);
-    entry.stage = entry.answer === undefined ? 'commands' : 'answer';
-    this.causes = entry.answer && this.#recentCauses.recall(batch);
-    if (entry.answer !== undefined) return this.#publisher.publish();
+    entry.response = clientId === 0 ? undefined : this.#earlierResponse(entry.session, entry.index);
+    entry.stage = entry.response === undefined ? 'commands' : 'answer';
+    this.causes = entry.response && this.#recentCauses.recall(batch);
+    if (entry.response !== undefined) return this.#publisher.publish();
     entry.revision = contents.records.revision;
     const capacity = entry.session ? capacityFor(entry.session, batch, this.#state) : Infinity;
     entry.meter =
-      capacity < Infinity ? new AnswerMeter(this.#state, this.#answer, capacity) : undefined;
+      capacity < Infinity ? new ResponseMeter(this.#state, this.#response, capacity) : undefined;
     // A batch that waits behind a deferred one needs no marker: every node can work that out.
     if (machines.size === 0 || entry.session?.isDeferred !== false) entry.note = 'never';
     else {
       entry.note = wasDeferred && batch.format >= submitRules ? 'always' : 'if-deferred';
       this.#followNote(entry);
     }
-    this.#answer.begin();
+    this.#response.begin();
     return undefined;
   }
 
@@ -218,7 +218,7 @@ export class EntryApplier {
     const { deferrals, machines } = this.#state;
     const applied = deferrals.appliedOf(entry.index, this.#reader);
     if (applied !== undefined) {
-      entry.meter = new AnswerMeter(this.#state, this.#answer, Infinity);
+      entry.meter = new ResponseMeter(this.#state, this.#response, Infinity);
       entry.meter.countMax = applied;
     } else if (
       entry.note === 'always' &&
@@ -234,19 +234,19 @@ export class EntryApplier {
     const { firstSerial, count } = batch;
     const { session, meter } = entry;
     meter?.dropExcess();
-    const applied = meter ? this.#answer.count : count;
-    if (meter && applied === 0) this.#answer.push(outcome.deferred);
-    const answer = copyOf(this.#answer.finish(entry.index, entry.revision));
-    this.causes = this.#answer.causes;
+    const applied = meter ? this.#response.count : count;
+    if (meter && applied === 0) this.#response.push(outcome.deferred);
+    const response = copyOf(this.#response.finish(entry.index, entry.revision));
+    this.causes = this.#response.causes;
     if (session && this.causes) this.#recentCauses.keep(batch, this.causes);
     // An empty batch has no serial number under which to cache its response.
-    if (session && count > 0) this.#state.sessions.keep(session, firstSerial, answer);
+    if (session && count > 0) this.#state.sessions.keep(session, firstSerial, response);
     if (session && applied > 0 && applied < count) this.#deferRest(session, applied, entry.index);
     if (entry.note === 'always' || (entry.note === 'if-deferred' && applied < count)) {
       this.#state.deferrals.add(entry.index, batch, applied);
     }
     if (count === 1 && ownOps.includes(batch.op)) entry.commands -= 1;
-    entry.answer = answer;
+    entry.response = response;
     entry.stage = 'answer';
     return this.#publisher.publish();
   }
@@ -255,7 +255,7 @@ export class EntryApplier {
    * Returns the response to a batch that must not be applied, because it is a retry or its session
    * has expired. Returns `undefined` for a new batch.
    */
-  #earlierAnswer(session: Session | undefined, index: number): Uint8Array | undefined {
+  #earlierResponse(session: Session | undefined, index: number): Uint8Array | undefined {
     const batch = this.#reader;
     if (session === undefined) return this.#refuse(batch, index, outcome.sessionExpired);
     if (batch.firstSerial >= session.floor) return session.recall(batch.firstSerial);
@@ -278,22 +278,22 @@ export class EntryApplier {
   #doNext(entry: OpenEntry): Work | undefined {
     const { index, session } = entry;
     const batch = this.#reader;
-    const answer = this.#answer;
+    const response = this.#response;
     const state = this.#state;
     while (batch.nextCommand()) {
       if (hasLongResult(batch) && session?.name === '') {
-        entry.meter ??= new AnswerMeter(
+        entry.meter ??= new ResponseMeter(
           state,
-          answer,
+          response,
           state.bounds.sessionBytes - session.byteLength,
         );
       }
       if (entry.meter !== undefined && !entry.meter.admits(batch)) break;
       if (doPlainSet(state.contents, batch)) {
-        answer.push(outcome.ok);
+        response.push(outcome.ok);
       } else {
         if (batch.op === op.atomic) this.parts += batch.partCount;
-        const work = doCommand(state, batch, index, answer);
+        const work = doCommand(state, batch, index, response);
         if (work) return work;
       }
       if (state.budget.spend()) return pause();
@@ -303,9 +303,9 @@ export class EntryApplier {
 
   /** Builds the response to a batch that is not applied: the outcome `code` for each command. */
   #refuse({ count }: Pick<BatchReader, 'count'>, index: number, code: Outcome): Uint8Array {
-    this.#answer.begin();
-    for (let left = count; left > 0; left -= 1) this.#answer.push(code);
-    return copyOf(this.#answer.finish(index, this.#state.contents.records.revision));
+    this.#response.begin();
+    for (let left = count; left > 0; left -= 1) this.#response.push(code);
+    return copyOf(this.#response.finish(index, this.#state.contents.records.revision));
   }
 }
 

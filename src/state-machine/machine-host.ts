@@ -14,7 +14,7 @@ import { isRaftError, orNothing, RaftError } from '../base/errors.js';
 import { stringText } from '../base/print/string-text.js';
 import { Prng } from '../base/prng.js';
 import { crc32 } from '../base/runtime/builtins.js';
-import type { AnswerWriter } from '../protocol/answer.js';
+import type { ResponseWriter } from '../protocol/answer.js';
 import { bufferOf, unpooled } from '../protocol/bytes.js';
 import type { BatchReader } from '../protocol/command.js';
 import { type Machine, type MachineContext, resultBytesMax } from '../protocol/custom-machine.js';
@@ -39,7 +39,7 @@ import type { Work } from './work.js';
 export type Machines = ReadonlyMap<string, MachineHost>;
 
 /** The maximum encoded size of a query result, in bytes. */
-const answerBytesMax = 2 ** 24;
+const queryResultBytesMax = 2 ** 24;
 /**
  * The maximum length of an error message sent to the caller, in characters. A message of this
  * length fits into a result.
@@ -153,14 +153,14 @@ export class MachineHost {
   }
 
   /** Runs the query at the reader's position, and appends its result or error to the response. */
-  read(question: BatchReader, answer: AnswerWriter): void {
+  read(question: BatchReader, response: ResponseWriter): void {
     try {
       const result = this.#machine.query(valueAt(question));
-      const bytes = answerToBytes(requireSynchronous('query', result));
-      answer.push(outcome.done, bytes, 0, bytes.length);
+      const bytes = resultToBytes(requireSynchronous('query', result));
+      response.push(outcome.done, bytes, 0, bytes.length);
     } catch (error) {
-      answer.addCause(error);
-      answer.push(outcome.failed, messageToBytes(error));
+      response.addCause(error);
+      response.push(outcome.failed, messageToBytes(error));
     }
   }
 
@@ -354,7 +354,7 @@ export function messageToBytes(error: unknown): Buffer {
 function longResult(value: Value, valueBytesMax: number): Buffer {
   const bytesMax = Math.max(valueBytesMax, resultBytesMax);
   const limit = `at most ${bytesMax} are sent; ask for more by a query`;
-  const bytes = answerToBytes(value, limit);
+  const bytes = resultToBytes(value, limit);
   if (bytes.length <= bytesMax) return bytes;
   throw new Error(`it has ${bytes.length} encoded bytes; ${limit}`);
 }
@@ -364,9 +364,9 @@ function machineFailed(method: string, cause: unknown): RaftError {
   return new RaftError('RAFT_MACHINE_FAILED', message, { cause });
 }
 
-function answerToBytes(value: Value, limit = `at most ${answerBytesMax} are sent`): Buffer {
+function resultToBytes(value: Value, limit = `at most ${queryResultBytesMax} are sent`): Buffer {
   try {
-    return valueToBytes(value, answerBytesMax);
+    return valueToBytes(value, queryResultBytesMax);
   } catch (error) {
     if (!isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) throw error;
     const found = `it has at least ${error.details['byteLength']} encoded bytes`;

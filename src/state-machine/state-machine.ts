@@ -136,7 +136,7 @@ export class StateMachine {
   }
 
   /**
-   * Applies a log entry. Call this once for each entry that has commands, in log order. `answered`
+   * Applies a log entry. Call this once for each entry that has commands, in log order. `onResponse`
    * receives the response to each batch, which is valid only during that call. Returns the number
    * of client commands in the entry, or 0 if the entry has paused (see `resume`).
    *
@@ -144,21 +144,25 @@ export class StateMachine {
    * of the batch continues. A malformed payload, which no client can have written, throws before
    * any of it takes effect.
    */
-  apply(payload: ByteRange, at: EntryPosition, answered?: (answer: Uint8Array) => void): number {
-    return this.#applier.apply(payload, at, answered);
+  apply(
+    payload: ByteRange,
+    at: EntryPosition,
+    onResponse?: (response: Uint8Array) => void,
+  ): number {
+    return this.#applier.apply(payload, at, onResponse);
   }
 
   /**
    * Returns the response as its client receives it, with diagnostics that are not replicated: what
    * fills the store if it is full, and the errors that custom state machines threw. Call this only
-   * from the `answered` callback.
+   * from the `onResponse` callback.
    */
-  withNote(answer: Uint8Array): Uint8Array {
+  withNote(response: Uint8Array): Uint8Array {
     const { causes } = this.#applier;
     const { hasRefused } = this.#state;
-    if (!hasRefused && causes === undefined) return answer;
+    if (!hasRefused && causes === undefined) return response;
     const note = hasRefused ? [this.#fullStoreHint.of(this.#state, this.byteLength)] : [];
-    return Buffer.concat([answer, ...note, ...(causes ?? [])]);
+    return Buffer.concat([response, ...note, ...(causes ?? [])]);
   }
 
   /** Continues the paused entry. The return value is the same as for `apply`. */
@@ -195,7 +199,7 @@ export class StateMachine {
    * is used. Throws `RAFT_VALUE_TOO_LARGE` if the response is too long.
    */
   query(request: ByteRange, index: number, bytesWanted?: number, clock?: ReadTime): ByteRange {
-    return this.#queries.answer(request, index, bytesWanted, clock);
+    return this.#queries.serve(request, index, bytesWanted, clock);
   }
 
   /**

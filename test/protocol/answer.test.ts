@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
 import { isRaftError } from '../../src/base/errors.js';
-import { AnswerReader, AnswerWriter, numbersAsBytes } from '../../src/protocol/answer.js';
+import { numbersAsBytes, ResponseReader, ResponseWriter } from '../../src/protocol/answer.js';
 import type { ByteRange } from '../../src/protocol/bytes.js';
 import { type Outcome, outcome, outcomeName } from '../../src/protocol/outcome.js';
 
@@ -11,7 +11,12 @@ interface Given {
   readonly value?: string;
 }
 
-function write(writer: AnswerWriter, given: readonly Given[], index = 5, revision = 3): ByteRange {
+function write(
+  writer: ResponseWriter,
+  given: readonly Given[],
+  index = 5,
+  revision = 3,
+): ByteRange {
   writer.begin();
   for (const { code, value } of given) {
     if (value === undefined) writer.push(code);
@@ -21,7 +26,7 @@ function write(writer: AnswerWriter, given: readonly Given[], index = 5, revisio
 }
 
 function read(answer: ByteRange): Given[] {
-  const reader = new AnswerReader();
+  const reader = new ResponseReader();
   reader.reset(answer);
   const found: Given[] = [];
   while (reader.next()) {
@@ -40,12 +45,12 @@ const given: fc.Arbitrary<Given[]> = fc.array(
 );
 
 test('outcomes are read as they were written, whatever the memory held before', (t) => {
-  const writer = new AnswerWriter();
+  const writer = new ResponseWriter();
   const place = fc.maxSafeNat();
   const property = fc.property(given, place, place, (outcomes, index, revision) => {
     const answer = write(writer, outcomes, index, revision);
 
-    const reader = new AnswerReader();
+    const reader = new ResponseReader();
     reader.reset(answer);
     assert.deepStrictEqual(read(answer), outcomes);
     assert.equal(reader.count, outcomes.length);
@@ -59,9 +64,9 @@ test('outcomes are read as they were written, whatever the memory held before', 
 test('the response to a thousand successful sets takes 24 bytes', (t) => {
   const sets = Array.from({ length: 1000 }, () => ({ code: outcome.ok }));
 
-  const answer = write(new AnswerWriter(), sets);
+  const answer = write(new ResponseWriter(), sets);
 
-  const reader = new AnswerReader();
+  const reader = new ResponseReader();
   reader.reset(answer);
   t.is(answer.end - answer.start, 24);
   t.true(reader.isPlain);
@@ -69,10 +74,10 @@ test('the response to a thousand successful sets takes 24 bytes', (t) => {
 });
 
 test('the numbers in a response are read by position', (t) => {
-  const writer = new AnswerWriter();
+  const writer = new ResponseWriter();
   writer.begin();
   writer.push(outcome.registered, numbersAsBytes(7, 2 ** 40));
-  const reader = new AnswerReader();
+  const reader = new ResponseReader();
 
   reader.reset(writer.finish(1, 1));
   reader.next();
@@ -81,7 +86,7 @@ test('the numbers in a response are read by position', (t) => {
 });
 
 test('a response that exceeds its maximum length is rejected', (t) => {
-  const writer = new AnswerWriter(2 ** 13);
+  const writer = new ResponseWriter(2 ** 13);
 
   t.throws(() => write(writer, [{ code: outcome.ok, value: 'x'.repeat(2 ** 14) }]), {
     code: 'RAFT_VALUE_TOO_LARGE',
@@ -92,7 +97,7 @@ test('a response that exceeds its maximum length is rejected', (t) => {
 });
 
 test('bytes that are not a valid response are rejected, wherever they are truncated', (t) => {
-  const answer = write(new AnswerWriter(), [{ code: outcome.done, value: 'abc' }]);
+  const answer = write(new ResponseWriter(), [{ code: outcome.done, value: 'abc' }]);
   const bytes = Buffer.from(answer.bytes.subarray(answer.start, answer.end));
 
   for (let at = 0; at < bytes.length; at += 4) {

@@ -2,7 +2,7 @@
 
 import { codecs } from '../../src/api/codec.js';
 import { entriesOf } from '../../src/client/batches/answers.js';
-import { AnswerReader } from '../../src/protocol/answer.js';
+import { ResponseReader } from '../../src/protocol/answer.js';
 import { type BatchLimits, BatchWriter } from '../../src/protocol/batch-writer.js';
 import { type ByteRange, viewOf } from '../../src/protocol/bytes.js';
 import {
@@ -144,7 +144,7 @@ export function ask(machine: StateMachine, index: number, ...commands: Command[]
 }
 
 function readAnswer(answer: ByteRange, commands: readonly Command[]): Answer[] {
-  const reader = new AnswerReader();
+  const reader = new ResponseReader();
   reader.reset(answer);
   const { index, count } = reader;
   const isRead = commands.every(({ kind }) => reads.has(kind));

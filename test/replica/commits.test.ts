@@ -1,6 +1,6 @@
 /** What a leader does with batches that have several commits. */
 import test from 'ava';
-import { AnswerReader } from '../../src/protocol/answer.js';
+import { ResponseReader } from '../../src/protocol/answer.js';
 import { outcomeName } from '../../src/protocol/outcome.js';
 import { Admission } from '../../src/replica/admission.js';
 import { Proposals } from '../../src/replica/proposals.js';
@@ -23,7 +23,7 @@ test('with a full memory, a commit that only deletes passes, and no part of one 
   t.is(admission.admit(payloadOf([{ commands: [...adding, set('d', 1)] }]), 0), 'memory-full');
   const admitted = admission.admit(payloadOf([{ commands: [...adding, ...commit(del('b'))] }]), 0);
   machine.apply(admitted, { index: 2, term: 1 }, (answer) => {
-    const reader = new AnswerReader();
+    const reader = new ResponseReader();
     reader.reset({ bytes: Buffer.from(answer), start: 0, end: answer.length });
     while (reader.next()) outcomes.push(outcomeName(reader.outcome));
   });

@@ -11,7 +11,7 @@ import {
   type Member,
   type MemberTable,
 } from '../../src/base/memory/member-table.js';
-import { AnswerReader } from '../../src/protocol/answer.js';
+import { ResponseReader } from '../../src/protocol/answer.js';
 import { BatchWriter } from '../../src/protocol/batch-writer.js';
 import { op } from '../../src/protocol/command.js';
 import {
@@ -378,7 +378,7 @@ export class Fleet {
     this.#fragments.set(requestId, whole);
     if (body.readUInt32LE(0) + body.length - readHeaderBytes < total) return;
     this.#fragments.delete(requestId);
-    const reader = new AnswerReader();
+    const reader = new ResponseReader();
     reader.reset({ bytes: whole, start: 0, end: total });
     const values: (Value | undefined)[] = [];
     while (reader.next()) {
@@ -398,7 +398,7 @@ interface Stamp {
 }
 
 function readWriteReply(bytes: Buffer): Answer {
-  const reader = new AnswerReader();
+  const reader = new ResponseReader();
   reader.reset({ bytes, start: 0, end: bytes.length });
   const outcomes: number[] = [];
   while (reader.next()) {

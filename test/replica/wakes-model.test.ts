@@ -74,7 +74,7 @@ class Run {
     }
     for (const actor of prng.shuffle(followers).slice(0, prng.int(0, 3))) {
       this.#answers.push(actor);
-      this.#wakes.answered(actor);
+      this.#wakes.recordResponse(actor);
     }
     if (prng.chance(0.6)) raft.commitIndex = raft.lastLogIndex;
     if (prng.chance(0.4)) raft.lastLogIndex += 1;

@@ -26,7 +26,7 @@ function wakesOf(nodes: number, hasFaults = () => false) {
 test('a small message wakes the followers that make a majority, and the next tick the others', (t) => {
   const { wakes, woken } = wakesOf(5);
   for (const actor of [2, 3, 4, 5]) t.false(wakes.mayWait(append(100), actor), 'nobody is quick');
-  for (const actor of [4, 2, 3, 5]) wakes.answered(actor);
+  for (const actor of [4, 2, 3, 5]) wakes.recordResponse(actor);
 
   const waiting = [2, 3, 4, 5].filter((actor) => wakes.mayWait(append(100), actor));
 
@@ -42,7 +42,7 @@ test('a small message wakes the followers that make a majority, and the next tic
 
 test('a write after a pause wakes the others when it is committed, and not before', (t) => {
   const { wakes, woken, raft } = wakesOf(3);
-  wakes.answered(2);
+  wakes.recordResponse(2);
 
   wakes.beginTick();
   raft.lastLogIndex = 1;
@@ -57,7 +57,7 @@ test('a write after a pause wakes the others when it is committed, and not befor
 
 test('if a majority is late at a tick, all followers are woken until some have responded', (t) => {
   const { wakes, raft } = wakesOf(3);
-  wakes.answered(2);
+  wakes.recordResponse(2);
   t.true(wakes.mayWait(heartbeat, 3));
 
   raft.lastLogIndex = 1;
@@ -66,13 +66,13 @@ test('if a majority is late at a tick, all followers are woken until some have r
 
   t.false(wakes.mayWait(heartbeat, 2));
   t.false(wakes.mayWait(heartbeat, 3));
-  wakes.answered(3);
+  wakes.recordResponse(3);
   t.true(wakes.mayWait(heartbeat, 2));
 });
 
 test('votes, snapshots and long entries wake everybody', (t) => {
   const { wakes } = wakesOf(3);
-  wakes.answered(2);
+  wakes.recordResponse(2);
 
   t.false(wakes.mayWait(append(100_000), 3));
   t.false(wakes.mayWait({ kind: 'request-vote' } as OutboundMessage, 3));
@@ -81,7 +81,7 @@ test('votes, snapshots and long entries wake everybody', (t) => {
 test('on a network with faults everybody is woken, so a distant follower hides no near one', (t) => {
   let hasFaults = true;
   const { wakes } = wakesOf(3, () => hasFaults);
-  wakes.answered(2);
+  wakes.recordResponse(2);
 
   t.false(wakes.mayWait(append(100), 3));
   hasFaults = false;
@@ -90,7 +90,7 @@ test('on a network with faults everybody is woken, so a distant follower hides n
 
 test('if the quick follower stalls in a lone write, the next tick wakes the other', (t) => {
   const { wakes, woken, raft } = wakesOf(3);
-  wakes.answered(2);
+  wakes.recordResponse(2);
   wakes.beginTick();
   raft.lastLogIndex = 1;
   wakes.mayWait(append(100), 3);

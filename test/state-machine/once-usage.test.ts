@@ -2,7 +2,7 @@
 import test from 'ava';
 import { Prng } from '../../src/base/prng.js';
 import { storeFull } from '../../src/client/failure.js';
-import { AnswerReader } from '../../src/protocol/answer.js';
+import { ResponseReader } from '../../src/protocol/answer.js';
 import { onceEnd, onceStart } from '../../src/protocol/once-keys.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { apply, clock, del, payloadOf, set } from '../protocol/batches.js';
@@ -47,7 +47,7 @@ function refusal({ records, rules }: { records: number; rules: number }): string
     set(at < records ? recordKey(`${at}`) : `${at}`, 1, forADay),
   );
   apply(machine, 1, { commands: [settings] }, { commands: sets });
-  const reader = new AnswerReader();
+  const reader = new ResponseReader();
   machine.apply(payloadOf([{ commands: [set('new', 1)] }]), { index: 2, term: 1 }, (answer) =>
     reader.reset({ bytes: Buffer.from(answer), start: 0, end: answer.length }),
   );

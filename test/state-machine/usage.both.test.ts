@@ -1,5 +1,5 @@
 /** What a full store says about the keys that fill it. */
-import { AnswerReader } from '../../src/protocol/answer.js';
+import { ResponseReader } from '../../src/protocol/answer.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { apply, clock, del, payloadOf, set } from '../protocol/batches.js';
 import { soak, test } from '../support/soak.js';
@@ -35,7 +35,7 @@ class Filled {
 
   note(bytesMax?: number): string {
     const bytes = Buffer.from(this.write(bytesMax).sent);
-    const reader = new AnswerReader();
+    const reader = new ResponseReader();
     reader.reset({ bytes, start: 0, end: bytes.length });
     return reader.note;
   }

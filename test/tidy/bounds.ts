@@ -32,7 +32,7 @@ export const promised = {
   'sharing/gateway/reception clientsMax': 'open stores and commands',
   'state-machine/capacity keysMax': 'keys that have a value',
   'state-machine/contents stateBytesMax': '| `storeBytesMax` |',
-  'state-machine/machine-host answerBytesMax': 'the answer to a query',
+  'state-machine/machine-host queryResultBytesMax': 'the answer to a query',
   'state-machine/machine-host messageMax': 'the message of an error',
   'state-machine/memory/memory memoryBytesMax': 'for each node',
   'state-machine/memory/published slotsMax': 'voters; nodes',

@@ -7,12 +7,12 @@ import type { Order, OrderResult } from '../../src/lab/recording/live.js';
 import { element, make } from './elements.js';
 
 /** The number of commands that the transcript keeps, each with its result. */
-const answersMax = 100;
+const transcriptMax = 100;
 
 export class Prompt {
   readonly #node = element<HTMLSelectElement>('node');
   readonly #line = element<HTMLInputElement>('line');
-  readonly #answers = element('answers');
+  readonly #transcript = element('answers');
   readonly #before: string[] = [];
   #chosen = 0;
 
@@ -37,7 +37,7 @@ export class Prompt {
 
   /** Clears the transcript for a new recording. */
   open(): void {
-    this.#answers.replaceChildren();
+    this.#transcript.replaceChildren();
   }
 
   /** Rebuilds the node selector. The current selection is kept if that node still exists. */
@@ -51,13 +51,14 @@ export class Prompt {
   async #run(line: string, order: (order: Order) => Promise<OrderResult>): Promise<void> {
     const node = this.#node.value;
     const question = make('div', `${node}> ${line}`);
-    const answer = make('div', '…', 'answer');
-    this.#answers.append(question, answer);
-    while (this.#answers.childElementCount > 2 * answersMax) this.#answers.firstChild?.remove();
-    this.#answers.scrollTop = this.#answers.scrollHeight;
+    const response = make('div', '…', 'answer');
+    this.#transcript.append(question, response);
+    while (this.#transcript.childElementCount > 2 * transcriptMax)
+      this.#transcript.firstChild?.remove();
+    this.#transcript.scrollTop = this.#transcript.scrollHeight;
     const { isDone, text } = await order({ order: 'call', line, ...(node === '' ? {} : { node }) });
-    answer.textContent = text;
-    if (!isDone) answer.classList.add('refused');
-    this.#answers.scrollTop = this.#answers.scrollHeight;
+    response.textContent = text;
+    if (!isDone) response.classList.add('refused');
+    this.#transcript.scrollTop = this.#transcript.scrollHeight;
   }
 }

@@ -306,26 +306,28 @@ async function freePorts(count: number, tried: ReadonlySet<number>): Promise<num
 }
 
 /** The fields that are used from a response of etcd's JSON gateway. Numbers arrive as strings. */
-interface Answer {
+interface GatewayResponse {
   readonly header?: { readonly member_id: string };
   readonly leader?: string;
   readonly kvs?: readonly { readonly version: string }[];
 }
 
-async function ask(port: number, path: string, question: object): Promise<Answer> {
+async function ask(port: number, path: string, question: object): Promise<GatewayResponse> {
   const response = await fetch(`http://127.0.0.1:${port}/v3/${path}`, {
     method: 'POST',
     body: JSON.stringify(question),
     signal: AbortSignal.timeout(startTimeoutMs),
   });
-  return (await response.json()) as Answer;
+  return (await response.json()) as GatewayResponse;
 }
 
 type Told = { readonly port: number; readonly id?: string; readonly leaderId?: string };
 
 /** Queries a member for its id and its leader's id. Both are absent if it does not respond. */
 async function statusAt({ port }: Member): Promise<Told> {
-  const { header, leader } = await ask(port, 'maintenance/status', {}).catch((): Answer => ({}));
+  const { header, leader } = await ask(port, 'maintenance/status', {}).catch(
+    (): GatewayResponse => ({}),
+  );
   return { port, ...(header && { id: header.member_id }), ...(leader && { leaderId: leader }) };
 }
 

@@ -36,7 +36,7 @@ import {
 import { type AskOptions, Wait } from './wait.js';
 
 /**
- * A received message. For an `ask`, call either `answer` or `fail` once. A `tell` needs neither.
+ * A received message. For an `ask`, call either `respond` or `fail` once. A `tell` needs neither.
  */
 export interface Delivered {
   /** The message that was sent. */
@@ -69,7 +69,7 @@ interface PendingRequest {
   readonly wait: Wait;
 }
 
-interface Answer {
+interface OutgoingResponse {
   readonly peer: ActorId;
   readonly incarnation: number;
   readonly kind: number;
@@ -80,7 +80,7 @@ interface Answer {
 /** The maximum number of pending requests per actor. */
 const asksMax = 65_536;
 /** The maximum number of responses per actor that can wait for space in a full ring. */
-const answersWaitingMax = 4_096;
+const responsesWaitingMax = 4_096;
 
 export const askOptions: OptionTable<{ timeoutMs: number; signal: AbortSignal | undefined }> = {
   timeoutMs: decimal({ min: Number.MIN_VALUE, default: 5_000 }),
@@ -92,10 +92,10 @@ export class Messenger {
   readonly #clock: Clock;
   readonly #linkTo: (peer: ActorId) => LinkWriter | undefined;
   readonly #pendingRequests = new Map<number, PendingRequest>();
-  readonly #waiting = new Map<ActorId, Answer[]>();
+  readonly #waiting = new Map<ActorId, OutgoingResponse[]>();
   #receive: ((delivered: Delivered) => void) | undefined;
-  #answersWaiting = 0;
-  #answersDropped = 0;
+  #responsesWaiting = 0;
+  #responsesDropped = 0;
   #unhandled = 0;
   #lastId = 0;
   #closed: RaftError | undefined;
@@ -116,8 +116,8 @@ export class Messenger {
   get counters(): MessengerCounters {
     return {
       asksPending: this.#pendingRequests.size,
-      answersWaiting: this.#answersWaiting,
-      answersDropped: this.#answersDropped,
+      answersWaiting: this.#responsesWaiting,
+      answersDropped: this.#responsesDropped,
       unhandled: this.#unhandled,
     };
   }
@@ -198,7 +198,7 @@ export class Messenger {
    * Retries the responses that are waiting for space in a full ring. Returns true if any was sent.
    */
   flush(): boolean {
-    if (this.#answersWaiting === 0) return false;
+    if (this.#responsesWaiting === 0) return false;
     let sent = 0;
     for (const [peer, waiting] of this.#waiting) {
       const left = waiting.findIndex((answer) => !this.#send(answer));
@@ -206,7 +206,7 @@ export class Messenger {
       if (left < 0) this.#waiting.delete(peer);
       else waiting.splice(0, left);
     }
-    this.#answersWaiting -= sent;
+    this.#responsesWaiting -= sent;
     return sent > 0;
   }
 
@@ -224,7 +224,7 @@ export class Messenger {
     this.#closed = error;
     for (const { wait } of [...this.#pendingRequests.values()]) wait.reject(error);
     this.#waiting.clear();
-    this.#answersWaiting = 0;
+    this.#responsesWaiting = 0;
   }
 
   #connectedTo(peer: ActorId): LinkWriter {
@@ -254,7 +254,7 @@ export class Messenger {
     const { source: sender, sourceIncarnation: incarnation, correlationId } = frame;
     const isAsked = frame.kind === messageKinds.ask;
     const send = (kind: number, body: Buffer): void => {
-      if (isAsked) this.#answer({ peer: sender, incarnation, kind, correlationId, body });
+      if (isAsked) this.#respond({ peer: sender, incarnation, kind, correlationId, body });
     };
     const fail = (error: unknown): void => send(messageKinds.failure, encodeFailure(error));
     const answer = (value: unknown): void => {
@@ -269,20 +269,20 @@ export class Messenger {
   }
 
   /** Sends a response, or queues it if the ring is full. Responses to one peer keep their order. */
-  #answer(answer: Answer): void {
+  #respond(answer: OutgoingResponse): void {
     const waiting = this.#waiting.get(answer.peer);
     if (waiting === undefined && this.#send(answer)) return;
-    if (this.#answersWaiting >= answersWaitingMax) {
-      this.#answersDropped += 1;
+    if (this.#responsesWaiting >= responsesWaitingMax) {
+      this.#responsesDropped += 1;
       return;
     }
-    this.#answersWaiting += 1;
+    this.#responsesWaiting += 1;
     if (waiting) waiting.push(answer);
     else this.#waiting.set(answer.peer, [answer]);
   }
 
   /** Tries to send a response. Returns false if the ring is full and it must be retried. */
-  #send(answer: Answer): boolean {
+  #send(answer: OutgoingResponse): boolean {
     const { peer, incarnation, kind, correlationId, body } = answer;
     const link = this.#linkTo(peer);
     // The requester is gone, so drop the response. Its successor must not receive it.

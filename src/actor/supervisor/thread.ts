@@ -169,10 +169,10 @@ export class Thread implements Refable {
 
   call(method: string, args: readonly unknown[], options?: ControlCallOptions): Promise<unknown> {
     if (this.state === 'stopping') return Promise.reject(stopped(this.#spec.id));
-    const answer = this.#control.call(method, args, options);
+    const response = this.#control.call(method, args, options);
     // The thread may be blocked in `Atomics.wait`, where it notices its doorbell but not its port.
     this.#space.remind(this.record.id);
-    return answer;
+    return response;
   }
 
   /** Kills the actor abruptly. All other actors see it as dead immediately. */

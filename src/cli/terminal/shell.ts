@@ -42,7 +42,7 @@ export class Shell implements AsyncIterableIterator<string> {
         return [isWhole ? [`${only} `] : [...candidates], fragment];
       },
     });
-    this.#interface.on('line', (line) => this.#answer(line));
+    this.#interface.on('line', (line) => this.#handleLine(line));
     this.#interface.on('close', () => this.#close());
     this.#interface.on('SIGINT', interruptSelf);
   }
@@ -81,7 +81,7 @@ export class Shell implements AsyncIterableIterator<string> {
     this.#interface.prompt(true);
   }
 
-  #answer(line: string): void {
+  #handleLine(line: string): void {
     if (this.#asking === undefined) {
       this.#typed.push(line);
       return;

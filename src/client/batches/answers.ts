@@ -5,7 +5,7 @@
  *
  * Plain `set`, `get`, `submit` and `query` calls get their final results here, and so do _commits_
  * (conditional or multi-key writes, which may span several commands). All other calls resolve to a
- * `CommandAnswer`, which their callers interpret.
+ * `DecodedResponse`, which their callers interpret.
  */
 
 import { type Codec, codecs } from '../../api/codec.js';
@@ -13,7 +13,7 @@ import type { Key, SetResult, StoreEntry } from '../../api/store.js';
 import { unreadableAt } from '../../api/stored-value.js';
 import { RaftError } from '../../base/errors.js';
 import { invalidOption } from '../../base/options/options.js';
-import type { AnswerReader } from '../../protocol/answer.js';
+import type { ResponseReader } from '../../protocol/answer.js';
 import { type ByteRange, bufferCopyOf } from '../../protocol/bytes.js';
 import { op } from '../../protocol/command.js';
 import { EntryReader, isLeftOut, leaseName } from '../../protocol/entry.js';
@@ -21,14 +21,14 @@ import { keyTextAt } from '../../protocol/key-text.js';
 import { type Outcome, outcome, outcomeName } from '../../protocol/outcome.js';
 import { decodeValue, type Value } from '../../protocol/value.js';
 import { machineThrew, refusedForGood, sessionExpired, storeFull } from '../failure.js';
-import type { Answer, Batch } from './batch.js';
+import type { Batch, CommandResponse } from './batch.js';
 import { decodeResult, machineValue, submitResultOf } from './machine-answers.js';
 import { callsIn, sentCommand } from './remainder.js';
 
 /**
  * The outcome of one command, copied out of the response so that it outlives the receive buffer.
  */
-export class CommandAnswer implements Answer {
+export class DecodedResponse implements CommandResponse {
   readonly outcome: Outcome;
   readonly index: number;
   readonly revision: number;
@@ -39,7 +39,7 @@ export class CommandAnswer implements Answer {
   readonly cause: Error | undefined;
 
   /** `reader` must be positioned at the command's outcome. */
-  constructor(reader: AnswerReader, revision: number) {
+  constructor(reader: ResponseReader, revision: number) {
     const { bytes, valueStart: start, valueEnd: end, hasValue } = reader;
     this.outcome = reader.outcome;
     this.index = reader.index;
@@ -59,18 +59,18 @@ const nothing = Buffer.alloc(0);
 export interface WholeRead {
   readonly index: number;
   readonly revision: number;
-  readonly answers: readonly CommandAnswer[];
+  readonly answers: readonly DecodedResponse[];
 }
 
 /**
  * Settles the write calls that the response covers. Returns false, without settling anything, if
  * the session has expired and the commands were therefore not applied.
  */
-export function answerWrites(batch: Batch, reader: AnswerReader): boolean {
+export function settleWrites(batch: Batch, reader: ResponseReader): boolean {
   if (batch.codes[0] === op.claim) {
     // A settlement claim (`settlement.ts`) asks about another batch. If that batch was applied,
     // these are its outcomes.
-    if (reader.next()) batch.resolves[0]?.(answersOf(reader));
+    if (reader.next()) batch.resolves[0]?.(responsesOf(reader));
     return true;
   }
   if (reader.count !== batch.commands && batch.options.serial !== undefined) {
@@ -97,18 +97,18 @@ export function answerWrites(batch: Batch, reader: AnswerReader): boolean {
     const isOk = reader.outcome === outcome.ok;
     if (commit) {
       if (isOk && !commit.hasMove) resolves[at]?.(commit.successAt(reader, revision));
-      else answerCall(batch, at, reader, revision);
+      else settleWriteCall(batch, at, reader, revision);
     } else if (isOk && codes[at] === op.set) resolves[at]?.({ succeeded: true, revision, index });
     else if (reader.outcome === outcome.done && codes[at] === op.command) {
-      answerSubmit(batch, at, reader, revision);
-    } else answerCall(batch, at, reader, revision);
+      settleSubmit(batch, at, reader, revision);
+    } else settleWriteCall(batch, at, reader, revision);
     reader.next();
   }
   return true;
 }
 
 /** Settles a successful `submit`, decoding its result without copying the bytes first. */
-function answerSubmit(batch: Batch, at: number, reader: AnswerReader, revision: number): void {
+function settleSubmit(batch: Batch, at: number, reader: ResponseReader, revision: number): void {
   const { bytes, valueStart: start, valueEnd: end, index } = reader;
   try {
     batch.resolves[at]?.(decodeResult({ bytes, start, end }, index, revision));
@@ -121,18 +121,20 @@ function answerSubmit(batch: Batch, at: number, reader: AnswerReader, revision: 
  * Settles the call at position `at` in the general case. `reader` must be at the call's first
  * outcome, and is left at its last one.
  */
-function answerCall(batch: Batch, at: number, reader: AnswerReader, revision: number): void {
+function settleWriteCall(batch: Batch, at: number, reader: ResponseReader, revision: number): void {
   const commit = batch.commits?.[at];
-  const answer = new CommandAnswer(reader, revision);
-  const answers = [answer];
+  const response = new DecodedResponse(reader, revision);
+  const answers = [response];
   for (let left = (commit?.commands ?? 1) - 1; left > 0; left -= 1) {
     reader.next();
-    answers.push(new CommandAnswer(reader, revision));
+    answers.push(new DecodedResponse(reader, revision));
   }
-  settle(batch, at, answer, () => {
+  settle(batch, at, response, () => {
     if (commit) return commit.resultOf(answers);
-    if (batch.codes[at] === op.command) return submitResultOf(answer);
-    return batch.codes[at] === op.set ? { succeeded: true, revision, index: answer.index } : answer;
+    if (batch.codes[at] === op.command) return submitResultOf(response);
+    return batch.codes[at] === op.set
+      ? { succeeded: true, revision, index: response.index }
+      : response;
   });
 }
 
@@ -142,7 +144,7 @@ function takesRevision(code: Outcome): boolean {
 }
 
 /** Returns the id of the session that the nodes opened, or 0 if they have no space for its name. */
-export function answerRegistration(batch: Batch, reader: AnswerReader): number {
+export function registeredClientId(batch: Batch, reader: ResponseReader): number {
   const code = reader.next() ? reader.outcome : undefined;
   if (code === outcome.full) return 0;
   if (code !== outcome.registered) throw refusedForGood(batch, 'malformed');
@@ -153,12 +155,12 @@ export function answerRegistration(batch: Batch, reader: AnswerReader): number {
  * Settles the read calls that the response covers. A value that cannot be decoded fails only its
  * own call.
  */
-export function answerReads(batch: Batch, reader: AnswerReader, codec: Codec): void {
+export function settleReads(batch: Batch, reader: ResponseReader, codec: Codec): void {
   const { count } = reader;
   const isSound = count <= batch.commands && (count > 0 || batch.commands === 0);
   if (!isSound) throw refusedForGood(batch, 'malformed');
   if (batch.isWhole) {
-    const answers = reader.next() ? answersOf(reader) : [];
+    const answers = reader.next() ? responsesOf(reader) : [];
     const { index, revision } = reader;
     settle(batch, 0, answers[0], () => ({ index, revision, answers }) satisfies WholeRead);
     return;
@@ -178,8 +180,8 @@ export function answerReads(batch: Batch, reader: AnswerReader, codec: Codec): v
       }
       continue;
     }
-    const answer = new CommandAnswer(reader, reader.revision);
-    settle(batch, at, answer, () => (code === outcome.absent ? undefined : answer));
+    const response = new DecodedResponse(reader, reader.revision);
+    settle(batch, at, response, () => (code === outcome.absent ? undefined : response));
   }
 }
 
@@ -189,12 +191,12 @@ function keyOfRead(batch: Batch, at: number): Uint8Array {
 }
 
 /** Returns all outcomes of a response. `reader` must be positioned at the first one. */
-export function answersOf(reader: AnswerReader): CommandAnswer[] {
-  const answers: CommandAnswer[] = [];
+export function responsesOf(reader: ResponseReader): DecodedResponse[] {
+  const answers: DecodedResponse[] = [];
   let { revision } = reader;
   do {
     if (takesRevision(reader.outcome)) revision += 1;
-    answers.push(new CommandAnswer(reader, revision));
+    answers.push(new DecodedResponse(reader, revision));
   } while (reader.next());
   return answers;
 }
@@ -206,11 +208,11 @@ export function answersOf(reader: AnswerReader): CommandAnswer[] {
 function settle(
   batch: Batch,
   at: number,
-  answer: CommandAnswer | undefined,
+  response: DecodedResponse | undefined,
   result: () => unknown,
 ): void {
   try {
-    const failure = answer && errorOf(batch, answer);
+    const failure = response && errorOf(batch, response);
     if (failure) throw failure;
     batch.resolves[at]?.(result());
   } catch (error) {
@@ -222,7 +224,7 @@ function settle(
  * Returns the current entry of a key whose revision or value did not match a condition, or
  * `undefined` if the key does not exist.
  */
-export function entryThere({ bytes }: CommandAnswer, codec: Codec): StoreEntry | undefined {
+export function entryThere({ bytes }: DecodedResponse, codec: Codec): StoreEntry | undefined {
   const [entry] = entriesOf(bytes, codec);
   if (entry === undefined || entry.value !== undefined) return entry;
   // The node left the value out, which happens when many conditions on large values fail in one
@@ -237,11 +239,11 @@ export function entryThere({ bytes }: CommandAnswer, codec: Codec): StoreEntry |
  * Returns the error for an outcome that means failure for every kind of call. Other outcomes are
  * left to the caller, which knows what was requested.
  */
-function errorOf(batch: Batch, answer: CommandAnswer): RaftError | undefined {
-  const { outcome: code, bytes } = answer;
+function errorOf(batch: Batch, response: DecodedResponse): RaftError | undefined {
+  const { outcome: code, bytes } = response;
   switch (code) {
     case outcome.full:
-      return storeFull(bytes, answer.note);
+      return storeFull(bytes, response.note);
     case outcome.answeredLongAgo:
     case outcome.sessionExpired:
       return sessionExpired(batch);
@@ -250,7 +252,7 @@ function errorOf(batch: Batch, answer: CommandAnswer): RaftError | undefined {
     case outcome.claimed:
       return givenUp();
     case outcome.failed:
-      return machineThrew(`${machineValue(bytes)}`, answer.cause);
+      return machineThrew(`${machineValue(bytes)}`, response.cause);
     default:
       if (code >= outcome.ok && code <= outcome.keyTooLong) return undefined;
       // This client does not know the outcome code.

@@ -20,7 +20,7 @@ import { Attempts } from '../../api/write-outcome.js';
 import type { FailedOutcome } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
 import { ExponentialBackoff } from '../../base/time/backoff.js';
-import type { AnswerReader } from '../../protocol/answer.js';
+import type { ResponseReader } from '../../protocol/answer.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import { type BatchStamp, batchHeaderBytes } from '../../protocol/command.js';
 import type { Consistency, RefusalReason } from '../../protocol/frames.js';
@@ -51,7 +51,7 @@ export interface BatchOptions {
 }
 
 /** The result of one command, as the node reported it. */
-export interface Answer {
+export interface CommandResponse {
   readonly outcome: Outcome;
   readonly index: number;
   /** The revision of the store after the command. */
@@ -73,12 +73,12 @@ export interface CommitCallState {
    * The fast path, for a commit whose first outcome is `ok` and that contains no move. Advances
    * `reader` from that outcome to the commit's last one.
    */
-  successAt(reader: AnswerReader, revision: number): WriteResult;
+  successAt(reader: ResponseReader, revision: number): WriteResult;
   /**
    * Handles every other case, given the outcomes of the commit's commands. Throws the error that
    * the call rejects with.
    */
-  resultOf(answers: readonly Answer[]): WriteResult;
+  resultOf(answers: readonly CommandResponse[]): WriteResult;
 }
 
 /**
@@ -361,7 +361,7 @@ export class WaitingBatches {
    * For writes only: the size of the largest multi-frame response since the last time no batch was
    * in flight.
    */
-  longestAnswer = 0;
+  largestResponseBytes = 0;
   /**
    * When a frame of a multi-frame write response last arrived. Other responses queue up behind such
    * a response.

@@ -177,7 +177,7 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
   }
 
   /** Records a response of `byteLength` bytes, and widens the window again after a deferral. */
-  answered({ commands }: Batch, byteLength: number): void {
+  recordResponse({ commands }: Batch, byteLength: number): void {
     if (!this.#isDeferred) this.#window = Math.min(this.#window + commands, this.#serialWindowMax);
     this.#unconfirmedBytes += byteLength;
   }

@@ -8,11 +8,11 @@ import type { ByteRange } from '../../protocol/bytes.js';
 import { outcome } from '../../protocol/outcome.js';
 import { decodeValue, type Value } from '../../protocol/value.js';
 import { machineThrew, resultLost } from '../failure.js';
-import type { Answer } from './batch.js';
+import type { CommandResponse } from './batch.js';
 
 /** Returns the result of a command, or throws the error that `submit` rejects with. */
-export function submitResultOf(answer: Answer): SubmitResult {
-  const { outcome: code, index, bytes, revision, cause } = answer;
+export function submitResultOf(response: CommandResponse): SubmitResult {
+  const { outcome: code, index, bytes, revision, cause } = response;
   if (code === outcome.failed) throw machineThrew(`${machineValue(bytes)}`, cause);
   if (code === outcome.resultLost) throw resultLost(`${machineValue(bytes)}`, revision);
   return decodeResult({ bytes, start: 0, end: bytes.length }, index, revision);

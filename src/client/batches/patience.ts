@@ -27,8 +27,8 @@ export function isSilent(
 ): boolean {
   const { isSent, sentAtMs, earlierIds } = batch.delivery;
   if (!isSent) return false;
-  const { longestAnswer, partAtMs } = batch.outbox;
+  const { largestResponseBytes, partAtMs } = batch.outbox;
   const attempts = Math.min(1 + (earlierIds?.length ?? 0), attemptsMax);
-  const patienceMs = resendMs + (sentBytes + attempts * longestAnswer) / bytesPerMs;
+  const patienceMs = resendMs + (sentBytes + attempts * largestResponseBytes) / bytesPerMs;
   return nowMs - Math.max(sentAtMs, partAtMs) >= Math.min(patienceMs, batch.options.timeoutMs / 3);
 }

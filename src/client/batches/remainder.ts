@@ -37,7 +37,7 @@ export function callsIn(batch: Batch, count: number): number {
  * Removes the first `count` commands from the batch in place, so that the rest can be sent again.
  * Returns the number of calls removed.
  */
-export function dropAnswered(batch: Batch, count: number): number {
+export function dropCompleted(batch: Batch, count: number): number {
   const { memory } = batch;
   const calls = callsIn(batch, count);
   const start = startOf(batch);

@@ -23,7 +23,7 @@ import type { FailedOutcome } from '../../base/errors.js';
 import { Prng } from '../../base/prng.js';
 import { type Clock, systemClock, type Timer } from '../../base/time/clock.js';
 import { onAbort } from '../../base/time/on-abort.js';
-import { AnswerReader } from '../../protocol/answer.js';
+import { ResponseReader } from '../../protocol/answer.js';
 import type { ByteRange } from '../../protocol/bytes.js';
 import { op } from '../../protocol/command.js';
 import {
@@ -54,13 +54,13 @@ import { type ResolvedClientOptions, resolveClientOptions } from '../options.js'
 import type { FailureBoard, NodeFailure } from '../routing/failure-board.js';
 import { Routing } from '../routing/routing.js';
 import type { ClientSetup } from '../setup.js';
-import { answerReads, answerRegistration, answerWrites } from './answers.js';
+import { registeredClientId, settleReads, settleWrites } from './answers.js';
 import type { Background } from './background.js';
 import { type Batch, ClientRoute, Fragments, type LastWord } from './batch.js';
 import { BatchPool } from './batch-pool.js';
 import { refusalByHost } from './old-host.js';
 import { isSilent } from './patience.js';
-import { dropAnswered, hasRemainder } from './remainder.js';
+import { dropCompleted, hasRemainder } from './remainder.js';
 import { Sender, type SenderReport } from './sender.js';
 import { type ClaimSender, settleAhead, settleCall } from './settlement.js';
 import { WaitSignal } from './wait-signal.js';
@@ -107,7 +107,7 @@ export class Requests {
   readonly #sender: Sender;
   readonly #unsettled = new Set<Batch>();
   readonly #claims: ClaimSender;
-  #reader = new AnswerReader();
+  #reader = new ResponseReader();
   readonly #codec: Codec;
   readonly #counts = { refusals: 0, silences: 0 };
   /**
@@ -159,7 +159,7 @@ export class Requests {
       },
       timeoutMs: this.limits.requestTimeoutMs,
       nowMs: () => clock.nowMs(),
-      dropAnswer: (batch) => this.#sender.dropAnswer(batch),
+      dropResponse: (batch) => this.#sender.dropResponse(batch),
       submit: (claim, batch) => {
         this.#sender.shareSerials(claim, batch);
         this.#pendingCalls += 1;
@@ -260,7 +260,7 @@ export class Requests {
     this.background?.close();
     // The application may keep a closed client, which must not keep ring buffers or pooled buffers
     // alive.
-    this.#reader = new AnswerReader();
+    this.#reader = new ResponseReader();
     this.pool.clear();
     this.#wait.end();
   }
@@ -294,8 +294,8 @@ export class Requests {
     if (batch === undefined) return;
     this.routing.recordContact(nodeId);
     try {
-      if (frame.kind === clientFrame.writeReply) this.#answered(batch, frame);
-      else if (frame.kind === clientFrame.partOfReply) this.#answeredInPart(batch, frame);
+      if (frame.kind === clientFrame.writeReply) this.#handleResponse(batch, frame);
+      else if (frame.kind === clientFrame.partOfReply) this.#handleResponsePart(batch, frame);
       else if (frame.kind === clientFrame.writePending) this.#sender.postponeResend(batch);
       else if (frame.kind === clientFrame.refusal) this.#refused(batch, nodeId, frame);
     } catch (error) {
@@ -308,8 +308,8 @@ export class Requests {
    * Handles a complete response. A reader keeps its last response alive, so callers pass a
    * temporary `reader` for a large one.
    */
-  #answered(batch: Batch, answer: ByteRange, reader: AnswerReader = this.#reader): void {
-    reader.reset(answer);
+  #handleResponse(batch: Batch, response: ByteRange, reader: ResponseReader = this.#reader): void {
+    reader.reset(response);
     this.newestRevision = Math.max(this.newestRevision, reader.revision);
     // A settlement claim receives the response of the batch that it asks about, so a deferral in
     // that response does not apply to the claim.
@@ -319,15 +319,15 @@ export class Requests {
     }
     this.#sender.accepted(batch, reader.byteLength);
     if (batch.registers) {
-      this.#registered(batch, answerRegistration(batch, reader));
+      this.#registered(batch, registeredClientId(batch, reader));
     } else if (batch.options.isRead) {
-      answerReads(batch, reader, this.#codec);
-    } else if (!answerWrites(batch, reader)) {
+      settleReads(batch, reader, this.#codec);
+    } else if (!settleWrites(batch, reader)) {
       if (!this.#sender.expired(batch)) this.#fail(batch, sessionExpired(batch));
       return;
     }
     if (hasRemainder(batch, reader.count)) {
-      this.#pendingCalls -= dropAnswered(batch, reader.count);
+      this.#pendingCalls -= dropCompleted(batch, reader.count);
       if (batch.options.isRead) this.#sender.sendRemainder(batch);
       else this.#sender.deferred(batch);
       return;
@@ -346,25 +346,25 @@ export class Requests {
     }
   }
 
-  #answeredInPart(batch: Batch, { bytes, start, end, correlationId }: Frame): void {
+  #handleResponsePart(batch: Batch, { bytes, start, end, correlationId }: Frame): void {
     if (end - start < partHeaderBytes) return;
     const offset = bytes.readUInt32LE(start);
     const total = bytes.readUInt32LE(start + 4);
     const partStart = start + partHeaderBytes;
     if (offset === 0 && end - partStart >= total) {
-      this.#answered(batch, { bytes, start: partStart, end });
+      this.#handleResponse(batch, { bytes, start: partStart, end });
       return;
     }
     if (batch.fragments?.requestId !== correlationId) {
       if (batch.fragments?.requestId === batch.delivery.requestId) return;
       batch.fragments = new Fragments(correlationId, total);
     }
-    this.#sender.answeredInPart(batch, total);
+    this.#sender.recordResponsePart(batch, total);
     if (!batch.fragments.add(bytes.subarray(partStart, end), offset)) return;
-    this.#answered(
+    this.#handleResponse(
       batch,
       { bytes: batch.fragments.bytes, start: 0, end: total },
-      new AnswerReader(),
+      new ResponseReader(),
     );
   }
 
@@ -531,7 +531,7 @@ export class Requests {
     this.#retire(batch);
     // Only balsa's own errors have `settle()`, so the response is worth keeping only for those.
     if (outcome === 'unknown' && outcomeSaidBy(reason) !== undefined)
-      this.#sender.keepAnswer(batch);
+      this.#sender.keepResponse(batch);
     for (const [at, reject] of batch.rejects.entries()) {
       const settle: Settle = () => settleCall(this.#claims, batch, at);
       reject(batch.options.isRead ? reason : failureOf(reason, outcome, settle));

@@ -202,9 +202,9 @@ export class Sender {
 
   // ── responses from the nodes ──
 
-  accepted(batch: Batch, answerBytes: number): void {
+  accepted(batch: Batch, responseBytes: number): void {
     batch.outbox.accepted();
-    batch.delivery.session?.answered(batch, answerBytes);
+    batch.delivery.session?.recordResponse(batch, responseBytes);
   }
 
   /**
@@ -230,12 +230,12 @@ export class Sender {
    * Records the arrival of one frame of a multi-frame response. This restarts the resend timer,
    * because a large response may take longer than the resend timeout.
    */
-  answeredInPart(batch: Batch, answerBytes: number): void {
+  recordResponsePart(batch: Batch, responseBytes: number): void {
     const { outbox, options } = batch;
     this.postponeResend(batch);
     if (options.isRead) return;
     outbox.partAtMs = batch.delivery.sentAtMs;
-    outbox.longestAnswer = Math.max(outbox.longestAnswer, answerBytes);
+    outbox.largestResponseBytes = Math.max(outbox.largestResponseBytes, responseBytes);
   }
 
   /** Records that a node rejected the attempt with this request id. */
@@ -289,7 +289,7 @@ export class Sender {
     this.sentBytes -= batch.delivery.sentBytes;
     this.#movedBytes -= batch.delivery.movedBytesMax;
     if (batch.delivery.attempts > 0) batch.outbox.underWay -= 1;
-    if (batch.outbox.underWay === 0) batch.outbox.longestAnswer = 0;
+    if (batch.outbox.underWay === 0) batch.outbox.largestResponseBytes = 0;
     batch.delivery.session?.before(batch);
     if (batch.registers === undefined) return;
     batch.registers.registration = undefined;
@@ -304,11 +304,11 @@ export class Sender {
    * Makes the nodes keep the response to a failed batch, by not confirming it, so that
    * `error.settle()` can request it.
    */
-  keepAnswer(batch: Batch): void {
+  keepResponse(batch: Batch): void {
     deliveryOf(batch).isInDoubt = true;
   }
 
-  dropAnswer(batch: Batch): void {
+  dropResponse(batch: Batch): void {
     deliveryOf(batch).isInDoubt = false;
   }
 

@@ -13,7 +13,7 @@ import { orNothing, type Settled } from '../../base/errors.js';
 import { op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import { sessionExpired } from '../failure.js';
-import type { CommandAnswer } from './answers.js';
+import type { DecodedResponse } from './answers.js';
 import { type Batch, batchOfOne, type ClientRoute } from './batch.js';
 
 /** The functions that settlement needs from the client. `Requests` provides them. */
@@ -29,7 +29,7 @@ export interface ClaimSender {
   /** Sends a claim under the serial numbers of the batch that it asks about. */
   readonly submit: (claim: Batch, batch: Batch) => void;
   /** Lets the nodes discard the response to this batch. */
-  readonly dropAnswer: (batch: Batch) => void;
+  readonly dropResponse: (batch: Batch) => void;
 }
 
 /**
@@ -49,41 +49,43 @@ const doneOutcomes: ReadonlySet<number | undefined> = new Set([
 const resultOutcomes: ReadonlySet<number | undefined> = new Set([outcome.absent, outcome.repeated]);
 
 /** The response to the claim for each batch. All calls in a batch share one claim. */
-const claims = new WeakMap<Batch, Promise<readonly CommandAnswer[]>>();
+const claims = new WeakMap<Batch, Promise<readonly DecodedResponse[]>>();
 
 /** Determines whether the call at position `at` of a failed batch was applied. */
 export async function settleCall(sender: ClaimSender, batch: Batch, at: number): Promise<Settled> {
   const asked = claims.get(batch) ?? sendClaim(sender, batch);
   claims.set(batch, asked);
-  let answers: readonly CommandAnswer[];
+  let responses: readonly DecodedResponse[];
   try {
-    answers = await asked;
+    responses = await asked;
   } catch (error) {
     claims.delete(batch);
     // The failure of the claim says nothing about the write, whose outcome is still unknown.
     throw failureOf(error, 'unknown', () => settleCall(sender, batch, at));
   }
-  sender.dropAnswer(batch);
+  sender.dropResponse(batch);
   const first = firstCommandOf(batch, at);
-  const answer = answers[first] ?? answers[0];
-  const code = answer?.outcome;
+  const response = responses[first] ?? responses[0];
+  const code = response?.outcome;
   if (code === outcome.sessionExpired || code === outcome.answeredLongAgo) {
     throw sessionExpired(batch);
   }
   // The response has no outcome for this call: either the claim arrived first, or the nodes
   // deferred the batch before reaching the call.
-  if (first >= answers.length) return { done: false, revision: undefined };
+  if (first >= responses.length) return { done: false, revision: undefined };
   const commit = batch.commits?.[at];
-  const isOwn = answers.length === batch.commands || batch.options.serial === undefined;
+  const isOwn = responses.length === batch.commands || batch.options.serial === undefined;
   if (commit && isOwn && resultOutcomes.has(code)) {
-    const result = orNothing(() => commit.resultOf(answers.slice(first, first + commit.commands)));
+    const result = orNothing(() =>
+      commit.resultOf(responses.slice(first, first + commit.commands)),
+    );
     return {
       done: result?.succeeded === true,
       revision: result?.succeeded ? result.revision : undefined,
     };
   }
   const isDone = doneOutcomes.has(code);
-  return { done: isDone, revision: isDone ? answer?.revision : undefined };
+  return { done: isDone, revision: isDone ? response?.revision : undefined };
 }
 
 /**
@@ -91,7 +93,7 @@ export async function settleCall(sender: ClaimSender, batch: Batch, at: number):
  * `settleCall` reuses the result.
  */
 export function settleAhead(sender: ClaimSender, batch: Batch): void {
-  settleCall(sender, batch, 0).catch(() => sender.dropAnswer(batch));
+  settleCall(sender, batch, 0).catch(() => sender.dropResponse(batch));
 }
 
 function firstCommandOf({ commits }: Batch, call: number): number {
@@ -103,7 +105,7 @@ function firstCommandOf({ commits }: Batch, call: number): number {
 function sendClaim(
   { timeoutMs, nowMs, routeOf, submit }: ClaimSender,
   batch: Batch,
-): Promise<readonly CommandAnswer[]> {
+): Promise<readonly DecodedResponse[]> {
   const options = { ...batch.options, route: routeOf(batch), timeoutMs, signal: undefined };
   const claim = batchOfOne(options, nowMs() + timeoutMs, { code: op.claim });
   claim.codes.push(op.claim);

@@ -23,7 +23,7 @@ import { onAbort } from '../../base/time/on-abort.js';
 import { op } from '../../protocol/command.js';
 import { localLeaseState } from '../../protocol/lease-update.js';
 import { EncodedValue } from '../../protocol/value.js';
-import type { CommandAnswer } from '../batches/answers.js';
+import type { DecodedResponse } from '../batches/answers.js';
 import type { BatchOptions } from '../batches/batch.js';
 import type { ClientCore } from '../core.js';
 import { Holding, ThreadLease, ThreadLock } from './lease.js';
@@ -81,14 +81,14 @@ export class Holdings {
     const again = (): Promise<Lease> =>
       this.lease({ ...request, options: { ...options, sinceMs } });
     return this.#wait<Lease>(holding, options, ({ succeed, fail }) => {
-      let isAnswered = false;
+      let hasResponse = false;
       let hasLapsed = false;
       const onLapse = (): void => {
         hasLapsed = true;
-        if (isAnswered) giveUp(holding);
+        if (hasResponse) giveUp(holding);
       };
       core.lapses.watch(localLeaseId, { ttlMs, onLapse });
-      const send = (): Promise<CommandAnswer> =>
+      const send = (): Promise<DecodedResponse> =>
         core.writes.add(
           own,
           op.lease,
@@ -98,7 +98,7 @@ export class Holdings {
         );
       this.#opened(holding, send).then(({ bytes }) => {
         core.lapses.look();
-        isAnswered = true;
+        hasResponse = true;
         if (holding.hasEnded) return;
         if (hasLapsed) succeed(this.#again(holding, again));
         else succeed(new ThreadLease(bytes.readDoubleLE().toString(16), ttlMs, holding));
@@ -124,17 +124,17 @@ export class Holdings {
       this.lock(name, { ...request, options: { ...options, sinceMs } });
     const late = (): unknown => notFree(name, timeoutMs ?? 0);
     return this.#wait<Lock>(holding, options, ({ succeed, fail, failAfter }) => {
-      let isAnswered = false;
+      let hasResponse = false;
       let hasLapsed = false;
       const onLapse = (): void => {
         hasLapsed = true;
-        if (!isAnswered) return;
+        if (!hasResponse) return;
         giveUp(holding);
         fail(lockLost(name));
       };
       const mayGoOn = (): boolean => {
         core.lapses.look();
-        isAnswered = true;
+        hasResponse = true;
         if (hasLapsed && !holding.hasEnded) succeed(this.#again(holding, again));
         return !hasLapsed;
       };
@@ -150,7 +150,7 @@ export class Holdings {
         holding.lose();
         fail(core.isStopped ? stopped('rejected') : lockLost(name));
       });
-      const send = (): Promise<CommandAnswer> =>
+      const send = (): Promise<DecodedResponse> =>
         core.writes.add(own, op.lock, name, this.#owner, this.#argumentsOf(request, localLeaseId));
       this.#opened(holding, send, isPatient).then(
         ({ bytes }) => {
@@ -253,14 +253,14 @@ export class Holdings {
    */
   async #opened(
     holding: Holding,
-    send: () => Promise<CommandAnswer>,
+    send: () => Promise<DecodedResponse>,
     isPatient = false,
-  ): Promise<CommandAnswer> {
+  ): Promise<DecodedResponse> {
     for (;;) {
       try {
-        const answer = await send();
+        const response = await send();
         this.#confirm(holding);
-        return answer;
+        return response;
       } catch (error) {
         const settling = this.#parts.localLeases.settle(error).then((mayBeDone) => {
           if (mayBeDone) this.#confirm(holding);

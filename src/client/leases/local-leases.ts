@@ -27,7 +27,7 @@ import {
   readLeaseUpdates,
 } from '../../protocol/lease-update.js';
 import { outcome } from '../../protocol/outcome.js';
-import type { CommandAnswer } from '../batches/answers.js';
+import type { DecodedResponse } from '../batches/answers.js';
 import type { ClientCore } from '../core.js';
 
 /** The interval at which failed releases and settlement requests are retried. */
@@ -115,11 +115,15 @@ export class LocalLeases {
   async release(localLeaseId: number): Promise<Settled> {
     const { writes, owner } = this.#core;
     try {
-      const answer = await writes.add<CommandAnswer>(writes.options, op.release, owner, undefined, [
-        localLeaseId,
-      ]);
+      const response = await writes.add<DecodedResponse>(
+        writes.options,
+        op.release,
+        owner,
+        undefined,
+        [localLeaseId],
+      );
       this.#repeat(2);
-      return { done: true, revision: answer.revision };
+      return { done: true, revision: response.revision };
     } catch (error) {
       this.#later(() => void this.release(localLeaseId).catch(() => undefined));
       // The outcome is `unknown` whatever happened to this attempt, because a later retry may
@@ -228,16 +232,22 @@ export class LocalLeases {
     const { reads, owner } = this.#core;
     const options = { ...reads.ownOptions, consistency: 'stale' } as const;
     const numbers = [this.#positions.size, this.#held, ...localLeases];
-    const answer = await reads.add<CommandAnswer>(options, op.tickets, owner, undefined, numbers);
-    if (answer.outcome === outcome.ok) this.#compare(localLeases, answer);
-    return answer.outcome === outcome.ok;
+    const response = await reads.add<DecodedResponse>(
+      options,
+      op.tickets,
+      owner,
+      undefined,
+      numbers,
+    );
+    if (response.outcome === outcome.ok) this.#compare(localLeases, response);
+    return response.outcome === outcome.ok;
   }
 
   /**
    * Applies the response to a poll. A request that the node does not list has ended, provided that
    * the node has applied the revision that created it (its token).
    */
-  #compare(localLeases: readonly number[], { bytes, revision }: CommandAnswer): void {
+  #compare(localLeases: readonly number[], { bytes, revision }: DecodedResponse): void {
     const known = new Set<number>();
     for (const update of readLeaseUpdates({ bytes, start: 0, end: bytes.length })) {
       known.add(update.localLeaseId);

@@ -6,15 +6,15 @@
 import type { LockInfo } from '../../api/store.js';
 import { op } from '../../protocol/command.js';
 import type { LockPage } from '../../state-machine/leases/lock-table.js';
-import type { CommandAnswer } from '../batches/answers.js';
+import type { DecodedResponse } from '../batches/answers.js';
 import type { BatchOptions } from '../batches/batch.js';
 import type { Batcher } from '../batches/batcher.js';
 
 export async function listLocks(reads: Batcher, options: BatchOptions): Promise<LockInfo[]> {
   const pages: LockPage[] = [];
   for (let next = 0; next > 0 || pages.length === 0; ) {
-    const answer = reads.add<CommandAnswer>(options, op.locks, '', undefined, [next]);
-    const page = JSON.parse((await answer).bytes.toString()) as LockPage;
+    const response = reads.add<DecodedResponse>(options, op.locks, '', undefined, [next]);
+    const page = JSON.parse((await response).bytes.toString()) as LockPage;
     pages.push(page);
     next = page.next;
   }

@@ -5,7 +5,7 @@
 import type { LeaseId } from '../../api/store.js';
 import { op } from '../../protocol/command.js';
 import { firstDeadlineId } from '../../protocol/entry.js';
-import type { CommandAnswer } from '../batches/answers.js';
+import type { DecodedResponse } from '../batches/answers.js';
 import type { BatchOptions } from '../batches/batch.js';
 import type { ClientCore } from '../core.js';
 
@@ -25,7 +25,7 @@ export async function readTimeLeft(
     await writeNothing(core, options);
   }
   const id = Number.parseInt(leaseId, 16);
-  const { bytes } = await reads.add<CommandAnswer>(options, op.timeLeft, '', undefined, [id]);
+  const { bytes } = await reads.add<DecodedResponse>(options, op.timeLeft, '', undefined, [id]);
   return Math.max(0, bytes.readDoubleLE() - (id >= firstDeadlineId ? ttlSlackMs() : 0));
 }
 

@@ -16,7 +16,7 @@ import type { InTransaction } from '../../api/transaction-run.js';
 import type { BatchWriter } from '../../protocol/batch-writer.js';
 import { commandFlag, op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
-import { CommandAnswer, decode, entriesOf, type WholeRead } from '../batches/answers.js';
+import { DecodedResponse, decode, entriesOf, type WholeRead } from '../batches/answers.js';
 import type { BatchOptions } from '../batches/batch.js';
 import type { ClientCore } from '../core.js';
 import { refuseRevision, valueAt } from '../results.js';
@@ -53,8 +53,8 @@ export class MessageReads {
   get(key: Key, call: CheckedRead): Promise<unknown> {
     const { revision } = call;
     const numbers = revision === 0 ? undefined : [revision];
-    const answer = this.#core.reads.add(this.#optionsOf(call), op.get, key, undefined, numbers);
-    return revision === 0 ? answer : valueAt(answer, revision);
+    const response = this.#core.reads.add(this.#optionsOf(call), op.get, key, undefined, numbers);
+    return revision === 0 ? response : valueAt(response, revision);
   }
 
   entry(key: Key, call: CheckedRead): Promise<StoreEntry | undefined> {
@@ -110,14 +110,14 @@ export class MessageReads {
       }
       const encode = (writer: BatchWriter): boolean =>
         writer.addSpan(op.page, { start, end }, numbers, flags);
-      const answer = await this.#askForPart(call, revision, (batchOptions) =>
-        this.#core.reads.addBy<CommandAnswer>(batchOptions, op.page, encode),
+      const response = await this.#askForPart(call, revision, (batchOptions) =>
+        this.#core.reads.addBy<DecodedResponse>(batchOptions, op.page, encode),
       );
-      refuseRevision(answer, revision);
-      revision ||= answer.revision;
-      const hasMore = answer.outcome === outcome.done;
-      const entries = entriesOf(answer.bytes, codec, isCount ? 8 : 0);
-      if (isCount) count += answer.bytes.readDoubleLE();
+      refuseRevision(response, revision);
+      revision ||= response.revision;
+      const hasMore = response.outcome === outcome.done;
+      const entries = entriesOf(response.bytes, codec, isCount ? 8 : 0);
+      if (isCount) count += response.bytes.readDoubleLE();
       // The last entry only marks where the next page begins.
       const last = hasMore ? entries.pop() : undefined;
       if (last === undefined || (!isCount && entries.length > 0)) {
@@ -167,10 +167,10 @@ export class MessageReads {
   }
 
   #valuesOf(answers: WholeRead['answers'], keys: readonly Key[], revision: number): unknown[] {
-    return answers.map((answer, at) => {
-      refuseRevision(answer, revision);
-      const { bytes } = answer;
-      if (answer.outcome !== outcome.ok) return undefined;
+    return answers.map((response, at) => {
+      refuseRevision(response, revision);
+      const { bytes } = response;
+      if (response.outcome !== outcome.ok) return undefined;
       return decode(this.#codec, keys[at] ?? '', { bytes, start: 0, end: bytes.length });
     });
   }
@@ -181,7 +181,7 @@ export class MessageReads {
    * is recent enough. If the response turns out to be older, it is discarded and the read is sent
    * again as linearizable.
    */
-  async #ask<Read extends WholeRead | CommandAnswer>(
+  async #ask<Read extends WholeRead | DecodedResponse>(
     call: ReadCall & Begun,
     revision: number,
     send: (batchOptions: BatchOptions) => Promise<Read>,
@@ -200,7 +200,7 @@ export class MessageReads {
    * it lags behind, the read is repeated as linearizable, which makes it catch up first. If it
    * skipped the revision by installing a snapshot, the read is sent to the leader instead.
    */
-  async #askForPart<Read extends WholeRead | CommandAnswer>(
+  async #askForPart<Read extends WholeRead | DecodedResponse>(
     call: ReadCall & Begun,
     revision: number,
     send: (batchOptions: BatchOptions) => Promise<Read>,
@@ -209,7 +209,7 @@ export class MessageReads {
     const ask = (other?: Partial<ReadCall>): Promise<Read> =>
       send(this.#optionsOf({ ...call, ...other }));
     const read = await this.#ask(call, revision, send);
-    const code = read instanceof CommandAnswer ? read.outcome : read.answers[0]?.outcome;
+    const code = read instanceof DecodedResponse ? read.outcome : read.answers[0]?.outcome;
     if (call.node !== undefined) return read;
     if (code === outcome.future && revision <= requests.newestRevision) {
       return await ask({ consistency: 'linearizable' });

@@ -149,10 +149,10 @@ export class Routing {
     const votes = (id: NodeId): boolean => voters.includes(id) || outgoing.includes(id);
     // Suspects are probed here too, because the only responsive node may be partitioned from the
     // others.
-    const answers = (id: NodeId): boolean => this.#mayTry(id, nowMs);
+    const isResponsive = (id: NodeId): boolean => this.#mayTry(id, nowMs);
     return (
-      this.#otherWhere((id) => votes(id) && answers(id)) ??
-      this.#otherWhere((id) => learners.includes(id) && answers(id)) ??
+      this.#otherWhere((id) => votes(id) && isResponsive(id)) ??
+      this.#otherWhere((id) => learners.includes(id) && isResponsive(id)) ??
       this.#otherWhere(votes) ??
       this.#otherWhere(() => true)
     );

@@ -118,7 +118,7 @@ export class Holds {
    * Responds to a node's request for the holds. A node that has joined or restarted keeps all of
    * its history until it gets this response.
    */
-  answer(nodeId: NodeId): void {
+  handleHoldRequest(nodeId: NodeId): void {
     this.#told.delete(nodeId);
     this.#tell();
   }

@@ -5,7 +5,7 @@
  * just be lagging.
  */
 import { op } from '../../protocol/command.js';
-import type { CommandAnswer, WholeRead } from '../batches/answers.js';
+import type { DecodedResponse, WholeRead } from '../batches/answers.js';
 import type { Batcher } from '../batches/batcher.js';
 import type { Requests } from '../batches/requests.js';
 
@@ -18,7 +18,7 @@ export interface CheckParts {
 export interface RevisionRequest {
   readonly isWanted: () => boolean;
   /** Called with a revision that is at least that of every change made before the query. */
-  readonly onAnswer: (present: number) => void;
+  readonly onResponse: (present: number) => void;
 }
 
 const againMs = 250;
@@ -33,9 +33,9 @@ const againMs = 250;
 export function askForRevision(parts: CheckParts, question: RevisionRequest): void {
   const { writes, reads, requests } = parts;
   const { clock } = requests;
-  const ask = async (send: () => Promise<CommandAnswer | WholeRead>): Promise<void> => {
+  const ask = async (send: () => Promise<DecodedResponse | WholeRead>): Promise<void> => {
     try {
-      question.onAnswer((await send()).revision);
+      question.onResponse((await send()).revision);
     } catch {
       if (question.isWanted()) clock.setTimer(againMs, read, { keepsAlive: false });
     }
@@ -44,5 +44,5 @@ export function askForRevision(parts: CheckParts, question: RevisionRequest): vo
     if (question.isWanted())
       void ask(() => reads.addWhole<WholeRead>(reads.ownOptions, () => true));
   };
-  void ask(() => writes.add<CommandAnswer>(writes.ownOptions, op.check, ''));
+  void ask(() => writes.add<DecodedResponse>(writes.ownOptions, op.check, ''));
 }

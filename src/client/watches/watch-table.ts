@@ -264,10 +264,10 @@ export class WatchTable implements WatchOwner, LinkOwner {
     const { leaderId } = this.#parts.routing;
     const leader = leaderId === undefined ? undefined : this.#links.get(leaderId);
     const all = [leader, old, ...this.#links.values()].filter((one) => one !== undefined);
-    const answering = all.filter(({ isSilent }) => !isSilent);
+    const responsive = all.filter(({ isSilent }) => !isSilent);
     const hasOld = this.#watches.size > this.#new.size;
-    const trusted = hasOld ? answering.find(({ id }) => id <= this.#lastTrustedId) : undefined;
-    const link = trusted ?? answering[0] ?? old ?? all[0];
+    const trusted = hasOld ? responsive.find(({ id }) => id <= this.#lastTrustedId) : undefined;
+    const link = trusted ?? responsive[0] ?? old ?? all[0];
     // Only a report can make the leader's link trusted, and a partitioned serving node has no
     // reason to send one, so request it.
     if (link === old && link !== leader && leader?.isSilent === false) link?.askForReport();

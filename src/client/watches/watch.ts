@@ -90,7 +90,7 @@ export class ClientWatch implements Disposable {
   next(): Promise<Result> {
     return new Promise((resolve, reject) => {
       const call = { resolve, reject };
-      if (this.backlog.hasRevision || this.#isOver) this.#answer(call);
+      if (this.backlog.hasRevision || this.#isOver) this.#settleNext(call);
       else if (this.#calls.push(call) === 1) this.#owner.countWaiting(1);
     });
   }
@@ -100,7 +100,7 @@ export class ClientWatch implements Disposable {
     while (this.#calls.length > 0 && (this.backlog.hasRevision || this.#isOver)) {
       const call = this.#calls.shift() as Call;
       if (this.#calls.length === 0) this.#owner.countWaiting(-1);
-      this.#answer(call);
+      this.#settleNext(call);
     }
     if (this.#isDropped && this.#calls.length === 0) this.close();
   }
@@ -154,7 +154,7 @@ export class ClientWatch implements Disposable {
     this.#owner.forget(this);
   }
 
-  #answer({ resolve, reject }: Call): void {
+  #settleNext({ resolve, reject }: Call): void {
     if (this.backlog.hasRevision) {
       try {
         resolve({ done: false, value: this.backlog.take(this.#codec) });

@@ -158,7 +158,7 @@ export class ClientWatches implements Background {
   #checkStart(watch: ClientWatch, since: number): void {
     askForRevision(this.#parts, {
       isWanted: () => !watch.isOver,
-      onAnswer: (present) => {
+      onResponse: (present) => {
         if (since > present && !watch.isOver) watch.abort(notYet(since, present, 'since'));
       },
     });
@@ -179,7 +179,7 @@ export class ClientWatches implements Background {
         this.#isCheckingStore = this.#watches.size > 0;
         return this.#isCheckingStore;
       },
-      onAnswer: (present) => {
+      onResponse: (present) => {
         this.#isCheckingStore = false;
         if (present >= known) return;
         requests.newestRevision = present;
@@ -209,7 +209,7 @@ export class ClientWatches implements Background {
   }
 
   receive(nodeId: NodeId, frame: Frame): void {
-    if (frame.kind === clientFrame.hold) this.holds.answer(nodeId);
+    if (frame.kind === clientFrame.hold) this.holds.handleHoldRequest(nodeId);
     else this.#tables.get(topicOf(frame) === 0 ? undefined : nodeId)?.receive(nodeId, frame);
   }
 

@@ -8,7 +8,7 @@
 import type { Codec } from '../../api/codec.js';
 import type { WriteResult } from '../../api/store.js';
 import type { OnceUse } from '../../api/writes/once.js';
-import type { AnswerReader } from '../../protocol/answer.js';
+import type { ResponseReader } from '../../protocol/answer.js';
 import type { BatchWriter } from '../../protocol/batch-writer.js';
 import { bufferOf } from '../../protocol/bytes.js';
 import { op } from '../../protocol/command.js';
@@ -21,13 +21,13 @@ import {
 } from '../../protocol/once-record.js';
 import { outcome } from '../../protocol/outcome.js';
 import type { Value } from '../../protocol/value.js';
-import { CommandAnswer } from '../batches/answers.js';
-import type { Answer, CommitCallState } from '../batches/batch.js';
+import { DecodedResponse } from '../batches/answers.js';
+import type { CommandResponse, CommitCallState } from '../batches/batch.js';
 import type { CommitToSend } from '../batches/batcher.js';
 import type { ClientCore } from '../core.js';
 
 /**
- * Builds the commit to pass to `Batcher.addCommit`. The call resolves to the `Answer` of the first
+ * Builds the commit to pass to `Batcher.addCommit`. The call resolves to the `CommandResponse` of the first
  * command that was submitted with this key.
  */
 export function keyedCommand(
@@ -68,9 +68,9 @@ class SentCommand implements CommitCallState {
     this.#codec = codec;
   }
 
-  successAt(reader: AnswerReader, revision: number): Answer & WriteResult {
+  successAt(reader: ResponseReader, revision: number): CommandResponse & WriteResult {
     reader.next();
-    const { index, outcome: code, bytes } = new CommandAnswer(reader, revision);
+    const { index, outcome: code, bytes } = new DecodedResponse(reader, revision);
     reader.next();
     return { succeeded: true, revision, index, outcome: code, bytes };
   }
@@ -79,8 +79,8 @@ class SentCommand implements CommitCallState {
    * Handles a duplicate submission, or a command that made the state machine throw. All other
    * failures are generic errors, which are handled before this is called.
    */
-  resultOf(answers: readonly Answer[]): Answer & WriteResult {
-    const [whole, command, once] = answers as [Answer, Answer, Answer];
+  resultOf(answers: readonly CommandResponse[]): CommandResponse & WriteResult {
+    const [whole, command, once] = answers as [CommandResponse, CommandResponse, CommandResponse];
     if (whole.outcome === outcome.recorded) return { ...command, succeeded: false };
     const record = recordIn(this.#codec.decode(once.bytes));
     const [index, code, bytes] = this.#use.resultIn(record) as RecordedCommand;

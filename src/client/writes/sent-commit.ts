@@ -15,10 +15,10 @@ import { movedValue, moveIn } from '../../api/writes/move.js';
 import type { OnceUse } from '../../api/writes/once.js';
 import { isDeletion, type Outcome, type WriteMethod } from '../../api/writes/write.js';
 import { orNothing, type RaftError } from '../../base/errors.js';
-import type { AnswerReader } from '../../protocol/answer.js';
+import type { ResponseReader } from '../../protocol/answer.js';
 import { numberAt } from '../../protocol/number.js';
 import { outcome } from '../../protocol/outcome.js';
-import { type CommandAnswer, entriesOf, entryThere } from '../batches/answers.js';
+import { type DecodedResponse, entriesOf, entryThere } from '../batches/answers.js';
 import type { CommitCallState } from '../batches/batch.js';
 
 type Refusal = () => RaftError;
@@ -56,7 +56,7 @@ export class SentCommit implements CommitCallState {
     }
   }
 
-  successAt(reader: AnswerReader, revision: number): Outcome {
+  successAt(reader: ResponseReader, revision: number): Outcome {
     const method = this.#method;
     const index = this.#use ? revision : reader.index;
     let total = 0;
@@ -75,11 +75,11 @@ export class SentCommit implements CommitCallState {
     return { succeeded: true, revision, index };
   }
 
-  resultOf(answers: readonly CommandAnswer[]): Outcome {
-    const whole = answers[0] as CommandAnswer;
+  resultOf(responses: readonly DecodedResponse[]): Outcome {
+    const whole = responses[0] as DecodedResponse;
     const { outcome: code, revision } = whole;
     const index = this.#use ? revision : whole.index;
-    const parts = this.commands === 1 ? answers : answers.slice(1);
+    const parts = this.commands === 1 ? responses : responses.slice(1);
     const method = this.#method;
     // A delete of a single key reports `absent` if the key does not exist, which counts as success.
     if (
@@ -87,14 +87,14 @@ export class SentCommit implements CommitCallState {
       code === outcome.done ||
       (code === outcome.absent && method === 'delete')
     ) {
-      if (this.hasMove) return this.#moved(whole, parts.at(-1) as CommandAnswer);
+      if (this.hasMove) return this.#moved(whole, parts.at(-1) as DecodedResponse);
       // The commit succeeded without changing anything.
       if (isDeletion(method)) return { succeeded: true, revision, index, deleted: 0 };
       return { succeeded: true, revision, index };
     }
     if (code === outcome.repeated && this.#use) {
       return this.#use.repeatOf(
-        entryThere(parts.at(-1) as CommandAnswer, this.#codec) as StoreEntry,
+        entryThere(parts.at(-1) as DecodedResponse, this.#codec) as StoreEntry,
       );
     }
     if (code === outcome.notNumber || code === outcome.leaseEnded) {
@@ -103,7 +103,7 @@ export class SentCommit implements CommitCallState {
       if (refusal) throw refusal();
     }
     if (code === outcome.keyTooLong) {
-      throw keyTooLong((parts.at(-1) as CommandAnswer).bytes.readDoubleLE(), this.#keyBytesMax);
+      throw keyTooLong((parts.at(-1) as DecodedResponse).bytes.readDoubleLE(), this.#keyBytesMax);
     }
     const checks = parts.filter((part) => part.outcome === outcome.mismatch);
     // An `atomic` write can have many failed conditions, so its entries are allowed to lack their
@@ -115,7 +115,7 @@ export class SentCommit implements CommitCallState {
     return this.hasMove ? { ...failure, moved: [], hasMore: false } : failure;
   }
 
-  #moved({ revision, index }: CommandAnswer, { bytes }: CommandAnswer): Outcome {
+  #moved({ revision, index }: DecodedResponse, { bytes }: DecodedResponse): Outcome {
     const moved = movedIn(bytes, this.#codec);
     return { succeeded: true, revision, index, moved, hasMore: bytes.readDoubleLE() === 1 };
   }

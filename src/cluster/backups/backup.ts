@@ -18,7 +18,7 @@ import { limitClock, sleep } from '../../base/time/clock.js';
 import { timedOut, type WaitOptions, waitOptions } from '../../base/time/waiting.js';
 import type { Client } from '../../client/client.js';
 import type { NodeId } from '../../raft/index.js';
-import type { NodeAnswer, NodeCall, NodeCalls } from '../../replica/node/node-calls.js';
+import type { NodeCall, NodeCallResult, NodeCalls } from '../../replica/node/node-calls.js';
 import type { Assembly } from '../assembly.js';
 import { checkBackupPath } from './backup-path.js';
 import { type ExportedSnapshot, writeExport } from './export-file.js';
@@ -108,7 +108,7 @@ async function exportAt(
 ): Promise<ExportedSnapshot> {
   const child = supervisor.child(nodeId);
   const call = <Name extends keyof NodeCalls>([name, ...args]: NodeCall<Name>) =>
-    child.call(name, args, { signal }) as Promise<NodeAnswer<Name>>;
+    child.call(name, args, { signal }) as Promise<NodeCallResult<Name>>;
   exportsCount += 1;
   const id = `program ${exportsCount}`;
   try {

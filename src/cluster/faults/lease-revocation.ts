@@ -17,7 +17,7 @@ type Parts = Pick<LeaderWaitParts, 'assembly' | 'observer'>;
 
 const askEveryMs = 2;
 /** The timeout for one query. A leader that takes longer may be paused or deposed. */
-const answerMsMax = 500;
+const responseMsMax = 500;
 const clientOption = text('a client, or its id');
 
 export async function endLeases(parts: Parts, who: unknown, options: WaitOptions): Promise<void> {
@@ -66,7 +66,7 @@ async function haveEnded(
   if (leader.lastApplied < logEnd) return false;
   try {
     const child = assembly.supervisor.child(leader.id);
-    return (await child.call('hasLeases', question, { timeoutMs: answerMsMax })) === false;
+    return (await child.call('hasLeases', question, { timeoutMs: responseMsMax })) === false;
   } catch (error) {
     if (isRaftError(error, 'RAFT_NODE_DOWN') || isRaftError(error, 'RAFT_TIMEOUT')) return false;
     throw error;

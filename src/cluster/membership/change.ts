@@ -175,18 +175,18 @@ export class RunningChange {
     steps: readonly MemberChange[],
     signal: AbortSignal,
   ): Promise<void> {
-    const answer = await this.#line.propose(view, steps, signal);
-    if (answer === undefined || answer.accepted) return;
+    const response = await this.#line.propose(view, steps, signal);
+    if (response === undefined || response.accepted) return;
     this.isInDoubt = false;
-    if (answer.reason === 'too-long') {
+    if (response.reason === 'too-long') {
       throw invalidOption(
         'name',
         'makes the list of members longer than an entry',
         'a shorter one',
       );
     }
-    if (!passing.includes(answer.reason)) {
-      const message = `${view.leaderId} has refused a change of members: ${answer.reason}`;
+    if (!passing.includes(response.reason)) {
+      const message = `${view.leaderId} has refused a change of members: ${response.reason}`;
       throw new RaftError('RAFT_BROKEN_INVARIANT', message);
     }
     await this.#line.pause(retryMs, signal);

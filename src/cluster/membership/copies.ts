@@ -53,8 +53,8 @@ export class CopyCheck {
         .map(({ id }) => id)
         .filter((id) => ids.includes(id) && !this.#found.has(id));
       if (this.awaited.length === 0) return;
-      const answers = this.awaited.map((id) => this.#asking.get(id) ?? this.#ask(id, signal));
-      await sleep(host.clock, lookMs, { signal, until: Promise.all(answers) });
+      const responses = this.awaited.map((id) => this.#asking.get(id) ?? this.#ask(id, signal));
+      await sleep(host.clock, lookMs, { signal, until: Promise.all(responses) });
     }
   }
 

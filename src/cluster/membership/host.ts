@@ -10,7 +10,7 @@
 import type { Clock } from '../../base/time/clock.js';
 import type { Selector } from '../../network/selector.js';
 import type { NodeId } from '../../raft/index.js';
-import type { NodeAnswer, NodeCall } from '../../replica/node/node-calls.js';
+import type { NodeCall, NodeCallResult } from '../../replica/node/node-calls.js';
 import type { NodeState } from '../../status/status.js';
 import type { MemberList, ReportedMembership } from './member-list.js';
 import type { MembershipRecord } from './membership-record.js';
@@ -85,7 +85,7 @@ export interface ChangeHost {
     id: NodeId,
     call: NodeCall<Name>,
     limit: CallLimit,
-  ): Promise<NodeAnswer<Name>>;
+  ): Promise<NodeCallResult<Name>>;
   /**
    * Records a leader's configuration in `list`, after processing all earlier reports from the
    * nodes.

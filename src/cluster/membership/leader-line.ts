@@ -17,14 +17,14 @@ import { isRaftError } from '../../base/errors.js';
 import { ExponentialBackoff } from '../../base/time/backoff.js';
 import { sleep } from '../../base/time/clock.js';
 import type { MemberChange, NodeId } from '../../raft/index.js';
-import type { ChangeAnswer, LeaderView } from '../../replica/membership/leader-changes.js';
+import type { ChangeResult, LeaderView } from '../../replica/membership/leader-changes.js';
 import type { CallLimit, ChangeHost } from './host.js';
 import { electable } from './majority.js';
 
 /** The backoff between polls. It starts short, because most steps take only a few ms. */
 const pauseMs = { min: 1, max: 25 } as const;
 /** The timeout for one call. A leader that takes longer may be paused or deposed. */
-const answerMsMax = 500;
+const responseMsMax = 500;
 
 export class LeaderLine {
   readonly #host: ChangeHost;
@@ -48,7 +48,7 @@ export class LeaderLine {
       const view =
         leaderId === undefined
           ? undefined
-          : await answerTo(this.#host.call(leaderId, ['leaderView'], limitOf(signal)), signal);
+          : await responseTo(this.#host.call(leaderId, ['leaderView'], limitOf(signal)), signal);
       if (view !== undefined && view.term >= this.#term) {
         this.#term = view.term;
         this.#host.noteConfiguration(view);
@@ -76,9 +76,9 @@ export class LeaderLine {
     { leaderId, term, index }: LeaderView,
     steps: readonly MemberChange[],
     signal: AbortSignal,
-  ): Promise<ChangeAnswer | undefined> {
+  ): Promise<ChangeResult | undefined> {
     const call = ['proposeChange', steps, { term, expectedIndex: index }] as const;
-    return await answerTo(this.#host.call(leaderId, call, limitOf(signal)), signal);
+    return await responseTo(this.#host.call(leaderId, call, limitOf(signal)), signal);
   }
 
   /** Returns the last index that a node has applied. */
@@ -96,14 +96,14 @@ export class LeaderLine {
 
 function limitOf(signal: AbortSignal): CallLimit {
   signal.throwIfAborted();
-  return { timeoutMs: answerMsMax, signal };
+  return { timeoutMs: responseMsMax, signal };
 }
 
 /** Awaits a call to a node, and returns `undefined` if the node is unavailable. */
-async function answerTo<Answer>(
-  call: Promise<Answer>,
+async function responseTo<Result>(
+  call: Promise<Result>,
   signal: AbortSignal,
-): Promise<Answer | undefined> {
+): Promise<Result | undefined> {
   try {
     return await call;
   } catch (error) {

@@ -59,10 +59,10 @@ export class OperatorSessions {
    * application.
    */
   receive({ message, answer, fail }: Delivered): void {
-    this.#answer(message as MessageTo<OperatorHandlers>).then(answer, fail);
+    this.#handle(message as MessageTo<OperatorHandlers>).then(answer, fail);
   }
 
-  async #answer(message: MessageTo<OperatorHandlers>): Promise<unknown> {
+  async #handle(message: MessageTo<OperatorHandlers>): Promise<unknown> {
     if (message.kind === 'operator-leave') return this.#end(message.id);
     if (message.kind === 'operator-metrics') return await this.#observer.metrics();
     if (message.kind === 'operator-change') {

@@ -142,9 +142,9 @@ export class Connection {
         const { before } = this.restores;
         isSent = true;
         write?.sent();
-        const answer = await member.call(method, request, { timeoutMs, signal });
-        this.#observe(before, method, request, answer);
-        return answer;
+        const response = await member.call(method, request, { timeoutMs, signal });
+        this.#observe(before, method, request, response);
+        return response;
       } catch (failure) {
         this.#checkOpen(method, call);
         const { effect, isFinal, error } = member.explain(failure);
@@ -163,7 +163,7 @@ export class Connection {
   /**
    * Retries an idempotent request through timeouts, until it gets a response or the signal aborts.
    */
-  async callUntilAnswered<Method extends MethodName>(
+  async callUntilResponse<Method extends MethodName>(
     method: Method,
     request: RequestOf<Method>,
     call: Pick<CheckedCall, 'node'> & { readonly signal: AbortSignal },
@@ -231,14 +231,19 @@ export class Connection {
   }
 
   /** Records the revision, key version and Raft term that a response reveals. */
-  #observe(before: Before, method: MethodName, request: object, answer: Answer): void {
-    const { header } = answer;
+  #observe(
+    before: Before,
+    method: MethodName,
+    request: object,
+    response: ResponseWithHeader,
+  ): void {
+    const { header } = response;
     if (header === undefined) return;
     const { timeline } = before;
     const { serializable } = request as Given<'RangeRequest'>;
     if (keyMethods.has(method) && !serializable) this.restores.compare(before, header);
     timeline.see(header.revision);
-    const version = versionIn(method, request, answer);
+    const version = versionIn(method, request, response);
     if (version) this.restores.remember(timeline, version);
     if (timeline !== this.restores.timeline) this.#raftTerm = 0;
     if (header.raftTerm <= this.#raftTerm) return;
@@ -330,6 +335,6 @@ export class Connection {
   }
 }
 
-interface Answer {
+interface ResponseWithHeader {
   readonly header: Received<'Header'> | undefined;
 }

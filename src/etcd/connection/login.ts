@@ -6,7 +6,7 @@
  * requests to the others.
  */
 import type { Metadata } from '@grpc/grpc-js';
-import { answerIn } from '../failure.js';
+import { etcdErrorIn } from '../failure.js';
 import type { ResolvedEtcdOptions } from '../options.js';
 import type { RequestOf, ResponseOf } from '../protobuf/messages.js';
 
@@ -80,7 +80,7 @@ export class Login {
       metadata.set('token', (await this.#authenticate(this.#user ?? {}, this.#anonymous)).token);
     } catch (failure) {
       // If authentication is disabled, no token is needed.
-      if (answerIn(failure) !== 'authOff') throw failure;
+      if (etcdErrorIn(failure) !== 'authOff') throw failure;
     }
     this.#metadata = metadata;
     this.#isNeeded = false;

@@ -13,7 +13,7 @@ import { CallDeadline } from '../../base/time/call-deadline.js';
 import type { Clock } from '../../base/time/clock.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import type { EtcdEnvironment } from '../environment.js';
-import { answerIn, type FailureMeaning, meaningOf } from '../failure.js';
+import { etcdErrorIn, type FailureMeaning, meaningOf } from '../failure.js';
 import type { ResolvedEtcdOptions } from '../options.js';
 import {
   type Given,
@@ -121,7 +121,7 @@ export class EtcdMember {
     const meaning = meaningOf({ address: this.address, proxyNote }, failure);
     // Authentication was enabled after the login. The next attempt will log in again and have a
     // token.
-    const willLogIn = answerIn(failure) === 'noUser' && this.login.hasUser;
+    const willLogIn = etcdErrorIn(failure) === 'noUser' && this.login.hasUser;
     return willLogIn ? { ...meaning, isFinal: false } : meaning;
   }
 
@@ -165,20 +165,20 @@ export class EtcdMember {
     const options = { path, metadata, timeoutMs };
     const client = method === 'range' ? this.#clientFor(request as object) : this.#client;
     const received = await new Promise<Buffer>((resolve, reject) => {
-      const ended: Ended = (failure, answer) => {
+      const ended: Ended = (failure, response) => {
         this.#calls.delete(call);
         listener?.[Symbol.dispose]();
         // Drop the page connection after a transient failure: a load balancer may have routed it to
         // a different member than the main connection.
         if (
-          !answer &&
+          !response &&
           client === this.#pages &&
           !signal?.aborted &&
           !this.explain(failure).isFinal
         ) {
           this.#closePages();
         }
-        if (answer) resolve(answer);
+        if (response) resolve(response);
         else reject(this.#failed(failure, metadata, bytes));
       };
       const call = leases
@@ -187,13 +187,13 @@ export class EtcdMember {
       this.#calls.add(call);
       const listener = signal && onAbort(signal, () => call.cancel());
     });
-    const answer = decode(responseName, received) as ResponseOf<Method>;
+    const response = decode(responseName, received) as ResponseOf<Method>;
     // An empty message would otherwise decode as a transaction whose comparisons failed.
-    if (keyMethods.has(method) && answer.header === undefined) {
+    if (keyMethods.has(method) && response.header === undefined) {
       throw new Error('the answer is not from etcd: it has no header');
     }
     this.#redials.reset();
-    return answer;
+    return response;
   }
 
   #clientFor(request: Given<'RangeRequest'>): GrpcChannel {
@@ -211,9 +211,9 @@ export class EtcdMember {
   }
 
   #failed(failure: unknown, metadata: Metadata, request: Buffer): unknown {
-    const answer = answerIn(failure);
-    if (answer === 'badToken' || answer === 'noUser') this.login.expire(metadata);
-    if (answer !== undefined) this.#redials.reset();
+    const response = etcdErrorIn(failure);
+    if (response === 'badToken' || response === 'noUser') this.login.expire(metadata);
+    if (response !== undefined) this.#redials.reset();
     return Object.assign(failure ?? new Error('no answer'), { requestBytes: request.length });
   }
 }
@@ -230,15 +230,15 @@ function renew(
 ): { cancel(): void } {
   const leases: Received<'LeaseResponse'>[] = [];
   let isOver = false;
-  const end: Ended = (failure, answer) => {
+  const end: Ended = (failure, response) => {
     if (isOver) return;
     isOver = true;
     stream.end();
-    ended(failure, answer);
+    ended(failure, response);
   };
-  stream.on('data', (answer: Buffer) => {
+  stream.on('data', (response: Buffer) => {
     try {
-      if (leases.push(decode('LeaseResponse', answer)) < requests.length) return;
+      if (leases.push(decode('LeaseResponse', response)) < requests.length) return;
       end(undefined, encode('Renewed', { header: leases[0]?.header, leases }));
     } catch (failure) {
       end(failure);

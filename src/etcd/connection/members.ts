@@ -152,9 +152,9 @@ export class Members {
     this.#lostLeaderAtMs ??= nowMs;
     // If the leader has never responded, its address may not be in the URL, so waiting is
     // pointless.
-    const hasAnswered = this.#all.some(({ id }) => id === follower.leader);
+    const hasResponded = this.#all.some(({ id }) => id === follower.leader);
     const isWorthWaiting = nowMs < this.#lostLeaderAtMs + patienceMs;
-    return hasAnswered && isWorthWaiting ? undefined : follower.member;
+    return hasResponded && isWorthWaiting ? undefined : follower.member;
   }
 
   /** Probes one member. Never rejects. */

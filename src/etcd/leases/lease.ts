@@ -9,7 +9,7 @@ import type { CheckedCall } from '../../api/call-options.js';
 import { leaseEnded } from '../../api/refusal.js';
 import type { Lease, LeaseId } from '../../api/store.js';
 import type { Connection } from '../connection/connection.js';
-import { answerIn } from '../failure.js';
+import { etcdErrorIn } from '../failure.js';
 import { withAttempts } from '../writes/attempts.js';
 import type { Renewable } from './renewals.js';
 
@@ -56,7 +56,7 @@ export async function revokeLease(connection: Connection, id: LeaseId): Promise<
     try {
       await connection.call('leaseRevoke', { id }, call, attempts);
     } catch (error) {
-      if (answerIn(error) !== 'leaseNotFound') throw error;
+      if (etcdErrorIn(error) !== 'leaseNotFound') throw error;
     }
   });
 }

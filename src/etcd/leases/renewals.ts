@@ -124,8 +124,8 @@ export class Renewals {
     const timeoutMs = Math.max(renewalTimeoutMs, firstEndMs - beganMs);
     const call = { timeoutMs, signal: group.controller.signal, node: undefined };
     try {
-      const answer = await this.#send({ leases: leases.map(({ id }) => ({ id })) }, call);
-      const times = new Map(answer.leases.map(({ id, ttl }) => [id, ttl]));
+      const response = await this.#send({ leases: leases.map(({ id }) => ({ id })) }, call);
+      const times = new Map(response.leases.map(({ id, ttl }) => [id, ttl]));
       for (const lease of leases) {
         lease.endMs = beganMs + (times.get(lease.id) ?? 0) * 1_000;
         if (lease.endMs <= beganMs) lease.lose();

@@ -249,5 +249,5 @@ async function seenAt(
 }
 
 function patientRead(connection: Connection, call: WaitingCall): RangeReader {
-  return (request) => connection.callUntilAnswered('range', request, call);
+  return (request) => connection.callUntilResponse('range', request, call);
 }

@@ -12,7 +12,7 @@
  */
 
 import { bufferOf } from '../../protocol/bytes.js';
-import { answerIn } from '../failure.js';
+import { etcdErrorIn } from '../failure.js';
 import { type EtcdSpan, nameOf, spanFrom } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';
 import type { Given, Received } from '../protobuf/messages.js';
@@ -157,7 +157,7 @@ export async function despiteCompaction<T>(scan: () => Promise<T>): Promise<T> {
     try {
       return await scan();
     } catch (error) {
-      if (answerIn(error) !== 'compacted' || restarts === restartsMax) throw error;
+      if (etcdErrorIn(error) !== 'compacted' || restarts === restartsMax) throw error;
     }
   }
 }

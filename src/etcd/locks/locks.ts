@@ -19,7 +19,7 @@ import { sleep } from '../../base/time/clock.js';
 import { Semaphore } from '../../base/time/semaphore.js';
 import type { Connection } from '../connection/connection.js';
 import { createdAt } from '../connection/request.js';
-import { answerIn } from '../failure.js';
+import { etcdErrorIn } from '../failure.js';
 import type { KeySpace } from '../key-space.js';
 import { withAttempts } from '../writes/attempts.js';
 import type { Writer } from '../writes/writer.js';
@@ -154,9 +154,9 @@ export class EtcdLocks {
       success: [{ put: { key, lease: id } }],
       failure: [{ range: { key } }],
     };
-    const answer = await this.#parts.connection.callUntilAnswered('txn', request, call);
-    const found = answer.responses[0]?.range?.kvs[0];
-    return { key, createRevision: found?.createRevision ?? answer.header?.revision ?? 0 };
+    const response = await this.#parts.connection.callUntilResponse('txn', request, call);
+    const found = response.responses[0]?.range?.kvs[0];
+    return { key, createRevision: found?.createRevision ?? response.header?.revision ?? 0 };
   }
 
   async #wait({ name, stem, lease, mine, until }: Entry): Promise<Lock> {
@@ -208,7 +208,7 @@ export class EtcdLocks {
       } catch (error) {
         // A full etcd may reject every transaction. It accepts no new keys either, so an
         // unconditional delete is safe.
-        if (answerIn(error) !== 'full') throw error;
+        if (etcdErrorIn(error) !== 'full') throw error;
         return (await writer.send(deletion, remaining, attempts)).succeeded;
       }
     });

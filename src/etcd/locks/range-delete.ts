@@ -23,12 +23,12 @@ import {
   type EtcdTransaction,
   noValueIsEmpty,
 } from '../connection/request.js';
-import { answerIn } from '../failure.js';
+import { etcdErrorIn } from '../failure.js';
 import { type EtcdSpan, spanFrom } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';
 import type { Given, Received } from '../protobuf/messages.js';
 import { WriteAttempts, withAttempts } from '../writes/attempts.js';
-import type { WriteAnswer } from '../writes/idempotency-keys.js';
+import type { WriteResponse } from '../writes/idempotency-keys.js';
 import type { Writer, Written } from '../writes/writer.js';
 import { despiteCompaction, keyPages, type RangeReader } from './lock-keys.js';
 
@@ -62,7 +62,7 @@ export class RangeDelete {
   async run(span: EtcdSpan): Promise<Deleted> {
     try {
       await this.#inTransactions(span).catch((error) => {
-        if (answerIn(error) !== 'full') throw error;
+        if (etcdErrorIn(error) !== 'full') throw error;
         this.#mayHaveBegun = true;
         return this.#oneByOne(span);
       });
@@ -134,8 +134,8 @@ export class RangeDelete {
         limits,
       );
       const { responses } = await this.#send(span, { compare: [], success, failure: [] });
-      const answers = responses?.flatMap(({ txn }) => txn?.responses ?? []) ?? [];
-      left.push(...some.filter((_, at) => deletesIn(answers.slice(at, at + 1)).length === 0));
+      const results = responses?.flatMap(({ txn }) => txn?.responses ?? []) ?? [];
+      left.push(...some.filter((_, at) => deletesIn(results.slice(at, at + 1)).length === 0));
     }
     return left[0] && { key: left[0].key, rangeEnd: (left.at(-1) as EtcdSpan).rangeEnd };
   }
@@ -150,17 +150,17 @@ export class RangeDelete {
     }
   }
 
-  async #send(span: EtcdSpan, transaction: EtcdTransaction): Promise<WriteAnswer> {
+  async #send(span: EtcdSpan, transaction: EtcdTransaction): Promise<WriteResponse> {
     return await withAttempts(async (attempts) => {
-      const answer = await this.#writer.send(transaction, this.#remaining, attempts);
-      const { succeeded, revision, responses } = answer;
+      const response = await this.#writer.send(transaction, this.#remaining, attempts);
+      const { succeeded, revision, responses } = response;
       if (succeeded || this.#deleted === 0) this.#revision = revision;
-      if (!succeeded) return answer;
+      if (!succeeded) return response;
       this.#deleted += responses
         ? deletesIn(responses).reduce((sum, { deleted }) => sum + deleted, 0)
         : (await this.#countAt(span, revision - 1)) - (await this.#countAt(span, revision));
       this.#mayHaveBegun = true;
-      return answer;
+      return response;
     });
   }
 

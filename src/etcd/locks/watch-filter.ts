@@ -10,7 +10,7 @@
  */
 
 import { Semaphore } from '../../base/time/semaphore.js';
-import { answerIn } from '../failure.js';
+import { etcdErrorIn } from '../failure.js';
 import { nameOf, spanFrom } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';
 import type { Received } from '../protobuf/messages.js';
@@ -88,7 +88,7 @@ async function locksBefore(
   } catch (error) {
     // After a compaction there is no way to tell. Reporting an extra delete does less harm than
     // missing one.
-    if (answerIn(error) === 'compacted') return [];
+    if (etcdErrorIn(error) === 'compacted') return [];
     throw error;
   }
 }

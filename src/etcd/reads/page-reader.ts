@@ -11,7 +11,7 @@ import { codecs } from '../../api/codec.js';
 import type { Page, PageQuery } from '../../api/operation.js';
 import type { Connection } from '../connection/connection.js';
 import { entryOf, keyOf, type Reading } from '../entry.js';
-import { answerIn } from '../failure.js';
+import { etcdErrorIn } from '../failure.js';
 import { despiteCompaction, type RangeReader } from '../locks/lock-keys.js';
 import { countWithoutLocks, type PageRequest, pageWithoutLocks } from '../locks/range-filter.js';
 import type { Received } from '../protobuf/messages.js';
@@ -44,7 +44,7 @@ export class PageReader {
     return this.#read(query, call).catch((error) => {
       // Behind a load balancer, the revision may come from a member that is further ahead than this
       // one. A linearizable read waits for it.
-      if (answerIn(error) !== 'future') throw error;
+      if (etcdErrorIn(error) !== 'future') throw error;
       return this.#read(query, { ...call, consistency: 'linearizable' });
     });
   }

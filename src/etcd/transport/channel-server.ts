@@ -84,8 +84,8 @@ class ChannelServer {
       this.#requests.set(id, stream);
       return;
     }
-    const call = channel.call(request, bufferOf(bytes), (error, answer) => {
-      if (answer) data(answer);
+    const call = channel.call(request, bufferOf(bytes), (error, response) => {
+      if (response) data(response);
       over(error);
     });
     this.#requests.set(id, call);

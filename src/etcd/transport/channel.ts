@@ -8,7 +8,7 @@ import { wallClockMs } from '../../base/time/clock.js';
 import { asIs } from './protocol.js';
 
 /** The callback for a finished call. It receives either a failure or the encoded response. */
-export type Ended = (failure: unknown, answer?: Buffer) => void;
+export type Ended = (failure: unknown, response?: Buffer) => void;
 
 export interface GrpcStream {
   on(event: 'data', listener: (bytes: Buffer) => void): unknown;

@@ -52,11 +52,11 @@ export class SwitchingChannel implements GrpcChannel {
   call(request: GrpcRequest, bytes: Buffer, ended: Ended): { cancel(): void } {
     if (needsThread()) return this.#inThread().call(request, bytes, ended);
     let isOver = false;
-    const end: Ended = (failure, answer) => {
+    const end: Ended = (failure, response) => {
       if (isOver) return;
       isOver = true;
       guard?.[Symbol.dispose]();
-      ended(failure, answer);
+      ended(failure, response);
     };
     const call = this.#local.call(request, bytes, end);
     const guard = guardOf(request, end);

@@ -95,7 +95,7 @@ export class ThreadChannel implements GrpcChannel {
 
   call(request: GrpcRequest, bytes: Buffer, ended: Ended): { cancel(): void } {
     const stream = this.#begin(request, bytes);
-    stream.on('data', (answer) => ended(undefined, answer));
+    stream.on('data', (response) => ended(undefined, response));
     stream.on('error', ended);
     return stream;
   }

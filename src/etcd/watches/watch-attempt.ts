@@ -5,7 +5,7 @@
  */
 import { onAbort } from '../../base/time/on-abort.js';
 import type { EtcdMember } from '../connection/member.js';
-import { answerIn } from '../failure.js';
+import { etcdErrorIn } from '../failure.js';
 import type { Given, Received } from '../protobuf/messages.js';
 
 export interface WatchAttempts {
@@ -47,8 +47,8 @@ export async function* responsesOf(
       yield response;
     }
   } catch (failure) {
-    const answer = answerIn(failure);
-    if (answer !== 'denied' && answer !== 'badToken' && answer !== 'noUser') throw failure;
+    const errorName = etcdErrorIn(failure);
+    if (errorName !== 'denied' && errorName !== 'badToken' && errorName !== 'noUser') throw failure;
     member.login.expire(metadata);
     // etcd 3.4 reports an expired token as a missing permission, so log in again, but only once.
     if (attempts.wasDenied) throw failure;

@@ -49,10 +49,10 @@ export interface WatchView {
 const batchRevisions = 1_000;
 /**
  * A read is taken to show etcd's revision at the time of the `watch` call only if it is sent within
- * `leavingMsMax` and its response arrives within `answerMsMax`.
+ * `leavingMsMax` and its response arrives within `responseMsMax`.
  */
 const leavingMsMax = 15;
-const answerMsMax = 100;
+const responseMsMax = 100;
 
 export class Watch implements AsyncIterableIterator<RevisionChanges> {
   readonly #connection: Connection;
@@ -243,7 +243,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
 
   readonly #readRange: RangeReader = (request) => {
     const call = { node: this.#node, signal: this.#controller.signal };
-    return this.#connection.callUntilAnswered('range', request, call);
+    return this.#connection.callUntilResponse('range', request, call);
   };
 
   *#revisionsOf(events: readonly Event[], hidden?: ReadonlySet<Event>): Generator<RevisionChanges> {
@@ -281,7 +281,7 @@ async function revisionNow({ clock, restores }: Connection): Promise<number> {
   await sleep(clock, 1);
   if (clock.nowMs() > startMs + leavingMsMax) return 0;
   const revision = (await checking) ?? 0;
-  return clock.nowMs() > startMs + answerMsMax ? 0 : revision;
+  return clock.nowMs() > startMs + responseMsMax ? 0 : revision;
 }
 
 /** Returns the oldest revision that can still be read. Call it only if etcd has been compacted. */

@@ -15,7 +15,7 @@ import { failureOf } from '../../api/write-outcome.js';
 import { RaftError, type Settled } from '../../base/errors.js';
 import type { Connection } from '../connection/connection.js';
 import { revisionIs } from '../connection/request.js';
-import { answerIn } from '../failure.js';
+import { etcdErrorIn } from '../failure.js';
 import type { EtcdLease } from '../leases/lease.js';
 import type { Received } from '../protobuf/messages.js';
 import type { WriteAttempts } from './attempts.js';
@@ -68,7 +68,7 @@ export class IdempotencyKeyUse {
   settle(call: CheckedCall = settleCall): Promise<Settled> {
     this.#settling ??= this.#findOut(this.#connection.remainderOf(call)).catch((error) => {
       this.#settling = undefined;
-      const reason = answerIn(error) === 'leaseNotFound' ? forgotten(error) : error;
+      const reason = etcdErrorIn(error) === 'leaseNotFound' ? forgotten(error) : error;
       throw failureOf(reason, 'unknown', () => this.settle());
     });
     return this.#settling;

@@ -17,7 +17,7 @@ import type { CheckedCall } from '../../api/call-options.js';
 import { sleep } from '../../base/time/clock.js';
 import type { Connection } from '../connection/connection.js';
 import { type EtcdTransaction, revisionIs } from '../connection/request.js';
-import { answerIn } from '../failure.js';
+import { etcdErrorIn } from '../failure.js';
 import type { KeySpace } from '../key-space.js';
 import { EtcdLease, grantLease } from '../leases/lease.js';
 import type { Received } from '../protobuf/messages.js';
@@ -40,7 +40,7 @@ const patientTtlMs = 86_400_000;
  * The response to a write. If the original response was lost, `responses` is undefined and only the
  * revision is known.
  */
-export interface WriteAnswer {
+export interface WriteResponse {
   readonly succeeded: boolean;
   readonly revision: number;
   readonly responses: readonly Partial<Received<'ResponseOp'>>[] | undefined;
@@ -66,12 +66,12 @@ export class IdempotencyKeys {
     transaction: EtcdTransaction,
     remaining: () => CheckedCall,
     attempts: WriteAttempts,
-  ): Promise<WriteAnswer> {
+  ): Promise<WriteResponse> {
     attempts.isRepeatable = true;
     for (;;) {
       const idempotencyKey = await this.#take(remaining());
-      const answer = await this.#writeWith(idempotencyKey, transaction, remaining, attempts);
-      if (answer) return answer;
+      const response = await this.#writeWith(idempotencyKey, transaction, remaining, attempts);
+      if (response) return response;
     }
   }
 
@@ -131,7 +131,7 @@ export class IdempotencyKeys {
     { compare, success, failure }: EtcdTransaction,
     remaining: () => CheckedCall,
     attempts: WriteAttempts,
-  ): Promise<WriteAnswer | undefined> {
+  ): Promise<WriteResponse | undefined> {
     const { key, session } = idempotencyKey;
     const request = {
       compare: [revisionIs(key, idempotencyKey.revision), ...compare],
@@ -140,13 +140,13 @@ export class IdempotencyKeys {
     };
     const use = new IdempotencyKeyUse(this.#connection, idempotencyKey, attempts);
     attempts.settle = () => use.settle();
-    let answer: Received<'TxnResponse'>;
+    let response: Received<'TxnResponse'>;
     try {
-      answer = await this.#connection.call('txn', request, remaining(), attempts);
+      response = await this.#connection.call('txn', request, remaining(), attempts);
     } catch (error) {
       if (attempts.isInDoubt) {
         const goesOn = this.#connection.retry || attempts.outlastsLeases;
-        if (!goesOn || answerIn(error) !== 'leaseNotFound') throw error;
+        if (!goesOn || etcdErrorIn(error) !== 'leaseNotFound') throw error;
         // The lease of one of the written keys expired while the write was being retried.
         const { revision } = await use.settle(remaining());
         if (revision) return { succeeded: true, revision, responses: undefined };
@@ -154,13 +154,13 @@ export class IdempotencyKeys {
         throw error;
       }
       use.free(idempotencyKey.revision);
-      if (answerIn(error) !== 'leaseNotFound' || (await use.isAlive(remaining()))) throw error;
+      if (etcdErrorIn(error) !== 'leaseNotFound' || (await use.isAlive(remaining()))) throw error;
       // The session's lease is already gone in etcd.
       session.lease.close().catch(() => undefined);
       return undefined;
     }
-    const { succeeded, responses } = answer;
-    const revision = answer.header?.revision ?? 0;
+    const { succeeded, responses } = response;
+    const revision = response.header?.revision ?? 0;
     if (succeeded) {
       use.free(revision);
       return { succeeded, revision, responses };

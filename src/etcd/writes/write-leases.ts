@@ -100,8 +100,8 @@ export class WriteLeases {
     const isEnded = async (id: LeaseId): Promise<boolean> =>
       ids.length === 1 ||
       (await connection.call('leaseTimeToLive', { id }, this.#remaining())).ttl < 0;
-    const answers = await Promise.all(ids.map(isEnded));
-    const ended = ids.filter((_, at) => answers[at]);
+    const areEnded = await Promise.all(ids.map(isEnded));
+    const ended = ids.filter((_, at) => areEnded[at]);
     for (const id of ended) connection.renewals.lose(id);
     for (const [ttlMs, lease] of this.#taken) {
       if (!ended.includes(lease.id)) continue;

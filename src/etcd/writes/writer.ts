@@ -24,14 +24,14 @@ import {
   writesOf,
 } from '../connection/request.js';
 import { foundEntryOf } from '../entry.js';
-import { answerIn } from '../failure.js';
+import { etcdErrorIn } from '../failure.js';
 import { nameOf } from '../key-space.js';
 import { keyOfLock } from '../locks/held-lock.js';
 import { type KeyValue, partsOf, type RangeReader } from '../locks/lock-keys.js';
 import { type WriteAttempts, withAttempts } from './attempts.js';
 import { allows, Conditions, type Found } from './conditions.js';
 import { type CounterParts, Counters } from './counters.js';
-import type { IdempotencyKeys, WriteAnswer } from './idempotency-keys.js';
+import type { IdempotencyKeys, WriteResponse } from './idempotency-keys.js';
 import { checkComparisons, type RangeState, stateOf } from './range-guards.js';
 import { type LeaseParts, WriteLeases } from './write-leases.js';
 
@@ -94,7 +94,7 @@ export class Writer {
       const context = { leases, remaining, known, attempts };
       const write = (): Promise<Written> =>
         this.#write(operations, context).catch(async (error) => {
-          const mayRepeat = answerIn(error) === 'leaseNotFound' && !attempts.isInDoubt;
+          const mayRepeat = etcdErrorIn(error) === 'leaseNotFound' && !attempts.isInDoubt;
           if (mayRepeat && (await leases.replaceEnded())) return await write();
           throw error;
         });
@@ -120,13 +120,13 @@ export class Writer {
     transaction: EtcdTransaction,
     remaining: () => CheckedCall,
     attempts: WriteAttempts,
-  ): Promise<WriteAnswer> {
-    const answer =
+  ): Promise<WriteResponse> {
+    const response =
       (await this.#sendOnce(transaction, remaining, attempts)) ??
       (await this.#sendUnmarked(transaction, remaining(), attempts));
-    if (answer.succeeded) attempts.done(answer.revision);
+    if (response.succeeded) attempts.done(response.revision);
     else attempts.notDone();
-    return answer;
+    return response;
   }
 
   /**
@@ -137,7 +137,7 @@ export class Writer {
     transaction: EtcdTransaction,
     remaining: () => CheckedCall,
     attempts: WriteAttempts,
-  ): Promise<WriteAnswer | undefined> {
+  ): Promise<WriteResponse | undefined> {
     const { idempotencyKeys } = this.#parts;
     const { success } = transaction;
     if (idempotencyKeys === undefined || success.length === 0) return undefined;
@@ -146,7 +146,7 @@ export class Writer {
     } catch (error) {
       // A full etcd accepts no idempotency key, but deletes must still work so that space can be
       // freed.
-      if (answerIn(error) !== 'full' || success.some(({ put }) => put)) throw error;
+      if (etcdErrorIn(error) !== 'full' || success.some(({ put }) => put)) throw error;
       const revision = attempts.isInDoubt ? (await attempts.settle?.())?.revision : undefined;
       if (revision) return { succeeded: true, revision, responses: undefined };
       attempts.notDone();
@@ -160,7 +160,7 @@ export class Writer {
     transaction: EtcdTransaction,
     call: CheckedCall,
     attempts: WriteAttempts,
-  ): Promise<WriteAnswer> {
+  ): Promise<WriteResponse> {
     const { connection } = this.#parts;
     const { compare, success } = transaction;
     // Send a single unconditional write directly, which costs etcd half as much as a transaction.
@@ -176,8 +176,8 @@ export class Writer {
     }
     // A transaction without writes is a read, so it does not count as an attempt.
     const write = success.length === 0 ? undefined : attempts;
-    const { header, ...answer } = await connection.call('txn', transaction, call, write);
-    return { ...answer, revision: header?.revision ?? 0 };
+    const { header, ...response } = await connection.call('txn', transaction, call, write);
+    return { ...response, revision: header?.revision ?? 0 };
   }
 
   /**
@@ -291,7 +291,7 @@ export class Writer {
     call: CheckedCall,
   ): Promise<number> {
     const revision = after - 1;
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       success.map(({ deleteRange }) =>
         deleteRange
           ? this.#parts.connection.call(
@@ -302,7 +302,7 @@ export class Writer {
           : { count: 0 },
       ),
     );
-    return answers.reduce((sum, { count }) => sum + count, 0);
+    return responses.reduce((sum, { count }) => sum + count, 0);
   }
 }
 

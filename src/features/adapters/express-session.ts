@@ -9,7 +9,7 @@ import { Store as BaseStore, type SessionData } from 'express-session';
 import type { Store } from '../../api/store.js';
 import { checkFramework } from './framework-version.js';
 import type { SessionStoreOptions } from './options.js';
-import { answer, Sessions } from './sessions.js';
+import { Sessions, withCallback } from './sessions.js';
 
 export type { SessionStoreOptions };
 
@@ -44,7 +44,7 @@ export class SessionStore extends BaseStore {
     id: string,
     callback?: (error: unknown, session?: SessionData | null) => void,
   ): Promise<SessionData | null> {
-    return answer(callback, this.#sessions.get(id));
+    return withCallback(callback, this.#sessions.get(id));
   }
 
   /**
@@ -55,7 +55,7 @@ export class SessionStore extends BaseStore {
    * a logout.
    */
   set(id: string, session: SessionData, callback?: (error?: unknown) => void): Promise<void> {
-    return answer(callback, this.#sessions.set(id, session));
+    return withCallback(callback, this.#sessions.set(id, session));
   }
 
   /**
@@ -70,7 +70,7 @@ export class SessionStore extends BaseStore {
     session: SessionData,
     callback?: (error?: unknown) => void,
   ): Promise<void> {
-    return answer(callback, this.#sessions.compareAndSet(id, generation, session));
+    return withCallback(callback, this.#sessions.compareAndSet(id, generation, session));
   }
 
   /** Renews the cookie and the TTL of a session. Never changes its data or creates a session. */
@@ -79,29 +79,29 @@ export class SessionStore extends BaseStore {
     session: SessionData,
     callback?: (error?: unknown) => void,
   ): Promise<void> {
-    return answer(callback, this.#sessions.touch(id, session));
+    return withCallback(callback, this.#sessions.touch(id, session));
   }
 
   /** Deletes a session. */
   destroy(id: string, callback?: (error?: unknown) => void): Promise<void> {
-    return answer(callback, this.#sessions.destroy(id));
+    return withCallback(callback, this.#sessions.destroy(id));
   }
 
   /** Lists a consistent snapshot of the sessions in this namespace, each with its `id`. */
   override all(
     callback?: (error: unknown, sessions?: (SessionData & { id: string })[]) => void,
   ): Promise<(SessionData & { id: string })[]> {
-    return answer(callback, this.#sessions.all());
+    return withCallback(callback, this.#sessions.all());
   }
 
   /** Counts the sessions that `all` would list. */
   override length(callback?: (error: unknown, length?: number) => void): Promise<number> {
-    return answer(callback, this.#sessions.length());
+    return withCallback(callback, this.#sessions.length());
   }
 
   /** Deletes all sessions in this namespace. */
   override clear(callback?: (error?: unknown) => void): Promise<void> {
-    return answer(callback, this.#sessions.clear());
+    return withCallback(callback, this.#sessions.clear());
   }
 
   /**

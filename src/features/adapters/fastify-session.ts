@@ -8,7 +8,7 @@
 
 import type { Store } from '../../api/store.js';
 import type { SessionStoreOptions } from './options.js';
-import { answer, Sessions } from './sessions.js';
+import { Sessions, withCallback } from './sessions.js';
 
 export type { SessionStoreOptions };
 
@@ -58,7 +58,7 @@ export class FastifySessionStore<S extends object = any> {
       this.#sessions.noteCopy(origin, session);
       return Object.assign(session, { [originKey]: origin });
     });
-    return answer(callback, read);
+    return withCallback(callback, read);
   }
 
   /**
@@ -68,7 +68,7 @@ export class FastifySessionStore<S extends object = any> {
    * nothing is saved if the session no longer exists.
    */
   set(id: string, session: S, callback?: (error?: unknown) => void): Promise<void> {
-    return answer(callback, this.#sessions.set(id, this.#traced(session)));
+    return withCallback(callback, this.#sessions.set(id, this.#traced(session)));
   }
 
   /**
@@ -81,29 +81,32 @@ export class FastifySessionStore<S extends object = any> {
     session: S,
     callback?: (error?: unknown) => void,
   ): Promise<void> {
-    return answer(callback, this.#sessions.compareAndSet(id, generation, this.#traced(session)));
+    return withCallback(
+      callback,
+      this.#sessions.compareAndSet(id, generation, this.#traced(session)),
+    );
   }
 
   /** Deletes a session. The id to pass is `request.session.sessionStoreId`. */
   destroy(id: string, callback?: (error?: unknown) => void): Promise<void> {
-    return answer(callback, this.#sessions.destroy(id));
+    return withCallback(callback, this.#sessions.destroy(id));
   }
 
   /** Lists a consistent snapshot of the sessions in this namespace, each with its `id`. */
   all(
     callback?: (error: unknown, sessions?: (S & { id: string })[]) => void,
   ): Promise<(S & { id: string })[]> {
-    return answer(callback, this.#sessions.all());
+    return withCallback(callback, this.#sessions.all());
   }
 
   /** Counts the sessions that `all` would list. */
   length(callback?: (error: unknown, length?: number) => void): Promise<number> {
-    return answer(callback, this.#sessions.length());
+    return withCallback(callback, this.#sessions.length());
   }
 
   /** Deletes all sessions in this namespace. */
   clear(callback?: (error?: unknown) => void): Promise<void> {
-    return answer(callback, this.#sessions.clear());
+    return withCallback(callback, this.#sessions.clear());
   }
 
   /** Uses the marker to link Fastify's copy of a session to the version that was read. */

@@ -45,8 +45,8 @@ export class KeyQueues {
 /** Resolves once the outcome of a failed write is known, or the store reports that it cannot be. */
 async function settled(failure: unknown): Promise<void> {
   while (isRaftError(failure)) {
-    const answer: unknown = await failure.settle().catch((reason) => reason);
+    const outcome: unknown = await failure.settle().catch((reason) => reason);
     // Retry only if the query was actually sent and timed out, in which case it has a `timeoutMs`.
-    if (!isRaftError(answer, 'RAFT_TIMEOUT') || answer.details.timeoutMs === undefined) return;
+    if (!isRaftError(outcome, 'RAFT_TIMEOUT') || outcome.details.timeoutMs === undefined) return;
   }
 }

@@ -334,7 +334,7 @@ function isAlive(record: SessionRecord | undefined): record is SessionRecord {
  * Passes the outcome of a promise to an optional Node.js-style callback, and returns the promise.
  * The callback is called only once, even if it throws. An error passed to it counts as handled.
  */
-export function answer<T>(
+export function withCallback<T>(
   callback: ((error: unknown, result?: T) => void) | undefined,
   result: Promise<T>,
 ): Promise<T> {

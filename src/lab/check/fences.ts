@@ -64,8 +64,8 @@ export function findLateWrite(operations: readonly Operation[]): Contradiction |
  * proves that the write's lock was lost.
  */
 function lockEnds(operations: readonly Operation[]): (write: Operation) => Operation | undefined {
-  const answers = operations.filter(({ op, outcome }) => /lock$/.test(op) && outcome === 'ok');
-  const byName = groupBy(answers.sort(byCompletion), ({ key }) => key);
+  const responses = operations.filter(({ op, outcome }) => /lock$/.test(op) && outcome === 'ok');
+  const byName = groupBy(responses.sort(byCompletion), ({ key }) => key);
   return ({ invocation: { fencedBy, onceKey, writeName }, completion }) => {
     // A retry may return the result of an earlier attempt that was fenced by a different lock.
     const mayRepeat = (onceKey ?? writeName) != null && completion?.isRepeat !== false;

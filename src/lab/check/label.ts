@@ -35,12 +35,12 @@ function wordsOf(operation: Operation, key: string): string {
 function callText(operation: Operation, key: string): string {
   const { op, value, expected, outcome, result, error, invocation, completion } = operation;
   const ended = outcome === 'ok' ? '' : ` (${error ?? outcome})`;
-  const answer = outcome === 'ok' ? ` = ${shown(result)}` : ended;
+  const resultText = outcome === 'ok' ? ` = ${shown(result)}` : ended;
   switch (op) {
     case 'get':
-      return `${invocation.peek ? 'peek' : op}${key}${answer}`;
+      return `${invocation.peek ? 'peek' : op}${key}${resultText}`;
     case 'ttl':
-      return `ttl${key}${answer}`;
+      return `ttl${key}${resultText}`;
     case 'expire':
       return `expire${key} in ${invocation.ttlMs} ms${ended}`;
     case 'set':
@@ -50,11 +50,11 @@ function callText(operation: Operation, key: string): string {
     case 'delete':
       return `delete${key}${typeof result === 'boolean' ? ` = ${result}` : ended}`;
     case 'increment':
-      return `increment${key} by ${shown(value)}${result === undefined ? ended : answer}`;
+      return `increment${key} by ${shown(value)}${result === undefined ? ended : resultText}`;
     case 'lock':
       return `lock${key}${outcome === 'ok' ? ` with token ${shown(result)}` : ended}`;
     case 'count':
-      return `count ${shown({ ...invocation.range })}${answer}`;
+      return `count ${shown({ ...invocation.range })}${resultText}`;
     case 'watch':
     case 'entries': {
       const entries = completion?.entries ?? [];

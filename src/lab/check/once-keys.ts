@@ -18,9 +18,9 @@ import {
   byCompletion,
   type Contradiction,
   contradicts,
-  hasAnswer,
   joined,
   type Searched,
+  wasEvaluated,
 } from './repeats.js';
 
 /**
@@ -33,14 +33,14 @@ export function joinKeyed(searched: Searched): Searched {
   for (const calls of byKey(searched.keys())) {
     const tries = calls.filter((call) => !leavesKey(call));
     for (const call of tries) all.delete(call);
-    const answers = tries.filter(hasAnswer).sort(byCompletion);
-    const [answer] = answers;
-    if (answer === undefined) {
+    const responses = tries.filter(wasEvaluated).sort(byCompletion);
+    const [response] = responses;
+    if (response === undefined) {
       const doubts = tries.filter(({ outcome }) => outcome === 'info');
       for (const [first] of groupBy(doubts, writeOf).values()) if (first) all.set(first, first);
     } else {
-      const first = tries.find((call) => mayHaveLed(call, answer)) ?? answer;
-      all.set(joined(first, answers), answer);
+      const first = tries.find((call) => mayHaveLed(call, response)) ?? response;
+      all.set(joined(first, responses), response);
     }
   }
   return all;
@@ -49,9 +49,11 @@ export function joinKeyed(searched: Searched): Searched {
 /** Finds a call whose response breaks the rules for idempotency keys. */
 export function findKeyMisuse(operations: readonly Operation[]): Contradiction | undefined {
   for (const calls of byKey(operations)) {
-    const answers = calls.filter((call) => hasAnswer(call) && !leavesKey(call)).sort(byCompletion);
+    const responses = calls
+      .filter((call) => wasEvaluated(call) && !leavesKey(call))
+      .sort(byCompletion);
     for (const call of calls) {
-      const reason = whyWrong(call, calls, answers);
+      const reason = whyWrong(call, calls, responses);
       if (reason !== undefined) return { call, reason };
     }
   }
@@ -60,22 +62,22 @@ export function findKeyMisuse(operations: readonly Operation[]): Contradiction |
 
 /**
  * Returns why `call` is inconsistent with the other `calls` that share its key, or `undefined`.
- * `answers` are the calls that returned the result of the write that consumed the key, in
+ * `responses` are the calls that returned the result of the write that consumed the key, in
  * completion order.
  */
 function whyWrong(
   call: Operation,
   calls: readonly Operation[],
-  answers: readonly Operation[],
+  responses: readonly Operation[],
 ): string | undefined {
-  const [first] = answers;
+  const [first] = responses;
   const earlier = calls.filter((other) => other !== call && !endsBefore(call, other));
   if (call.error === keyUsed) {
     const users = earlier.filter((other) => writeOf(other) === writeOf(first ?? other));
     const isRight = users.some((other) => writeOf(other) !== writeOf(call) && !leavesKey(other));
     return isRight ? undefined : 'it was refused, but no other write has used its key';
   }
-  if (!hasAnswer(call)) return undefined;
+  if (!wasEvaluated(call)) return undefined;
   if (leavesKey(call)) {
     if (call.completion?.isRepeat) return 'it is called a repeat, but a failed check takes no key';
     return first && endsBefore(first, call) ? `its key was used by ${wordsOf(first)}` : undefined;
@@ -83,15 +85,16 @@ function whyWrong(
   if (first && writeOf(first) !== writeOf(call)) {
     return `its key was used by another write, ${wordsOf(first)}`;
   }
-  const other = answers.find((answer) => contradicts(call, answer));
+  const other = responses.find((response) => contradicts(call, response));
   if (other) return `it repeats ${wordsOf(other)}, and has another answer`;
   if (call.completion?.isRepeat) {
     const isRight = earlier.some((one) => mayHaveLed(one, call));
     return isRight ? undefined : 'it is called a repeat, but no call has done the write';
   }
-  const leader = answers.find((answer) => answer.completion?.isRepeat === false);
+  const leader = responses.find((response) => response.completion?.isRepeat === false);
   if (call.completion?.isRepeat !== false) return undefined;
-  const before = leader === call ? answers.find((answer) => endsBefore(answer, call)) : leader;
+  const before =
+    leader === call ? responses.find((response) => endsBefore(response, call)) : leader;
   return before && `it repeats ${wordsOf(before)}, but is called the first`;
 }
 
@@ -112,12 +115,12 @@ function leavesKey({ op, error }: Operation): boolean {
 }
 
 /**
- * Whether `call` may be the original attempt whose result `answer` reports. A failed call qualifies
- * only if `answer` failed too, since it may have found its condition false.
+ * Whether `call` may be the original attempt whose result `response` reports. A failed call qualifies
+ * only if `response` failed too, since it may have found its condition false.
  */
-function mayHaveLed(call: Operation, answer: Operation): boolean {
-  if (writeOf(call) !== writeOf(answer) || call.completion?.isRepeat) return false;
-  return call.outcome !== 'fail' || answer.outcome === 'fail';
+function mayHaveLed(call: Operation, response: Operation): boolean {
+  if (writeOf(call) !== writeOf(response) || call.completion?.isRepeat) return false;
+  return call.outcome !== 'fail' || response.outcome === 'fail';
 }
 
 function endsBefore({ outcome, completedAt }: Operation, { invokedAt }: Operation): boolean {

@@ -46,12 +46,12 @@ export function joinRepeats(operations: readonly Operation[]): Searched {
       // one settled as not applied: its condition may have been false, and a retry then gets that
       // response.
       const first = calls.find(
-        (call) => call.outcome !== 'fail' || hasAnswer(call) || isDenied(call),
+        (call) => call.outcome !== 'fail' || wasEvaluated(call) || isDenied(call),
       );
       if (operation !== first) return [];
-      const answers = calls.filter(hasAnswer).sort(byCompletion);
-      if (answers.length === 0 && calls.some(isDenied)) return [];
-      return [[joined(first, answers), answers[0] ?? first]];
+      const responses = calls.filter(wasEvaluated).sort(byCompletion);
+      if (responses.length === 0 && calls.some(isDenied)) return [];
+      return [[joined(first, responses), responses[0] ?? first]];
     }),
   );
 }
@@ -59,12 +59,12 @@ export function joinRepeats(operations: readonly Operation[]): Searched {
 /** Finds an attempt whose outcome contradicts the response to another attempt of the same write. */
 export function findWrongRepeat(operations: readonly Operation[]): Contradiction | undefined {
   for (const calls of writesOf(operations).values()) {
-    const answers = calls.filter(hasAnswer).sort(byCompletion);
+    const responses = calls.filter(wasEvaluated).sort(byCompletion);
     for (const call of calls) {
-      const other = answers.find((answer) => contradicts(call, answer));
+      const other = responses.find((response) => contradicts(call, response));
       if (other === undefined) continue;
       const words = `'${fullLabelOf(other)}' ${whereIs(other)}`;
-      const reason = hasAnswer(call)
+      const reason = wasEvaluated(call)
         ? `it is the same named write as ${words}, and has another answer`
         : `settle() says that it is not done, but it is the same named write as ${words}`;
       return { call, reason };
@@ -79,7 +79,7 @@ function writesOf(operations: readonly Operation[]): Map<string | undefined, Ope
 }
 
 /** Whether the store evaluated the write: it either applied it or found its condition false. */
-export function hasAnswer({ outcome, error }: Operation): boolean {
+export function wasEvaluated({ outcome, error }: Operation): boolean {
   return outcome === 'ok' || (outcome === 'fail' && error === precondition);
 }
 
@@ -93,32 +93,32 @@ function isDenied({ outcome, completion }: Operation): boolean {
 }
 
 /**
- * Whether the outcome of `call` is ruled out by `answer`, another attempt of the same write. If two
+ * Whether the outcome of `call` is ruled out by `response`, another attempt of the same write. If two
  * responses disagree, the later one is blamed.
  */
-export function contradicts(call: Operation, answer: Operation): boolean {
-  if (!hasAnswer(call)) return isDenied(call) && answer.outcome === 'ok';
-  if (byCompletion(answer, call) > 0) return false;
-  if (call.outcome !== answer.outcome) return true;
+export function contradicts(call: Operation, response: Operation): boolean {
+  if (!wasEvaluated(call)) return isDenied(call) && response.outcome === 'ok';
+  if (byCompletion(response, call) > 0) return false;
+  if (call.outcome !== response.outcome) return true;
   return (['revision', 'value', 'results'] as const).some((name) => {
-    const [one, other] = [call.completion?.[name], answer.completion?.[name]];
+    const [one, other] = [call.completion?.[name], response.completion?.[name]];
     return one != null && other != null && canonicalJson(one) !== canonicalJson(other);
   });
 }
 
 /**
  * Builds one operation that spans from the invocation of `first` to the earliest response, and that
- * combines the details of all responses. `answers` must be in completion order.
+ * combines the details of all responses. `responses` must be in completion order.
  */
-export function joined(first: Operation, answers: readonly Operation[]): Operation {
-  const [earliest] = answers;
+export function joined(first: Operation, responses: readonly Operation[]): Operation {
+  const [earliest] = responses;
   if (earliest?.completion === undefined) return first;
-  const revision = answers.find((one) => one.completion?.revision != null)?.completion?.revision;
-  const results = answers.find((one) => one.completion?.results != null)?.completion?.results;
+  const revision = responses.find((one) => one.completion?.revision != null)?.completion?.revision;
+  const results = responses.find((one) => one.completion?.results != null)?.completion?.results;
   return {
     ...earliest,
     invokedAt: first.invokedAt,
-    result: answers.find(({ result }) => result != null)?.result,
+    result: responses.find(({ result }) => result != null)?.result,
     completion: {
       ...earliest.completion,
       ...(revision !== undefined && { revision }),

@@ -89,7 +89,7 @@ export class Printer {
   }
 
   /** Prints a node's response, or a warning about one, on standard output. */
-  answer(colour: Colour, text: string): void {
+  response(colour: Colour, text: string): void {
     this.line(painted(this.#options.stdout, bright + colours[colour], text));
   }
 

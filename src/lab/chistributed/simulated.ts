@@ -44,7 +44,7 @@ export class Simulated implements Runtime {
     return async (seed = 0) => {
       const cluster = new ObservedCluster({ seed, nodes, clients: 1, options, time: this.#time });
       cluster.onEvent = (event) => logEvent(event, printer);
-      cluster.onAnswer = () => {
+      cluster.onResponse = () => {
         this.#hasTold = true;
       };
       this.#cluster = cluster;

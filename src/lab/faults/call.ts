@@ -25,7 +25,7 @@ import { keyUsed, precondition } from '../check/event.js';
 import { isRead, type SeenEntry } from '../check/fields.js';
 import type { Json } from '../check/json.js';
 import { type EarlyEnd, errorFor, Interrupted, interrupted } from './early-end.js';
-import type { Answer, Request } from './request.js';
+import type { OperationResponse, Request } from './request.js';
 import { type Run, transact } from './transaction.js';
 import { UnknownOutcome } from './unknown-outcome.js';
 import { type Done, expiryOf, seenEntry, writtenBy } from './written.js';
@@ -137,8 +137,8 @@ export class Caller {
       }
       case 'delete': {
         const result = await store.delete(key, options);
-        const { answer, index } = writtenBy(result);
-        return { answer: { ...answer, value: result.existed }, index };
+        const { answer: response, index } = writtenBy(result);
+        return { answer: { ...response, value: result.existed }, index };
       }
       case 'increment':
         return {
@@ -198,7 +198,7 @@ export class Caller {
    * Waits for the next revision of changes. Continues the current watch if the request's `since`
    * matches its position, and otherwise starts a new watch.
    */
-  async #next({ range = {}, since }: Request, options: CallOptions): Promise<Answer> {
+  async #next({ range = {}, since }: Request, options: CallOptions): Promise<OperationResponse> {
     const { timeoutMs, signal } = options;
     // A signal can only be passed when a watch starts, so a request with a signal needs a new
     // watch.
@@ -231,12 +231,12 @@ export class Caller {
  * failed condition and the count of a duplicate range delete are dropped because etcd records them
  * in a later revision.
  */
-function keyed({ steps = [], isInteractive }: Request, answer: Answer): Done {
-  const { revision: _revision, ...undated } = answer;
-  if (answer.type === 'fail') return { answer: undated };
-  const { results: _results, ...uncounted } = answer;
+function keyed({ steps = [], isInteractive }: Request, response: OperationResponse): Done {
+  const { revision: _revision, ...undated } = response;
+  if (response.type === 'fail') return { answer: undated };
+  const { results: _results, ...uncounted } = response;
   const isRangeDelete = !isInteractive && steps.some((step) => 'range' in step);
-  return { answer: isRangeDelete && answer.isRepeat ? uncounted : answer };
+  return { answer: isRangeDelete && response.isRepeat ? uncounted : response };
 }
 
 function doneIf(isDone: boolean): Done {
@@ -260,8 +260,8 @@ function failureOf(request: Request, error: unknown, { throws, results }: Run): 
   const type = onlyReads || throws ? 'fail' : 'info';
   if (error instanceof Interrupted) return { answer: { type, error: interrupted } };
   if (!isRaftError(error)) throw error;
-  const answer = { type, error: error.code } as const;
-  if (onlyReads) return { answer };
+  const response = { type, error: error.code } as const;
+  if (onlyReads) return { answer: response };
   if (onceKey && error.code === 'RAFT_INVALID_OPTION') {
     return { answer: { type: 'fail', error: keyUsed } };
   }
@@ -269,10 +269,10 @@ function failureOf(request: Request, error: unknown, { throws, results }: Run): 
     // A duplicate request gets the result of the first one, regardless of what its own callback
     // read.
     const told = onceKey ? undefined : results;
-    return { answer, outcome: new UnknownOutcome(request, error, answer, told) };
+    return { answer: response, outcome: new UnknownOutcome(request, error, response, told) };
   }
   // After a failed revoke or unlock, the client keeps trying until the lease is gone, so the
   // operation may still take effect.
   const isEnd = op === 'revoke' || op === 'unlock';
-  return { answer: { ...answer, type: isEnd ? 'info' : 'fail' } };
+  return { answer: { ...response, type: isEnd ? 'info' : 'fail' } };
 }

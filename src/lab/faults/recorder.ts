@@ -16,7 +16,7 @@ import { type Clock, sleep } from '../../base/time/clock.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import type { HistoryEvent } from '../check/event.js';
 import { Caller } from './call.js';
-import type { Answer } from './request.js';
+import type { OperationResponse } from './request.js';
 import type { UnknownOutcome } from './unknown-outcome.js';
 import {
   keysEnd,
@@ -178,24 +178,28 @@ export class HistoryRecorder {
     const caller = new Caller(store, clock);
     const client = `c${firstProcess + 1}`;
     let process = firstProcess;
-    let answer: Answer = { type: 'ok' };
+    let response: OperationResponse = { type: 'ok' };
     let unlock: WorkloadCall | undefined;
     while (clock.nowMs() < this.#options.endMs && !signal.aborted) {
-      const { value: request } = doing.next(answer);
-      answer = await this.#ask(caller, { process, client }, request);
+      const { value: request } = doing.next(response);
+      response = await this.#ask(caller, { process, client }, request);
       if (request.op === 'unlock' && !request.isForced) unlock = undefined;
-      if (request.op === 'lock' && answer.type === 'ok') {
-        unlock = { op: 'unlock', key: request.key, value: answer.value ?? null };
+      if (request.op === 'lock' && response.type === 'ok') {
+        unlock = { op: 'unlock', key: request.key, value: response.value ?? null };
       }
       // A process may have only one open operation, and this one may take effect at any later time.
-      if (answer.type === 'info') process = this.#nextProcess();
+      if (response.type === 'info') process = this.#nextProcess();
       await sleep(clock, prng.next() * thinkMsMax);
     }
     // Release the lock if the client still holds one when the time is up.
     if (unlock && !signal.aborted) await this.#ask(caller, { process, client }, unlock);
   }
 
-  async #ask(caller: Caller, { process, client }: Who, call: WorkloadCall): Promise<Answer> {
+  async #ask(
+    caller: Caller,
+    { process, client }: Who,
+    call: WorkloadCall,
+  ): Promise<OperationResponse> {
     const { earlyEnd, isPatient, ...request } = call;
     const { onEvent, timeoutMs = standardTimeoutMs } = this.#options;
     for (const part of [request, ...(request.steps ?? [])]) {
@@ -203,13 +207,17 @@ export class HistoryRecorder {
     }
     onEvent({ process, client, type: 'invoke', ...request, time: this.#time(Math.floor) });
     const { op, key } = request;
-    const { answer, outcome } = await caller.ask(request, isPatient ? {} : { timeoutMs }, earlyEnd);
-    const end = (last: Answer): void => {
+    const { answer: response, outcome } = await caller.ask(
+      request,
+      isPatient ? {} : { timeoutMs },
+      earlyEnd,
+    );
+    const end = (last: OperationResponse): void => {
       onEvent({ process, op, key, ...last, time: this.#time(Math.ceil) });
     };
     if (outcome === undefined) {
-      end(answer);
-      return answer;
+      end(response);
+      return response;
     }
     // The client continues in the meantime, which tests that `settle()` is still correct after
     // later writes.
@@ -219,26 +227,26 @@ export class HistoryRecorder {
       () => this.#settling.delete(settling),
       () => undefined,
     );
-    return { ...answer, type: 'info' };
+    return { ...response, type: 'info' };
   }
 
   /**
    * Calls `settle()` until it finds the outcome or the attempts run out. Aborting the signal
    * cancels the wait for a pending `settle()` immediately.
    */
-  async #settle(outcome: UnknownOutcome): Promise<Answer> {
+  async #settle(outcome: UnknownOutcome): Promise<OperationResponse> {
     const { clock, signal } = this.#options;
     let delayMs = this.#delays.pick([0, 0, 20, 300]);
     for (let tries = 0; tries < settleTriesMax && !signal.aborted; tries += 1) {
       if (delayMs > 0) await sleep(clock, delayMs);
-      const answer = await new Promise<Answer | undefined>((resolve, reject) => {
+      const response = await new Promise<OperationResponse | undefined>((resolve, reject) => {
         const listener = onAbort(signal, () => resolve(undefined));
         outcome
           .settle()
           .then(resolve, reject)
           .finally(() => listener[Symbol.dispose]());
       });
-      if (answer !== undefined) return answer;
+      if (response !== undefined) return response;
       delayMs = settleAgainMs;
     }
     return outcome.unsettled;

@@ -12,7 +12,7 @@ export type Request = Omit<HistoryEvent, 'process' | 'type' | 'time' | 'error'>;
  * The fields of the event that completes an operation. `type` is `ok` if it took effect, `fail` if
  * it certainly did not, and `info` if the outcome is unknown.
  */
-export type Answer = Pick<
+export type OperationResponse = Pick<
   HistoryEvent,
   'value' | 'revision' | 'entries' | 'results' | 'error' | 'isSettled' | 'isRepeat'
 > & {

@@ -90,12 +90,12 @@ async function remove(
   const keys = steps.flatMap((step) => ('key' in step ? step.key : []));
   const range = first && 'range' in first ? first.range : undefined;
   const result = await (range ? store.delete(range, options) : store.deleteMany(keys, options));
-  const { answer, index } = writtenBy(result);
+  const { answer: response, index } = writtenBy(result);
   const { deleted } = result;
   // The store returns only a total, which reveals whether each key existed only if it is none or
   // all.
   const each = deleted === 0 || deleted >= keys.length ? deleted / keys.length : null;
-  return { answer: { ...answer, results: range ? [deleted] : keys.map(() => each) }, index };
+  return { answer: { ...response, results: range ? [deleted] : keys.map(() => each) }, index };
 }
 
 async function commit(

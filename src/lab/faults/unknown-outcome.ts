@@ -8,22 +8,27 @@
  * `settle()` like any other response.
  */
 import { isRaftError, type RaftError, type Settled } from '../../base/errors.js';
-import type { Answer, Request } from './request.js';
+import type { OperationResponse, Request } from './request.js';
 
 /** The errors of `settle()` after which another attempt cannot learn anything more. */
 const finalCodes: ReadonlySet<string> = new Set(['RAFT_SESSION_EXPIRED', 'RAFT_STOPPED']);
 
 export class UnknownOutcome {
   /** The completion to record if the outcome is never determined. */
-  readonly unsettled: Answer;
+  readonly unsettled: OperationResponse;
   /** The error of the latest failed `settle()` attempt. */
   problem: RaftError | undefined;
   readonly #request: Request;
   readonly #error: RaftError;
-  readonly #results: Answer['results'];
+  readonly #results: OperationResponse['results'];
 
   /** For a transaction, `results` holds what the latest run of its callback read. */
-  constructor(request: Request, error: RaftError, unsettled: Answer, results: Answer['results']) {
+  constructor(
+    request: Request,
+    error: RaftError,
+    unsettled: OperationResponse,
+    results: OperationResponse['results'],
+  ) {
     this.#request = request;
     this.#error = error;
     this.unsettled = unsettled;
@@ -34,9 +39,9 @@ export class UnknownOutcome {
    * Calls the error's `settle()` once. Resolves to the operation's completion, or to `undefined` if
    * a later attempt may still succeed. Rejects only with errors that do not come from the store.
    */
-  async settle(): Promise<Answer | undefined> {
+  async settle(): Promise<OperationResponse | undefined> {
     try {
-      return this.#answerOf(await this.#error.settle());
+      return this.#responseOf(await this.#error.settle());
     } catch (error) {
       if (!isRaftError(error)) throw error;
       this.problem = error;
@@ -44,7 +49,7 @@ export class UnknownOutcome {
     }
   }
 
-  #answerOf({ done, revision }: Settled): Answer {
+  #responseOf({ done, revision }: Settled): OperationResponse {
     const { op } = this.#request;
     // The client keeps trying until the lease is gone, so a failed attempt does not mean `fail`.
     if (op === 'revoke' || op === 'unlock') {

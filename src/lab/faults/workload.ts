@@ -13,7 +13,7 @@
 import type { Prng } from '../../base/prng.js';
 import type { Json } from '../check/json.js';
 import { drawEarlyEnd, type EarlyEnd } from './early-end.js';
-import type { Answer, Request } from './request.js';
+import type { OperationResponse, Request } from './request.js';
 import { breakOf, type Fence, fenced, SafeCalls } from './safe-calls.js';
 
 /**
@@ -27,7 +27,7 @@ export type WorkloadCall = Request & {
 };
 
 /** One process of a workload: yields requests and receives their responses. */
-export type Requester = Generator<WorkloadCall, never, Answer>;
+export type Requester = Generator<WorkloadCall, never, OperationResponse>;
 
 /**
  * The state that all processes in a run share: unique values, the current keys, and the latest
@@ -263,7 +263,7 @@ function* watches(prng: Prng, shared: SharedState): Requester {
       for (let left = prng.int(1, 30); left > 0; left -= 1) {
         const begun = since === undefined ? {} : { since };
         const request: Request = { op: 'watch', key: '', range, ...begun };
-        const { revision }: Answer = yield interrupt(request, prng, 0.1);
+        const { revision }: OperationResponse = yield interrupt(request, prng, 0.1);
         since = revision ?? since;
       }
     } else if (prng.chance(0.3)) yield { op: 'delete', key: one };
@@ -347,7 +347,10 @@ const givingUp: EarlyEnd = { kind: 'abort', reason: 'plain', afterMs: 30_000 };
  * Makes a few requests from `SafeCalls`, sometimes fenced by a lock. Occasionally breaks another
  * process's lock first.
  */
-function* safeRound(prng: Prng, shared: SharedState): Generator<WorkloadCall, void, Answer> {
+function* safeRound(
+  prng: Prng,
+  shared: SharedState,
+): Generator<WorkloadCall, void, OperationResponse> {
   const name = `${keysEnd}1`;
   if (shared.lastLock && prng.chance(0.3)) yield breakOf(shared.lastLock);
   const taken = prng.chance(0.3) ? yield { op: 'lock', key: name } : undefined;

@@ -7,11 +7,11 @@ import type { ExpiryOptions, StoreEntry, WriteResult } from '../../api/store.js'
 import { precondition } from '../check/event.js';
 import type { SeenEntry } from '../check/fields.js';
 import type { Json } from '../check/json.js';
-import type { Answer } from './request.js';
+import type { OperationResponse } from './request.js';
 
 /** The result of a store call, converted for the history. */
 export interface Done {
-  readonly answer: Answer;
+  readonly answer: OperationResponse;
   /** For a write, its index in the Raft log. */
   readonly index?: number;
 }

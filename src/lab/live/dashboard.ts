@@ -158,7 +158,7 @@ export async function servePage(cluster: LiveCluster, options: PageOptions): Pro
       return viewing;
     },
     carryOut: (order) => controls.carryOut(order),
-    answer: (question) => store.answer(question),
+    answer: (question) => store.query(question),
   });
   if (isAlwaysRecording) broadcaster.start();
   const end = async (): Promise<void> => {

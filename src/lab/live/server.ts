@@ -67,7 +67,7 @@ export class PageServer implements AsyncDisposable {
     this.url = `http://${host}:${port}/?token=${this.#gate.token}`;
     server.on('request', (request, response) => {
       // The browser disconnected or the cluster closed. Neither may affect the application.
-      this.#answer(request, response).catch(() => response.destroy());
+      this.#handleRequest(request, response).catch(() => response.destroy());
     });
   }
 
@@ -77,7 +77,7 @@ export class PageServer implements AsyncDisposable {
     await closed;
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #handleRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const [path = '', query] = (request.url ?? '').split('?', 2);
     const refusal =
       this.#gate.refuse(request, new URLSearchParams(query)) ?? refuseRoute(request, path);

@@ -1,7 +1,7 @@
 /**
  * The queries and responses behind the live dashboard's store view, which shows a store's keys,
  * locks, job queues, caches and processes. The browser polls the server for one "part" at a time:
- * `StoreQueries` gives each part's parameters, and `Answers` its response.
+ * `StoreQueries` gives each part's parameters, and `StoreResponses` its response.
  *
  * None of this data is part of a cluster recording. Timestamps are in milliseconds since the Unix
  * epoch. The "host" is the process that runs the nodes of a shared store, and a "takeover" is a
@@ -40,7 +40,7 @@ export interface StoreQueries {
 }
 
 /** The response to each query, by part name. */
-export interface Answers {
+export interface StoreResponses {
   readonly overview: Overview;
   readonly prefixes: Rows<PrefixRow>;
   readonly keys: Rows<KeyRow>;
@@ -56,7 +56,7 @@ export interface Answers {
 export type Part = keyof StoreQueries;
 
 export type Reply<Name extends Part> =
-  | { readonly isDone: true; readonly answer: Answers[Name] }
+  | { readonly isDone: true; readonly answer: StoreResponses[Name] }
   | { readonly isDone: false; readonly text: string };
 
 export interface Rows<Row> {

@@ -28,7 +28,7 @@ import { World } from './world.js';
 
 export class SimulatedCluster extends World implements FaultTarget {
   /** Called when a `get` or `set` has succeeded or failed. */
-  onAnswer: () => void = () => {};
+  onResponse: () => void = () => {};
   /**
    * Called when the simulated process has exited, and again when the next one has started but its
    * nodes have not.
@@ -184,7 +184,7 @@ export class SimulatedCluster extends World implements FaultTarget {
       this.stir();
       return await call(client.store);
     } finally {
-      this.onAnswer();
+      this.onResponse();
     }
   }
 

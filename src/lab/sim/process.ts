@@ -12,7 +12,7 @@ import { type HistoryEvent, keyUsed, precondition } from '../check/event.js';
 import type { Json } from '../check/json.js';
 import { Caller } from '../faults/call.js';
 import { interrupted } from '../faults/early-end.js';
-import type { Answer, Request } from '../faults/request.js';
+import type { OperationResponse, Request } from '../faults/request.js';
 import { breakOf, type Fence, fenced } from '../faults/safe-calls.js';
 import type { UnknownOutcome } from '../faults/unknown-outcome.js';
 import { keysEnd } from '../faults/workload.js';
@@ -199,10 +199,10 @@ export class Process {
       ...(timeoutMs && { timeoutMs }),
     };
     const who = { process: this.#number, client: this.#name };
-    const record = (answer: Answer): void => {
+    const record = (answer: OperationResponse): void => {
       writer.add({ process: who.process, op, key, ...answer });
     };
-    const end = (answer: Answer, outcome?: UnknownOutcome): void => {
+    const end = (answer: OperationResponse, outcome?: UnknownOutcome): void => {
       this.#learn(request, answer);
       this.#lastError = answer.error;
       if (retry && !timeoutMs && !earlyEnd && !node && passingErrors.test(answer.error ?? '')) {
@@ -300,7 +300,7 @@ export class Process {
   }
 
   /** Records what later requests depend on: the values and revisions seen, and the lock held. */
-  #learn({ op, key, value = null, fencedBy }: Request, answer: Answer): void {
+  #learn({ op, key, value = null, fencedBy }: Request, answer: OperationResponse): void {
     const { world } = this.#writer;
     if (answer.isRepeat) world.reach('idempotency key repeated');
     if (answer.error === keyUsed) world.reach('idempotency key refused');

@@ -230,9 +230,9 @@ export class Wire implements Channel, ClientLink {
     this.#source = source;
     this.#destination = destination;
     const { capacity } = wiring.options;
-    const isAnswer = !wiring.isNode(destination);
+    const isToClient = !wiring.isNode(destination);
     this.#capacity = {
-      control: isAnswer ? capacity.answerBytes : capacity.controlBytes,
+      control: isToClient ? capacity.answerBytes : capacity.controlBytes,
       bulk: capacity.bulkBytes,
     };
     this.readNames();

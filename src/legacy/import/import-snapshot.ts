@@ -58,9 +58,9 @@ export async function importState(state: ExportedState, options: ImportOptions):
   };
   const send = async (code: number, args: number[], part?: Uint8Array): Promise<number> => {
     const call = { timeoutMs: leftMs(), signal, node: undefined };
-    const answer = await client.importStep({ code, id, part, args }, call);
-    if (answer.outcome === outcome.mismatch) throw overtaken();
-    return answer.index;
+    const response = await client.importStep({ code, id, part, args }, call);
+    if (response.outcome === outcome.mismatch) throw overtaken();
+    return response.index;
   };
   try {
     const byteLength = await stageAll(state, options, { leftMs, send });

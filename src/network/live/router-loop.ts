@@ -80,7 +80,7 @@ export class RouterLoop {
     if (this.#router !== undefined) this.#space.takeReasons(actor);
     const hasMore = this.#router?.turn();
     if (isCalled) {
-      calls.postMessage(this.#answer(receiveMessageOnPort(calls)?.message));
+      calls.postMessage(this.#handleCall(receiveMessageOnPort(calls)?.message));
       this.#becomeIdle(phase.called);
     } else if (!hasMore) this.#sleep();
   }
@@ -95,7 +95,7 @@ export class RouterLoop {
     space.announceAwake(actor);
   }
 
-  #answer([method, ...args]: RouterCall): unknown {
+  #handleCall([method, ...args]: RouterCall): unknown {
     if (method === 'takeOver') return this.#takeOver(args[0] as RouterState);
     const router = this.#router as Router;
     if (method === 'handOver') this.#router = undefined;

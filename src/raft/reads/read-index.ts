@@ -58,7 +58,7 @@ export function handleReadIndex(state: RaftState, { from, readId }: MessageOf<'r
 
 /** Rejects another node's ReadIndex request. */
 export function refuseRead(state: RaftState, read: Asked): void {
-  answer(state, read, undefined);
+  respond(state, read, undefined);
 }
 
 /** Whether reads are waiting and a new ReadIndex request can be sent for them now. */
@@ -94,10 +94,10 @@ export function askForReads(state: RaftState): void {
 export function confirmReads(state: RaftState): void {
   const { reads, leadership, configuration, id } = state;
   if (leadership === undefined || reads.pendingReadId === 0) return;
-  const answered = quorumValue(configuration, (voter) =>
+  const confirmedId = quorumValue(configuration, (voter) =>
     voter === id ? reads.pendingReadId : (leadership.progress.get(voter)?.ackedReadId ?? 0),
   );
-  endReads(state, answered, reads.index);
+  endReads(state, confirmedId, reads.index);
 }
 
 /**
@@ -138,7 +138,7 @@ function endReads(state: RaftState, pendingReadId: number, index: number | undef
   const ended = reads.waiting.splice(0, left < 0 ? reads.waiting.length : left);
   if (ended.length > 0) reads.pendingReadId = 0;
   for (const { readId, from } of ended) {
-    if (from !== undefined) answer(state, { readId, from }, index);
+    if (from !== undefined) respond(state, { readId, from }, index);
     else if (index === undefined) outbox.readsAborted.push(readId);
     else outbox.reads.push({ readId, index });
   }
@@ -150,7 +150,7 @@ interface Asked {
 }
 
 /** Responds to a follower's ReadIndex request. An undefined `index` rejects it. */
-function answer(state: RaftState, { readId, from }: Asked, index: number | undefined): void {
+function respond(state: RaftState, { readId, from }: Asked, index: number | undefined): void {
   const refused = index === undefined;
   const matchIndex = state.leadership?.progress.get(from)?.matchIndex ?? 0;
   const leaderCommit = refused ? 0 : Math.min(matchIndex, state.commitIndex);

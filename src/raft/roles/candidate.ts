@@ -63,7 +63,7 @@ function endOf({ log }: RaftState): { lastLogIndex: number; lastLogTerm: number 
   return { lastLogIndex: lastIndex(log), lastLogTerm: lastTerm(log) };
 }
 
-interface Answer {
+interface VoteResponse {
   readonly from: NodeId;
   readonly granted: boolean;
 }
@@ -72,10 +72,13 @@ interface Answer {
  * Counts a PreVote response, and starts the real election once a quorum has granted it. A grant
  * counts only if it is for the term that this node is about to campaign in.
  */
-export function handlePreVote(state: RaftState, answer: Answer & { readonly term: number }): void {
+export function handlePreVote(
+  state: RaftState,
+  response: VoteResponse & { readonly term: number },
+): void {
   if (state.role !== 'pre-candidate') return;
-  if (answer.granted && answer.term !== state.currentTerm + 1) return;
-  const result = tally(state, answer);
+  if (response.granted && response.term !== state.currentTerm + 1) return;
+  const result = tally(state, response);
   if (result === 'won') startVote(state, { isTransfer: false });
   else if (result === 'lost') becomeFollower(state, state.currentTerm);
 }
@@ -83,15 +86,15 @@ export function handlePreVote(state: RaftState, answer: Answer & { readonly term
 /**
  * Counts a vote. The node becomes the leader if it has won, or a follower if it can no longer win.
  */
-export function handleVote(state: RaftState, answer: Answer): void {
+export function handleVote(state: RaftState, response: VoteResponse): void {
   if (state.role !== 'candidate') return;
-  const result = tally(state, answer);
+  const result = tally(state, response);
   if (result === 'won') becomeLeader(state);
   else if (result === 'lost') becomeFollower(state, state.currentTerm);
 }
 
 /** Records a response and returns the outcome so far. Only each node's first response counts. */
-function tally(state: RaftState, { from, granted }: Answer): ReturnType<typeof voteResult> {
+function tally(state: RaftState, { from, granted }: VoteResponse): ReturnType<typeof voteResult> {
   if (!state.votes.has(from)) state.votes.set(from, granted);
   return voteResult(state.configuration, state.votes);
 }

@@ -111,11 +111,11 @@ export function handleHeartbeat(state: RaftState, message: MessageOf<'heartbeat'
   learnReplicatedByAll(state, message.replicatedByAll);
   state.timers.isLeaderQuiescent = message.isResting === true;
   advanceCommitTo(state, message.leaderCommit);
-  answerHeartbeat(state, message);
+  respondToHeartbeat(state, message);
 }
 
 /** Echoes a heartbeat's `readId` and `sentAt`, which confirm the leader's reads and lease. */
-export function answerHeartbeat(
+export function respondToHeartbeat(
   state: RaftState,
   { from, readId, sentAt }: MessageOf<'heartbeat'>,
 ): void {

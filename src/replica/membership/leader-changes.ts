@@ -44,7 +44,7 @@ export interface ChangeCondition {
  * The result of proposing a change. `log-full` means that it should be retried soon. `too-long`
  * means that the node names do not fit into one entry.
  */
-export type ChangeAnswer =
+export type ChangeResult =
   | ProposeChangeResult
   | { readonly accepted: false; readonly reason: 'log-full' | 'too-long' };
 
@@ -78,7 +78,7 @@ export class LeaderChanges {
    * Proposes a membership change if the condition holds and the log has space. Call it between two
    * loop iterations, and make sure that `Replica.flush` runs soon.
    */
-  propose(steps: readonly MemberChange[], { term, expectedIndex }: ChangeCondition): ChangeAnswer {
+  propose(steps: readonly MemberChange[], { term, expectedIndex }: ChangeCondition): ChangeResult {
     const { raft, limits } = this.#options;
     if (raft.currentTerm !== term) return { accepted: false, reason: 'not-leader' };
     const next = changeConfiguration(raft.configuration, steps);

@@ -14,7 +14,7 @@ import type { MemberChange, Raft } from '../../raft/index.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { LogTail } from '../log-tail.js';
-import type { ChangeAnswer, ChangeCondition, LeaderView } from '../membership/leader-changes.js';
+import type { ChangeCondition, ChangeResult, LeaderView } from '../membership/leader-changes.js';
 import type { ExportOptions, ExportPart } from '../snapshots/export-stream.js';
 import type { ClosingOrder } from './closing-save.js';
 import type { ReportQuery, Reports } from './node-reports.js';
@@ -32,7 +32,7 @@ export interface NodeCalls {
   logTail(entriesMax: number): LogTail;
   transferLeadership(to: string): ReturnType<Raft['transferLeadership']>;
   leaderView(): LeaderView | undefined;
-  proposeChange(steps: readonly MemberChange[], condition: ChangeCondition): ChangeAnswer;
+  proposeChange(steps: readonly MemberChange[], condition: ChangeCondition): ChangeResult;
   /** Reports that the leader of `term` has stopped permanently. See `Raft.leaderEnded`. */
   leaderEnded(term: number, campaigns: boolean, committed?: number): void;
   /**
@@ -80,7 +80,7 @@ export type NodeCall<Name extends keyof NodeCalls> = readonly [
   ...Parameters<NodeCalls[Name]>,
 ];
 
-export type NodeAnswer<Name extends keyof NodeCalls> = Awaited<ReturnType<NodeCalls[Name]>>;
+export type NodeCallResult<Name extends keyof NodeCalls> = Awaited<ReturnType<NodeCalls[Name]>>;
 
 /**
  * The only mailbox message that a node handles. A node that has failed rejects it with its error.
@@ -90,7 +90,7 @@ export type NodeHandlers = {
 };
 
 /** Executes a call that arrived as a mailbox message, and responds with its result or error. */
-export function answerCall(calls: ControlMethods, { message, answer, fail }: Delivered): void {
+export function handleCall(calls: ControlMethods, { message, answer, fail }: Delivered): void {
   try {
     const [name, ...args] = (message as Parameters<NodeHandlers['call']>[0]).call;
     const result = callMethod(calls, name, args);

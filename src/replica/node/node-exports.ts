@@ -66,7 +66,7 @@ export class NodeExports {
     running.idle = this.#endLater(running.stream);
     // The snapshot may have paused to wait for this reader.
     this.#context.wake();
-    return new Promise((answer, fail) => running.stream.read({ answer, fail }));
+    return new Promise((answer, fail) => running.stream.read({ resolve: answer, fail }));
   }
 
   end(id: string): void {

@@ -50,7 +50,7 @@ import type { OnceNotice, UsageNotice } from '../usage-warning.js';
 import { isAbsentMachine } from './absent-machine.js';
 import { type ClosingOrder, saveAtClose } from './closing-save.js';
 import { loadMachine } from './machine-module.js';
-import { answerCall, type NodeCalls } from './node-calls.js';
+import { handleCall, type NodeCalls } from './node-calls.js';
 import { NodeExports } from './node-exports.js';
 import { reportOf } from './node-reports.js';
 import {
@@ -222,7 +222,7 @@ class Node implements Behavior {
     const { replica, startedAtMs: sinceMs } = this.#booted;
     const { space } = context;
     this.#exports = new NodeExports(context, replica);
-    context.messenger.onReceive((delivered) => answerCall(this.control, delivered));
+    context.messenger.onReceive((delivered) => handleCall(this.control, delivered));
     this.#time = new Timekeeper({
       raft: context.data.raft,
       replica,

@@ -22,7 +22,7 @@ export interface ExportPart {
 
 /** The callbacks of a request for the next part. Exactly one of them is called, once. */
 export interface PartReader {
-  answer(part: ExportPart): void;
+  resolve(part: ExportPart): void;
   fail(error: unknown): void;
 }
 
@@ -104,7 +104,7 @@ export class ExportStream {
     } else if (hasPart && name !== undefined) {
       this.#reader = undefined;
       const bytes = this.#take(Math.min(this.#aheadBytes, this.#partBytesMax));
-      reader.answer({ name, bytes, isLast: this.#isFinished && this.#aheadBytes === 0 });
+      reader.resolve({ name, bytes, isLast: this.#isFinished && this.#aheadBytes === 0 });
     }
   }
 

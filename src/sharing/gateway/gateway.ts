@@ -14,7 +14,7 @@
  * - `ClientConnection` does the framing and backpressure for one socket.
  * - `GatewayReception` checks the handshake and runs calls to the gateway itself.
  * - `Relay` forwards requests to the nodes, and routes the responses back.
- * - `MemoryAnswers` serves single-key reads from the leader's shared memory.
+ * - `MemoryResponder` serves single-key reads from the leader's shared memory.
  * - `GatewayHolds` merges the clients' requests to keep old revisions.
  * - `Owners` tells the nodes whether the owner of a lease is still alive.
  */
@@ -55,7 +55,7 @@ import { hostName, SocketFolder } from '../socket/socket-folder.js';
 import { type GatewayBounds, gatewayBounds } from './bounds.js';
 import { ClientConnection, type ConnectionOwner } from './connection.js';
 import { GatewayHolds } from './holds.js';
-import { MemoryAnswers } from './memory-answers.js';
+import { MemoryResponder } from './memory-answers.js';
 import { NodeLinks } from './node-links.js';
 import { NodeMemories } from './node-memories.js';
 import { Owners } from './owners.js';
@@ -109,7 +109,7 @@ class Gateway implements Behavior, ConnectionOwner {
   readonly #holds: GatewayHolds;
   readonly #owners: Owners;
   readonly #memories: NodeMemories;
-  readonly #memory: MemoryAnswers;
+  readonly #memory: MemoryResponder;
   readonly #reception: GatewayReception;
   readonly #guard: PipeGuard | undefined;
   /** All connections, by number. */
@@ -148,7 +148,7 @@ class Gateway implements Behavior, ConnectionOwner {
     this.#relay = new Relay(context, clock, bounds);
     this.#holds = new GatewayHolds(this.#links, incarnation, bounds.sharedRevisionsMax);
     this.#memories = new NodeMemories(data.nodes, space.clock);
-    this.#memory = new MemoryAnswers(this.#memories.reader, bounds);
+    this.#memory = new MemoryResponder(this.#memories.reader, bounds);
     this.#reception = new GatewayReception(context, this.#memories, clock, bounds);
     const onEnd = (owner: string): void => this.#holds.forget(owner);
     this.#owners = new Owners({ folder, links: this.#links, onEnd, endsMax: bounds.ownerEndsMax });
@@ -259,9 +259,12 @@ class Gateway implements Behavior, ConnectionOwner {
     if (kind !== clientFrame.write && kind !== clientFrame.read && kind !== clientFrame.watch) {
       throw notUnderstood(`a frame of kind ${kind}`);
     }
-    const answer = kind === clientFrame.read ? this.#memory.answer(frame) : undefined;
-    if (answer !== undefined && this.#mayTrustMemory) {
-      connection.send({ kind: clientFrame.partOfReply, actor, incarnation, correlationId }, answer);
+    const response = kind === clientFrame.read ? this.#memory.response(frame) : undefined;
+    if (response !== undefined && this.#mayTrustMemory) {
+      connection.send(
+        { kind: clientFrame.partOfReply, actor, incarnation, correlationId },
+        response,
+      );
       return true;
     }
     this.#tellChanges();
@@ -376,7 +379,7 @@ class Gateway implements Behavior, ConnectionOwner {
     const { kind, bytes, start, end } = frame;
     if (this.#context.messenger.accept(frame)) return;
     if (kind === clientFrame.watch) this.#relay.report(frame, this.#connections);
-    else if (kind === clientFrame.hold) this.#holds.answer(frame.source);
+    else if (kind === clientFrame.hold) this.#holds.handleHoldRequest(frame.source);
     else if (kind === clientFrame.leaderHint) this.#hinted(frame);
     else if (kind === gatewayFrame.owner) this.#owners.ask(bytes.toString('latin1', start, end));
     else if (kind === gatewayFrame.ownerUpdates) {
@@ -384,7 +387,7 @@ class Gateway implements Behavior, ConnectionOwner {
       const head = { ...headOf(frame, 0), kind: clientFrame.lockNews };
       const client = this.#clients.get(bytes.toString('latin1', start, at));
       client?.send(head, bytesIn({ bytes, start: at, end }));
-    } else this.#relay.answer(frame);
+    } else this.#relay.routeResponse(frame);
   };
 
   #hinted(frame: Frame): void {

@@ -78,7 +78,7 @@ export class GatewayHolds {
    * Sends the merged hold to a node that requested it. A node that has just started keeps all its
    * history until it receives this.
    */
-  answer(node: ActorId): void {
+  handleHoldRequest(node: ActorId): void {
     this.#links.tell(node, 'hold', this.#frame());
   }
 

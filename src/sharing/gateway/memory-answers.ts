@@ -4,7 +4,7 @@
  * (`state-machine/reader.ts`), so that a `get` wakes no node. The response is encoded as if a node
  * had sent it. Any read that cannot be served this way is relayed to a node.
  */
-import { AnswerWriter } from '../../protocol/answer.js';
+import { ResponseWriter } from '../../protocol/answer.js';
 import { isOneBatch } from '../../protocol/batch-check.js';
 import { type ByteRange, bytesIn, viewOf } from '../../protocol/bytes.js';
 import { BatchReader, commandFlag, op } from '../../protocol/command.js';
@@ -15,11 +15,11 @@ import { PieceBuffer } from '../../protocol/snapshot-format.js';
 import { isAbsent, type StoreReader } from '../../state-machine/reader.js';
 import type { GatewayBounds } from './bounds.js';
 
-export class MemoryAnswers {
+export class MemoryResponder {
   readonly #reader: StoreReader;
   readonly #bounds: GatewayBounds;
   readonly #queries = new BatchReader();
-  readonly #answer = new AnswerWriter();
+  readonly #response = new ResponseWriter();
   readonly #page = new PieceBuffer(2 ** 12);
 
   constructor(reader: StoreReader, bounds: GatewayBounds) {
@@ -31,7 +31,7 @@ export class MemoryAnswers {
    * Returns the body of the `part-of-reply` frame for a `read` frame, or `undefined` if a node must
    * handle the read. The bytes are valid until the next call.
    */
-  answer({ bytes, start, end }: ByteRange): Uint8Array | undefined {
+  response({ bytes, start, end }: ByteRange): Uint8Array | undefined {
     const queries = this.#queries;
     const batch = { bytes, start: start + readHeaderBytes, end };
     const view = bytes === queries.bytes ? queries.view : viewOf(bytes);
@@ -42,11 +42,11 @@ export class MemoryAnswers {
     // An empty batch requests the log index, which only a node knows.
     if (queries.count === 0 || queries.count > this.#bounds.memoryKeysMax) return undefined;
     if (!this.#readAll()) return undefined;
-    const answer = this.#answer.finish(0, this.#reader.present);
-    const at = answer.start - partHeaderBytes;
-    answer.bytes.writeUInt32LE(0, at);
-    answer.bytes.writeUInt32LE(answer.end - answer.start, at + 4);
-    return bytesIn({ bytes: answer.bytes, start: at, end: answer.end });
+    const response = this.#response.finish(0, this.#reader.present);
+    const at = response.start - partHeaderBytes;
+    response.bytes.writeUInt32LE(0, at);
+    response.bytes.writeUInt32LE(response.end - response.start, at + 4);
+    return bytesIn({ bytes: response.bytes, start: at, end: response.end });
   }
 
   /**
@@ -56,8 +56,8 @@ export class MemoryAnswers {
   #readAll(): boolean {
     const queries = this.#queries;
     let first: number | undefined;
-    this.#answer.begin();
-    while (this.#answer.byteLength < this.#bounds.memoryBytesWanted && queries.nextCommand()) {
+    this.#response.begin();
+    while (this.#response.byteLength < this.#bounds.memoryBytesWanted && queries.nextCommand()) {
       const isPage = queries.op === op.page;
       if (isPage ? !this.#isOfOneKey() : queries.op !== op.get) return false;
       const past = queries.argument(isPage ? 1 : 0);
@@ -68,8 +68,8 @@ export class MemoryAnswers {
       const length = this.#reader.copy(queries, queries.keyStart, queries.keyEnd);
       if (length < isAbsent) return false;
       if (isPage) this.#addPage(length);
-      else if (length === isAbsent) this.#answer.push(outcome.absent);
-      else this.#answer.push(outcome.ok, this.#reader.bytes, 0, length);
+      else if (length === isAbsent) this.#response.push(outcome.absent);
+      else this.#response.push(outcome.ok, this.#reader.bytes, 0, length);
     }
     return true;
   }
@@ -95,6 +95,6 @@ export class MemoryAnswers {
       const head = { ...this.#reader.head, valueBytes };
       writeEntry(page, { bytes, start, end }, head, { bytes: this.#reader.bytes, start: 0 });
     }
-    this.#answer.push(outcome.ok, page.bytes, 0, page.at);
+    this.#response.push(outcome.ok, page.bytes, 0, page.at);
   }
 }

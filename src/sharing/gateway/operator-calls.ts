@@ -27,8 +27,8 @@ import { sleep, systemClock } from '../../base/time/clock.js';
 import { FailureBoard } from '../../client/routing/failure-board.js';
 import { GaugeBoard } from '../../replica/gauges.js';
 import type {
-  NodeAnswer,
   NodeCall,
+  NodeCallResult,
   NodeCalls,
   NodeHandlers,
 } from '../../replica/node/node-calls.js';
@@ -228,8 +228,8 @@ export class OperatorCalls {
     node: ActorRef<NodeHandlers>,
     call: NodeCall<Name>,
     limit: { readonly timeoutMs: number; readonly signal: AbortSignal },
-  ): Promise<NodeAnswer<Name>> {
-    return this.#context.ask(node, { kind: 'call', call }, limit) as Promise<NodeAnswer<Name>>;
+  ): Promise<NodeCallResult<Name>> {
+    return this.#context.ask(node, { kind: 'call', call }, limit) as Promise<NodeCallResult<Name>>;
   }
 
   async #readExport(

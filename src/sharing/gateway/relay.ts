@@ -102,7 +102,7 @@ export class Relay {
    * Routes a node's `write-reply`, `write-pending`, `part-of-reply` or `refusal` frame to its
    * client.
    */
-  answer(frame: Frame): void {
+  routeResponse(frame: Frame): void {
     const { kind, bytes, start, end, correlationId } = frame;
     const pending = this.#pending.get(correlationId);
     if (pending === undefined) return;

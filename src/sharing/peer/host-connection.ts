@@ -94,9 +94,9 @@ export class HostConnection {
         });
     });
     this.tell(hello);
-    const answer = await Promise.race([welcomed, this.closed]);
-    if (answer instanceof Error) throw answer;
-    return answer;
+    const response = await Promise.race([welcomed, this.closed]);
+    if (response instanceof Error) throw response;
+    return response;
   }
 
   /**

@@ -27,16 +27,16 @@ export async function reclaimFolder(
   const { files } = system;
   for (const place of places) {
     if (!files.isOfOtherUser?.(place) || (await isInUse().catch(() => true))) continue;
-    const answers = await answersIn(system, place);
+    const states = await probeAll(system, place);
     // Check the owner again, because another process may have replaced the directory in the
     // meantime.
-    if (isAnyAlive(answers) || !files.isOfOtherUser(place)) continue;
-    if (!remove(system, place, answers)) {
+    if (isAnyAlive(states) || !files.isOfOtherUser(place)) continue;
+    if (!remove(system, place, states)) {
       // Concurrent processes choose the same new name, so only the first rename can succeed.
       orNothing(() => files.rename(place, `${place}~${files.idOf(place).replace(/\D/g, '')}`));
     }
-    for (const [name, answer] of answers) {
-      if (!isPeerOwner(name) || answer !== 'dead') continue;
+    for (const [name, state] of states) {
+      if (!isPeerOwner(name) || state !== 'dead') continue;
       orNothing(() => {
         files.makePrivateFolder(place);
         files.create(join(place, name));
@@ -55,8 +55,8 @@ export async function sweepFolder(folder: SocketFolder): Promise<void> {
     for (const name of namesIn(system, dirname(place))) {
       if (!name.startsWith(`${basename(place)}~`)) continue;
       const aside = join(dirname(place), name);
-      const answers = await answersIn(system, aside);
-      if (!isAnyAlive(answers)) remove(system, aside, answers);
+      const states = await probeAll(system, aside);
+      if (!isAnyAlive(states)) remove(system, aside, states);
     }
     if (namesIn(system, place).length > 0) await sweepPlace(system, place);
   }
@@ -82,10 +82,10 @@ async function sweepPlace(system: System, place: string): Promise<void> {
  * The state of a socket. `closed` means that this user may not connect, in which case the process
  * behind the socket could not work with this one anyway.
  */
-type Answer = 'alive' | 'dead' | 'closed';
-type Answers = ReadonlyMap<string, Answer>;
+type SocketState = 'alive' | 'dead' | 'closed';
+type SocketStates = ReadonlyMap<string, SocketState>;
 
-async function ask(system: System, path: string): Promise<Answer> {
+async function ask(system: System, path: string): Promise<SocketState> {
   try {
     (await system.connect(path)).destroy();
     return 'alive';
@@ -96,24 +96,24 @@ async function ask(system: System, path: string): Promise<Answer> {
   }
 }
 
-async function answersIn(system: System, folder: string): Promise<Answers> {
-  const answers = new Map<string, Answer>();
+async function probeAll(system: System, folder: string): Promise<SocketStates> {
+  const states = new Map<string, SocketState>();
   for (const name of namesIn(system, folder)) {
-    answers.set(name, await ask(system, join(folder, name)));
+    states.set(name, await ask(system, join(folder, name)));
   }
-  return answers;
+  return states;
 }
 
-function isAnyAlive(answers: Answers): boolean {
-  return [...answers.values()].includes('alive');
+function isAnyAlive(states: SocketStates): boolean {
+  return [...states.values()].includes('alive');
 }
 
 /**
  * Removes the listed files and then the directory. Returns false if another user's directory
  * remains.
  */
-function remove({ files }: System, folder: string, answers: Answers): boolean {
-  for (const name of answers.keys()) orNothing(() => files.remove(join(folder, name)));
+function remove({ files }: System, folder: string, states: SocketStates): boolean {
+  for (const name of states.keys()) orNothing(() => files.remove(join(folder, name)));
   orNothing(() => files.removeFolder(folder));
   return files.isOfOtherUser?.(folder) !== true;
 }

@@ -7,7 +7,7 @@
  * run's threads are cleaned up. `op.calendar` reports that the wall clock has jumped.
  */
 
-import type { AnswerWriter } from '../../protocol/answer.js';
+import type { ResponseWriter } from '../../protocol/answer.js';
 import { type BatchReader, op } from '../../protocol/command.js';
 import { isPeerOwner } from '../../protocol/frames.js';
 import { outcome } from '../../protocol/outcome.js';
@@ -19,9 +19,9 @@ import type { State } from '../state.js';
 import type { Work } from '../work.js';
 
 /** Applies an `op.clock` or `op.calendar` command. */
-export function* setClock(state: State, command: BatchReader, answer: AnswerWriter): Work {
+export function* setClock(state: State, command: BatchReader, response: ResponseWriter): Work {
   const { contents, time, budget } = state;
-  answer.push(outcome.done);
+  response.push(outcome.done);
   if (command.op === op.calendar) {
     time.correctWallClock(command.argument(0));
     return;

@@ -14,7 +14,7 @@
  * move, and continues at the reader's position when it is called again. Only then does a generator
  * take over, because generators are slower.
  */
-import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/answer.js';
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { numberAt } from '../../protocol/number.js';
 import { onceNotes } from '../../protocol/once-record.js';
@@ -27,7 +27,7 @@ import type { Work } from '../work.js';
 import { changeKey, deleteSpan, isNew, isSpanUnchanged, problemWith } from './key-commands.js';
 import { type Head, headOf, lengthening, moveKeys } from './move-command.js';
 import { isUsed, keepRecord, notes, recordOfFailure, recordOfSuccess } from './once-command.js';
-import { answerFull, exceeds, leaseBytes } from './quota.js';
+import { exceeds, leaseBytes, rejectAsFull } from './quota.js';
 import { addGrowth, admitCommit } from './reserve.js';
 
 /** The state of one commit, carried across passes and pauses. */
@@ -65,18 +65,22 @@ interface Progress {
  * Applies or rejects a commit. The reader starts at `op.atomic`, and ends at the commit's last
  * command. If the commit has to pause, this returns the remaining work.
  */
-export function doCommit(state: State, batch: BatchReader, answer: AnswerWriter): Work | undefined {
+export function doCommit(
+  state: State,
+  batch: BatchReader,
+  response: ResponseWriter,
+): Work | undefined {
   const { partCount } = batch;
   const progress = progressOf(batch, state.contents);
   // Fast path for a commit of plain `set` commands, which only a lack of space could stop.
   if (progress.hasCapacity && partCount > 0 && batch.isFollowedBy(op.set, partCount)) {
     state.contents.records.revision += 1;
-    answer.push(outcome.ok);
-    answer.repeat(outcome.done, partCount);
+    response.push(outcome.ok);
+    response.repeat(outcome.done, partCount);
     return setAll(state, batch, progress) ? undefined : setRest(state, batch, progress);
   }
-  if (!evaluate(state, batch, progress)) return evaluateRest(state, batch, answer, progress);
-  return carryOut(state, batch, answer, progress);
+  if (!evaluate(state, batch, progress)) return evaluateRest(state, batch, response, progress);
+  return carryOut(state, batch, response, progress);
 }
 
 function* setRest(state: State, batch: BatchReader, progress: Progress): Work {
@@ -87,7 +91,7 @@ function* setRest(state: State, batch: BatchReader, progress: Progress): Work {
 function* evaluateRest(
   state: State,
   batch: BatchReader,
-  answer: AnswerWriter,
+  response: ResponseWriter,
   progress: Progress,
 ): Work {
   const { contents, budget } = state;
@@ -101,7 +105,7 @@ function* evaluateRest(
     }
     if (budget.spend()) yield;
   } while (!evaluate(state, batch, progress));
-  const rest = carryOut(state, batch, answer, progress);
+  const rest = carryOut(state, batch, response, progress);
   if (rest) yield* rest;
 }
 
@@ -109,7 +113,7 @@ function* evaluateRest(
 function carryOut(
   state: State,
   batch: BatchReader,
-  answer: AnswerWriter,
+  response: ResponseWriter,
   progress: Progress,
 ): Work | undefined {
   const { place, commandsLeft } = progress;
@@ -118,29 +122,29 @@ function carryOut(
     evaluateReserve(state, batch, progress);
     batch.returnTo(place, commandsLeft);
   }
-  if (progress.problem !== undefined) return refuseAll(state, batch, answer, progress);
-  progress.whole = answer.reserve();
+  if (progress.problem !== undefined) return refuseAll(state, batch, response, progress);
+  progress.whole = response.reserve();
   state.contents.records.revision += 1;
-  return change(state, batch, answer, progress)
+  return change(state, batch, response, progress)
     ? undefined
-    : changeRest(state, batch, answer, progress);
+    : changeRest(state, batch, response, progress);
 }
 
 function* refuseAll(
   state: State,
   batch: BatchReader,
-  answer: AnswerWriter,
+  response: ResponseWriter,
   progress: Progress,
 ): Work {
-  if (progress.problem === outcome.full) answerFull(state, answer);
-  else answer.push(progress.problem as Outcome);
-  while (!refuse(state, batch, answer, progress)) yield;
+  if (progress.problem === outcome.full) rejectAsFull(state, response);
+  else response.push(progress.problem as Outcome);
+  while (!refuse(state, batch, response, progress)) yield;
 }
 
 function* changeRest(
   state: State,
   batch: BatchReader,
-  answer: AnswerWriter,
+  response: ResponseWriter,
   progress: Progress,
 ): Work {
   const { contents, budget } = state;
@@ -148,14 +152,14 @@ function* changeRest(
     if (batch.op === op.deleteSpan) {
       const code = yield* deleteSpan(contents, batch, budget);
       progress.deleted += contents.result?.readDoubleLE() ?? 0;
-      answer.push(asPart(code, progress), contents.result);
+      response.push(asPart(code, progress), contents.result);
     } else if (isMoveOf(batch, progress) && progress.head) {
       yield* moveKeys(contents, batch, progress.head, budget);
       const code = progress.head.keys.length > 0 ? outcome.ok : outcome.done;
-      answer.push(asPart(code, progress), contents.result);
+      response.push(asPart(code, progress), contents.result);
     }
     if (budget.spend()) yield;
-  } while (!change(state, batch, answer, progress));
+  } while (!change(state, batch, response, progress));
 }
 
 function progressOf(atomic: BatchReader, contents: Contents): Progress {
@@ -314,16 +318,16 @@ function isCheck(part: BatchReader): boolean {
 function refuse(
   { contents, time, budget }: State,
   batch: BatchReader,
-  answer: AnswerWriter,
+  response: ResponseWriter,
   progress: Progress,
 ): boolean {
   const isRepeat = progress.problem === outcome.repeated;
   while (nextPart(batch, progress)) {
     const isOnce = isOnceOf(batch, progress);
-    if (isRepeat ? isOnce : isCheck(batch)) explain(contents, outcome.mismatch, batch, answer);
+    if (isRepeat ? isOnce : isCheck(batch)) explain(contents, outcome.mismatch, batch, response);
     else if (isMoveOf(batch, progress) && progress.problem === outcome.keyTooLong) {
-      answer.push(outcome.keyTooLong, numbersAsBytes(progress.head?.tooLongBytes ?? 0));
-    } else answer.push(problemWith(contents, batch) ?? outcome.refused);
+      response.push(outcome.keyTooLong, numbersAsBytes(progress.head?.tooLongBytes ?? 0));
+    } else response.push(problemWith(contents, batch) ?? outcome.refused);
     if (isOnce && progress.problem === outcome.recorded) {
       contents.records.revision += 1;
       keepRecord(contents, batch, time, progress.record);
@@ -337,7 +341,7 @@ function refuse(
 function change(
   state: State,
   batch: BatchReader,
-  answer: AnswerWriter,
+  response: ResponseWriter,
   progress: Progress,
 ): boolean {
   const { contents, time, budget } = state;
@@ -345,16 +349,16 @@ function change(
     if (batch.op === op.deleteSpan || isMoveOf(batch, progress)) return false;
     if (isOnceOf(batch, progress)) {
       keepRecord(contents, batch, time, completed(batch, progress));
-      answer.push(asPart(outcome.ok, progress));
+      response.push(asPart(outcome.ok, progress));
     } else {
       const code = changeKey(contents, batch, time);
       progress.total = contents.result ?? progress.total;
-      answer.push(asPart(code, progress), contents.result);
+      response.push(asPart(code, progress), contents.result);
     }
     if (budget.spend()) return false;
   }
   if (!progress.isChanged) contents.records.revision -= 1;
-  answer.fill(progress.whole, progress.isChanged ? outcome.ok : outcome.done);
+  response.fill(progress.whole, progress.isChanged ? outcome.ok : outcome.done);
   return true;
 }
 

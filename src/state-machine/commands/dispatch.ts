@@ -7,7 +7,7 @@
  * first, and take that back if nothing changed.
  */
 
-import type { AnswerWriter } from '../../protocol/answer.js';
+import type { ResponseWriter } from '../../protocol/answer.js';
 import { type BatchReader, op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import { explain } from '../queries/explain.js';
@@ -19,7 +19,7 @@ import { adoptImport, stagePart } from './import-commands.js';
 import { changeKey, deleteSpan, isForKeys, problemWith } from './key-commands.js';
 import { doForLeases, isForLeases } from './lease-commands.js';
 import { doForMachine, doKeyedCommand, isKeyedCommand } from './machine-command.js';
-import { answerFull, exceeds } from './quota.js';
+import { exceeds, rejectAsFull } from './quota.js';
 import { register } from './register-command.js';
 import { skipRevisions } from './revision-skip.js';
 
@@ -32,71 +32,75 @@ export function doCommand(
   state: State,
   command: BatchReader,
   index: number,
-  answer: AnswerWriter,
+  response: ResponseWriter,
 ): Work | undefined {
   const { contents } = state;
   const mayExceed = contents.bytesMax < Number.POSITIVE_INFINITY || command.op === op.full;
-  if (mayExceed && exceeds(command, contents)) answerFull(state, answer);
-  else if (command.op === op.command) doForMachine(state, command, index, answer);
-  else if (command.op === op.set || isForKeys(command)) doForKey(state, command, answer);
-  else if (isKeyedCommand(command)) doKeyedCommand(state, command, index, answer);
-  else return doOther(state, command, index, answer);
+  if (mayExceed && exceeds(command, contents)) rejectAsFull(state, response);
+  else if (command.op === op.command) doForMachine(state, command, index, response);
+  else if (command.op === op.set || isForKeys(command)) doForKey(state, command, response);
+  else if (isKeyedCommand(command)) doKeyedCommand(state, command, index, response);
+  else return doOther(state, command, index, response);
   return undefined;
 }
 
-function doForKey(state: State, command: BatchReader, answer: AnswerWriter): void {
+function doForKey(state: State, command: BatchReader, response: ResponseWriter): void {
   const { contents, time } = state;
   const problem = problemWith(contents, command);
   if (problem !== undefined) {
-    if (problem === outcome.full) answerFull(state, answer);
-    else explain(contents, problem, command, answer);
+    if (problem === outcome.full) rejectAsFull(state, response);
+    else explain(contents, problem, command, response);
     return;
   }
   contents.records.revision += 1;
   const code = changeKey(contents, command, time);
   if (code !== outcome.ok) contents.records.revision -= 1;
-  answer.push(code, contents.result);
+  response.push(code, contents.result);
 }
 
 function doOther(
   state: State,
   command: BatchReader,
   index: number,
-  answer: AnswerWriter,
+  response: ResponseWriter,
 ): Work | undefined {
-  if (isForLeases(command)) return doForLeases(state, command, answer);
-  if (command.op === op.atomic) return doCommit(state, command, answer);
-  if (command.op === op.deleteSpan) return doForSpan(state, command, answer);
+  if (isForLeases(command)) return doForLeases(state, command, response);
+  if (command.op === op.atomic) return doCommit(state, command, response);
+  if (command.op === op.deleteSpan) return doForSpan(state, command, response);
   if (command.op === op.clock || command.op === op.calendar)
-    return setClock(state, command, answer);
-  if (command.op === op.adopt) return adoptImport(state, command, index, answer);
-  if (command.op === op.skip && command.clientId === 0) return skip(state, command, answer);
+    return setClock(state, command, response);
+  if (command.op === op.adopt) return adoptImport(state, command, index, response);
+  if (command.op === op.skip && command.clientId === 0) return skip(state, command, response);
   const { contents, time } = state;
-  if (command.op === op.register && command.clientId === 0) register(state, command, answer);
-  else if (command.op === op.claim) answer.push(outcome.claimed);
-  else if (command.op === op.stage) answer.push(stagePart(contents, command, time.nowMs));
-  else if (command.op === op.limit) setLimit(state, command, answer);
+  if (command.op === op.register && command.clientId === 0) register(state, command, response);
+  else if (command.op === op.claim) response.push(outcome.claimed);
+  else if (command.op === op.stage) response.push(stagePart(contents, command, time.nowMs));
+  else if (command.op === op.limit) setLimit(state, command, response);
   else if (command.op === op.deferral && command.clientId === 0) {
     state.deferrals.confirm(command);
-    answer.push(outcome.done);
-  } else answer.push(outcome.refused);
+    response.push(outcome.done);
+  } else response.push(outcome.refused);
   return undefined;
 }
 
-function* doForSpan({ contents, budget }: State, command: BatchReader, answer: AnswerWriter): Work {
+function* doForSpan(
+  { contents, budget }: State,
+  command: BatchReader,
+  response: ResponseWriter,
+): Work {
   contents.records.revision += 1;
   const code = yield* deleteSpan(contents, command, budget);
   if (code !== outcome.ok) contents.records.revision -= 1;
-  answer.push(code, contents.result);
+  response.push(code, contents.result);
 }
 
-function* skip(state: State, command: BatchReader, answer: AnswerWriter): Work {
+function* skip(state: State, command: BatchReader, response: ResponseWriter): Work {
   skipRevisions(state.contents.records, command.argument(0));
-  answer.push(outcome.done);
+  response.push(outcome.done);
   if (command.argument(1) === 1) yield* state.sessions.endAll(() => true, state.budget);
 }
 
-function setLimit({ contents }: State, command: BatchReader, answer: AnswerWriter): void {
+function setLimit({ contents }: State, command: BatchReader, response: ResponseWriter): void {
   const [bytesMax = 0, keyBytes = 0, bytesMin = 0] = [0, 1, 2].map((at) => command.argument(at));
   contents.quota = {
     bytesMax,
@@ -104,5 +108,5 @@ function setLimit({ contents }: State, command: BatchReader, answer: AnswerWrite
     bytesMin,
     ...(command.argument(3) === 1 && { isOverdrawn: true }),
   };
-  answer.push(outcome.done);
+  response.push(outcome.done);
 }

@@ -12,7 +12,7 @@
  */
 
 import { isRaftError } from '../../base/errors.js';
-import type { AnswerWriter } from '../../protocol/answer.js';
+import type { ResponseWriter } from '../../protocol/answer.js';
 import { BatchReader, batchField, op } from '../../protocol/command.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
 import { type Contents, stateBytesMax } from '../contents.js';
@@ -52,20 +52,20 @@ export function* adoptImport(
   state: State,
   command: BatchReader,
   index: number,
-  answer: AnswerWriter,
+  response: ResponseWriter,
 ): Work {
   const { contents } = state;
   const staged = contents.staged?.id === command.key() ? contents.staged : undefined;
   if (staged !== undefined) contents.staged = undefined;
   if (staged?.byteLength !== command.argument(0)) {
-    answer.push(outcome.mismatch);
+    response.push(outcome.mismatch);
     return;
   }
   const states = yield* machineStatesIn(staged.parts, state, index);
-  if (states === undefined) answer.push(outcome.refused);
-  else if (replaceMachines(states, answer)) {
+  if (states === undefined) response.push(outcome.refused);
+  else if (replaceMachines(states, response)) {
     yield* replaceKeys(staged.parts, state);
-    answer.push(outcome.ok);
+    response.push(outcome.ok);
   }
 }
 
@@ -135,7 +135,7 @@ function stepsOf({ keyEnd, valueEnd }: BatchReader): number {
  */
 function replaceMachines(
   states: ReadonlyMap<MachineHost, MachineState>,
-  answer: AnswerWriter,
+  response: ResponseWriter,
 ): boolean {
   const before = new Map<MachineHost, Uint8Array>();
   for (const [machine, state] of states) {
@@ -144,7 +144,7 @@ function replaceMachines(
       machine.restore(state.bytes, state.version);
     } catch (error) {
       for (const [changed, old] of before) changed.restore(old, changed.version);
-      answer.push(outcome.failed, messageToBytes(error));
+      response.push(outcome.failed, messageToBytes(error));
       return false;
     }
   }

@@ -9,7 +9,7 @@
  * release a lease even if it never received the response, and a duplicate command does not open a
  * second lease.
  */
-import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/answer.js';
 import { type BatchReader, op } from '../../protocol/command.js';
 import { localLeaseState, writeLeaseUpdates } from '../../protocol/lease-update.js';
 import { outcome } from '../../protocol/outcome.js';
@@ -19,7 +19,7 @@ import type { LeaseRow, LocalLeaseRow } from '../leases/lease-row.js';
 import type { LeaseTable } from '../leases/lease-table.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
-import { answerFull } from './quota.js';
+import { rejectAsFull } from './quota.js';
 import { admitLease } from './reserve.js';
 
 /** The cost of handling one lease in budget steps, where a step is the cost of one key. */
@@ -45,26 +45,26 @@ export function isForLeases(command: BatchReader): boolean {
 export function doForLeases(
   state: State,
   command: BatchReader,
-  answer: AnswerWriter,
+  response: ResponseWriter,
 ): Work | undefined {
   const { leases } = state.contents;
   const { nowMs } = state.time;
   state.budget.spend(leaseSteps);
   const opens = command.op === op.lease || command.op === op.lock;
-  if (opens && !admitLease(state, command)) answerFull(state, answer);
-  else if (command.op === op.lease) openLease(leases, command, nowMs, answer);
-  else if (command.op === op.lock) joinLine(state, command, answer);
-  else if (command.op === op.leave) return leave(state, command, answer);
-  else if (command.op === op.breakLock) return breakLock(state, command, answer);
+  if (opens && !admitLease(state, command)) rejectAsFull(state, response);
+  else if (command.op === op.lease) openLease(leases, command, nowMs, response);
+  else if (command.op === op.lock) joinLine(state, command, response);
+  else if (command.op === op.leave) return leave(state, command, response);
+  else if (command.op === op.breakLock) return breakLock(state, command, response);
   else {
     const isByLocalId = command.op === op.release;
     const number = command.argument(0);
     const lease = isByLocalId ? leases.byLocalId(command.key(), number) : leases.get(number);
-    if (lease === undefined) answer.push(number === 0 ? outcome.done : outcome.leaseEnded);
-    else if (command.op !== op.renew) return endOne(state, lease, answer);
+    if (lease === undefined) response.push(number === 0 ? outcome.done : outcome.leaseEnded);
+    else if (command.op !== op.renew) return endOne(state, lease, response);
     else {
       leases.renew(nowMs, lease.leaseId, command.key());
-      answer.push(outcome.done);
+      response.push(outcome.done);
     }
   }
   return undefined;
@@ -74,12 +74,12 @@ export function doForLeases(
  * Applies `op.leave`. If the owner is known to have exited, this removes its sessions and leases.
  * If nobody saw it exit, its leases are orphaned instead, and expire after their TTL.
  */
-function* leave(state: State, command: BatchReader, answer: AnswerWriter): Work {
+function* leave(state: State, command: BatchReader, response: ResponseWriter): Work {
   const { leases } = state.contents;
   const rows = leases.of(command.key());
   if (command.argument(0) === 0) {
     state.sessions.endOwner(command.key());
-    return yield* end(state, rows, answer);
+    return yield* end(state, rows, response);
   }
   // The owner may come back, so its sessions keep their cached responses. The leader starts to
   // monitor it again with its next batch.
@@ -88,15 +88,15 @@ function* leave(state: State, command: BatchReader, answer: AnswerWriter): Work 
     leases.orphan(state.time.nowMs, lease);
     if (state.budget.spend(leaseSteps)) yield;
   }
-  answer.push(outcome.done);
+  response.push(outcome.done);
 }
 
 /** Releases one lease. A lease without keys, such as a lock, needs no pausable work. */
-function endOne(state: State, lease: LeaseRow, answer: AnswerWriter): Work | undefined {
+function endOne(state: State, lease: LeaseRow, response: ResponseWriter): Work | undefined {
   const { records, leases } = state.contents;
-  if (records.leased.firstOf(lease.leaseId) !== 0) return end(state, [lease], answer);
+  if (records.leased.firstOf(lease.leaseId) !== 0) return end(state, [lease], response);
   leases.end(lease.leaseId);
-  answer.push(outcome.done);
+  response.push(outcome.done);
   return undefined;
 }
 
@@ -104,7 +104,7 @@ function openLease(
   leases: LeaseTable,
   command: BatchReader,
   nowMs: number,
-  answer: AnswerWriter,
+  response: ResponseWriter,
 ): void {
   const [owner, ttlMs, localLeaseId] = [command.key(), command.argument(0), command.argument(1)];
   const opening = {
@@ -114,14 +114,14 @@ function openLease(
     ...(localLeaseId !== 0 && { ticket: localLeaseId }),
   };
   const { leaseId } = leases.byLocalId(owner, localLeaseId) ?? leases.open(nowMs, opening);
-  answer.push(outcome.done, numbersAsBytes(leaseId));
+  response.push(outcome.done, numbersAsBytes(leaseId));
 }
 
 /**
  * Applies `op.lock`: adds the caller to the lock's wait queue. Joining takes a revision, which
  * becomes the fencing token. This keeps tokens higher than those that earlier releases issued.
  */
-function joinLine({ contents, time }: State, command: BatchReader, answer: AnswerWriter): void {
+function joinLine({ contents, time }: State, command: BatchReader, response: ResponseWriter): void {
   const { leases, records } = contents;
   const owner = readUtf8(command.bytes, command.keyEnd, command.valueEnd);
   const localLeaseId = command.argument(1);
@@ -137,24 +137,28 @@ function joinLine({ contents, time }: State, command: BatchReader, answer: Answe
       lock: command.key(),
       token: records.revision,
     });
-  answer.push(known ? outcome.done : outcome.ok, writeLeaseUpdates([leases.locks.updateOf(row)]));
+  response.push(known ? outcome.done : outcome.ok, writeLeaseUpdates([leases.locks.updateOf(row)]));
 }
 
-function* breakLock(state: State, command: BatchReader, answer: AnswerWriter): Work {
+function* breakLock(state: State, command: BatchReader, response: ResponseWriter): Work {
   const { leases } = state.contents;
   const holder = leases.get(leases.locks.holderOf(command.key())) as LocalLeaseRow | undefined;
   const token = command.argument(0);
   if (holder === undefined || (token !== 0 && token !== holder.token)) {
-    answer.push(outcome.absent);
+    response.push(outcome.absent);
     return;
   }
   // Notify the holder of its loss before the next waiter is notified that it has the lock.
   leases.onUpdate?.(holder, localLeaseState.ended);
-  yield* end(state, [holder], answer);
+  yield* end(state, [holder], response);
 }
 
 /** Removes leases and deletes their keys, all in one revision. */
-function* end({ contents, budget }: State, rows: Iterable<LeaseRow>, answer: AnswerWriter): Work {
+function* end(
+  { contents, budget }: State,
+  rows: Iterable<LeaseRow>,
+  response: ResponseWriter,
+): Work {
   contents.records.revision += 1;
   let hasKeys = false;
   for (const { leaseId } of rows) {
@@ -162,5 +166,5 @@ function* end({ contents, budget }: State, rows: Iterable<LeaseRow>, answer: Ans
     hasKeys = (yield* endLease(contents, leaseId, budget)) || hasKeys;
   }
   if (!hasKeys) contents.records.revision -= 1;
-  answer.push(hasKeys ? outcome.ok : outcome.done);
+  response.push(hasKeys ? outcome.ok : outcome.done);
 }

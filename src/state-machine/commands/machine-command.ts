@@ -15,7 +15,7 @@
  * it cannot know which commands threw, and yet it must arrive at the same revisions. For the same
  * reason, only the leader counts the bytes of these records (`replica/store-limit.ts`).
  */
-import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/answer.js';
 import { bufferOf } from '../../protocol/bytes.js';
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { submitRules } from '../../protocol/custom-machine.js';
@@ -26,7 +26,7 @@ import type { State } from '../state.js';
 import { loggedMachine } from './logged-machine.js';
 import { keepRecord, recordOfSuccess, storedIn } from './once-command.js';
 import { firstUseInRecord, firstUseInSession } from './once-sessions.js';
-import { answerFull, exceeds } from './quota.js';
+import { exceeds, rejectAsFull } from './quota.js';
 
 /**
  * The cost of a thrown error in budget steps. Formatting a stack trace is slow, and a burst of
@@ -57,12 +57,12 @@ export function doForMachine(
   state: State,
   command: BatchReader,
   index: number,
-  answer: AnswerWriter,
+  response: ResponseWriter,
 ): void {
   pushResult(
     state,
-    answer,
-    firstUseInRecord(state, command) ?? apply(state, command, index, answer),
+    response,
+    firstUseInRecord(state, command) ?? apply(state, command, index, response),
   );
 }
 
@@ -74,33 +74,33 @@ export function doKeyedCommand(
   state: State,
   batch: BatchReader,
   index: number,
-  answer: AnswerWriter,
+  response: ResponseWriter,
 ): void {
   const { place, commandsLeft } = batch;
-  const end = answer.count + 3;
-  if (mayApply(state, batch, answer)) {
+  const end = response.count + 3;
+  if (mayApply(state, batch, response)) {
     batch.returnTo(place, commandsLeft);
-    applyAndRecord(state, batch, index, answer);
+    applyAndRecord(state, batch, index, response);
   }
-  answer.repeat(outcome.refused, end - answer.count);
+  response.repeat(outcome.refused, end - response.count);
 }
 
 /**
  * Returns whether a keyed command may be applied. If not, this appends the reason to the response.
  * The leader may have replaced `op.once` with `op.full`.
  */
-function mayApply(state: State, batch: BatchReader, answer: AnswerWriter): boolean {
+function mayApply(state: State, batch: BatchReader, response: ResponseWriter): boolean {
   const { contents } = state;
   const { records } = contents;
   batch.nextCommand();
   const isTooLong = exceeds(batch, contents);
   batch.nextCommand();
   if (batch.op === op.once) {
-    if (answerRepeat(state, batch, answer)) return false;
+    if (respondToRetry(state, batch, response)) return false;
     const isFull = contents.quota.isOverdrawn || records.size >= contents.keysMax;
     if (!isTooLong && !isFull) return true;
   }
-  answerFull(state, answer);
+  rejectAsFull(state, response);
   return false;
 }
 
@@ -108,7 +108,7 @@ function mayApply(state: State, batch: BatchReader, answer: AnswerWriter): boole
  * Appends the response to a retry if the idempotency key is already used. Returns false if it is
  * not.
  */
-function answerRepeat(state: State, once: BatchReader, answer: AnswerWriter): boolean {
+function respondToRetry(state: State, once: BatchReader, response: ResponseWriter): boolean {
   const { records } = state.contents;
   const version = records.newest(records.keyOf(once));
   const first =
@@ -116,10 +116,10 @@ function answerRepeat(state: State, once: BatchReader, answer: AnswerWriter): bo
       ? firstUseInSession(state, once)
       : { revision: revisionOf(records.memory, version), record: storedIn(records, version) };
   if (first?.record) {
-    answer.push(outcome.repeated, numbersAsBytes(first.revision));
-    answer.push(outcome.refused);
-    answer.push(outcome.done, bufferOf(first.record));
-  } else if (first) answer.push(outcome.answeredLongAgo);
+    response.push(outcome.repeated, numbersAsBytes(first.revision));
+    response.push(outcome.refused);
+    response.push(outcome.done, bufferOf(first.record));
+  } else if (first) response.push(outcome.answeredLongAgo);
   return first !== undefined;
 }
 
@@ -127,16 +127,16 @@ function applyAndRecord(
   state: State,
   batch: BatchReader,
   index: number,
-  answer: AnswerWriter,
+  response: ResponseWriter,
 ): void {
   const { contents, time } = state;
   batch.nextCommand();
-  const result = apply(state, batch, index, answer);
+  const result = apply(state, batch, index, response);
   const { code } = result;
   const bytes = result.bytes?.subarray(0, result.byteLength);
   batch.nextCommand();
   if (bytes === undefined) {
-    answer.push(code);
+    response.push(code);
     return;
   }
   contents.records.revision += 1;
@@ -145,23 +145,23 @@ function applyAndRecord(
   // their commands for longer.
   const ttlMs = batch.argument(0) || Math.max(dayMs, state.settings.sessionTtlMs);
   keepRecord(contents, batch, time, recordOfSuccess(batch, [index, code, bytes]), ttlMs);
-  answer.push(code === outcome.failed ? outcome.recorded : outcome.ok);
-  pushResult(state, answer, result);
-  answer.push(outcome.done);
+  response.push(code === outcome.failed ? outcome.recorded : outcome.ok);
+  pushResult(state, response, result);
+  response.push(outcome.done);
 }
 
 function apply(
   state: State,
   command: BatchReader,
   index: number,
-  answer: AnswerWriter,
+  response: ResponseWriter,
 ): CommandResult {
   const logged = loggedMachine(state, command.key(), index);
   if (logged === undefined) return commandResult(outcome.refused);
   const isLong = hasLongResult(command);
   const result = logged.host.do(command, {
     index,
-    position: answer.count,
+    position: response.count,
     nowMs: state.time.calendarMs,
     version: logged.version,
     valueBytesMax: isLong ? command.argument(0) : 0,
@@ -171,11 +171,11 @@ function apply(
 
 function pushResult(
   { budget }: State,
-  answer: AnswerWriter,
+  response: ResponseWriter,
   { code, bytes, byteLength, thrown }: CommandResult,
 ): void {
-  if (thrown !== undefined) answer.addCause(thrown);
-  answer.push(code, bytes, 0, byteLength);
+  if (thrown !== undefined) response.addCause(thrown);
+  response.push(code, bytes, 0, byteLength);
   // Copying a KiB costs about one budget step.
   budget.spend(thrown === undefined ? byteLength >>> 10 : causeSteps);
 }

@@ -44,7 +44,7 @@ const short = sourceOf(keyBytesMax + 1);
  * A scratch buffer for the result. All nodes on a thread share it, so work must not pause while
  * using it.
  */
-let answer = new PieceBuffer(2 ** 12);
+let response = new PieceBuffer(2 ** 12);
 
 /**
  * Selects the keys to move, up to the limits on their number and bytes. Returns `undefined` if the
@@ -102,11 +102,11 @@ export function* moveKeys(contents: Contents, move: BatchReader, head: Head, bud
     if (budget.spend()) yield;
   }
   // Release a buffer that has grown, so that one long value does not hold memory permanently.
-  if (answer.bytes.length > 4 * moveBytesMax) answer = new PieceBuffer(2 ** 12);
-  answer.view.setFloat64(0, Number(head.hasMore), true);
-  answer.at = 8;
-  for (const target of targets) addEntry(answer, records, target, records.newest(target));
-  contents.result = answer.bytes.subarray(0, answer.at);
+  if (response.bytes.length > 4 * moveBytesMax) response = new PieceBuffer(2 ** 12);
+  response.view.setFloat64(0, Number(head.hasMore), true);
+  response.at = 8;
+  for (const target of targets) addEntry(response, records, target, records.newest(target));
+  contents.result = response.bytes.subarray(0, response.at);
 }
 
 /** Copies a key's value to the renamed key, and returns the address of the renamed key. */

@@ -8,7 +8,7 @@
  * twice.
  */
 import { orNothing } from '../../base/errors.js';
-import { AnswerReader } from '../../protocol/answer.js';
+import { ResponseReader } from '../../protocol/answer.js';
 import { bufferOf, viewOf } from '../../protocol/bytes.js';
 import { codecs } from '../../protocol/codecs.js';
 import type { BatchReader } from '../../protocol/command.js';
@@ -43,11 +43,11 @@ export function firstUseInSession(
   if (!sessions.hasNames) return undefined;
   const { keyStart, keyEnd } = once;
   const key = once.bytes.toString('utf8', keyStart + onceStart.length, keyEnd - machineSuffixBytes);
-  const answer = sessions.firstAnswerOf(onceSessionPrefix + key, time.sessionMs);
-  if (answer === undefined) return undefined;
-  if (answer === 'forgotten') return { revision: 0 };
-  const reader = new AnswerReader();
-  reader.reset({ bytes: bufferOf(answer), start: 0, end: answer.length });
+  const response = sessions.firstResponseOf(onceSessionPrefix + key, time.sessionMs);
+  if (response === undefined) return undefined;
+  if (response === 'forgotten') return { revision: 0 };
+  const reader = new ResponseReader();
+  reader.reset({ bytes: bufferOf(response), start: 0, end: response.length });
   reader.next();
   const { outcome: code, index, revision, bytes, valueStart, valueEnd } = reader;
   if (code !== outcome.done && code !== outcome.resultLost && code !== outcome.failed)

@@ -7,7 +7,7 @@
  * the log. It stays in force until the next limit, or until the `clock` command with which each
  * leader begins.
  */
-import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/answer.js';
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { isOnceShare } from '../../protocol/once-keys.js';
 import { outcome } from '../../protocol/outcome.js';
@@ -84,7 +84,7 @@ export function exceeds(command: BatchReader, { records, bytesMax }: Contents): 
  * their count and size are included. Sessions cache responses, so an entry logged under rules
  * before version 5 must get the response that it got then, without these figures.
  */
-export function answerFull(state: State, answer: AnswerWriter): void {
+export function rejectAsFull(state: State, response: ResponseWriter): void {
   const { contents, settings } = state;
   state.hasRefused = true;
   const { once, size, byteLength } = contents.records;
@@ -92,6 +92,6 @@ export function answerFull(state: State, answer: AnswerWriter): void {
   // Records that fit into their separate byte allowance still count against the limit on keys.
   const areMany = isOnceShare(once.count, size) && (exemptBytes === 0 || 2 * size >= keysMax);
   const isCause = areMany || isOnceShare(once.byteLength - exemptBytes, byteLength - exemptBytes);
-  if (!isCause || (settings.rules ?? 0) < 5) answer.push(outcome.full);
-  else answer.push(outcome.full, numbersAsBytes(once.count, size, once.byteLength, byteLength));
+  if (!isCause || (settings.rules ?? 0) < 5) response.push(outcome.full);
+  else response.push(outcome.full, numbersAsBytes(once.count, size, once.byteLength, byteLength));
 }

@@ -6,7 +6,7 @@
  * session can have an owner, the client thread with whose exit it is removed. The command can also
  * set the owner of a session that an earlier release opened.
  */
-import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/answer.js';
 import { type BatchReader, commandFlag } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import { readUtf8 } from '../../protocol/text.js';
@@ -17,19 +17,19 @@ import type { State } from '../state.js';
 export function register(
   { sessions, time }: State,
   command: BatchReader,
-  answer: AnswerWriter,
+  response: ResponseWriter,
 ): void {
   const { bytes, keyEnd, valueEnd } = command;
   if (command.format >= ownerRules && valueEnd > keyEnd) {
     // If the given session no longer exists, the client finds out with its next batch.
     const clientId = command.argument(0) || sessions.register('', time.sessionMs).clientId;
     sessions.own(clientId, readUtf8(bytes, keyEnd, valueEnd));
-    answer.push(outcome.registered, numbersAsBytes(clientId, 0));
+    response.push(outcome.registered, numbersAsBytes(clientId, 0));
     return;
   }
   const session = command.has(commandFlag.hasArguments)
     ? sessions.resume(command.key(), time.sessionMs)
     : sessions.register(command.key(), time.sessionMs);
-  if (session === undefined) answer.push(outcome.full);
-  else answer.push(outcome.registered, numbersAsBytes(session.clientId, session.highest));
+  if (session === undefined) response.push(outcome.full);
+  else response.push(outcome.registered, numbersAsBytes(session.clientId, session.highest));
 }

@@ -90,10 +90,10 @@ function digestSessions(sessions: SessionTable, digest: Digest, { hasMachines }:
     for (const { clientId, owner, usedAtMs, floor, highest, answers } of snapshot) {
       for (const number of [clientId, Math.floor(usedAtMs), floor, highest]) digest.number(number);
       if (owner) digest.text(owner);
-      for (const [firstSerial, answer] of answers) {
+      for (const [firstSerial, response] of answers) {
         digest.number(firstSerial);
-        if (hasMachines) digest.all(answer);
-        bytes += answer.length;
+        if (hasMachines) digest.all(response);
+        bytes += response.length;
       }
       if (bytes < turnBytes) continue;
       bytes = 0;

@@ -3,7 +3,7 @@
  * code, the client gets the detail that it needs: the key's current entry after a failed condition,
  * or the oldest or newest available revision after a request for one that is out of range.
  */
-import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/answer.js';
 import { type BatchReader, op } from '../../protocol/command.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
 import { PieceBuffer } from '../../protocol/snapshot-format.js';
@@ -30,7 +30,7 @@ export function explain(
   contents: Contents,
   problem: Outcome,
   command: BatchReader,
-  answer: AnswerWriter,
+  response: ResponseWriter,
 ): void {
   const { records, compacted } = contents;
   if (problem === outcome.compacted) {
@@ -40,18 +40,18 @@ export function explain(
     const asked = command.argument(command.op === op.page ? 1 : 0);
     const oldest =
       command.op === op.compact ? firstRevision : history.pastGap(Math.max(asked, history.oldest));
-    answer.push(problem, numbersAsBytes(Math.max(compacted, oldest)));
+    response.push(problem, numbersAsBytes(Math.max(compacted, oldest)));
   } else if (problem === outcome.future) {
-    answer.push(problem, numbersAsBytes(records.revision));
+    response.push(problem, numbersAsBytes(records.revision));
   } else if (problem === outcome.mismatch) {
     const key = contents.keyOf(command);
     const version = records.newest(key);
-    const hasValue = answer.byteLength < valuesBytesMax;
+    const hasValue = response.byteLength < valuesBytesMax;
     if (version !== 0) addEntry(entry, records, key, version, hasValue);
-    answer.push(problem, version === 0 ? undefined : entry.bytes, 0, entry.at);
+    response.push(problem, version === 0 ? undefined : entry.bytes, 0, entry.at);
     entry.at = 0;
     if (entry.bytes.length > entryBytesKept) entry = new PieceBuffer(entryBytesFirst);
   } else {
-    answer.push(problem);
+    response.push(problem);
   }
 }

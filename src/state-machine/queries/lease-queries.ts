@@ -2,7 +2,7 @@
  * The state machine's read-only queries on leases and locks: listing the held locks, checking the
  * status of a client thread's lock requests, and reading the time left on a lease or TTL.
  */
-import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/answer.js';
 import type { BatchReader } from '../../protocol/command.js';
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
 import { type LeaseUpdate, writeLeaseUpdates } from '../../protocol/lease-update.js';
@@ -16,10 +16,10 @@ import type { StoreTime } from '../store-time.js';
 export function readLocks(
   { locks }: LeaseTable,
   question: BatchReader,
-  answer: AnswerWriter,
+  response: ResponseWriter,
   rowsWanted: number,
 ): void {
-  answer.push(
+  response.push(
     outcome.ok,
     Buffer.from(JSON.stringify(locks.page(question.argument(0), rowsWanted))),
   );
@@ -33,12 +33,12 @@ export function readLocks(
 export function readLocalLeases(
   leases: LeaseTable,
   question: BatchReader,
-  answer: AnswerWriter,
+  response: ResponseWriter,
 ): void {
   const owner = question.key();
   const { localLeaseIds, held } = leases.countsOf(owner);
   if (localLeaseIds === question.argument(0) && held === question.argument(1)) {
-    answer.push(outcome.done);
+    response.push(outcome.done);
     return;
   }
   const updates: LeaseUpdate[] = [];
@@ -46,7 +46,7 @@ export function readLocalLeases(
     const row = leases.byLocalId(owner, question.argument(at));
     if (row !== undefined && isLocalLeaseId(row)) updates.push(leases.locks.updateOf(row));
   }
-  answer.push(outcome.ok, writeLeaseUpdates(updates));
+  response.push(outcome.ok, writeLeaseUpdates(updates));
 }
 
 /**
@@ -57,13 +57,13 @@ export function readTimeLeft(
   leases: LeaseTable,
   nowMs: number,
   question: BatchReader,
-  answer: AnswerWriter,
+  response: ResponseWriter,
 ): void {
   const id = question.argument(0);
   const lease = id < firstDeadlineId ? leases.get(id) : undefined;
   const endsAtMs = id < firstDeadlineId ? (lease?.endsAtMs ?? 0) : deadlineOf(id);
   const leftMs = Math.min(lease?.ttlMs ?? Number.POSITIVE_INFINITY, endsAtMs - nowMs);
-  answer.push(outcome.ok, numbersAsBytes(leftMs > 0 ? Math.max(1, Math.floor(leftMs)) : 0));
+  response.push(outcome.ok, numbersAsBytes(leftMs > 0 ? Math.max(1, Math.floor(leftMs)) : 0));
 }
 
 /**

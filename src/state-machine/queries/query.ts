@@ -7,7 +7,7 @@
  * directly (`../reader.ts`).
  */
 import { RaftError } from '../../base/errors.js';
-import { AnswerWriter } from '../../protocol/answer.js';
+import { ResponseWriter } from '../../protocol/answer.js';
 import { isOneBatch } from '../../protocol/batch-check.js';
 import { type ByteRange, viewOf } from '../../protocol/bytes.js';
 import { BatchReader, op } from '../../protocol/command.js';
@@ -34,7 +34,7 @@ export interface ReadTime {
 export class Queries {
   readonly #state: State;
   readonly #queries = new BatchReader();
-  readonly #answer = new AnswerWriter(readBytesMax);
+  readonly #serve = new ResponseWriter(readBytesMax);
 
   constructor(state: State) {
     this.#state = state;
@@ -45,7 +45,7 @@ export class Queries {
     const { contents, time } = this.#state;
     const askedMs = clockMs + time.shiftMs;
     if (contents.records.leased.nextDeadlineMs > askedMs) return false;
-    // Leave a malformed request for `answer` to reject.
+    // Leave a malformed request for `serve` to reject.
     if (!isOneBatch(viewOf(request.bytes), request.start, request.end)) return false;
     const reader = this.#queries;
     reader.reset(request);
@@ -55,7 +55,7 @@ export class Queries {
   }
 
   /** See `StateMachine.query`. */
-  answer(
+  serve(
     request: ByteRange,
     index: number,
     bytesWanted: number = readBytesMax,
@@ -64,50 +64,50 @@ export class Queries {
     const reader = this.#queries;
     reader.reset(request);
     if (!reader.nextBatch()) throw new RaftError('RAFT_BROKEN_INVARIANT', 'an empty request');
-    this.#answer.begin();
+    this.#serve.begin();
     let isAtomic = false;
-    while ((isAtomic || this.#answer.byteLength < bytesWanted) && reader.nextCommand()) {
+    while ((isAtomic || this.#serve.byteLength < bytesWanted) && reader.nextCommand()) {
       isAtomic ||= reader.op === op.atomic;
-      if (reader.op === op.atomic) this.#answer.push(outcome.done);
-      else read(this.#state, reader, this.#answer, clock);
+      if (reader.op === op.atomic) this.#serve.push(outcome.done);
+      else read(this.#state, reader, this.#serve, clock);
     }
-    const answer = this.#answer.finish(index, this.#state.contents.records.revision);
-    const { causes } = this.#answer;
-    if (causes === undefined) return answer;
-    const bytes = Buffer.concat([answer.bytes.subarray(0, answer.end), ...causes]);
-    return { bytes, start: answer.start, end: bytes.length };
+    const serve = this.#serve.finish(index, this.#state.contents.records.revision);
+    const { causes } = this.#serve;
+    if (causes === undefined) return serve;
+    const bytes = Buffer.concat([serve.bytes.subarray(0, serve.end), ...causes]);
+    return { bytes, start: serve.start, end: bytes.length };
   }
 }
 
 function read(
   state: State,
   question: BatchReader,
-  answer: AnswerWriter,
+  serve: ResponseWriter,
   clock: ReadTime | undefined,
 ): void {
   const { contents, machines, time, bounds } = state;
   const { leases } = contents;
   if (question.op === op.query) {
     const machine = machines.get(question.key());
-    if (machine === undefined) answer.push(outcome.refused);
-    else machine.read(question, answer);
+    if (machine === undefined) serve.push(outcome.refused);
+    else machine.read(question, serve);
     return;
   }
   if (question.op === op.timeLeft) {
-    readTimeLeft(leases, clock ? time.at(clock.nowMs) : time.nowMs, question, answer);
+    readTimeLeft(leases, clock ? time.at(clock.nowMs) : time.nowMs, question, serve);
     return;
   }
   if (question.op === op.locks || question.op === op.tickets) {
-    if (question.op === op.locks) readLocks(leases, question, answer, bounds.leaseRowsWanted);
-    else readLocalLeases(leases, question, answer);
+    if (question.op === op.locks) readLocks(leases, question, serve, bounds.leaseRowsWanted);
+    else readLocalLeases(leases, question, serve);
     return;
   }
   const problem = problemWithRevision(contents, question);
   const askedMs = (clock?.askedMs ?? -Infinity) + time.shiftMs;
-  if (problem !== undefined) explain(contents, problem, question, answer);
-  else if (question.op === op.page) page(state, question, answer, askedMs);
-  else if (question.op === op.get) get(contents, question, answer);
-  else answer.push(outcome.refused);
+  if (problem !== undefined) explain(contents, problem, question, serve);
+  else if (question.op === op.page) page(state, question, serve, askedMs);
+  else if (question.op === op.get) get(contents, question, serve);
+  else serve.push(outcome.refused);
 }
 
 /**
@@ -117,22 +117,22 @@ function read(
 function page(
   { contents, bounds }: State,
   question: BatchReader,
-  answer: AnswerWriter,
+  serve: ResponseWriter,
   askedMs: number,
 ): void {
   const beganMs = question.argument(1) === 0 ? -Infinity : beginOf(question, askedMs);
-  if (readPage(question, contents.records, answer, beganMs, bounds)) return;
-  explain(contents, outcome.compacted, question, answer);
+  if (readPage(question, contents.records, serve, beganMs, bounds)) return;
+  explain(contents, outcome.compacted, question, serve);
 }
 
-function get(contents: Contents, question: BatchReader, answer: AnswerWriter): void {
+function get(contents: Contents, question: BatchReader, serve: ResponseWriter): void {
   const { records } = contents;
   const { memory } = records;
   const revision = question.argument(0) || records.revision;
   const version = records.at(contents.keyOf(question), revision);
   const start = valueStartOf(version);
-  if (version === 0) answer.push(outcome.absent);
-  else answer.push(outcome.ok, memory.bytes, start, start + valueBytesOf(memory, version));
+  if (version === 0) serve.push(outcome.absent);
+  else serve.push(outcome.ok, memory.bytes, start, start + valueBytesOf(memory, version));
 }
 
 /**

@@ -6,7 +6,7 @@
  * The file also has `addEntry`, which serializes a key with its value and metadata as an _entry_
  * (`protocol/entry.ts`). Snapshots, digests and other responses use it too.
  */
-import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/answer.js';
 import { type BatchReader, commandFlag } from '../../protocol/command.js';
 import { entryBytes, isDueLease, isLeftOut, wasDeleted, writeEntry } from '../../protocol/entry.js';
 import { outcome } from '../../protocol/outcome.js';
@@ -80,7 +80,7 @@ export function addEntry(
 export function readPage(
   question: BatchReader,
   records: Records,
-  answer: AnswerWriter,
+  response: ResponseWriter,
   beganMs: number,
   { pageLooksMax, pageBytesMax }: StoreBounds,
 ): boolean {
@@ -101,8 +101,8 @@ export function readPage(
     let key = isReverse ? records.previous(range) : records.next(range);
     if (key === 0 && rest) key = isReverse ? records.previous(rest) : records.next(rest);
     if (key === 0) {
-      if (isCount) answer.push(outcome.ok, numbersAsBytes(found));
-      else answer.push(outcome.ok, page.bytes, 0, page.at);
+      if (isCount) response.push(outcome.ok, numbersAsBytes(found));
+      else response.push(outcome.ok, page.bytes, 0, page.at);
       return true;
     }
     last = key;
@@ -118,6 +118,6 @@ export function readPage(
     page.at += 8;
   }
   addEntry(page, records, last, 0);
-  answer.push(outcome.done, page.bytes, 0, page.at);
+  response.push(outcome.done, page.bytes, 0, page.at);
   return true;
 }

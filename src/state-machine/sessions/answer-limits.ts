@@ -23,7 +23,7 @@ export const deferringRules = 6;
  */
 export const ownerRules = 7;
 
-export interface AnswerLimits {
+export interface ResponseLimits {
   /**
    * The bytes of responses that one session may cache. The batch that exceeds this is still
    * applied.
@@ -34,7 +34,7 @@ export interface AnswerLimits {
   /** The same limit for all named sessions together. */
   readonly namedBytes: number;
   /**
-   * While sessions are crowded, those that `mayLoseAnswers` are trimmed to this total. The others
+   * While sessions are crowded, those that `mayLoseResponses` are trimmed to this total. The others
    * free their responses without help, as their clients acknowledge them.
    */
   readonly keptBytes: number;
@@ -57,7 +57,7 @@ export interface AnswerLimits {
   readonly silenceMs: number;
 }
 
-export const answerLimits: AnswerLimits = {
+export const responseLimits: ResponseLimits = {
   sessionBytes: 4 << 20,
   allBytes: 64 << 20,
   namedBytes: 64 << 20,
@@ -74,7 +74,7 @@ export const answerLimits: AnswerLimits = {
 const deferredBytesMax = 64 << 20;
 
 /** Returns the bytes that a session counts toward the total of all sessions. */
-export function countedBytesOf({ byteLength }: Session, limits: AnswerLimits): number {
+export function countedBytesOf({ byteLength }: Session, limits: ResponseLimits): number {
   return byteLength > limits.uncountedBytes ? byteLength : 0;
 }
 
@@ -84,10 +84,10 @@ export function countedBytesOf({ byteLength }: Session, limits: AnswerLimits): n
  * without limit: a named session, which acknowledges no responses, and that of an earlier release's
  * client, which cannot be deferred.
  */
-export function mayLoseAnswers(
+export function mayLoseResponses(
   { name, byteLength }: Session,
   silentMs: number,
-  limits: AnswerLimits,
+  limits: ResponseLimits,
 ): boolean {
   return name !== '' || byteLength > deferredBytesMax || silentMs > limits.silenceMs;
 }
@@ -96,6 +96,6 @@ export function mayLoseAnswers(
  * Returns how many bytes one session may cache while all anonymous sessions cache `allBytes` in
  * total.
  */
-export function shareOf(allBytes: number, limits: AnswerLimits): number {
+export function shareOf(allBytes: number, limits: ResponseLimits): number {
   return allBytes > limits.reserveEndBytes ? limits.leastBytes : limits.sessionBytes;
 }

@@ -9,7 +9,7 @@
  * response makes a call wait. Commands for custom state machines are always applied like this,
  * because even a short one may have a long result.
  */
-import type { AnswerWriter } from '../../protocol/answer.js';
+import type { ResponseWriter } from '../../protocol/answer.js';
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { hasLongResult } from '../commands/machine-command.js';
 import type { State } from '../state.js';
@@ -38,18 +38,18 @@ export function capacityFor(session: Session, batch: BatchReader, state: State):
 }
 
 /** Measures a response while its batch is being applied, and decides where the batch stops. */
-export class AnswerMeter {
+export class ResponseMeter {
   readonly #state: State;
-  readonly #answer: AnswerWriter;
+  readonly #response: ResponseWriter;
   readonly #capacity: number;
   /** The number of commands after which the batch stops, regardless of the space left. */
   countMax: number = Infinity;
   /** The last admitted call, with the revision and the size of the response before it. */
   #call: { op: number; revision: number; count: number; valueBytes: number } | undefined;
 
-  constructor(state: State, answer: AnswerWriter, capacity: number) {
+  constructor(state: State, response: ResponseWriter, capacity: number) {
     this.#state = state;
-    this.#answer = answer;
+    this.#response = response;
     this.#capacity = capacity;
   }
 
@@ -58,7 +58,7 @@ export class AnswerMeter {
    * command.
    */
   admits(call: BatchReader): boolean {
-    const { count, valueBytes, byteLength } = this.#answer;
+    const { count, valueBytes, byteLength } = this.#response;
     if (count >= this.countMax || this.#capacity < (count === 0 ? 0 : byteLength)) return false;
     this.#call = {
       op: hasLongResult(call) ? op.command : call.op,
@@ -75,10 +75,10 @@ export class AnswerMeter {
    * changed something stays, and exceeds the capacity by at most one value or one move.
    */
   dropExcess(): void {
-    const [call, answer] = [this.#call, this.#answer];
+    const [call, response] = [this.#call, this.#response];
     const { contents, bounds } = this.#state;
-    if (call === undefined || answer.byteLength <= this.#capacity) return;
+    if (call === undefined || response.byteLength <= this.#capacity) return;
     if (call.revision !== contents.records.revision || !conditionalOps.includes(call.op)) return;
-    if (answer.valueBytes - call.valueBytes > bounds.uncountedBytes) answer.returnTo(call);
+    if (response.valueBytes - call.valueBytes > bounds.uncountedBytes) response.returnTo(call);
   }
 }

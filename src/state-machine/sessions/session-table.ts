@@ -19,7 +19,7 @@
 import { type StoreBounds, storeBounds } from '../bounds.js';
 import { type StoreLimits, type StoreSettings, storeLimitsOf } from '../settings.js';
 import type { Budget, Work } from '../work.js';
-import { countedBytesOf, deferringRules, mayLoseAnswers } from './answer-limits.js';
+import { countedBytesOf, deferringRules, mayLoseResponses } from './answer-limits.js';
 import { EvictedNames } from './evicted-names.js';
 import { type BatchSerials, Session, type SessionCopy, type SessionRow } from './session.js';
 import { SessionOwners } from './session-owners.js';
@@ -98,9 +98,9 @@ class Group {
     if (countedBytesOf(session, this.#bounds) > 0) this.owners.watch(session);
   }
 
-  keep(session: Session, firstSerial: number, answer: Uint8Array): void {
+  keep(session: Session, firstSerial: number, response: Uint8Array): void {
     this.#count(session, -1);
-    session.keep(firstSerial, answer);
+    session.keep(firstSerial, response);
     this.#count(session, 1);
     this.#watch(session);
   }
@@ -113,7 +113,7 @@ class Group {
    * Drops the oldest responses of the sessions that `mayLose` selects, until they total at most
    * `keptBytes`.
    */
-  dropAnswers(mayLose: (session: Session) => boolean): void {
+  dropResponses(mayLose: (session: Session) => boolean): void {
     const counted = (one: Session): number => countedBytesOf(one, this.#bounds);
     const losers = [...this.sessions.values()].filter((one) => counted(one) && mayLose(one));
     const bytesOf = (): number => losers.reduce((sum, one) => sum + counted(one), 0);
@@ -274,7 +274,7 @@ export class SessionTable {
    * or `undefined` if the number was not used or the session has expired. Does not modify the
    * table.
    */
-  firstAnswerOf(name: string, nowMs: number): Uint8Array | 'forgotten' | undefined {
+  firstResponseOf(name: string, nowMs: number): Uint8Array | 'forgotten' | undefined {
     const session = this.#named.named.get(name);
     const { usedAtMs = -Infinity } = session ?? this.evicted.find(name) ?? {};
     if (usedAtMs < nowMs - this.#limits.sessionTtlMs) return undefined;
@@ -325,7 +325,7 @@ export class SessionTable {
       group.open(session, batch, this.#limits.serialWindowMax);
       if (this.#defers && group.countedBytes > this.#crowdedBytesOf(group)) {
         const silentMs = (one: Session): number => (one === session ? 0 : nowMs - one.usedAtMs);
-        group.dropAnswers((one) => mayLoseAnswers(one, silentMs(one), this.#bounds));
+        group.dropResponses((one) => mayLoseResponses(one, silentMs(one), this.#bounds));
       }
       return group.use(session, nowMs);
     }
@@ -333,8 +333,8 @@ export class SessionTable {
   }
 
   /** Caches the response to the first batch that arrived with this serial number. */
-  keep(session: Session, firstSerial: number, answer: Uint8Array): void {
-    this.#groupOf(session.name).keep(session, firstSerial, answer);
+  keep(session: Session, firstSerial: number, response: Uint8Array): void {
+    this.#groupOf(session.name).keep(session, firstSerial, response);
   }
 
   /**
@@ -361,7 +361,7 @@ export class SessionTable {
       group.sessions.get(row.clientId) ??
       group.add(Object.assign(new Session(row), { floor, highest }), usedAtMs);
     group.own(session, row.owner ?? '');
-    for (const [firstSerial, answer] of row.answers) group.keep(session, firstSerial, answer);
+    for (const [firstSerial, response] of row.answers) group.keep(session, firstSerial, response);
   }
 
   #crowdedBytesOf(group: Group): number {
@@ -382,6 +382,6 @@ function* rowsOf(copy: SessionCopy, rowAnswersMax: number): Generator<SessionRow
   for (let row = 0; row < rowCountOf(copy, rowAnswersMax); row += 1) {
     const from = row * rowAnswersMax;
     const part = answers.slice(from, from + rowAnswersMax);
-    yield { ...head, answers: part.map((answer, at) => [serials[from + at] ?? 0, answer]) };
+    yield { ...head, answers: part.map((response, at) => [serials[from + at] ?? 0, response]) };
   }
 }

@@ -15,7 +15,7 @@
  * Each batch states the lowest serial number that the client is still waiting for. That
  * acknowledges all earlier responses, so `floor` rises and they are dropped.
  */
-import { indexOfAnswer, isDeferral } from '../../protocol/answer.js';
+import { indexOfResponse, isDeferral } from '../../protocol/answer.js';
 
 /** The serial numbers in a batch's header. */
 export interface BatchSerials {
@@ -63,7 +63,7 @@ export class Session {
   /** The highest serial number whose response is `deferred`. */
   #lastDeferred = 0;
   /** The cached responses in arrival order, keyed by the first serial number of their batch. */
-  readonly #answers = new Map<number, Uint8Array>();
+  readonly #responses = new Map<number, Uint8Array>();
   /**
    * The latest response, kept outside the Map. It is often the only one, and a Map is rebuilt each
    * time it becomes empty.
@@ -83,7 +83,7 @@ export class Session {
    */
   get copy(): SessionCopy {
     const { clientId, name, owner, usedAtMs, floor, highest } = this;
-    const [serials, answers] = [[...this.#answers.keys()], [...this.#answers.values()]];
+    const [serials, answers] = [[...this.#responses.keys()], [...this.#responses.values()]];
     if (this.#newest !== undefined) {
       serials.push(this.#newestSerial);
       answers.push(this.#newest);
@@ -94,7 +94,7 @@ export class Session {
   /** The highest serial number that has identified a batch. */
   get lastSerial(): number {
     let last = Math.max(this.floor - 1, this.#newestSerial);
-    for (const serial of this.#answers.keys()) last = Math.max(last, serial);
+    for (const serial of this.#responses.keys()) last = Math.max(last, serial);
     return last;
   }
 
@@ -110,8 +110,8 @@ export class Session {
    * The log index of the oldest response that `forgetUpTo` can drop, or Infinity if there is none.
    */
   get oldestIndex(): number {
-    const oldest = this.#answers.values().next().value ?? this.#newest;
-    return oldest === undefined || isDeferral(oldest) ? Infinity : indexOfAnswer(oldest);
+    const oldest = this.#responses.values().next().value ?? this.#newest;
+    return oldest === undefined || isDeferral(oldest) ? Infinity : indexOfResponse(oldest);
   }
 
   /**
@@ -119,33 +119,33 @@ export class Session {
    * Deferral responses are kept.
    */
   forgetUpTo(index: number): void {
-    for (const [serial, answer] of this.#answers) {
-      if (!this.#drop(serial, answer, index)) return;
-      this.#answers.delete(serial);
+    for (const [serial, response] of this.#responses) {
+      if (!this.#drop(serial, response, index)) return;
+      this.#responses.delete(serial);
     }
     if (this.#newest && this.#drop(this.#newestSerial, this.#newest, index))
       this.#newest = undefined;
   }
 
-  #drop(serial: number, answer: Uint8Array, index: number): boolean {
-    if (indexOfAnswer(answer) > index || isDeferral(answer)) return false;
+  #drop(serial: number, response: Uint8Array, index: number): boolean {
+    if (indexOfResponse(response) > index || isDeferral(response)) return false;
     this.floor = Math.max(this.floor, serial + 1);
-    this.byteLength -= answer.length;
+    this.byteLength -= response.length;
     return true;
   }
 
   /** Returns the cached response to a batch, or `undefined` if the batch is new. */
   recall(firstSerial: number): Uint8Array | undefined {
-    return firstSerial === this.#newestSerial ? this.#newest : this.#answers.get(firstSerial);
+    return firstSerial === this.#newestSerial ? this.#newest : this.#responses.get(firstSerial);
   }
 
   /** Caches a response. The caller must not modify its bytes afterwards. */
-  keep(firstSerial: number, answer: Uint8Array): void {
-    if (this.#newest !== undefined) this.#answers.set(this.#newestSerial, this.#newest);
-    this.#newest = answer;
+  keep(firstSerial: number, response: Uint8Array): void {
+    if (this.#newest !== undefined) this.#responses.set(this.#newestSerial, this.#newest);
+    this.#newest = response;
     this.#newestSerial = firstSerial;
-    this.byteLength += answer.length;
-    if (isDeferral(answer)) this.#lastDeferred = Math.max(this.#lastDeferred, firstSerial);
+    this.byteLength += response.length;
+    if (isDeferral(response)) this.#lastDeferred = Math.max(this.#lastDeferred, firstSerial);
   }
 
   /**
@@ -159,17 +159,17 @@ export class Session {
     this.floor = Math.max(this.floor, lowestSerial, slid);
     // Serial numbers arrive almost in order. A late one is deleted together with those that arrived
     // before it.
-    if (this.#answers.size > 0) this.#forgetBelowFloor();
-    if (this.#answers.size > 0 || this.#newestSerial >= this.floor) return;
+    if (this.#responses.size > 0) this.#forgetBelowFloor();
+    if (this.#responses.size > 0 || this.#newestSerial >= this.floor) return;
     this.byteLength = 0;
     this.#newest = undefined;
   }
 
   #forgetBelowFloor(): void {
-    for (const [serial, answer] of this.#answers) {
+    for (const [serial, response] of this.#responses) {
       if (serial >= this.floor) return;
-      this.#answers.delete(serial);
-      this.byteLength -= answer.length;
+      this.#responses.delete(serial);
+      this.byteLength -= response.length;
     }
   }
 }

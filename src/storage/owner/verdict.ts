@@ -20,13 +20,13 @@ import type { Claim, Place } from './claim.js';
 export async function evaluateClaim(place: Place, claim: Claim): Promise<Verdict> {
   const { system, directory, disk, scopeId, placeId } = place;
   const { kind, id, mark } = claim;
-  const answer = await ask(place, claim.socket);
-  if (answer === 'accepted') return 'alive';
+  const probeResult = await ask(place, claim.socket);
+  if (probeResult === 'accepted') return 'alive';
   const path = join(directory, claim.name);
   if (!system.files.exists(path)) return 'dead';
   // Earlier releases created sockets only on the common local Linux file systems.
   const isInScope = kind === 'file' ? id.slice(0, 6) === scopeId : disk.isUsual;
-  if (isInScope && answer === 'refused') {
+  if (isInScope && probeResult === 'refused') {
     // macOS also refuses connections when a frozen process's backlog is full, so check the file
     // lock.
     using lock = system.lockFile(path, 'shared');

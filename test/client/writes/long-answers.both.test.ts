@@ -4,7 +4,7 @@ import { Prng } from '../../../src/base/prng.js';
 import { EmbeddedClient } from '../../../src/client/embedded-client.js';
 import { SimClient } from '../../../src/lab/sim/client.js';
 import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
-import { AnswerWriter } from '../../../src/protocol/answer.js';
+import { ResponseWriter } from '../../../src/protocol/answer.js';
 import { copyOf } from '../../../src/protocol/bytes.js';
 import { clientFrame } from '../../../src/protocol/frames.js';
 import { outcome } from '../../../src/protocol/outcome.js';
@@ -189,7 +189,7 @@ for (const [what, hostFormat, once] of [
 test('a write that times out while it is deferred was not done, and the next one is', async (t) => {
   await using cluster = await ready();
   const { client } = cluster;
-  const deferral = new AnswerWriter();
+  const deferral = new ResponseWriter();
   deferral.begin();
   deferral.push(outcome.deferred);
   const { apply } = cluster;

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { AnswerWriter } from '../../../src/protocol/answer.js';
+import { ResponseWriter } from '../../../src/protocol/answer.js';
 import { clientFrame } from '../../../src/protocol/frames.js';
 import { outcome } from '../../../src/protocol/outcome.js';
 import { reactions, ready } from '../conversation.js';
@@ -179,7 +179,7 @@ test('what came while the thread was busy counts, though its time is up', async 
 
 /** An answer that says of `count` commands that all went well. */
 function answerTo(count: number): Buffer {
-  const writer = new AnswerWriter();
+  const writer = new ResponseWriter();
   writer.begin();
   for (let command = 0; command < count; command += 1) writer.push(outcome.ok);
   const { bytes, start, end } = writer.finish(1, 1);

@@ -1,11 +1,11 @@
 /** Asks the server of a page about its store, as the page does. */
 import type { Order, OrderResult } from '../../../src/lab/recording/live.js';
-import type { Answers, Part, StoreQueries } from '../../../src/lab/recording/store-view.js';
+import type { Part, StoreQueries, StoreResponses } from '../../../src/lab/recording/store-view.js';
 import { ask, pathOf } from './request.js';
 
 export interface StoreClient {
   /** Rejects with the reason if there is no answer. */
-  ask<Name extends Part>(part: Name, question: StoreQueries[Name]): Promise<Answers[Name]>;
+  ask<Name extends Part>(part: Name, question: StoreQueries[Name]): Promise<StoreResponses[Name]>;
   order(order: Order): Promise<OrderResult>;
 }
 

@@ -34,7 +34,7 @@ export const clients: readonly Mutant[] = [
       {
         file: 'raft/roles/leader.js',
         find: 'peer.ackedReadId = Math.max(peer.ackedReadId, message.readId);',
-        replace: 'peer.ackedReadId = state.reads.question;',
+        replace: 'peer.ackedReadId = state.reads.pendingReadId;',
       },
     ],
   },
@@ -46,7 +46,7 @@ export const clients: readonly Mutant[] = [
     edits: [
       {
         file: 'raft/reads/read-index.js',
-        find: 'endReads(state, answered, reads.index);',
+        find: 'endReads(state, confirmedId, reads.index);',
         replace: 'endReads(state, reads.pendingReadId, reads.index);',
       },
     ],
@@ -183,7 +183,7 @@ export const clients: readonly Mutant[] = [
         file: 'state-machine/entry-applier.js',
         find: 'time.advance(batch.timeMs);',
         replace:
-          'state.sessions.isAsked = entry.answered !== undefined; ' + 'time.advance(batch.timeMs);',
+          'state.sessions.isAsked = entry.onResponse !== undefined; time.advance(batch.timeMs);',
       },
       {
         file: 'state-machine/sessions/session-table.js',
@@ -201,7 +201,7 @@ export const clients: readonly Mutant[] = [
       {
         file: 'state-machine/entry-applier.js',
         find: 'if (session && count > 0)',
-        replace: 'if (session && entry.answered)',
+        replace: 'if (session && entry.onResponse)',
       },
     ],
   },

@@ -26,8 +26,8 @@ const bugs: readonly Mutant[] = [
     edits: [
       {
         file: change,
-        find: 'if (answer === undefined || answer.accepted)',
-        replace: 'this.isInDoubt = false; if (answer === undefined || answer.accepted)',
+        find: 'if (response === undefined || response.accepted)',
+        replace: 'this.isInDoubt = false; if (response === undefined || response.accepted)',
       },
     ],
   },

@@ -77,7 +77,7 @@ export const everyday: readonly Mutant[] = [
         find: 'if (command.op === op.deleteSpan)\n',
         replace:
           'if (command.op === op.deleteSpan && state.contents.records.byteLength > 15_000) ' +
-          'return void answer.push(outcome.full); if (command.op === op.deleteSpan)\n',
+          'return void response.push(outcome.full); if (command.op === op.deleteSpan)\n',
       },
     ],
   },

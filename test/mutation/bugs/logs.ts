@@ -267,8 +267,8 @@ export const logs: readonly Mutant[] = [
     edits: [
       {
         file: 'raft/roles/follower.js',
-        find: 'advanceCommitTo(state, message.leaderCommit);\n    answerHeartbeat',
-        replace: 'answerHeartbeat',
+        find: 'advanceCommitTo(state, message.leaderCommit);\n    respondToHeartbeat',
+        replace: 'respondToHeartbeat',
       },
     ],
   },

@@ -12,8 +12,8 @@ const bugs: readonly Mutant[] = [
     edits: [
       {
         file: verdict,
-        find: "isInScope && answer === 'refused'",
-        replace: "isInScope && answer !== 'accepted'",
+        find: "isInScope && probeResult === 'refused'",
+        replace: "isInScope && probeResult !== 'accepted'",
       },
     ],
   },

@@ -39,7 +39,7 @@ function checkpointOf(parts: ReplicaParts, pace = new Pace(10)): Checkpoint {
 /** An export that is fetched in one part. */
 function exportOf(id: string, minIndex: number) {
   const stream = new ExportStream({ id, minIndex }, 2 ** 30);
-  const done = new Promise<ExportPart>((answer, fail) => stream.read({ answer, fail }));
+  const done = new Promise<ExportPart>((answer, fail) => stream.read({ resolve: answer, fail }));
   return Object.assign(stream, { done });
 }
 
@@ -223,7 +223,7 @@ function streaming() {
   const fetch = (): void => {
     for (let count = -1; count < parts.length && !parts.at(-1)?.isLast; ) {
       count = parts.length;
-      stream.read({ answer: (part) => parts.push(part), fail: () => {} });
+      stream.read({ resolve: (part) => parts.push(part), fail: () => {} });
     }
   };
   return { storage, machine, checkpoint, stream, parts, fetch };

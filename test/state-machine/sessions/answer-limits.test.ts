@@ -1,6 +1,6 @@
 /** The bytes of the answers that sessions keep, under the present rules. Without `own`, a client is of 0.5.0. */
 import test from 'ava';
-import { AnswerReader, AnswerWriter } from '../../../src/protocol/answer.js';
+import { ResponseReader, ResponseWriter } from '../../../src/protocol/answer.js';
 import { copyOf } from '../../../src/protocol/bytes.js';
 import { commandFlag, firstFlagsOffset } from '../../../src/protocol/command.js';
 import { outcome, outcomeName } from '../../../src/protocol/outcome.js';
@@ -58,7 +58,7 @@ class Nodes {
     if (mayDefer && batch.commands.length > 0) {
       payload.bytes[firstFlagsOffset] |= commandFlag.mayDefer;
     }
-    const reader = new AnswerReader();
+    const reader = new ResponseReader();
     this.#index += 1;
     this.machine.apply(payload, { index: this.#index, term: 1 }, (answer) => {
       const bytes = Buffer.from(answer.buffer, answer.byteOffset, answer.length);
@@ -166,7 +166,7 @@ for (const name of ['', 'import']) {
 
 test('a session that loses its responses keeps its deferrals, so no later batch overtakes them', (t) => {
   const session = new Session({ clientId: 1, name: '', usedAtMs: 0 });
-  const writer = new AnswerWriter();
+  const writer = new ResponseWriter();
   for (const [at, code] of [outcome.done, outcome.deferred].entries()) {
     writer.begin();
     writer.push(code);

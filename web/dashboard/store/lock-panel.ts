@@ -2,7 +2,7 @@
  * The locks panel in the web dashboard's store view. It polls the server and lists the held locks,
  * optionally filtered by prefix, with their holders, their waiters and a button to break each lock.
  */
-import type { Answers, LockRow } from '../../../src/lab/recording/store-view.js';
+import type { LockRow, StoreResponses } from '../../../src/lab/recording/store-view.js';
 import { counted } from '../../shared/words.js';
 import { element } from '../elements.js';
 import { countText, visible } from './figures.js';
@@ -24,7 +24,7 @@ export function lockPanel({ ask, change, isShown }: StoreContext): Panel<'locks'
     { head: 'Waiters', kind: 'wide', of: waitersText },
     { head: 'Change', kind: 'for-changes', of: breakOf },
   ]);
-  const show = ({ rows, count }: Answers['locks']): string => {
+  const show = ({ rows, count }: StoreResponses['locks']): string => {
     table.show(rows, ({ name }) => name);
     input.hidden = input.value === '' && count === rows.length;
     if (count === 0) return 'No lock is held.';

@@ -7,7 +7,12 @@
  * slow, and sends nothing while the browser tab is hidden.
  */
 import type { StoreOrder } from '../../../src/lab/recording/live.js';
-import type { Answers, Part, Reply, StoreQueries } from '../../../src/lab/recording/store-view.js';
+import type {
+  Part,
+  Reply,
+  StoreQueries,
+  StoreResponses,
+} from '../../../src/lab/recording/store-view.js';
 import { element, make, makeButton, put } from '../elements.js';
 
 /** Sends the query for one part of the store view to the server. */
@@ -32,7 +37,7 @@ export interface PanelPlan<Name extends Part> {
   /** Returns the query to send, or `undefined` to skip this poll. */
   readonly question: () => StoreQueries[Name] | undefined;
   /** Renders a response, and returns a footnote to show below the table. */
-  readonly show: (answer: Answers[Name], page: { readonly isFirst: boolean }) => string;
+  readonly show: (answer: StoreResponses[Name], page: { readonly isFirst: boolean }) => string;
 }
 
 export type Refreshable = Pick<Panel<Part>, 'refresh'>;

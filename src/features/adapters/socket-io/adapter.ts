@@ -103,7 +103,7 @@ export class StoreAdapter extends ClusterAdapter {
     packet: Packet,
     opts: BroadcastOptions,
     onClientCount: (clientCount: number) => void,
-    onAck: (answer: unknown) => void,
+    onAck: (ackValue: unknown) => void,
   ): void {
     let sum = 0;
     const add = (clientCount = 0): void => {
@@ -143,14 +143,14 @@ export class StoreAdapter extends ClusterAdapter {
       this.#member.send(head, { packet });
       return Promise.resolve();
     }
-    const answers: unknown[] = [];
+    const responses: unknown[] = [];
     this.#member.ask(
       head,
       { packet: packet.slice(0, -1) },
       {
-        onResponse: (fields) => answers.push(fields.packet),
-        onComplete: () => ack(null, answers),
-        onFailure: (error) => ack(Object(error), answers),
+        onResponse: (fields) => responses.push(fields.packet),
+        onComplete: () => ack(null, responses),
+        onFailure: (error) => ack(Object(error), responses),
       },
     );
     return Promise.resolve();

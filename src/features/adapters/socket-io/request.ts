@@ -15,7 +15,7 @@ export interface RequestHandler {
   /** Called with each server's response. */
   onResponse(fields: Fields): void;
   /** Called when a client of another server acknowledges a broadcast. */
-  onAck?(answer: unknown): void;
+  onAck?(ackValue: unknown): void;
   /** Called when all servers have responded. Client acknowledgements may still follow. */
   onComplete(): void;
   onFailure(error: unknown): void;

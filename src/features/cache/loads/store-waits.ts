@@ -55,7 +55,7 @@ export class StoreWaits {
         if (wait.onTimeout === undefined) throw this.#late('rejected');
       };
       try {
-        request(check).then((answer) => timeouts.end(wait) && resolve(answer), fail);
+        request(check).then((response) => timeouts.end(wait) && resolve(response), fail);
       } catch (error) {
         fail(error);
       }

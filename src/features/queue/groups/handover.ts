@@ -200,13 +200,13 @@ export class Handover {
    * take.
    */
   async #urgentAmong(groups: readonly string[]): Promise<string[]> {
-    const answers = new Map<number, Promise<boolean>>();
+    const results = new Map<number, Promise<boolean>>();
     const reads = groups.map(async (group) => {
       const next = await nextIn(this.#parts.jobStore, group);
       if (next === undefined) return [];
       const priority = priorityIn(placeOf(next).rank);
-      if (!answers.has(priority)) answers.set(priority, this.#mayBePassed(priority));
-      return (await answers.get(priority)) ? [group] : [];
+      if (!results.has(priority)) results.set(priority, this.#mayBePassed(priority));
+      return (await results.get(priority)) ? [group] : [];
     });
     return (await Promise.all(reads)).flat();
   }

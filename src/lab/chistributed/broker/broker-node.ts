@@ -127,7 +127,7 @@ export class BrokerNode implements Disposable {
       case 'get':
       case 'set':
         this.#options.log(`asked ${JSON.stringify(message)}`);
-        void this.#answer(message);
+        void this.#respond(message);
         return;
       default:
         this.#receiveFromPeer(message);
@@ -176,7 +176,7 @@ export class BrokerNode implements Disposable {
     this.#options.log(`begins, with ${this.#members.all.length - 1} peers`);
     this.#ticks.take(this.#options.clock.nowMs());
     this.#replica = this.#boot();
-    for (const answer of this.#early) this.#options.send(answer);
+    for (const response of this.#early) this.#options.send(response);
     this.#early = [];
     this.turn();
     this.#tickLater();
@@ -233,7 +233,7 @@ export class BrokerNode implements Disposable {
    * Executes a `get` or `set` and sends exactly one response. A request whose id is not an integer
    * is ignored, because the broker would freeze on the response.
    */
-  async #answer(request: RecordFields): Promise<void> {
+  async #respond(request: RecordFields): Promise<void> {
     const { type = null, id } = request;
     if (typeof id !== 'number' || !Number.isSafeInteger(id)) return;
     const message = { type: `${type}Response`, id, ...(await this.#client.ask(request)) };

@@ -14,7 +14,7 @@ import {
   pythonText,
 } from '../python.js';
 import type { ChiNode, Run } from '../run.js';
-import { answerOf } from './requests.js';
+import { executeRequest } from './requests.js';
 
 interface Message {
   readonly [field: string]: JsonValue;
@@ -32,8 +32,8 @@ export async function sendMessage(run: Run, text: string): Promise<void> {
   if (node === undefined) return;
   const { key, value } = message;
   // This id is not registered as pending, so the response is printed as unexpected.
-  void answerOf(run, node, { kind: type, key, value }).then((answer) => {
-    if (answer !== undefined) run.requests.answer(id, type, answer);
+  void executeRequest(run, node, { kind: type, key, value }).then((response) => {
+    if (response !== undefined) run.requests.answer(id, type, response);
   });
 }
 

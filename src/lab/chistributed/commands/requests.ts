@@ -34,7 +34,9 @@ interface ScriptRequest {
 }
 
 /** A node's response: an error, or the key and value that it read or wrote. */
-type Answer = { readonly error: string } | { readonly key: JsonValue; readonly value: JsonValue };
+type NodeResponse =
+  | { readonly error: string }
+  | { readonly key: JsonValue; readonly value: JsonValue };
 
 /** The error when there is no majority, worded as in chistributed's course project. */
 const noQuorumText = 'request timed out: no quorum or no leader';
@@ -83,14 +85,14 @@ export class ScriptRequests {
     const id = this.#nextId;
     this.#nextId += 1;
     this.#outstanding.add(id);
-    const answered = new Promise<void>((done) => {
+    const responded = new Promise<void>((done) => {
       this.#pending.set(id, { request, done });
     });
-    void answerOf(run, node, request).then((answer) => {
+    void executeRequest(run, node, request).then((answer) => {
       if (answer === undefined) this.#settle(id);
       else this.answer(id, request.kind, answer);
     });
-    if (!options.wait || (await run.pause(waitLimitMs, answered))) return;
+    if (!options.wait || (await run.pause(waitLimitMs, responded))) return;
     this.#warnOfLimit(`${nameOf(request.kind, id)} was`);
   }
 
@@ -98,12 +100,12 @@ export class ScriptRequests {
    * Prints a response, and completes the pending request with that id. Prints a warning instead if
    * there is no such request of that kind.
    */
-  answer(id: number, kind: ScriptRequest['kind'], answer: Answer): void {
+  answer(id: number, kind: ScriptRequest['kind'], answer: NodeResponse): void {
     if (this.#isClosed) return;
     const pending = this.#pending.get(id);
     if (pending?.request.kind !== kind) {
       const name = `${kind.toUpperCase()} response id=${id}`;
-      this.#run.printer.answer('yellow', `WARNING: Received unexpected ${name}`);
+      this.#run.printer.response('yellow', `WARNING: Received unexpected ${name}`);
       return;
     }
     this.#pending.delete(id);
@@ -144,7 +146,7 @@ export class ScriptRequests {
     this.#run.printer.warning(`${what} not answered within ${waitLimitMs / 1_000} s; going on`);
   }
 
-  #print(id: number, request: ScriptRequest, answer: Answer): void {
+  #print(id: number, request: ScriptRequest, answer: NodeResponse): void {
     const { printer } = this.#run;
     const name = nameOf(request.kind, id);
     const isGet = request.kind === 'get';
@@ -152,20 +154,20 @@ export class ScriptRequests {
       `${pythonText(one)}=${pythonText(other)}`;
     if ('error' in answer) {
       const asked = isGet ? `k=${pythonText(request.key)}` : pair(request.key, request.value);
-      printer.answer('red', `ERROR: ${name} failed (${asked}): ${answer.error}`);
+      printer.response('red', `ERROR: ${name} failed (${asked}): ${answer.error}`);
       return;
     }
     const { key, value } = answer;
     // A get has no expected value, so the original uses the received one on both sides.
     const expected = isGet ? value : request.value;
     if (isDeepStrictEqual([key, value], [request.key, expected])) {
-      printer.answer('green', `${name} OK: ${pythonText(key)} = ${pythonText(value)}`);
+      printer.response('green', `${name} OK: ${pythonText(key)} = ${pythonText(value)}`);
       return;
     }
     const what = `response has unexpected ${isGet ? 'key' : 'values'}`;
     // The missing closing parenthesis reproduces the original's output.
     const difference = `(got ${pair(key, value)}, expected ${pair(request.key, expected)}`;
-    printer.answer('yellow', `WARNING: ${name} ${what} ${difference}`);
+    printer.response('yellow', `WARNING: ${name} ${what} ${difference}`);
   }
 }
 
@@ -173,11 +175,11 @@ export class ScriptRequests {
  * Executes a request at a node. Resolves to its response, or to `undefined` if the node is down and
  * gives none. Never rejects.
  */
-export async function answerOf(
+export async function executeRequest(
   run: RequestHost,
   node: AskedNode,
   { kind, key, value }: ScriptRequest,
-): Promise<Answer | undefined> {
+): Promise<NodeResponse | undefined> {
   // A request to a node that is still starting waits until the node is up, instead of being lost.
   if (node.starting !== undefined) await node.starting;
   if (!run.isAlive(node.id)) return undefined;

@@ -5,18 +5,21 @@
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { systemClock } from '../../../base/time/clock.js';
 import { cacheNamesFrom, cacheOverviewOf } from '../../../features/cache/overview.js';
-import type { Answers, CacheRow, StoreQueries } from '../../recording/store-view.js';
+import type { CacheRow, StoreQueries, StoreResponses } from '../../recording/store-view.js';
 import { Growth } from './growth.js';
-import { KeptAnswers } from './kept-answers.js';
+import { QueryCache } from './kept-answers.js';
 
 const cachesMax = 10;
 
 export class CacheBrowser {
   /** Rows are memoized because computing a cache's size can require reading all of its records. */
-  readonly #rows = new KeptAnswers<CacheRow>();
+  readonly #rows = new QueryCache<CacheRow>();
   readonly #growth = new Growth();
 
-  async page(store: BalsaStore, { from }: StoreQueries['caches']): Promise<Answers['caches']> {
+  async page(
+    store: BalsaStore,
+    { from }: StoreQueries['caches'],
+  ): Promise<StoreResponses['caches']> {
     const names: string[] = [];
     for await (const name of cacheNamesFrom(store, from)) if (names.push(name) > cachesMax) break;
     const rows = names.slice(0, cachesMax).map((name) => {

@@ -11,11 +11,11 @@ import { systemClock } from '../../../base/time/clock.js';
 const keptFactor = 20;
 const keptMax = 32;
 
-export class KeptAnswers<Answer> {
-  readonly #kept = new Map<string, { readonly answer: Promise<Answer>; untilMs: number }>();
+export class QueryCache<Result> {
+  readonly #kept = new Map<string, { readonly answer: Promise<Result>; untilMs: number }>();
 
   /** Returns the memoized result for the key `question`, or computes it with `ask`. */
-  get(question: string, ask: () => Promise<Answer>): Promise<Answer> {
+  get(question: string, ask: () => Promise<Result>): Promise<Result> {
     const beganMs = systemClock.nowMs();
     const known = this.#kept.get(question);
     if (known !== undefined && known.untilMs > beganMs) return known.answer;

@@ -21,9 +21,14 @@ import {
 } from '../../../features/queue/keys.js';
 import { nameBelow } from '../../../features/shared/names.js';
 import type { Reports } from '../../../status/status.js';
-import type { Answers, KeyRow, PrefixRow, StoreQueries } from '../../recording/store-view.js';
+import type {
+  KeyRow,
+  PrefixRow,
+  StoreQueries,
+  StoreResponses,
+} from '../../recording/store-view.js';
 import type { LiveStore } from '../live-cluster.js';
-import { KeptAnswers } from './kept-answers.js';
+import { QueryCache } from './kept-answers.js';
 import type { NodeReports } from './node-reports.js';
 
 /** Larger values are not read for a preview in the key list. */
@@ -36,14 +41,14 @@ const afterCaches = `${cacheRoot.slice(0, -1)}0`;
 export class KeyBrowser {
   readonly #store: LiveStore;
   readonly #nodes: NodeReports;
-  readonly #surveys = new KeptAnswers<Reports['prefixes']>();
+  readonly #surveys = new QueryCache<Reports['prefixes']>();
 
   constructor(store: LiveStore, nodes: NodeReports) {
     this.#store = store;
     this.#nodes = nodes;
   }
 
-  async prefixes(prefix: string): Promise<Answers['prefixes']> {
+  async prefixes(prefix: string): Promise<StoreResponses['prefixes']> {
     const { rows, leaves, total } = await this.#surveys.get(prefix, () => {
       const deeper = prefix.startsWith(cachePrefix) ? cacheRoot : rootPrefix;
       return this.#nodes.prefixes({ prefix: bytesOfKey(prefix), deeper });
@@ -59,7 +64,7 @@ export class KeyBrowser {
     return { rows: all.filter(({ keys }) => keys > 0) };
   }
 
-  async page({ prefix, from = '' }: StoreQueries['keys']): Promise<Answers['keys']> {
+  async page({ prefix, from = '' }: StoreQueries['keys']): Promise<StoreResponses['keys']> {
     const { rows, next } = await this.#list(prefix, from);
     const shown = rows.map(async (facts): Promise<KeyRow> => {
       const key = keyOfBytes(facts.key);

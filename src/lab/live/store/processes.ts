@@ -11,7 +11,7 @@ import {
   type Presence,
   takeoversOf,
 } from '../../../sharing/socket/presence.js';
-import type { Answers, Overview, ProcessRow, SpaceRow } from '../../recording/store-view.js';
+import type { Overview, ProcessRow, SpaceRow, StoreResponses } from '../../recording/store-view.js';
 import { bytesOfKey } from './keys.js';
 import type { NodeReports } from './node-reports.js';
 
@@ -48,7 +48,10 @@ export async function overviewOf(
   }
 }
 
-export async function locksOf(nodes: NodeReports, prefix: string): Promise<Answers['locks']> {
+export async function locksOf(
+  nodes: NodeReports,
+  prefix: string,
+): Promise<StoreResponses['locks']> {
   const { rows, count } = await nodes.ofLeader('locks', { prefix: bytesOfKey(prefix) });
   const presence = await nodes.presence();
   return {

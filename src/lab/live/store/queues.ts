@@ -10,11 +10,11 @@ import { type JobInfo, openQueue } from '../../../features/queue/index.js';
 import { namesFrom } from '../../../features/queue/metrics.js';
 import { queueOverviewOf, schedulesOf } from '../../../features/queue/overview.js';
 import type {
-  Answers,
   JobRow,
   QueueRow,
   ScheduleRow,
   StoreQueries,
+  StoreResponses,
   ValueText,
 } from '../../recording/store-view.js';
 import type { Growth } from './growth.js';
@@ -29,7 +29,7 @@ const errorLengthMax = 300;
 export async function queuesOf(
   { store, growth }: { readonly store: BalsaStore; readonly growth: Growth },
   { from }: StoreQueries['queues'],
-): Promise<Answers['queues']> {
+): Promise<StoreResponses['queues']> {
   const names: string[] = [];
   for await (const name of namesFrom(store, from)) if (names.push(name) > queuesMax) break;
   const rows = names.slice(0, queuesMax).map(async (name): Promise<QueueRow> => {
@@ -47,7 +47,7 @@ export async function queuesOf(
 export async function schedulePageOf(
   store: BalsaStore,
   { queues, from = '0/' }: StoreQueries['schedules'],
-): Promise<Answers['schedules']> {
+): Promise<StoreResponses['schedules']> {
   const start = Number.parseInt(from, 10);
   const rows: ScheduleRow[] = [];
   for (const [at, queue] of queues.slice(0, queuesMax).entries()) {
@@ -65,7 +65,7 @@ export async function schedulePageOf(
 export async function jobsOf(
   store: BalsaStore,
   { queue, state, from, reverse = false }: StoreQueries['jobs'],
-): Promise<Answers['jobs']> {
+): Promise<StoreResponses['jobs']> {
   const page = { limit: jobsMax, after: from, reverse };
   const { jobs, next } = await openQueue<unknown>(store, queue).jobs(state, page);
   return { rows: jobs.map(rowOf), next };

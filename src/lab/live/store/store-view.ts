@@ -19,7 +19,13 @@ import {
 import { anyStateOption } from '../../../features/queue/options.js';
 import { workersOf } from '../../../features/queue/overview.js';
 import { nameOption } from '../../../features/shared/arguments.js';
-import type { Answers, Overview, Part, Reply, StoreQueries } from '../../recording/store-view.js';
+import type {
+  Overview,
+  Part,
+  Reply,
+  StoreQueries,
+  StoreResponses,
+} from '../../recording/store-view.js';
 import { ownReads } from '../calls.js';
 import type { LiveCluster } from '../live-cluster.js';
 import { anyText } from '../orders.js';
@@ -47,7 +53,7 @@ const tables: { readonly [Name in Part]: OptionTable<Required<StoreQueries[Name]
 };
 
 type Readers = {
-  readonly [Name in Part]: (question: StoreQueries[Name]) => Promise<Answers[Name]>;
+  readonly [Name in Part]: (question: StoreQueries[Name]) => Promise<StoreResponses[Name]>;
 };
 
 export class StoreView {
@@ -75,7 +81,7 @@ export class StoreView {
   }
 
   /** Validates and runs an untrusted query. Never rejects: a failure is reported in the reply. */
-  async answer(given: unknown): Promise<Reply<Part>> {
+  async query(given: unknown): Promise<Reply<Part>> {
     using _own = ownReads();
     try {
       const { part, ...rest } = Object(given) as { readonly part?: unknown };

@@ -4,7 +4,7 @@
  * writes took effect, so that it can check the store as a whole instead of key by key.
  */
 import { Caller } from '../../faults/call.js';
-import type { Answer } from '../../faults/request.js';
+import type { OperationResponse } from '../../faults/request.js';
 import { keysEnd } from '../../faults/workload.js';
 import type { SimClient } from '../client.js';
 import type { HistoryWriter } from '../process.js';
@@ -44,7 +44,7 @@ export class KeyObserver {
     });
   }
 
-  #end(event: Answer & Parameters<HistoryWriter['add']>[0]): void {
+  #end(event: OperationResponse & Parameters<HistoryWriter['add']>[0]): void {
     this.#writer.add(event);
     if (event.type === 'info' || event.error === 'RAFT_STOPPED') return;
     // If the observer fell behind the store's retained history, it continues from the current

@@ -6,7 +6,7 @@
  * The call stays open in the history until `settle()` gives a result, which is then recorded as its
  * response. The linearizability checker thereby verifies `settle()` too.
  */
-import type { Answer } from '../../faults/request.js';
+import type { OperationResponse } from '../../faults/request.js';
 import type { UnknownOutcome } from '../../faults/unknown-outcome.js';
 import type { SimClient } from '../client.js';
 import type { World } from '../world.js';
@@ -16,7 +16,7 @@ export interface OpenCall {
   readonly outcome: UnknownOutcome;
   readonly client: SimClient;
   /** Records the completion of the call in the history. */
-  readonly end: (answer: Answer) => void;
+  readonly end: (answer: OperationResponse) => void;
 }
 
 export interface SettleTimes {
@@ -64,7 +64,7 @@ export class UnsettledCalls {
 
   /** Calls `settle()` once. The call stays open if a later attempt could find out more. */
   ask(call: OpenCall): void {
-    const ended = (answer: Answer | undefined): void => {
+    const ended = (answer: OperationResponse | undefined): void => {
       this.#asking -= 1;
       if (answer !== undefined) this.#end(call, answer);
     };
@@ -77,7 +77,7 @@ export class UnsettledCalls {
     for (const call of this.#open) this.#end(call, call.outcome.unsettled);
   }
 
-  #end(call: OpenCall, answer: Answer): void {
+  #end(call: OpenCall, answer: OperationResponse): void {
     if (!this.#open.delete(call)) return;
     const said = answer.type === 'ok' ? 'done' : 'not done';
     this.#world.reach(answer.isSettled ? `settled as ${said}` : 'not settled');

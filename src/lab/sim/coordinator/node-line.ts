@@ -13,7 +13,7 @@ import type { CallLimit, ChangeCallName } from '../../../cluster/membership/host
 import { votersAfter } from '../../../cluster/membership/plan.js';
 import type { MemberChange } from '../../../raft/index.js';
 import type { BootedReplica } from '../../../replica/boot.js';
-import type { ChangeAnswer, ChangeCondition } from '../../../replica/membership/leader-changes.js';
+import type { ChangeCondition, ChangeResult } from '../../../replica/membership/leader-changes.js';
 import type { NodeCall } from '../../../replica/node/node-calls.js';
 import type { SimNode } from '../node.js';
 import type { World } from '../world.js';
@@ -42,10 +42,10 @@ export class NodeLine {
     using limit = new CallDeadline({ clock: this.#thread, signals: [signal], timeoutMs, late });
     this.#thread.onStep();
     if (node === undefined) throw nodeDown(id);
-    return await limit.race(this.#answer(node, call));
+    return await limit.race(this.#dispatch(node, call));
   }
 
-  async #answer(node: SimNode, call: Call): Promise<unknown> {
+  async #dispatch(node: SimNode, call: Call): Promise<unknown> {
     if (call[0] === 'leaderView')
       return await this.#at(node, ({ replica }) => replica.changes.view);
     if (call[0] === 'proposeChange') {
@@ -62,13 +62,13 @@ export class NodeLine {
     { raft, replica }: BootedReplica,
     steps: readonly MemberChange[],
     condition: ChangeCondition,
-  ): ChangeAnswer {
+  ): ChangeResult {
     const voters = votersAfter(raft.configuration, steps);
-    const answer = replica.changes.propose(steps, condition);
-    if (!answer.accepted) return answer;
+    const result = replica.changes.propose(steps, condition);
+    if (!result.accepted) return result;
     this.#world.proposed(node, steps, voters);
     this.onProposal(steps, voters);
-    return answer;
+    return result;
   }
 
   /**

@@ -38,7 +38,8 @@ export function drawOutcomes(prng: Prng, scenario: Scenario): Scenario {
       return { ...call, earlyEnd: drawEarlyEnd(stream, call.op) };
     });
   });
-  const keptAnswerBytes = (scenario.options.keptAnswerBytes ?? 0) + keptAnswerBytesOf(operations);
+  const keptAnswerBytes =
+    (scenario.options.keptAnswerBytes ?? 0) + cachedResponseBytesOf(operations);
   const options = { ...scenario.options, keptAnswerBytes };
   operations.sort((a, b) => a.at - b.at);
   return { ...scenario, options, settleAfterMs, operations };
@@ -51,7 +52,7 @@ export function drawOutcomes(prng: Prng, scenario: Scenario): Scenario {
  * failed `cas` contains a value. If the state outgrows its snapshot, the log fills up, and then no
  * call can be settled.
  */
-function keptAnswerBytesOf(operations: readonly PlannedOperation[]): number {
+function cachedResponseBytesOf(operations: readonly PlannedOperation[]): number {
   const longest = Math.max(0, ...operations.map(({ value }) => `${value}`.length));
   const byteLength = longest * operations.filter(({ op }) => op === 'cas').length;
   // Round up to a power of two, because disk buffers are pooled by size and few sizes mean more

@@ -139,12 +139,12 @@ export function valueText(value: unknown): string {
 
 /** Formats the result of a resolved call, to append to the call's text. */
 export function resultText({ method, isRepeat }: BegunCall, value: unknown): string {
-  const text = answerText(method, value);
+  const text = valueResultText(method, value);
   if (!isRepeat) return text;
   return text === '' ? `: ${repeatText}` : `${text} (${repeatText})`;
 }
 
-function answerText(method: string, value: unknown): string {
+function valueResultText(method: string, value: unknown): string {
   const { succeeded, token, done, value: next } = Object(value);
   if (['set', 'setMany', 'commit', 'cas'].includes(method)) return succeeded ? '' : ': refused';
   if (['lease', 'release', 'close', 'compact'].includes(method)) return '';

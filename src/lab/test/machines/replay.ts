@@ -88,7 +88,7 @@ export class Replay {
     this.#expectReply(() => repeat + applyText(command), this.subject.apply(command), expected);
   }
 
-  expectAnswer(question: Buffer, expected: Reply): void {
+  expectQueryResult(question: Buffer, expected: Reply): void {
     this.#expectReply(() => queryText(question), this.subject.query(question), expected);
   }
 
@@ -98,7 +98,7 @@ export class Replay {
   }
 
   compareStates(): void {
-    for (const one of this.script.queries) this.expectAnswer(one, this.control.query(one));
+    for (const one of this.script.queries) this.expectQueryResult(one, this.control.query(one));
     this.expectSnapshot(this.control.snapshot());
   }
 

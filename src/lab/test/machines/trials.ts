@@ -97,7 +97,7 @@ export const trials: readonly Trial[] = [
   {
     mistake: 'query changes the state',
     advice: 'Only one node runs a query. Make the change in a command, or on a copy.',
-    run: answerQueries,
+    run: runQueries,
   },
   { ...lateChange, varies: 'timer', run: (replay) => runCallbacks(replay, { restores: false }) },
   {
@@ -128,17 +128,17 @@ export const trials: readonly Trial[] = [
  */
 export function stayIdle(replay: Replay): boolean {
   const { subject, script } = replay;
-  const answers = script.queries.map((question) => [question, subject.query(question)] as const);
+  const results = script.queries.map((question) => [question, subject.query(question)] as const);
   const blank = subject.snapshot();
   // A query that changes the state is diagnosed by another trial.
   const isSteady =
-    answers.every(([one, answer]) => compareReplies(subject.query(one), answer) === 'equal') &&
+    results.every(([one, result]) => compareReplies(subject.query(one), result) === 'equal') &&
     compareSnapshots(subject.snapshot(), blank) === 'equal';
   if (!isSteady) return false;
   for (const round of script.rounds.slice(1)) {
     for (const command of round) replay.advance(command);
     replay.event = `An instance gets no command. Another one is ${replay.place}.`;
-    for (const [question, answer] of answers) replay.expectAnswer(question, answer);
+    for (const [question, result] of results) replay.expectQueryResult(question, result);
     replay.expectSnapshot(blank);
   }
   return true;
@@ -195,16 +195,16 @@ async function runCallbacks(replay: Replay, { restores }: { restores: boolean })
 }
 
 /** Runs queries on the subject alone, which must not change its state. */
-function answerQueries(replay: Replay): void {
+function runQueries(replay: Replay): void {
   const { script, subject, control } = replay;
   for (const round of script.rounds) {
     replay.apply(round);
     const state = control.snapshot();
     for (const question of script.queries) {
       replay.event = `An instance answers ${queryText(question)} ${replay.place}.`;
-      const answer = subject.query(question);
+      const result = subject.query(question);
       replay.expectSnapshot(state);
-      replay.expectAnswer(question, answer);
+      replay.expectQueryResult(question, result);
     }
     replay.event = `An instance answers ${script.queries.map(queryText).join(', ')} between its commands.`;
   }

@@ -5,7 +5,7 @@ import type { Prng } from '../../../../src/base/prng.js';
 import { sleep } from '../../../../src/base/time/clock.js';
 import type { EmbeddedClient } from '../../../../src/client/embedded-client.js';
 import { Caller } from '../../../../src/lab/faults/call.js';
-import type { Answer, Request } from '../../../../src/lab/faults/request.js';
+import type { OperationResponse, Request } from '../../../../src/lab/faults/request.js';
 import type { HistoryWriter } from '../../../../src/lab/sim/process.js';
 import type { SimulatedProcess } from '../system/process.js';
 import type { Member, Role, SharingMachine } from './machine.js';
@@ -74,7 +74,7 @@ export class Application implements Member {
   }
 
   /** Makes a call, and writes it into the history. */
-  async call(request: Request, timeoutMs?: number): Promise<Answer> {
+  async call(request: Request, timeoutMs?: number): Promise<OperationResponse> {
     const { writer } = this.#stage;
     const process = writer.nextProcess();
     writer.add({ process, client: `process ${this.process.pid}`, type: 'invoke', ...request });
