@@ -68,7 +68,7 @@ function zipfOf(prng: Prng, population: number): () => number {
  * `RAFT_INVALID_OPTION` if the file is unreadable or not in that format.
  */
 export function readTrace(path: string, accesses: number = accessesMax): Trace {
-  const refusal = (why: string, cause?: unknown): Error => {
+  const traceError = (why: string, cause?: unknown): Error => {
     const found = `is ${describe(path)}, which ${why}`;
     return invalidOption('--trace', found, 'a file of 32-bit big-endian keys', cause);
   };
@@ -76,17 +76,17 @@ export function readTrace(path: string, accesses: number = accessesMax): Trace {
   try {
     start = startOf(path, 4 * accesses);
   } catch (error) {
-    throw refusal(`cannot be read (${(error as NodeJS.ErrnoException).code})`, error);
+    throw traceError(`cannot be read (${(error as NodeJS.ErrnoException).code})`, error);
   }
-  if (start === undefined) throw refusal('is no regular file');
+  if (start === undefined) throw traceError('is no regular file');
   const { bytes, size } = start;
-  if (size === 0) throw refusal('is empty');
+  if (size === 0) throw traceError('is empty');
   // The magic numbers of xz, gzip and zstd.
   if (/^(?:fd377a585a00|1f8b08|28b52ffd)/.test(bytes.toString('hex', 0, 6))) {
-    throw refusal('is compressed');
+    throw traceError('is compressed');
   }
-  if (/^[\t\n\r -~]+$/.test(bytes.toString('latin1', 0, 4_096))) throw refusal('is text');
-  if (size % 4 !== 0) throw refusal(`has ${counted(size, 'byte')}, no multiple of 4`);
+  if (/^[\t\n\r -~]+$/.test(bytes.toString('latin1', 0, 4_096))) throw traceError('is text');
+  if (size % 4 !== 0) throw traceError(`has ${counted(size, 'byte')}, no multiple of 4`);
   const keys = Array.from({ length: bytes.length >> 2 }, (_, at) => bytes.readUInt32BE(4 * at));
   return { name: basename(path), keys };
 }

@@ -59,7 +59,7 @@ export function faultPlanOf(point: Point): NamedFault[] {
       const isMeant = who === 'all' || one.name.endsWith(`-${who}`);
       return isMeant && one.until === neverMs && endings[ending]?.includes(one.fault.kind);
     });
-    if (ended.length === 0) throw refusal(name, 'an earlier fault that it ends');
+    if (ended.length === 0) throw invalidStep(name, 'an earlier fault that it ends');
     for (const one of ended) Object.assign(one, { until: at, endName: name });
   }
   return plan;
@@ -68,9 +68,10 @@ export function faultPlanOf(point: Point): NamedFault[] {
 function stepOf(word: string, { seconds }: Point): { name: string; at: number } {
   const [, name = '', time = ''] = /^(.+)@(.*)$/.exec(word) ?? [];
   const at = msOf(time);
-  if (Number.isNaN(at)) throw refusal(word, 'a step with its time, such as heal@6s or heal@500ms');
+  if (Number.isNaN(at))
+    throw invalidStep(word, 'a step with its time, such as heal@6s or heal@500ms');
   if (at < seconds * 1_000) return { name, at };
-  throw refusal(word, `a time before the end at ${seconds} s, or more --seconds`);
+  throw invalidStep(word, `a time before the end at ${seconds} s, or more --seconds`);
 }
 
 function faultOf(name: string): FaultSpec {
@@ -92,7 +93,7 @@ function faultOf(name: string): FaultSpec {
   if (verb === 'loss' && lossRate > 0 && lossRate <= 1) return { kind, options: { lossRate } };
   if (verb === 'delay' && delayMs > 0 && delayMs <= delayMsMax)
     return { kind, options: { delayMs } };
-  throw refusal(name, vocabulary);
+  throw invalidStep(name, vocabulary);
 }
 
 /** Throws unless the fault would affect at least one node or link of the point's cluster. */
@@ -110,12 +111,12 @@ function checkVictims(name: string, fault: FaultSpec, point: Point): void {
     if (!isRaftError(error)) throw error;
     if (error.code === 'RAFT_UNKNOWN_NODE') {
       const known = [...nodes, 'follower', ...roles.map((role) => role.replaceAll(' ', '-'))];
-      throw refusal(name, `a fault of ${known.join(', ')}`);
+      throw invalidStep(name, `a fault of ${known.join(', ')}`);
     }
   }
-  throw refusal(name, `a fault that is possible with --nodes ${nodes.length}`);
+  throw invalidStep(name, `a fault that is possible with --nodes ${nodes.length}`);
 }
 
-function refusal(word: string, expected: string): Error {
+function invalidStep(word: string, expected: string): Error {
   return invalidOption('--fault', `has '${word}'`, expected);
 }

@@ -24,18 +24,18 @@ export function delaysOf(point: Point): DelayOf {
   const ids = nodeIdsOf(point);
   const named = new Set<string>();
   const pairs = (point.pairDelayMs?.split(',') ?? []).map((word) => {
-    const refusal = (expected: string): Error =>
+    const invalidPair = (expected: string): Error =>
       invalidOption('--pair-delay-ms', `has '${word}'`, expected);
     const [, names, ms] = /^(\w+(?:-\w+)?)=((?!0\d)\d*\.?\d+)$/.exec(word) ?? [];
     if (names === undefined || Number(ms) > delayMsMax) {
-      throw refusal(`NODE=MS or NODE-NODE=MS, with 0 to ${delayMsMax} ms`);
+      throw invalidPair(`NODE=MS or NODE-NODE=MS, with 0 to ${delayMsMax} ms`);
     }
     const ends = names.split('-');
     if (ends[0] === ends[1] || ends.some((end) => !ids.includes(end))) {
-      throw refusal(`one or two of ${ids.join(', ')}`);
+      throw invalidPair(`one or two of ${ids.join(', ')}`);
     }
     const name = ends.toSorted().join('-');
-    if (named.has(name)) throw refusal(`${name} once; a list is written as ${name}=1,40`);
+    if (named.has(name)) throw invalidPair(`${name} once; a list is written as ${name}=1,40`);
     named.add(name);
     return { ends, ms: Number(ms) };
   });

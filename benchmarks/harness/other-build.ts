@@ -27,16 +27,16 @@ export const against: Setting<string | undefined> = setting(
  * balsa.
  */
 export async function findBuild(folder: string): Promise<OtherBuild> {
-  const refusal = (why: string, expected: string): Error =>
+  const invalidBuild = (why: string, expected: string): Error =>
     invalidOption('--against', `is '${folder}', ${why}`, expected);
   const { name, version, exports } = manifestIn(folder) ?? {};
   const main = exports?.['.']?.default;
   if (name !== 'balsa' || typeof main !== 'string') {
     const why = existsSync(folder) ? 'which has no package.json of balsa' : 'which does not exist';
-    throw refusal(why, 'the folder of a clone of balsa, or of an installed package');
+    throw invalidBuild(why, 'the folder of a clone of balsa, or of an installed package');
   }
   const file = resolve(folder, main);
-  if (!existsSync(file)) throw refusal(`which lacks ${main}`, 'a build: run npm ci there');
+  if (!existsSync(file)) throw invalidBuild(`which lacks ${main}`, 'a build: run npm ci there');
   const commit = await describeCommit(folder);
   return { name: commit ?? `version ${version}`, entry: pathToFileURL(file).href };
 }

@@ -11,7 +11,7 @@ import {
   invalidOption,
   invalidValue,
   type Option,
-  refuseExtra,
+  rejectExtraOptions,
   whole,
 } from '../base/options/options.js';
 import type { BalsaAtomic, MoveRange, MovingAtomic, StoreInfo } from './balsa-store.js';
@@ -56,7 +56,7 @@ export class AtomicWrite implements BalsaAtomic {
   /**
    * The first error. It is saved for `commit`, so that the caller has a single place to catch it.
    */
-  #refusal: { readonly reason: unknown } | undefined;
+  #firstError: { readonly reason: unknown } | undefined;
 
   constructor(
     engine: AtomicEngine,
@@ -75,12 +75,12 @@ export class AtomicWrite implements BalsaAtomic {
     extra?: never,
   ): this {
     return this.#collect(() => {
-      refuseExtra(extra, 'one call of check for each key');
+      rejectExtraOptions(extra, 'one call of check for each key');
       if (typeof condition !== 'object' || condition === null) {
         throw invalidValue('check', condition, 'a key and its revision: { key, revision }');
       }
       const key = keyBytes(condition.key, this.#engine);
-      if (!('revision' in condition)) refuseMisspelt(condition);
+      if (!('revision' in condition)) rejectUnknownFields(condition);
       const revision = checkOption(expectedRevision, 'revision', condition.revision);
       this.#checks.push({ kind: 'check', key, revision });
       this.#checkCount('checks', this.#checks.length);
@@ -98,7 +98,7 @@ export class AtomicWrite implements BalsaAtomic {
 
   delete(key: Key, extra?: never): this {
     return this.#write(key, (bytes) => {
-      refuseExtra(extra, 'only a key; a condition needs check({ key, revision })');
+      rejectExtraOptions(extra, 'only a key; a condition needs check({ key, revision })');
       return { kind: 'delete', span: spanOfKey(bytes) };
     });
   }
@@ -112,7 +112,7 @@ export class AtomicWrite implements BalsaAtomic {
 
   move<T>(range: MoveRange, to: Key, extra?: never): MovingAtomic<Value, T> {
     this.#collect(() => {
-      refuseExtra(extra, 'a range and a prefix');
+      rejectExtraOptions(extra, 'a range and a prefix');
       if (this.#move) throw invalidOption('move', 'is called twice', 'one in each atomic write');
       this.#move = moveOf(range, to, this.#engine);
     });
@@ -120,7 +120,7 @@ export class AtomicWrite implements BalsaAtomic {
   }
 
   async commit(options?: WriteOptions): Promise<AtomicResult> {
-    if (this.#refusal) throw this.#refusal.reason;
+    if (this.#firstError) throw this.#firstError.reason;
     const operations = [...this.#checks, ...this.#writes.values()];
     if (this.#move) {
       for (const write of this.#writes.values()) checkApart(this.#move, write);
@@ -148,9 +148,9 @@ export class AtomicWrite implements BalsaAtomic {
 
   #collect(add: () => void): this {
     try {
-      if (this.#refusal === undefined) add();
+      if (this.#firstError === undefined) add();
     } catch (reason) {
-      this.#refusal = { reason };
+      this.#firstError = { reason };
     }
     return this;
   }
@@ -164,7 +164,7 @@ export class AtomicWrite implements BalsaAtomic {
  * Throws if a condition without `revision` has any field other than `key`. A misspelled `revision`
  * would otherwise silently turn into a check that the key does not exist.
  */
-function refuseMisspelt(condition: object): void {
+function rejectUnknownFields(condition: object): void {
   for (const [name, value] of Object.entries(condition)) {
     if (name === 'key' || value === undefined) continue;
     const expected = '{ key, revision }, or { key } for a key that must not exist';

@@ -292,7 +292,7 @@ export function methodOptions(settings: MethodSettings): MethodOptions {
 
 function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOptions {
   const call: OptionTable<CheckedCall> = {
-    timeoutMs: { ...whole({ ...timeLimit, default: requestTimeoutMs }), refusesNull: true },
+    timeoutMs: { ...whole({ ...timeLimit, default: requestTimeoutMs }), rejectsNull: true },
     signal: optional(abortSignal),
     node,
   };
@@ -310,7 +310,7 @@ function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOpti
   };
   const read: OptionTable<CheckedRead> = {
     ...present,
-    revision: { ...whole({ min: 1, default: 0 }), refusesNull: true },
+    revision: { ...whole({ min: 1, default: 0 }), rejectsNull: true },
   };
   const range: OptionTable<CheckedRange> = {
     ...read,

@@ -27,7 +27,7 @@ export class OutstandingBytes {
   /**
    * The error shared by all rejected calls of a burst. Creating an error takes longer than a write.
    */
-  #refusal: RaftError | undefined;
+  #overloadError: RaftError | undefined;
 
   /** With a `share`, the calls also count against the budget of the process. */
   constructor(bytesMax: number, share?: BudgetShare) {
@@ -46,11 +46,11 @@ export class OutstandingBytes {
   admit(ownBytes = 0): void {
     const share = this.#share;
     if (share !== undefined && !share.hasCapacity(ownBytes)) {
-      this.#refusal ??= tooManyBytes(share.bytesMax, ofProcess);
+      this.#overloadError ??= tooManyBytes(share.bytesMax, ofProcess);
     } else if (this.#bytes - ownBytes >= this.#bytesMax) {
-      this.#refusal ??= tooManyBytes(this.#bytesMax, '');
+      this.#overloadError ??= tooManyBytes(this.#bytesMax, '');
     } else return;
-    throw this.#refusal;
+    throw this.#overloadError;
   }
 
   /**
@@ -60,7 +60,7 @@ export class OutstandingBytes {
   count(change: number, heapChange = 0): void {
     this.#bytes += change;
     this.#share?.count(change, heapChange);
-    if (change < 0) this.#refusal = undefined;
+    if (change < 0) this.#overloadError = undefined;
   }
 
   /**

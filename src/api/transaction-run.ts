@@ -17,7 +17,12 @@
  */
 
 import { isRaftError, type RaftError } from '../base/errors.js';
-import { anyList, checkOption, invalidOption, refuseExtra } from '../base/options/options.js';
+import {
+  anyList,
+  checkOption,
+  invalidOption,
+  rejectExtraOptions,
+} from '../base/options/options.js';
 import { step } from './atomic.js';
 import type {
   BalsaTransaction,
@@ -102,7 +107,7 @@ export class TransactionRun implements BalsaTransaction {
   /** Whether a read failed because the run's revision has been compacted. */
   isOutdated = false;
   /** Set when a write exceeds a limit. Nothing may then commit, even if the callback catches it. */
-  refusal: RaftError | undefined;
+  limitError: RaftError | undefined;
   /** Whether `resolveTtls` must be called before the commit. */
   hasOpenTtls = false;
   /** The size of the values in `writes`, which counts as outstanding until `release`. */
@@ -258,7 +263,7 @@ export class TransactionRun implements BalsaTransaction {
   }
 
   delete(key: Key, extra?: never): void {
-    refuseExtra(extra, 'only a key; for a condition, read the key first');
+    rejectExtraOptions(extra, 'only a key; for a condition, read the key first');
     const bytes = this.#keyOf(key);
     this.#write(nameOf(key, bytes), () => ({ kind: 'delete', span: spanOfKey(bytes) }));
   }
@@ -319,9 +324,9 @@ export class TransactionRun implements BalsaTransaction {
   #write(name: string, writeOf: () => Write): void {
     const { writeBytesMax, operationsMax, outstanding, codec } = this.#engine;
     if (this.writes.size >= operationsMax && !this.writes.has(name)) {
-      this.refusal ??= tooMany('writes', `more than ${operationsMax} keys`, operationsMax);
+      this.limitError ??= tooMany('writes', `more than ${operationsMax} keys`, operationsMax);
     }
-    if (this.refusal) throw this.refusal;
+    if (this.limitError) throw this.limitError;
     try {
       const earlier = this.writes.get(name);
       const operation = folded(earlier, writeOf(), codec);
@@ -332,7 +337,7 @@ export class TransactionRun implements BalsaTransaction {
       this.writes.set(name, operation);
       this.hasOpenTtls ||= earlier?.kind === 'increment' && operation.kind === 'set';
     } catch (error) {
-      if (isRaftError(error) && limitCodes.includes(error.code)) this.refusal = error;
+      if (isRaftError(error) && limitCodes.includes(error.code)) this.limitError = error;
       throw error;
     }
   }

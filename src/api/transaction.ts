@@ -40,7 +40,7 @@ import {
 } from './transaction-run.js';
 import { Progress } from './transaction-timeout.js';
 import { keyOfWrite, valueAfter } from './transaction-writes.js';
-import { failureOf, isRefusedForSize, outcomeSaidBy, settledBy } from './write-outcome.js';
+import { failureOf, isRejectedForSize, outcomeSaidBy, settledBy } from './write-outcome.js';
 import { OnceUse } from './writes/once.js';
 
 /** What a transaction needs from its store. */
@@ -161,7 +161,7 @@ class Runs<T> implements RunOwner {
         this.#runner = runner;
         result = await nesting.run(runner, this.#code, run);
         this.#interruption.throwIfReached();
-        if (run.refusal) throw run.refusal;
+        if (run.limitError) throw run.limitError;
         if (run.hasOpenTtls) await run.resolveTtls();
       } catch (reason) {
         result = reason;
@@ -381,9 +381,9 @@ class Runs<T> implements RunOwner {
       (error) => {
         // Retry without the optional operations if the commit was too large. This cannot be checked
         // in advance: only the engine knows a commit's size, and what etcd counts as a check.
-        const isSmallerNow = isRefusedForSize(error)
+        const isSmallerNow = isRejectedForSize(error)
           ? run.dropOptionalWrites() || run.dropOptionalReads()
-          : isRefusedForSpace(error) && run.dropOptionalWrites();
+          : isRejectedForSpace(error) && run.dropOptionalWrites();
         if (isSmallerNow) {
           this.#write = undefined;
           return this.#commit(run, guards);
@@ -461,7 +461,7 @@ function latestOf(observations: readonly Observation[]): number {
   return Math.max(...observations.map(({ since }) => since));
 }
 
-function isRefusedForSpace(error: unknown): boolean {
+function isRejectedForSpace(error: unknown): boolean {
   if (!isRaftError(error, 'RAFT_OVERLOADED')) return false;
   return error.details['resource'] === 'store' && error.details['outcome'] === 'rejected';
 }

@@ -28,12 +28,12 @@ export class Attempts {
   }
 
   /** Records proof that one attempt had no effect and never will. */
-  refused(): void {
+  rejected(): void {
     this.#inDoubt = Math.max(0, this.#inDoubt - 1);
   }
 
   /** Records proof that no attempt so far had an effect or ever will. */
-  refusedAll(): void {
+  rejectedAll(): void {
     this.#inDoubt = 0;
   }
 
@@ -99,7 +99,7 @@ export async function settledBy(
 }
 
 /** Whether a commit was rejected because it had too many bytes or too many operations. */
-export function isRefusedForSize(error: unknown): boolean {
+export function isRejectedForSize(error: unknown): boolean {
   if (outcomeSaidBy(error) !== 'rejected') return false;
   if (!isRaftError(error, 'RAFT_INVALID_OPTION')) return isRaftError(error, 'RAFT_VALUE_TOO_LARGE');
   const { option } = error.details;

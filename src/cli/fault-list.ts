@@ -62,19 +62,19 @@ export async function storyOf(history: string, stderr?: Output): Promise<Cluster
 
 function itemOf(text: string, line: number): Band | PageLeader {
   const { name, leader, term, at, until, ...others } = Object(parseLine(text, line));
-  const refusal = (expected: string): Error =>
+  const invalidLine = (expected: string): Error =>
     invalidHistory(line, `is ${shown(text)}; expected ${expected}`);
   if (!isInteger(at) || !isInteger(until ?? at) || (until ?? at) < at) {
-    throw refusal('"at" and a later "until" in whole nanoseconds');
+    throw invalidLine('"at" and a later "until" in whole nanoseconds');
   }
   // Reject unknown keys when `until` is absent: with a misspelt `until`, the interval would appear
   // to last until the end of the history.
   const [stranger] = until === undefined ? Object.keys(others) : [];
-  if (stranger !== undefined) throw refusal(`"until" beside or instead of ${shown(stranger)}`);
+  if (stranger !== undefined) throw invalidLine(`"until" beside or instead of ${shown(stranger)}`);
   const time = { at, until: until ?? undefined };
   if (typeof name === 'string') return { name, ...time };
   if (typeof leader === 'string' && Number.isInteger(term)) return { leader, term, ...time };
-  throw refusal('a "name", or a "leader" and a "term"');
+  throw invalidLine('a "name", or a "leader" and a "term"');
 }
 
 function isInteger(time: unknown): boolean {

@@ -13,10 +13,10 @@ const ownDescriptor = /^\/dev\/(?:stdin|fd\/\d+)$/;
 
 /**
  * Reads a whole text file and normalizes its line endings to `\n`. Rejects with a `TextError` if
- * the file cannot be decoded, with the file system's error, or as `refuseEndless` does.
+ * the file cannot be decoded, with the file system's error, or as `rejectSpecialFile` does.
  */
 export async function readInput(path: string): Promise<string> {
-  await refuseEndless(path);
+  await rejectSpecialFile(path);
   return decodeText(await readFile(path));
 }
 
@@ -25,12 +25,12 @@ export async function readInput(path: string): Promise<string> {
  * character. The only modification expected is a conversion to CRLF line endings, as git may do.
  */
 export async function readWritten(path: string): Promise<string> {
-  await refuseEndless(path);
+  await rejectSpecialFile(path);
   return (await readFile(path, 'utf8')).replaceAll('\r\n', '\n');
 }
 
 /** Rejects with an error whose code is `EINVAL` for a FIFO, a socket or a device. */
-export async function refuseEndless(path: string): Promise<void> {
+export async function rejectSpecialFile(path: string): Promise<void> {
   if (ownDescriptor.test(path)) return;
   const found = await stat(path);
   if (found.isFile() || found.isDirectory()) return;

@@ -143,7 +143,7 @@ export function openRaw(options: ClusterOptions): Promise<Cluster> {
  * Throws `RAFT_INVALID_OPTION` if `dataDir` does not exist and looks like a network address, so
  * that a command does not create a directory with that name by mistake.
  */
-export function refuseAddress(dataDir: string): void {
+export function rejectAddress(dataDir: string): void {
   if (!isAddress(dataDir) || existsSync(dataDir)) return;
   const expected = `a directory; for one of that name, write ./${dataDir}`;
   throw invalidOption('--data-dir', `names ${dataDir}, which looks like an address`, expected);

@@ -85,7 +85,7 @@ export async function replaceOutput(option: Output, file: string, text: string):
  * cannot, or if it holds a different kind of content than this option produces.
  */
 export async function tryFile(option: Output, file: string): Promise<void> {
-  await refuseOther(option, file);
+  await rejectUnrelatedFile(option, file);
   await writeFor(option, async () => {
     if (!existsSync(file) && (await isNew(file))) return;
     // Without O_NONBLOCK, opening a FIFO would block until it has a reader.
@@ -116,7 +116,7 @@ async function isNew(file: string): Promise<boolean> {
  * Rejects with `RAFT_INVALID_OPTION` if `file` is a non-empty regular file that does not start like
  * this option's output.
  */
-export async function refuseOther(option: Output, file: string): Promise<void> {
+export async function rejectUnrelatedFile(option: Output, file: string): Promise<void> {
   const found = await stat(file).catch(() => undefined);
   if (!found?.isFile() || found.size === 0) return;
   await writeFor(option, async () => {

@@ -16,7 +16,7 @@ import { callGateway } from '../sharing/socket/operator-messages.js';
 import type { NodeStatus } from '../status/status.js';
 import type { BackupDescription } from '../storage/descriptions.js';
 import { hasMajority, type Limit } from './running-cluster.js';
-import { refuseOlder } from './stale-export.js';
+import { rejectIfNewerBackup } from './stale-export.js';
 
 export interface ExportTarget extends Pick<BackupDescription, 'codec'> {
   readonly file: string;
@@ -55,7 +55,7 @@ export async function exportRunning(
   const endMs = systemClock.nowMs() + limit.timeoutMs;
   for (let deaths = 0; ; ) {
     const source = sourceAmong(await callGateway(operator, ['nodes'], limit), minIndex ?? Infinity);
-    if (minIndex === undefined) refuseOlder(target.file, source.lastApplied);
+    if (minIndex === undefined) rejectIfNewerBackup(target.file, source.lastApplied);
     try {
       const wanted = { node: source.id, minIndex: minIndex ?? source.lastApplied };
       const index = await fetchInto(target, { operator, limit, ...wanted });

@@ -23,7 +23,7 @@ export function incomplete(dataDir: string, file: string, { why, advice }: Short
 /**
  * Throws `RAFT_SNAPSHOT_STALE` if `file` already holds a backup of a log index later than `index`.
  */
-export function refuseOlder(file: string, index: number): void {
+export function rejectIfNewerBackup(file: string, index: number): void {
   const present = orNothing(() => {
     using backup = new BackupReader(readOnlyFileSystem, file);
     return backup.name.index;

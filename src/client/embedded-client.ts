@@ -62,7 +62,7 @@ import { readTimeLeft } from './leases/time-left.js';
 import { machineClient, noMachine } from './machine-client.js';
 import { unreadable } from './reads/memory-reads.js';
 import { type Begun, MessageReads } from './reads/message-reads.js';
-import { refuseRevision } from './results.js';
+import { throwIfRevisionUnavailable } from './results.js';
 import type { ClientSetup } from './setup.js';
 import { WallClockWatch } from './wall-clock.js';
 import { WatchIterator } from './watches/watch.js';
@@ -304,7 +304,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     const batch = this.#optionsOf(call, false);
     const { writes } = this.#core;
     const response = await writes.add<DecodedResponse>(batch, op.compact, '', undefined, [oldest]);
-    refuseRevision(response, oldest);
+    throwIfRevisionUnavailable(response, oldest);
   }
 
   // ── leases and locks ──

@@ -162,7 +162,7 @@ export function sessionExpired(batch: Batch): RaftError {
 }
 
 /** Returns the error for a rejection that retrying cannot fix. */
-export function refusedForGood(
+export function permanentRejection(
   { delivery: { nodeId }, failedOutcome }: Batch,
   reason: 'malformed' | 'wrong-machine' | 'answer-too-large',
   cause?: unknown,

@@ -8,7 +8,10 @@ import { outcome } from '../protocol/outcome.js';
 import { DecodedResponse } from './batches/answers.js';
 
 /** Throws if the response says that `revision` has been compacted away or does not exist yet. */
-export function refuseRevision({ outcome: code, bytes }: DecodedResponse, revision: number): void {
+export function throwIfRevisionUnavailable(
+  { outcome: code, bytes }: DecodedResponse,
+  revision: number,
+): void {
   if (code === outcome.compacted) throw compacted(revision, bytes.readDoubleLE());
   if (code === outcome.future) throw notYet(revision, bytes.readDoubleLE());
 }
@@ -19,6 +22,6 @@ export function refuseRevision({ outcome: code, bytes }: DecodedResponse, revisi
  */
 export async function valueAt(response: Promise<unknown>, revision: number): Promise<unknown> {
   const value = await response;
-  if (value instanceof DecodedResponse) refuseRevision(value, revision);
+  if (value instanceof DecodedResponse) throwIfRevisionUnavailable(value, revision);
   return value;
 }

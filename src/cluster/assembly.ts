@@ -100,7 +100,7 @@ export class Assembly implements AsyncDisposable {
   #data: NodeDirectories | undefined;
   readonly #access: Access | undefined;
   #gateway: GatewayThread | undefined;
-  #isRefused = false;
+  #hasStartFailed = false;
   readonly #capacity: LogCapacity;
   readonly #budget: ClientPort['budget'];
   /** The custom state machines that `#warnUnversioned` has already warned about. */
@@ -297,9 +297,9 @@ export class Assembly implements AsyncDisposable {
   }
 
   /** Marks the start as failed, so that `close` rolls back what the start wrote to disk. */
-  refuse(error: unknown): void {
-    this.#isRefused = true;
-    this.#data?.refuse(error, { hadPeers: this.#gateway?.isNeededAtOnce === true });
+  markStartFailed(error: unknown): void {
+    this.#hasStartFailed = true;
+    this.#data?.markStartFailed(error, { hadPeers: this.#gateway?.isNeededAtOnce === true });
   }
 
   #prepareDisk(dataDir: Readonly<Record<string, string>>): void {
@@ -332,24 +332,24 @@ export class Assembly implements AsyncDisposable {
     for (const [at, start] of starts.entries()) {
       if (start.status === 'rejected' && staying.includes(ids[at] ?? '')) throw start.reason;
     }
-    const [refusal] = (await this.#refusalsOf(staying)).values();
-    if (refusal !== undefined) throw refusal;
+    const [startError] = (await this.#startErrorsOf(staying)).values();
+    if (startError !== undefined) throw startError;
   }
 
   /** Throws unless a majority of the nodes can serve. */
   async #assertServed(): Promise<void> {
     const { ids, configuration } = this.members.table;
-    const refusals = await this.#refusalsOf(ids);
-    const [first] = refusals.values();
-    if (!hasQuorum(configuration, (id) => !refusals.has(id))) throw withRecovery(first);
+    const startErrors = await this.#startErrorsOf(ids);
+    const [first] = startErrors.values();
+    if (!hasQuorum(configuration, (id) => !startErrors.has(id))) throw withRecovery(first);
   }
 
   /**
    * Checks whether each node could open its storage and its state machines, and stops the nodes
    * that could not. Resolves to their errors.
    */
-  async #refusalsOf(ids: readonly NodeId[]): Promise<Map<NodeId, Error>> {
-    const refusals = await Promise.all(
+  async #startErrorsOf(ids: readonly NodeId[]): Promise<Map<NodeId, Error>> {
+    const startErrors = await Promise.all(
       ids.map(async (nodeId) => {
         const child = this.supervisor.child(nodeId);
         const error = (await child.call('refusal').catch(() => undefined)) as unknown;
@@ -363,7 +363,7 @@ export class Assembly implements AsyncDisposable {
         return failure === undefined ? [] : [[nodeId, failure.error] as const];
       }),
     );
-    return new Map(refusals.flat());
+    return new Map(startErrors.flat());
   }
 
   /**
@@ -475,7 +475,7 @@ export class Assembly implements AsyncDisposable {
     await before?.[Symbol.asyncDispose]();
     await this.onClosing?.();
     await this.corruption.settled;
-    if (!this.#isRefused) await saveBeforeClose(this);
+    if (!this.#hasStartFailed) await saveBeforeClose(this);
     await this.networkFaults.close();
     await this.supervisor[Symbol.asyncDispose]();
     for (const host of this.#hosts) await host.close();

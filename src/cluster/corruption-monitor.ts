@@ -47,7 +47,7 @@ export class CorruptionMonitor {
   settled: Promise<unknown> = Promise.resolve();
   readonly #cluster: MonitoredCluster;
   readonly #tally = new DigestTally();
-  readonly #refusals = new WeakMap<MemberNode, unknown>();
+  readonly #divergenceErrors = new WeakMap<MemberNode, unknown>();
   /** The first index of the current run of checks in which no state had a majority. */
   #disputedSince: number | undefined;
 
@@ -60,7 +60,7 @@ export class CorruptionMonitor {
 
   /** Returns the error that keeps an outvoted node from starting again, or `undefined`. */
   refusalOf(node: MemberNode): unknown {
-    return this.#refusals.get(node);
+    return this.#divergenceErrors.get(node);
   }
 
   /** Handles a digest that a node reported, and acts on the comparison at its index. */
@@ -103,7 +103,7 @@ export class CorruptionMonitor {
   /** Returns the nodes with these ids that are still members and have not been outvoted. */
   #nodes(ids: readonly NodeId[]): MemberNode[] {
     const { nodes } = this.#cluster.members;
-    return nodes.filter((node) => ids.includes(node.id) && !this.#refusals.has(node));
+    return nodes.filter((node) => ids.includes(node.id) && !this.#divergenceErrors.has(node));
   }
 
   #stop(node: MemberNode, index: number): void {
@@ -111,7 +111,7 @@ export class CorruptionMonitor {
     const { id: nodeId } = node;
     const error = withAdvice(diverged(nodeId, index), data?.of(nodeId)?.directory);
     const memory = new MemoryView(node.storeMemory);
-    this.#refusals.set(node, error);
+    this.#divergenceErrors.set(node, error);
     withdrawState(memory);
     this.#cluster.fail(nodeId, error);
     const end = async (): Promise<void> => {

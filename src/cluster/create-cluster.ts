@@ -11,7 +11,7 @@ import { simulatedStore } from '../base/runtime/simulated.js';
 import { Cluster } from './cluster.js';
 import { openWith } from './opening.js';
 import { type ClusterOptions, clusterOptions } from './options.js';
-import { openAfterCommands, refuseShared, warnInClusterWorker } from './other-processes.js';
+import { openAfterCommands, rejectSharedOption, warnInClusterWorker } from './other-processes.js';
 
 /**
  * Starts a cluster, and resolves when all of its nodes are running. The first leader is elected
@@ -34,7 +34,7 @@ export async function createCluster(options: ClusterOptions = {}): Promise<Clust
   const simulated = simulatedStore<Cluster>(options);
   if (simulated !== undefined) return simulated;
   const given = copyClusterOptions(options);
-  refuseShared(given);
+  rejectSharedOption(given);
   warnInClusterWorker();
   return openWith(given, (own) => openAfterCommands(own, () => Cluster.open(own)));
 }

@@ -182,11 +182,11 @@ export class ClusterMembers {
 
   /** Throws `RAFT_INVALID_OPTION` if a client name is taken or would be ambiguous in a fault. */
   checkClientName(name: string): void {
-    const refuse = (what: string): RaftError =>
+    const invalidName = (what: string): RaftError =>
       invalidValue('id', name, `a name that is not ${what}`);
-    if (this.table.withId(name) !== undefined) throw refuse('that of a node');
-    if (isRoleOrGroup(name)) throw refuse('that of a role or a group');
-    if (isGeneratedName(name)) throw refuse('of the form that clients without an id get');
+    if (this.table.withId(name) !== undefined) throw invalidName('that of a node');
+    if (isRoleOrGroup(name)) throw invalidName('that of a role or a group');
+    if (isGeneratedName(name)) throw invalidName('of the form that clients without an id get');
     if (!this.#clientActors.has(name)) return;
     const message = `id ${describe(name)} belongs to an open client; close it, or choose another`;
     throw new RaftError('RAFT_INVALID_OPTION', message, {

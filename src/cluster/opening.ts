@@ -15,7 +15,7 @@ import { openClient } from '../client/port.js';
 import type { Access } from '../sharing/gateway/record.js';
 import { publishEvent } from '../status/event.js';
 import { copyDirectories } from '../storage/directory/directory-copy.js';
-import { refuseNewerFiles } from '../storage/directory/newer-files.js';
+import { rejectNewerFiles } from '../storage/directory/newer-files.js';
 import { readOnlyFileSystem } from '../storage/file-system/file-system.js';
 import { dataFormat } from '../storage/format.js';
 import { Assembly } from './assembly.js';
@@ -103,7 +103,7 @@ export async function startParts(
     openClusters().announce({ name: options.name, port, client, isListed });
     return { assembly, observer, changes, client };
   } catch (error) {
-    assembly.refuse(error);
+    assembly.markStartFailed(error);
     await assembly.close(client);
     openClusters().forget();
     throw error;
@@ -127,7 +127,7 @@ function needsTrial({ layout, machines, worker, restoreFrom }: ResolvedOptions):
  */
 async function tryOnCopy(options: ResolvedOptions): Promise<void> {
   const { dataDir = {} } = options;
-  refuseNewerFiles(readOnlyFileSystem, Object.values(dataDir));
+  rejectNewerFiles(readOnlyFileSystem, Object.values(dataDir));
   // The data must still open if there is no space for a copy.
   await using copy = await copyDirectories(dataDir).catch(unlessOfDisk);
   if (copy === undefined) return;

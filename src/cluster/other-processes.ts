@@ -25,7 +25,7 @@ const hasWarned = Symbol.for('balsa has warned of node:cluster');
  * Throws if the options include `shared`. A client process of a shared store has no nodes to
  * inspect or inject faults into, so it cannot have a `Cluster`.
  */
-export function refuseShared(options: unknown): void {
+export function rejectSharedOption(options: unknown): void {
   if (!Object.hasOwn(Object(options), 'shared')) return;
   throw invalidOption('shared', 'is no option of createCluster', 'openStore({ dataDir, shared })');
 }

@@ -19,7 +19,7 @@ export const clusterMethods: readonly string[] = [
 ];
 
 /** Defines each of `clusterMethods` on `store` as a stub that throws `RAFT_WRONG_SERVER`. */
-export function refuseClusterMethods(store: object): void {
+export function stubClusterMethods(store: object): void {
   for (const method of clusterMethods) {
     const value = (): never => {
       throw new RaftError(

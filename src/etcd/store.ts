@@ -45,7 +45,7 @@ import { StoreMethods } from '../api/store-methods.js';
 import { bytesOfWrite } from '../api/write-limits.js';
 import { checkOption, whole } from '../base/options/options.js';
 import { sleep } from '../base/time/clock.js';
-import { refuseClusterMethods } from './cluster-methods.js';
+import { stubClusterMethods } from './cluster-methods.js';
 import { Connection } from './connection/connection.js';
 import { changeOf, type Reading } from './entry.js';
 import { type EtcdEnvironment, loadEnvironment } from './environment.js';
@@ -363,4 +363,4 @@ export class EtcdStore extends StoreMethods {
   }
 }
 
-refuseClusterMethods(EtcdStore.prototype);
+stubClusterMethods(EtcdStore.prototype);

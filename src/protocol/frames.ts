@@ -70,7 +70,7 @@ export const topicsOfClient = 2;
 export const readHeaderBytes = 8;
 /** The size of the header that precedes the data in a `part-of-reply` frame. */
 export const partHeaderBytes = 8;
-export const refusalBytes = 8;
+export const rejectionBytes = 8;
 export const leaderHintBytes = 16;
 /** The size of the header that precedes the revisions in a `hold` frame. */
 export const holdHeaderBytes = 16;
@@ -87,7 +87,7 @@ export type Consistency = keyof typeof consistencyCode;
  * applied, or still may be. All other reasons guarantee that this attempt had no effect and never
  * will.
  */
-export const refusalCode = {
+export const rejectionCode = {
   'not-leader': 1,
   'no-leader': 2,
   overloaded: 3,
@@ -103,14 +103,14 @@ export const refusalCode = {
   'memory-full': 21,
   'out-of-order': 22,
 } as const;
-export type RefusalReason = keyof typeof refusalCode;
+export type RejectionReason = keyof typeof rejectionCode;
 
 const reasons = new Map<number, string>(
-  Object.entries(refusalCode).map(([reason, code]) => [code, reason]),
+  Object.entries(rejectionCode).map(([reason, code]) => [code, reason]),
 );
 
-export function refusalReason(code: number): RefusalReason {
-  return (reasons.get(code) ?? 'malformed') as RefusalReason;
+export function rejectionReason(code: number): RejectionReason {
+  return (reasons.get(code) ?? 'malformed') as RejectionReason;
 }
 
 /**

@@ -68,13 +68,13 @@ export function handleRequestVote(state: RaftState, message: MessageOf<'request-
     // could keep this node from ever campaigning.
     state.timers.electionResetAt = state.timers.now;
   }
-  if (!granted) noteRefusal(state, message);
+  if (!granted) recordRejection(state, message);
   sendAfterDurable(state, message.from, { kind: 'request-vote-response', granted });
 }
 
 /** Rejects a RequestVote, whatever its term. The response carries this node's current term. */
-export function refuseVote(state: RaftState, message: MessageOf<'request-vote'>): void {
-  noteRefusal(state, message);
+export function rejectVote(state: RaftState, message: MessageOf<'request-vote'>): void {
+  recordRejection(state, message);
   sendAfterDurable(state, message.from, { kind: 'request-vote-response', granted: false });
 }
 
@@ -88,10 +88,10 @@ export function handlePreVoteRequest(state: RaftState, message: MessageOf<'pre-v
   // up. Otherwise it would keep requesting a term that can never be granted.
   const term = granted ? message.term : state.currentTerm;
   send(state, message.from, { kind: 'pre-vote-response', granted }, term);
-  if (!granted) noteRefusal(state, message);
+  if (!granted) recordRejection(state, message);
 }
 
-function noteRefusal(state: RaftState, message: MessageOf<'request-vote' | 'pre-vote'>): void {
+function recordRejection(state: RaftState, message: MessageOf<'request-vote' | 'pre-vote'>): void {
   const { from: candidate, term, kind } = message;
   const count = (state.refusals.at(-1)?.count ?? 0) + 1;
   const refusal = { count, candidate, term, kind, reason: reasonOf(state, message) };

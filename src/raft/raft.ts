@@ -36,7 +36,7 @@ import { campaign, succeed } from './roles/candidate.js';
 import { tickElection } from './roles/follower.js';
 import { hasRecentQuorumContact, propose, tickLeader, transferLeadership } from './roles/leader.js';
 import { becomeFollower } from './roles/transition.js';
-import { completeInstall, oldestTransfer, refuseInstall, restartTransfer } from './snapshot.js';
+import { completeInstall, oldestTransfer, rejectInstall, restartTransfer } from './snapshot.js';
 import {
   createState,
   hasRecentLeaderContact,
@@ -277,7 +277,7 @@ export class Raft {
 
   /** Reports that the received snapshot is unusable, so that the leader has to send it again. */
   installRefused(): void {
-    refuseInstall(this.#state);
+    rejectInstall(this.#state);
   }
 
   /**

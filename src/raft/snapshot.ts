@@ -208,7 +208,7 @@ export function completeInstall(
  * Follower: discards a snapshot that the caller could not install. When the leader next sends a
  * part, the transfer starts over.
  */
-export function refuseInstall(state: RaftState): void {
+export function rejectInstall(state: RaftState): void {
   state.incoming = undefined;
 }
 

@@ -15,17 +15,17 @@ import {
   handleRequestVote,
   isDisturbance,
   isLeaderProtected,
-  refuseVote,
+  rejectVote,
 } from './election.js';
 import { isResponse, type Message, type MessageKind, type MessageOf } from './message.js';
 import { endQuiescence } from './quiescence.js';
-import { handleReadIndex, handleReadIndexResponse, refuseRead } from './reads/read-index.js';
+import { handleReadIndex, handleReadIndexResponse, rejectRead } from './reads/read-index.js';
 import { handleAppendResponse } from './replication.js';
 import { handlePreVote, handleVote, succeed } from './roles/candidate.js';
 import {
   handleAppendEntries,
   handleHeartbeat,
-  refuseAppend,
+  rejectAppend,
   respondToHeartbeat,
 } from './roles/follower.js';
 import { handleHeartbeatResponse } from './roles/leader.js';
@@ -41,7 +41,7 @@ export function step(state: RaftState, message: Message): void {
   // node has not received yet (§6).
   if (isResponse(message) && !isResponseExpected(state, message)) return;
   if (message.kind === 'read-index' && !isMember(state.configuration, message.from)) {
-    refuseRead(state, message);
+    rejectRead(state, message);
     return;
   }
   // A member that campaigns has lost contact with the leader. If this node is the leader and has
@@ -56,7 +56,7 @@ export function step(state: RaftState, message: Message): void {
     message.kind === 'request-vote' &&
     (isLeaderProtected(state, message) || isDisturbance(state, message))
   ) {
-    refuseVote(state, message);
+    rejectVote(state, message);
     return;
   }
   if (message.term > state.currentTerm && !isConsentToPreVote(message)) {
@@ -128,7 +128,7 @@ function isConsentToPreVote(message: Message): boolean {
 function rejectStale(state: RaftState, message: Message): void {
   switch (message.kind) {
     case 'append-entries':
-      refuseAppend(state, message);
+      rejectAppend(state, message);
       return;
     case 'install-snapshot':
       askForPart(state, message, 0);
@@ -140,10 +140,10 @@ function rejectStale(state: RaftState, message: Message): void {
       respondToHeartbeat(state, { ...message, readId: 0, sentAt: 0 });
       return;
     case 'request-vote':
-      refuseVote(state, message);
+      rejectVote(state, message);
       return;
     case 'read-index':
-      refuseRead(state, message);
+      rejectRead(state, message);
       return;
     default:
       // Stale responses and a stale TimeoutNow need no reply.

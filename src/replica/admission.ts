@@ -26,7 +26,7 @@ import {
   op,
   roundUp,
 } from '../protocol/command.js';
-import type { RefusalReason } from '../protocol/frames.js';
+import type { RejectionReason } from '../protocol/frames.js';
 import { hasQuorum } from '../raft/quorum.js';
 import { type Quota, storeBytesDefault } from '../state-machine/capacity.js';
 import { mayAdd } from '../state-machine/commands/quota.js';
@@ -68,7 +68,7 @@ export class Admission {
    *
    * `unstoredBytes` is the size of the batches that were accepted but are not in the log yet.
    */
-  admit(batch: ByteRange, unstoredBytes: number): ByteRange | RefusalReason {
+  admit(batch: ByteRange, unstoredBytes: number): ByteRange | RejectionReason {
     this.#usage.look();
     const lack = this.#usage.isAmple ? shortage.none : this.#lack();
     const wanted = unstoredBytes + batch.end - batch.start;
@@ -135,7 +135,7 @@ export class Admission {
   }
 
   /** Admits only those commands of a batch that add no data or may use reserved space. */
-  #sift(original: ByteRange, lack: Shortage, unstoredBytes: number): ByteRange | RefusalReason {
+  #sift(original: ByteRange, lack: Shortage, unstoredBytes: number): ByteRange | RejectionReason {
     // Work on a copy, because the sender could still modify the original in the shared ring buffer.
     const bytes = Buffer.from(copyOf(original));
     if (!isOneBatch(viewOf(bytes), 0, bytes.length)) return 'malformed';
@@ -147,12 +147,12 @@ export class Admission {
       lack === shortage.disk && this.#space.hasSpaceFor(unstoredBytes + batch.end, 'free');
     const { calls, adding, isLastResort } = surveyOf(reader, { hasReserves });
     const isFull = lack === shortage.disk || lack === shortage.memory;
-    const refusal = !isFull ? 'log-full' : lack === shortage.disk ? 'disk-full' : 'memory-full';
-    if (adding > 0 && (!isFull || adding === calls)) return refusal;
+    const rejection = !isFull ? 'log-full' : lack === shortage.disk ? 'disk-full' : 'memory-full';
+    if (adding > 0 && (!isFull || adding === calls)) return rejection;
     reader.rewind();
     const sifted = adding === 0 ? batch : withoutAdditions(reader, { hasReserves });
     const hasSpace = isLastResort || this.#space.hasSpaceFor(unstoredBytes + sifted.end, 'free');
-    return hasSpace ? sifted : refusal;
+    return hasSpace ? sifted : rejection;
   }
 }
 

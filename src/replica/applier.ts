@@ -182,7 +182,7 @@ export class Applier {
       const index = this.#lastApplied + 1;
       const term = storage.log.termAt(index) ?? 0;
       const { waiting, lost } = this.#proposals.takeCommitted(index, term);
-      if (lost) this.#replies.refuseAll(lost, 'not-leader');
+      if (lost) this.#replies.rejectAll(lost, 'not-leader');
       const payload = storage.log.payload(index);
       this.#entryBytes = payload.end - payload.start;
       this.#isAwaited = waiting !== undefined;
@@ -269,13 +269,13 @@ export class Applier {
     }
     const coming = this.#coming;
     if (coming?.sink.write(bytes) !== 'ok') {
-      this.#refuseInstall();
+      this.#rejectInstall();
       return;
     }
     coming.reader?.write(bytes);
     if (!isLast) return;
     if (coming.sink.finish() !== 'ok') {
-      this.#refuseInstall();
+      this.#rejectInstall();
       return;
     }
     this.#coming = undefined;
@@ -288,7 +288,7 @@ export class Applier {
     raft.installed(index, term, machine.membership);
   }
 
-  #refuseInstall(): void {
+  #rejectInstall(): void {
     this.#dropParts();
     this.#parts.raft.installRefused();
   }

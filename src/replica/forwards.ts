@@ -50,7 +50,7 @@ export class Forwards {
     const id = this.#nextId;
     const channel = this.size < forwardsMax ? exchange.channel(forward.leader) : undefined;
     if (!channel?.begin('bulk', clientFrame.redirectWrite, end - start, id)) {
-      replies.refuse(forward, 'overloaded');
+      replies.reject(forward, 'overloaded');
       return;
     }
     channel.bytes.set(bytes.subarray(start, end), channel.offset);
@@ -101,7 +101,7 @@ export class Forwards {
     for (const [id, forward] of this.#pending) {
       if (!isLost(forward)) continue;
       this.#pending.delete(id);
-      this.#options.replies.refuse(forward, 'in-doubt');
+      this.#options.replies.reject(forward, 'in-doubt');
     }
   }
 }

@@ -17,7 +17,7 @@ export class PeerSender {
    * The number of messages dropped because the link could not take them or their data no longer
    * existed.
    */
-  refused = 0;
+  droppedCount = 0;
   /**
    * The snapshot part queued for each follower. A part waits for budget, for space on the link, or
    * for a partial snapshot to be replaced by a full one. The Raft core considers it in flight.
@@ -98,7 +98,7 @@ export class PeerSender {
 
   #reportLoss(message: OutboundMessage): void {
     const { raft, storage } = this.#options;
-    this.refused += 1;
+    this.droppedCount += 1;
     if (message.kind === 'append-entries') raft.reportUnreachable(message.to);
     if (message.kind === 'install-snapshot' && !this.#source.snapshotPart(message)) {
       // A partial snapshot does not count as gone, because a checkpoint will replace it with a full

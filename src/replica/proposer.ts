@@ -12,7 +12,7 @@
 
 import { isOneBatch } from '../protocol/batch-check.js';
 import { type ByteRange, viewOf } from '../protocol/bytes.js';
-import type { RefusalReason } from '../protocol/frames.js';
+import type { RejectionReason } from '../protocol/frames.js';
 import type { StoreSettings } from '../state-machine/settings.js';
 import type { Admission } from './admission.js';
 import type { LeaseExpiry } from './leases/lease-expiry.js';
@@ -39,7 +39,7 @@ export class Proposer {
   /**
    * Whether one of the leader's own batches was rejected in this term, typically for lack of space.
    */
-  wasRefused = false;
+  wasRejected = false;
   /** The tick since which the log has had no space for any entry, or `Infinity` if it has space. */
   fullSinceTick: number = Number.POSITIVE_INFINITY;
   /**
@@ -66,7 +66,7 @@ export class Proposer {
    */
   reset(): void {
     this.#hasClock = false;
-    this.wasRefused = false;
+    this.wasRejected = false;
     this.#order.forget();
     this.#parts.expiry.look();
     this.#parts.machine.deferrals.putBack();
@@ -79,12 +79,12 @@ export class Proposer {
     // the log.
     const isSound = this.#hasClock || isOneBatch(viewOf(batch.bytes), batch.start, batch.end);
     if (!isSound || batch.end - batch.start > limits.entryBytesMax) {
-      replies.refuse(origin, 'malformed');
+      replies.reject(origin, 'malformed');
       return;
     }
     const admitted = this.isSealed ? 'no-leader' : admission.admit(batch, proposals.unstoredBytes);
     if (typeof admitted === 'string') {
-      replies.refuse(origin, admitted);
+      replies.reject(origin, admitted);
       return;
     }
     if (!this.#hasClock) this.#addClock();
@@ -96,11 +96,11 @@ export class Proposer {
   #add(batch: ByteRange, origin: Origin): void {
     const { proposals, replies, expiry } = this.#parts;
     if (!this.#hasClock) this.#addClock();
-    const refusal = this.#makeSpace(batch.end - batch.start);
-    if (refusal !== undefined && !this.#hasClock) this.#refuse([origin], refusal);
-    else if (!this.#order.take(batch)) replies.refuse(origin, 'out-of-order');
+    const rejection = this.#makeSpace(batch.end - batch.start);
+    if (rejection !== undefined && !this.#hasClock) this.#reject([origin], rejection);
+    else if (!this.#order.take(batch)) replies.reject(origin, 'out-of-order');
     else if (!proposals.add(batch, origin, expiry.timeMs)) {
-      replies.refuse(origin, 'malformed');
+      replies.reject(origin, 'malformed');
     }
   }
 
@@ -134,19 +134,19 @@ export class Proposer {
    * Proposes the buffered batches as one entry. On failure, rejects all of them and returns the
    * reason.
    */
-  propose(): RefusalReason | undefined {
+  propose(): RejectionReason | undefined {
     const { proposals, space, raft } = this.#parts;
     if (proposals.isEmpty) return undefined;
     const { payload, origins, unstoredBytes } = proposals.takePayload();
     if (!space.hasSpaceFor(unstoredBytes, 'propose')) {
       this.fullSinceTick = Math.min(this.fullSinceTick, raft.ticks);
-      return this.#refuse(origins, 'log-full');
+      return this.#reject(origins, 'log-full');
     }
     this.fullSinceTick = Number.POSITIVE_INFINITY;
     const result = raft.propose(payload);
     if (!result.accepted) {
       const { reason } = result;
-      return this.#refuse(origins, reason === 'uncommitted-limit' ? 'overloaded' : reason);
+      return this.#reject(origins, reason === 'uncommitted-limit' ? 'overloaded' : reason);
     }
     this.proposed += 1;
     proposals.expect(result.index, result.term, origins);
@@ -165,28 +165,28 @@ export class Proposer {
     this.#parts.admission.forgetLimit();
   }
 
-  #makeSpace(byteLength: number): RefusalReason | undefined {
+  #makeSpace(byteLength: number): RejectionReason | undefined {
     const { proposals } = this.#parts;
     if (proposals.hasSpace(byteLength)) return proposals.isFull ? this.propose() : undefined;
     return this.#flush();
   }
 
   /** Proposes and stores the buffered batches, so that the buffer can be reused. */
-  #flush(): RefusalReason | undefined {
+  #flush(): RejectionReason | undefined {
     const { proposals, pump } = this.#parts;
-    const refusal = this.propose();
+    const rejection = this.propose();
     pump();
     proposals.release();
-    return refusal;
+    return rejection;
   }
 
-  #refuse(origins: readonly Origin[], reason: RefusalReason): RefusalReason {
-    this.#parts.replies.refuseAll(origins, reason);
+  #reject(origins: readonly Origin[], reason: RejectionReason): RejectionReason {
+    this.#parts.replies.rejectAll(origins, reason);
     this.#order.forget();
     if (origins.includes(nobody)) {
       // No client will retry the leader's own batches, so reset the state that generates them.
       this.reset();
-      this.wasRefused = true;
+      this.wasRejected = true;
     }
     return reason;
   }

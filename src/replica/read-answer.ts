@@ -8,7 +8,7 @@
  */
 import { isRaftError } from '../base/errors.js';
 import type { ByteRange } from '../protocol/bytes.js';
-import type { RefusalReason } from '../protocol/frames.js';
+import type { RejectionReason } from '../protocol/frames.js';
 import type { ReadTime } from '../state-machine/queries/query.js';
 import type { StateMachine } from '../state-machine/state-machine.js';
 import { type NodeBounds, nodeBounds } from './bounds.js';
@@ -45,7 +45,7 @@ export function respondToRead(
   const bytesWanted = Math.min(bounds.readBytesWanted, 2 * entryBytesMax);
   const response = query(() => machine.query(request.batch, index, bytesWanted, clock));
   if (typeof response === 'string') {
-    replies.refuse(request, response);
+    replies.reject(request, response);
     return 0;
   }
   replies.sendParts(request, response, entryBytesMax);
@@ -56,7 +56,7 @@ export function respondToRead(
  * Runs a query and converts request errors to rejection reasons. A bad request must not crash the
  * node.
  */
-function query(ask: () => ByteRange): ByteRange | RefusalReason {
+function query(ask: () => ByteRange): ByteRange | RejectionReason {
   try {
     return ask();
   } catch (error) {

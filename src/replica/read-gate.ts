@@ -17,7 +17,7 @@ export type ReadStage = 'following' | 'elected' | 'caught-up' | 'readable';
 
 interface GateParts extends ReplicaParts {
   readonly expiry: LeaseExpiry;
-  readonly proposer: Pick<Proposer, 'wasRefused' | 'fullSinceTick'>;
+  readonly proposer: Pick<Proposer, 'wasRejected' | 'fullSinceTick'>;
   /** Called just before the node's memory becomes readable to other threads. */
   readonly onReadable: () => void;
 }
@@ -87,7 +87,7 @@ export class ReadGate {
     const isNew = this.stage === 'elected' && storage.log.termAt(lastApplied) === raft.currentTerm;
     if (isNew) this.stage = 'caught-up';
     if (this.stage !== 'caught-up') return false;
-    if (expiry.isBehind && !proposer.wasRefused) return isNew;
+    if (expiry.isBehind && !proposer.wasRejected) return isNew;
     if (this.#isPatient && expiry.hasDoubtfulPeers) return isNew;
     this.stage = 'readable';
     onReadable();

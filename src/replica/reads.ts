@@ -71,7 +71,7 @@ export class Reads {
   receive({ bytes, start, end }: Frame, origin: Origin): void {
     const from = start + readHeaderBytes;
     if (end < from) {
-      this.#replies.refuse(origin, 'malformed');
+      this.#replies.reject(origin, 'malformed');
       return;
     }
     const copy = Buffer.from(bytes.subarray(from, end));
@@ -98,7 +98,7 @@ export class Reads {
     if (reads.length === 0) return;
     const result = this.#parts.raft.readIndex();
     if (result.accepted) this.#unconfirmed.set(result.readId, { reads, sinceTick: tick });
-    else this.#replies.refuseAll(reads, result.reason === 'no-leader' ? 'no-leader' : 'overloaded');
+    else this.#replies.rejectAll(reads, result.reason === 'no-leader' ? 'no-leader' : 'overloaded');
   }
 
   /** Handles a ReadIndex result: the reads can be served once `index` has been applied. */
@@ -108,7 +108,7 @@ export class Reads {
 
   abort(readIds: readonly number[]): void {
     for (const readId of readIds) {
-      this.#replies.refuseAll(this.#take(readId), 'read-aborted');
+      this.#replies.rejectAll(this.#take(readId), 'read-aborted');
     }
   }
 
@@ -141,12 +141,12 @@ export class Reads {
         this.#confirmed.push(one);
         hasMore ||= one.index <= lastApplied;
       } else if (gate.isUnsure && read.mayMove) {
-        this.#replies.refuse(read, 'read-aborted');
+        this.#replies.reject(read, 'read-aborted');
       } else if (askedMs !== undefined && this.#mustWait(read, askedMs)) {
         // Wait for the expired key to be deleted, but not forever. This node may be partitioned,
         // and another node may already have applied the delete.
         if (nowMs - askedMs < patienceTicks * clock.tickMs) this.#confirmed.push(one);
-        else this.#replies.refuse(read, 'read-aborted');
+        else this.#replies.reject(read, 'read-aborted');
       } else {
         const time = hasClock ? { nowMs, askedMs } : undefined;
         const options = { index: lastApplied, entryBytesMax, clock: time, bounds };
@@ -164,7 +164,7 @@ export class Reads {
       ...this.#confirmed.map(({ read }) => read),
       ...[...this.#unconfirmed.keys()].flatMap((readId) => this.#take(readId)),
     ];
-    this.#replies.refuseAll(reads, 'stopping');
+    this.#replies.rejectAll(reads, 'stopping');
   }
 
   #mustWait({ consistency, batch }: Read, askedMs: number): boolean {

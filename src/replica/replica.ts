@@ -352,7 +352,7 @@ export class Replica {
       campaigns: this.#counts.campaigns,
       electionsWon: this.#counts.electionsWon,
       forwarded: this.#forwards.count,
-      messagesRefused: this.#sender.refused,
+      messagesRefused: this.#sender.droppedCount,
       pending:
         this.#proposals.pending + this.#forwards.size + this.#reads.pending + this.#replies.size,
     };
@@ -392,7 +392,7 @@ export class Replica {
    * that their outcome is unknown.
    */
   close(): void {
-    this.#replies.refuseAll(this.#proposals.takeAll(), 'in-doubt');
+    this.#replies.rejectAll(this.#proposals.takeAll(), 'in-doubt');
     this.#forwards.giveUpOthers(undefined);
     this.#reads.close();
     const message = `${this.#options.self.id} stopped while it exported a snapshot`;
@@ -452,7 +452,7 @@ export class Replica {
       case clientFrame.redirectWrite:
         if (!this.#requests.isFirst(frame)) return;
         if (this.#isLeader) this.#proposer.gather(frame, origin);
-        else this.#replies.refuse(origin, 'not-leader');
+        else this.#replies.reject(origin, 'not-leader');
         return;
       case clientFrame.writeReply:
       case clientFrame.partOfReply:
@@ -510,7 +510,7 @@ export class Replica {
   /** Forwards a client's write to the leader, or rejects it if no leader is known. */
   #forward(frame: Frame, origin: Origin): void {
     const leader = this.#leaderActor;
-    if (leader === undefined) this.#replies.refuse(origin, 'no-leader');
+    if (leader === undefined) this.#replies.reject(origin, 'no-leader');
     else this.#forwards.send(frame, { ...origin, leader, sinceTick: this.#raft.ticks });
   }
 
@@ -574,7 +574,7 @@ export class Replica {
     if (role === 'candidate' || role === 'pre-candidate') this.#counts.campaigns += 1;
     if (role === 'leader' && !this.#isLeader) this.#counts.electionsWon += 1;
     if (this.#isLeader && role !== 'leader') {
-      this.#replies.refuseAll(this.#proposals.takeAll(), 'in-doubt');
+      this.#replies.rejectAll(this.#proposals.takeAll(), 'in-doubt');
     }
     this.#isLeader = role === 'leader';
     this.#needsMaintenance = true;

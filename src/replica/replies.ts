@@ -9,13 +9,13 @@ import type { Lane } from '../actor/mailbox/link.js';
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import type { ActorId } from '../actor/space.js';
 import type { ByteRange } from '../protocol/bytes.js';
-import type { RefusalReason } from '../protocol/frames.js';
+import type { RejectionReason } from '../protocol/frames.js';
 import {
   clientFrame,
   noActor,
   partHeaderBytes,
-  refusalBytes,
-  refusalCode,
+  rejectionBytes,
+  rejectionCode,
 } from '../protocol/frames.js';
 import { type NodeBounds, nodeBounds } from './bounds.js';
 import type { Exchange } from './channel.js';
@@ -48,7 +48,7 @@ export function originOf({ source, sourceIncarnation, correlationId }: Frame): O
 }
 
 const emptyBody = new Uint8Array(0);
-const refusalBody = Buffer.alloc(refusalBytes);
+const rejectionBody = Buffer.alloc(rejectionBytes);
 
 export class Replies {
   readonly #exchange: Exchange;
@@ -108,12 +108,12 @@ export class Replies {
     if (origin !== nobody) this.#trySend({ lane: 'control', kind, origin, body: emptyBody });
   }
 
-  refuse(origin: Origin, reason: RefusalReason): void {
-    this.send(origin, 'control', clientFrame.refusal, this.#refusal(reason));
+  reject(origin: Origin, reason: RejectionReason): void {
+    this.send(origin, 'control', clientFrame.refusal, this.#encodeRejection(reason));
   }
 
-  refuseAll(origins: readonly Origin[], reason: RefusalReason): void {
-    for (const origin of origins) this.refuse(origin, reason);
+  rejectAll(origins: readonly Origin[], reason: RejectionReason): void {
+    for (const origin of origins) this.reject(origin, reason);
   }
 
   /**
@@ -198,14 +198,14 @@ export class Replies {
     // The response is too large for the link. The requester is still waiting, so send a rejection
     // instead.
     const reason = kind === clientFrame.partOfReply ? 'answer-too-large' : 'in-doubt';
-    const refusal = { lane: 'control', kind: clientFrame.refusal, origin } as const;
-    return this.#trySend({ ...refusal, body: this.#refusal(reason) });
+    const rejection = { lane: 'control', kind: clientFrame.refusal, origin } as const;
+    return this.#trySend({ ...rejection, body: this.#encodeRejection(reason) });
   }
 
   /** Encodes a rejection into a shared buffer, which is valid until the next call. */
-  #refusal(reason: RefusalReason): Buffer {
-    refusalBody.writeUInt32LE(refusalCode[reason], 0);
-    refusalBody.writeUInt32LE(this.#leader() ?? noActor, 4);
-    return refusalBody;
+  #encodeRejection(reason: RejectionReason): Buffer {
+    rejectionBody.writeUInt32LE(rejectionCode[reason], 0);
+    rejectionBody.writeUInt32LE(this.#leader() ?? noActor, 4);
+    return rejectionBody;
   }
 }

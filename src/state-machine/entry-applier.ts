@@ -171,7 +171,7 @@ export class EntryApplier {
     const state = this.#state;
     const { time } = state;
     entry.stage = 'open';
-    state.hasRefused = false;
+    state.hasRejectedAsFull = false;
     entry.commands += batch.count;
     batch.format = Math.max(state.settings.rules ?? 0, this.#replayFormat ?? 0) || presentRules;
     trackReserve(state, batch);
@@ -257,9 +257,9 @@ export class EntryApplier {
    */
   #earlierResponse(session: Session | undefined, index: number): Uint8Array | undefined {
     const batch = this.#reader;
-    if (session === undefined) return this.#refuse(batch, index, outcome.sessionExpired);
+    if (session === undefined) return this.#reject(batch, index, outcome.sessionExpired);
     if (batch.firstSerial >= session.floor) return session.recall(batch.firstSerial);
-    return this.#refuse(batch, index, outcome.answeredLongAgo);
+    return this.#reject(batch, index, outcome.answeredLongAgo);
   }
 
   /**
@@ -267,7 +267,7 @@ export class EntryApplier {
    * overtake it.
    */
   #deferRest(session: Session, applied: number, index: number): void {
-    const deferral = this.#refuse({ count: 1 }, index, outcome.deferred);
+    const deferral = this.#reject({ count: 1 }, index, outcome.deferred);
     this.#state.sessions.keep(session, this.#reader.firstSerial + applied, deferral);
   }
 
@@ -302,7 +302,7 @@ export class EntryApplier {
   }
 
   /** Builds the response to a batch that is not applied: the outcome `code` for each command. */
-  #refuse({ count }: Pick<BatchReader, 'count'>, index: number, code: Outcome): Uint8Array {
+  #reject({ count }: Pick<BatchReader, 'count'>, index: number, code: Outcome): Uint8Array {
     this.#response.begin();
     for (let left = count; left > 0; left -= 1) this.#response.push(code);
     return copyOf(this.#response.finish(index, this.#state.contents.records.revision));

@@ -128,7 +128,7 @@ export class StateMachine {
       budget,
       bounds,
       deferrals: this.deferrals,
-      hasRefused: false,
+      hasRejectedAsFull: false,
     };
     this.#publisher = new Publisher(this.#state);
     this.#applier = new EntryApplier(this.#state, this.#publisher, replayFormat);
@@ -159,9 +159,9 @@ export class StateMachine {
    */
   withNote(response: Uint8Array): Uint8Array {
     const { causes } = this.#applier;
-    const { hasRefused } = this.#state;
-    if (!hasRefused && causes === undefined) return response;
-    const note = hasRefused ? [this.#fullStoreHint.of(this.#state, this.byteLength)] : [];
+    const { hasRejectedAsFull } = this.#state;
+    if (!hasRejectedAsFull && causes === undefined) return response;
+    const note = hasRejectedAsFull ? [this.#fullStoreHint.of(this.#state, this.byteLength)] : [];
     return Buffer.concat([response, ...note, ...(causes ?? [])]);
   }
 

@@ -38,7 +38,7 @@ export interface State {
   /** The work budget that remains in this iteration of the node's loop. Not replicated. */
   readonly budget: Budget;
   /** Whether a command of the current batch was rejected with `outcome.full`. Not replicated. */
-  hasRefused?: boolean;
+  hasRejectedAsFull?: boolean;
   /** The run before the current one, if this node has applied its end. Not replicated. */
   lastRun?: EndedRun | undefined;
 }

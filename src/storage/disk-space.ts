@@ -93,7 +93,7 @@ export class DiskSpace implements DiskUsage {
   #askedAtSpaceBytes = 0;
   #exhaustedCalls = 0;
   #removals = 0;
-  #freeBytesAtRefusal = 0;
+  #freeBytesWhenExhausted = 0;
 
   constructor(fs: FileSystem, options: FileStorageOptions, owner: DiskOwner) {
     this.#fs = fs;
@@ -105,7 +105,7 @@ export class DiskSpace implements DiskUsage {
     const entrySpace = 2 ** Math.ceil(Math.log2(entryBytesMax + 512));
     this.segments = {
       segmentBytes: fixed === undefined ? segmentBytes.first : Math.max(fixed, entrySpace),
-      onRefusal: () => this.noteRefusal(),
+      onOutOfSpace: () => this.recordOutOfSpace(),
       ...(fixed === undefined && { lengthOfNext: (request) => this.#lengthOfNext(request) }),
     };
     this.reserveBytes = Math.min(reserveBytesMax, this.segments.segmentBytes / 8);
@@ -212,9 +212,9 @@ export class DiskSpace implements DiskUsage {
    * Records that a write failed for lack of space. The disk may still report free space, as it does
    * under a quota.
    */
-  noteRefusal(): void {
+  recordOutOfSpace(): void {
     this.#exhaustedCalls = exhaustedCalls;
-    this.#freeBytesAtRefusal = this.#ask();
+    this.#freeBytesWhenExhausted = this.#ask();
     this.#askAtMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -236,7 +236,7 @@ export class DiskSpace implements DiskUsage {
    * Called from the storage's `maintain`. Returns true if a segment may have become obsolete.
    */
   maintain({ mayUseSpace }: { mayUseSpace: boolean }): boolean {
-    if (this.isExhausted && this.#ask() > this.#freeBytesAtRefusal + mebi) {
+    if (this.isExhausted && this.#ask() > this.#freeBytesWhenExhausted + mebi) {
       this.#exhaustedCalls = 0;
       this.#owner.useLog(({ spare }) => spare.endPause());
     }
@@ -290,7 +290,7 @@ export class DiskSpace implements DiskUsage {
     } catch (error) {
       if (!isOutOfSpace(error)) throw error;
       if (this.#fs.exists(this.#ballastPath)) this.#fs.remove(this.#ballastPath);
-      this.noteRefusal();
+      this.recordOutOfSpace();
     }
   }
 

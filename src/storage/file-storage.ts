@@ -244,7 +244,7 @@ class FileStorage implements Storage {
       } catch (error) {
         if (!isOutOfSpace(error)) throw error;
         this.#writer?.abandon();
-        this.disk.noteRefusal();
+        this.disk.recordOutOfSpace();
         return 'full';
       }
     });

@@ -34,7 +34,7 @@ export function mayBeFlipped(version: number): boolean {
 }
 
 /** Throws `RAFT_STORAGE_NEWER` if `version` means that a later release wrote the file. */
-export function refuseNewer(file: string, version: number): void {
+export function rejectNewerFormat(file: string, version: number): void {
   if (version <= dataFormat) return;
   throw new RaftError(
     'RAFT_STORAGE_NEWER',

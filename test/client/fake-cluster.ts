@@ -31,10 +31,10 @@ import {
   clientFrame,
   leaderHintBytes,
   noActor,
-  type RefusalReason,
+  type RejectionReason,
   readHeaderBytes,
-  refusalBytes,
-  refusalCode,
+  rejectionBytes,
+  rejectionCode,
 } from '../../src/protocol/frames.js';
 import type { StoreOptions } from '../../src/replica/boot.js';
 import { StoreReader } from '../../src/state-machine/reader.js';
@@ -54,7 +54,7 @@ export type Reaction =
   | 'copy'
   /** It stays where it is until `release`. */
   | 'hold'
-  | { readonly refuse: RefusalReason; readonly leader?: string };
+  | { readonly refuse: RejectionReason; readonly leader?: string };
 
 /** A request as a node sees it; the body is a copy. */
 export interface Request {
@@ -374,9 +374,9 @@ export class FakeNode {
     return parts;
   }
 
-  #refuse({ requestId }: Request, reason: RefusalReason, leader: string | undefined): void {
-    const body = Buffer.alloc(refusalBytes);
-    body.writeUInt32LE(refusalCode[reason], 0);
+  #refuse({ requestId }: Request, reason: RejectionReason, leader: string | undefined): void {
+    const body = Buffer.alloc(rejectionBytes);
+    body.writeUInt32LE(rejectionCode[reason], 0);
     body.writeUInt32LE(this.#actorOf(leader), 4);
     this.send(clientFrame.refusal, body, requestId);
   }

@@ -66,7 +66,7 @@ test('the code of a node is there once as a file, and embedded for each kind of 
 
   const copies = scripts.filter((path) => {
     const texts = [readFileSync(join(lib, path), 'utf8'), ...embeddedIn(path)];
-    return texts.some((text) => text.includes('function mustRefuse('));
+    return texts.some((text) => text.includes('function isPermanentFailure('));
   });
 
   const names = copies.map((path) => path.replace(/chunk-\w+/, 'chunk')).sort();

@@ -18,9 +18,9 @@ import {
   type Consistency,
   clientFrame,
   consistencyCode,
-  type RefusalReason,
+  type RejectionReason,
   readHeaderBytes,
-  refusalReason,
+  rejectionReason,
 } from '../../src/protocol/frames.js';
 import { outcome } from '../../src/protocol/outcome.js';
 import { decodeValue, type Value } from '../../src/protocol/value.js';
@@ -55,7 +55,7 @@ export type Answer =
       readonly index: number;
       readonly values: readonly (Value | undefined)[];
     }
-  | { readonly kind: 'refused'; readonly reason: RefusalReason; readonly leader: ActorId };
+  | { readonly kind: 'refused'; readonly reason: RejectionReason; readonly leader: ActorId };
 
 export interface FleetOptions {
   readonly size?: number;
@@ -354,7 +354,7 @@ export class Fleet {
       case clientFrame.refusal:
         this.answers.set(correlationId, {
           kind: 'refused',
-          reason: refusalReason(bytes.readUInt32LE(start)),
+          reason: rejectionReason(bytes.readUInt32LE(start)),
           leader: bytes.readUInt32LE(start + 4),
         });
         return;

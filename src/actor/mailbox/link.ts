@@ -223,7 +223,7 @@ export class LinkMemory implements FrameMemory {
     this.words[word.sent] = (this.words[word.sent] ?? 0) + 1;
   }
 
-  countRefusal(): void {
+  countRejection(): void {
     addFenced(this.words, word.refusedFull, 1);
   }
 
@@ -316,8 +316,8 @@ export class LinkWriter {
     incarnation = 0,
   ): boolean {
     const destinationIncarnation = this.#space.incarnation(this.destination);
-    if (destinationIncarnation === 0 || this.#isDetached) return this.#refuse('dead');
-    if (incarnation !== 0 && incarnation !== destinationIncarnation) return this.#refuse('dead');
+    if (destinationIncarnation === 0 || this.#isDetached) return this.#reject('dead');
+    if (incarnation !== 0 && incarnation !== destinationIncarnation) return this.#reject('dead');
     this.destinationIncarnation = destinationIncarnation;
     this.#isRouted = this.#mustDetour();
     const rings = this.#isRouted && this.#detour ? this.#detour.#rings : this.#rings;
@@ -401,12 +401,12 @@ export class LinkWriter {
     // Try again: if the receiver freed space just before it saw the request, no wake-up will come.
     at = this.#ring.reserve(byteLength);
     if (at >= 0) return at;
-    this.memory.countRefusal();
+    this.memory.countRejection();
     this.refusal = 'full';
     return -1;
   }
 
-  #refuse(refusal: Refusal): false {
+  #reject(refusal: Refusal): false {
     this.refusal = refusal;
     return false;
   }

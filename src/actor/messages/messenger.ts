@@ -133,7 +133,7 @@ export class Messenger {
     if (this.#closed) throw this.#closed;
     const link = this.#connectedTo(ref?.actor);
     if (link.send('bulk', messageKinds.tell, encode(message))) return true;
-    if (link.refusal === 'too-large') throw refused(link);
+    if (link.refusal === 'too-large') throw rejectionError(link);
     return false;
   }
 
@@ -156,7 +156,7 @@ export class Messenger {
     const link = this.#connectedTo(ref?.actor);
     const peer = link.destination;
     const id = this.#nextId();
-    if (!link.send('bulk', messageKinds.ask, encode(message), id)) throw refused(link);
+    if (!link.send('bulk', messageKinds.ask, encode(message), id)) throw rejectionError(link);
     const wait = new Wait({
       ...options,
       timeoutMs,
@@ -293,7 +293,7 @@ export class Messenger {
       return true;
     }
     if (link.refusal === 'too-large' && kind === messageKinds.answer) {
-      const failure = encodeFailure(refused(link));
+      const failure = encodeFailure(rejectionError(link));
       return this.#send({ ...answer, kind: messageKinds.failure, body: failure });
     }
     return link.refusal !== 'full';
@@ -301,7 +301,7 @@ export class Messenger {
 }
 
 /** Creates the error that explains why a link rejected a frame. */
-function refused({ refusal, destination }: LinkWriter): RaftError {
+function rejectionError({ refusal, destination }: LinkWriter): RaftError {
   const name = `actor ${destination}`;
   if (refusal === 'dead') return rejected('RAFT_NODE_DOWN', `${name} is down`, { nodeId: name });
   if (refusal === 'full') return rejected('RAFT_OVERLOADED', `the ring to ${name} is full`);

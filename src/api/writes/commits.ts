@@ -188,12 +188,12 @@ class Commits {
 
   /**
    * Makes one commit attempt. Resolves to `undefined` if something changed and the plan must read
-   * again. If `refusal` is given, it is thrown once the guards have passed.
+   * again. If `pendingError` is given, it is thrown once the guards have passed.
    */
   async #try(
     { operations, effect }: Step,
     read: readonly (RawEntry | undefined)[],
-    refusal?: unknown,
+    pendingError?: unknown,
   ): Promise<Outcome | undefined> {
     const { method, use } = this.#write;
     const once = use?.once;
@@ -207,7 +207,7 @@ class Commits {
       ...(once ? checkOf(once.key, this.#replaced) : []),
       ...found.flatMap((entry, at) => guardOf(entry, reads[at] as Uint8Array)),
     ];
-    const record = use && refusal === undefined ? [this.#recordOf(use, effect)] : [];
+    const record = use && pendingError === undefined ? [this.#recordOf(use, effect)] : [];
     this.#contender.sent();
     const result = await this.#commit([...guards, ...operations, ...record], effect);
     const { succeeded, entries = [], deleted } = result;
@@ -216,7 +216,7 @@ class Commits {
     const { revision = result.revision } = effect;
     const index = once || effect.revision ? revision : result.index;
     if (succeeded && operations.length > 0) this.#contender.won(reads.map(keyText));
-    if (succeeded && refusal !== undefined) throw refusal;
+    if (succeeded && pendingError !== undefined) throw pendingError;
     if (succeeded && (deleted === undefined || !effect.succeeded))
       return { ...effect, revision, index };
     if (succeeded)

@@ -29,7 +29,7 @@ export interface Option<T> {
   /**
    * If true, `null` does not select the default, because the caller may mean something else by it.
    */
-  readonly refusesNull?: boolean;
+  readonly rejectsNull?: boolean;
   /** The nested options, if this is a `group`. The reference docs list them. */
   readonly table?: object | undefined;
   /** The nested options for each kind, if this option was created by `variants`. */
@@ -106,7 +106,7 @@ export function copyOptions<T extends object>(given: T, names: readonly string[]
  * Throws if an options object is passed to a function that takes none. An extra index or key, as
  * `forEach` passes to its callback, is ignored.
  */
-export function refuseExtra(extra: unknown, expected: string): void {
+export function rejectExtraOptions(extra: unknown, expected: string): void {
   if (typeof extra !== 'object' || extra === null || ArrayBuffer.isView(extra)) return;
   if (isRecord(extra) && Object.keys(extra).length === 0) return;
   throw invalidValue('the second argument', extra, expected);
@@ -146,7 +146,7 @@ export function group<T>(table: OptionTable<T>, standard?: object): Option<T> {
  * condition.
  */
 function nullIsDefault(option: Option<unknown>): boolean {
-  if (option.refusesNull) return false;
+  if (option.rejectsNull) return false;
   return !('default' in option) || option.default !== undefined;
 }
 

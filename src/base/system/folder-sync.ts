@@ -43,6 +43,6 @@ export function syncFolderLater(path: string, done: (error?: unknown) => void): 
  * a parent directory, and network drives do not support it.
  */
 function isNotOffered(error: unknown): boolean {
-  const refusals = ['EPERM', 'EACCES', 'EBUSY', 'EISDIR', 'EINVAL', 'ENOTSUP'];
-  return platform.folderSyncMode === 'r+' && refusals.includes(codeOf(error) ?? '');
+  const unsupportedCodes = ['EPERM', 'EACCES', 'EBUSY', 'EISDIR', 'EINVAL', 'ENOTSUP'];
+  return platform.folderSyncMode === 'r+' && unsupportedCodes.includes(codeOf(error) ?? '');
 }

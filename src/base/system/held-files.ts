@@ -66,10 +66,10 @@ export async function whenFree<T>(
  * Like `whenFreeSync`, for a call that creates a file. A deleted file may still occupy the name.
  */
 export function createWhenFree<T>(path: string, create: () => T): T {
-  let refusals = 0;
+  let failures = 0;
   // Always retry once, because the name may have been freed between the first failure and the
   // check.
-  return whenFreeSync(create, (error) => isHeld(error) && (isListed(path) || ++refusals === 1));
+  return whenFreeSync(create, (error) => isHeld(error) && (isListed(path) || ++failures === 1));
 }
 
 /**

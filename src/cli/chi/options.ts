@@ -35,7 +35,7 @@ export function addChiOptions(command: Command): Command {
     .version(versionText, '--version', 'print the version of chistributed that this replaces')
     .showSuggestionAfterError(false)
     .configureOutput({
-      outputError: (message, write) => write(refusalText(command, message)),
+      outputError: (message, write) => write(usageErrorText(command, message)),
     });
 }
 
@@ -51,7 +51,7 @@ export function addConfigOptions(command: Command, standard: string): Command {
 }
 
 /** Formats a usage error as the original tool does: the usage line, a blank line and `Error: …`. */
-function refusalText(command: Command, message: string): string {
+function usageErrorText(command: Command, message: string): string {
   return `Usage: ${nameOf(command)} [options]\n\nError: ${toolMessage(message.trim())}\n`;
 }
 

@@ -126,7 +126,7 @@ const defaultFile = 'chistributed.conf';
  * Iterates over the lines of standard input. Rejects with `RAFT_INVALID_SCRIPT` if it is not text.
  */
 export function linesOfStandardInput(): AsyncIterable<string> {
-  const refuse = (error: unknown): never => {
+  const rethrowAsInvalidScript = (error: unknown): never => {
     if (!(error instanceof TextError)) throw error;
     throw new RaftError('RAFT_INVALID_SCRIPT', `standard input: ${error.message}`);
   };
@@ -134,7 +134,7 @@ export function linesOfStandardInput(): AsyncIterable<string> {
     [Symbol.asyncIterator]: () => {
       const lines = linesOf(process.stdin);
       return {
-        next: () => lines.next().catch(refuse),
+        next: () => lines.next().catch(rethrowAsInvalidScript),
         // Destroy the stream, because a pending read would keep the process alive.
         return: async () => {
           process.stdin.destroy();

@@ -22,7 +22,7 @@ import { stopwatch } from '../../lab/measure/stopwatch.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
 import { storyOf } from '../fault-list.js';
-import { refuseEndless } from '../input-file.js';
+import { rejectSpecialFile } from '../input-file.js';
 import type { Terminal } from '../terminal/terminal.js';
 import {
   attempt,
@@ -120,7 +120,7 @@ export async function check(
 async function read(file: string): Promise<Operation[]> {
   try {
     if (file === '-') return await readHistory(process.stdin);
-    await refuseEndless(file);
+    await rejectSpecialFile(file);
     return await readHistory(createReadStream(file, { highWaterMark: 2 ** 20 }));
   } catch (error) {
     if (error instanceof RaftError) throw error;

@@ -20,7 +20,7 @@ import { checkPort } from '../../lab/live/server.js';
 import type { Access } from '../../lab/recording/store-view.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
-import { refuseAddress } from '../open-directory.js';
+import { rejectAddress } from '../open-directory.js';
 import { showLivePage, untilEnded } from '../pages/live-page.js';
 import { attach, controlFlag } from '../running-cluster.js';
 import type { Terminal } from '../terminal/terminal.js';
@@ -152,7 +152,7 @@ async function showDirectory(
 
 /** Bootstraps a cluster if the directory has none yet, and resolves to whether it did. */
 async function foundIfNew(dataDir: string, flags: Flags): Promise<boolean> {
-  refuseAddress(dataDir);
+  rejectAddress(dataDir);
   if (clusterIn(dataDir) !== undefined) return false;
   await using _founded = await createCluster(optionsOf(flags));
   return true;

@@ -36,11 +36,11 @@ import { exportStoredSnapshot, pathsOfBackup } from '../../storage/snapshot/back
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
 import { flagsFor, machineFlags, modulesFor } from '../machine-flags.js';
-import { openDirectory, refuseAddress } from '../open-directory.js';
-import { refuseOther } from '../output-file.js';
+import { openDirectory, rejectAddress } from '../open-directory.js';
+import { rejectUnrelatedFile } from '../output-file.js';
 import type { Limit } from '../running-cluster.js';
 import { exportRunning } from '../running-export.js';
-import { incomplete, refuseOlder, type Shortfall } from '../stale-export.js';
+import { incomplete, rejectIfNewerBackup, type Shortfall } from '../stale-export.js';
 
 const exportCommand = define({
   name: 'export',
@@ -84,7 +84,7 @@ const importCommand = define({
     ),
   },
   run: async ({ dataDir, nodes, replace }, { stdout }, file: string) => {
-    refuseAddress(dataDir);
+    rejectAddress(dataDir);
     const stored = clusterIn(dataDir);
     if (stored && (!replace || stored.isPartial)) throw hasData(stored.directory);
     const done = stored ? replaceIn(dataDir, file, stored) : importInto(dataDir, file, nodes);
@@ -119,7 +119,7 @@ type StaleExport = Shortfall & { readonly index?: number };
  */
 async function exportFrom(plan: ExportPlan, limit: Limit): Promise<string> {
   const { dataDir, file, allowStale } = plan;
-  await refuseOther('the backup', file);
+  await rejectUnrelatedFile('the backup', file);
   checkBackupPath('the backup', file);
   const stored = clusterIn(dataDir);
   if (stored === undefined) {
@@ -130,7 +130,7 @@ async function exportFrom(plan: ExportPlan, limit: Limit): Promise<string> {
   if (!allowStale) throw incomplete(dataDir, file, shortfall);
   const reason = `${dataDir} ${shortfall.why}`;
   try {
-    const check = (index: number): void => refuseOlder(file, index);
+    const check = (index: number): void => rejectIfNewerBackup(file, index);
     const index =
       shortfall.index ?? exportStoredSnapshot(stored.nodes, pathsOfBackup(file), check).index;
     return `${file} has the state after entry ${index}, and nothing later: ${reason}`;

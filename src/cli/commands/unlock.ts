@@ -41,8 +41,8 @@ Examples:
   run: async (_flags, { stdout }, paths: readonly string[]) => {
     const directories = [...new Set(paths.flatMap(claimedAround))];
     for (const directory of directories) {
-      const refusal = await whyLocked(directory);
-      if (refusal !== undefined && refusal.details['isUnproven'] !== true) throw refusal;
+      const lockError = await whyLocked(directory);
+      if (lockError !== undefined && lockError.details['isUnproven'] !== true) throw lockError;
     }
     let count = 0;
     for (const directory of directories) {

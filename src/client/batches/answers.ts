@@ -20,7 +20,7 @@ import { EntryReader, isLeftOut, leaseName } from '../../protocol/entry.js';
 import { keyTextAt } from '../../protocol/key-text.js';
 import { type Outcome, outcome, outcomeName } from '../../protocol/outcome.js';
 import { decodeValue, type Value } from '../../protocol/value.js';
-import { machineThrew, refusedForGood, sessionExpired, storeFull } from '../failure.js';
+import { machineThrew, permanentRejection, sessionExpired, storeFull } from '../failure.js';
 import type { Batch, CommandResponse } from './batch.js';
 import { decodeResult, machineValue, submitResultOf } from './machine-answers.js';
 import { callsIn, sentCommand } from './remainder.js';
@@ -147,7 +147,7 @@ function takesRevision(code: Outcome): boolean {
 export function registeredClientId(batch: Batch, reader: ResponseReader): number {
   const code = reader.next() ? reader.outcome : undefined;
   if (code === outcome.full) return 0;
-  if (code !== outcome.registered) throw refusedForGood(batch, 'malformed');
+  if (code !== outcome.registered) throw permanentRejection(batch, 'malformed');
   return reader.number(0);
 }
 
@@ -158,7 +158,7 @@ export function registeredClientId(batch: Batch, reader: ResponseReader): number
 export function settleReads(batch: Batch, reader: ResponseReader, codec: Codec): void {
   const { count } = reader;
   const isSound = count <= batch.commands && (count > 0 || batch.commands === 0);
-  if (!isSound) throw refusedForGood(batch, 'malformed');
+  if (!isSound) throw permanentRejection(batch, 'malformed');
   if (batch.isWhole) {
     const answers = reader.next() ? responsesOf(reader) : [];
     const { index, revision } = reader;
@@ -248,7 +248,7 @@ function errorOf(batch: Batch, response: DecodedResponse): RaftError | undefined
     case outcome.sessionExpired:
       return sessionExpired(batch);
     case outcome.refused:
-      return refusedForGood(batch, 'wrong-machine');
+      return permanentRejection(batch, 'wrong-machine');
     case outcome.claimed:
       return givenUp();
     case outcome.failed:

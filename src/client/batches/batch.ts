@@ -23,7 +23,7 @@ import { ExponentialBackoff } from '../../base/time/backoff.js';
 import type { ResponseReader } from '../../protocol/answer.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import { type BatchStamp, batchHeaderBytes } from '../../protocol/command.js';
-import type { Consistency, RefusalReason } from '../../protocol/frames.js';
+import type { Consistency, RejectionReason } from '../../protocol/frames.js';
 import type { Outcome } from '../../protocol/outcome.js';
 import { EncodedValue } from '../../protocol/value.js';
 import type { NodeId } from '../../raft/index.js';
@@ -92,7 +92,7 @@ export interface LastWord {
    * (the node died), `full` (the ring buffer to the node was full) and `deferred` (the node
    * postponed the batch).
    */
-  readonly reason: RefusalReason | 'silent' | 'died' | 'full' | 'deferred';
+  readonly reason: RejectionReason | 'silent' | 'died' | 'full' | 'deferred';
 }
 
 const heapBytesOf = { batch: 2_000, call: 300, commit: 800 } as const;
@@ -269,7 +269,7 @@ export class BatchDelivery {
   movedBytesMax = 0;
 
   attempts = 0;
-  refusals = 0;
+  rejections = 0;
   /** The request ids of earlier attempts. A response to any of them is also accepted. */
   earlierIds: number[] | undefined;
   /** Counts the attempts that may have had an effect, or may still have one. */

@@ -16,7 +16,7 @@ import type { Batch } from './batch.js';
  * Returns the error to fail the batch with, or `undefined` if a host with the data format version
  * `hostFormat` supports all of its commands.
  */
-export function refusalByHost(batch: Batch, hostFormat: number): RaftError | undefined {
+export function unsupportedByHost(batch: Batch, hostFormat: number): RaftError | undefined {
   if (hostFormat >= presentRules || batch.options.isRead) return undefined;
   const reader = new BatchReader();
   reader.format = hostFormat;

@@ -11,7 +11,7 @@ import {
   roundUp,
 } from '../../protocol/command.js';
 import { readHeaderBytes } from '../../protocol/frames.js';
-import { refusedForGood } from '../failure.js';
+import { permanentRejection } from '../failure.js';
 import type { Batch } from './batch.js';
 
 /** Whether a response with `count` outcomes leaves calls that must be sent again. */
@@ -30,7 +30,7 @@ export function callsIn(batch: Batch, count: number): number {
     left -= commits?.[calls]?.commands ?? 1;
     if (left === 0) return calls + 1;
   }
-  throw refusedForGood(batch, 'malformed');
+  throw permanentRejection(batch, 'malformed');
 }
 
 /**

@@ -31,8 +31,8 @@ import {
   leaderHintBytes,
   ownerName,
   partHeaderBytes,
-  refusalBytes,
-  refusalReason,
+  rejectionBytes,
+  rejectionReason,
 } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
 import { presentRules } from '../../state-machine/settings.js';
@@ -46,7 +46,7 @@ import {
   needsMajority,
   nodeDown,
   noSpace,
-  refusedForGood,
+  permanentRejection,
   sessionExpired,
   timedOut,
 } from '../failure.js';
@@ -58,7 +58,7 @@ import { registeredClientId, settleReads, settleWrites } from './answers.js';
 import type { Background } from './background.js';
 import { type Batch, ClientRoute, Fragments, type LastWord } from './batch.js';
 import { BatchPool } from './batch-pool.js';
-import { refusalByHost } from './old-host.js';
+import { unsupportedByHost } from './old-host.js';
 import { isSilent } from './patience.js';
 import { dropCompleted, hasRemainder } from './remainder.js';
 import { Sender, type SenderReport } from './sender.js';
@@ -213,9 +213,9 @@ export class Requests {
       this.#fail(batch, this.#isClosed ? stopped('rejected') : signal?.reason);
       return;
     }
-    const refusal = refusalByHost(batch, this.hostFormat());
-    if (refusal !== undefined) {
-      this.#fail(batch, refusal, 'rejected');
+    const rejection = unsupportedByHost(batch, this.hostFormat());
+    if (rejection !== undefined) {
+      this.#fail(batch, rejection, 'rejected');
       return;
     }
     if (signal) batch.abortListener = onAbort(signal, () => this.#fail(batch, signal.reason));
@@ -297,10 +297,10 @@ export class Requests {
       if (frame.kind === clientFrame.writeReply) this.#handleResponse(batch, frame);
       else if (frame.kind === clientFrame.partOfReply) this.#handleResponsePart(batch, frame);
       else if (frame.kind === clientFrame.writePending) this.#sender.postponeResend(batch);
-      else if (frame.kind === clientFrame.refusal) this.#refused(batch, nodeId, frame);
+      else if (frame.kind === clientFrame.refusal) this.#handleRejection(batch, nodeId, frame);
     } catch (error) {
       // A malformed response fails only its own batch, not the whole client.
-      this.#fail(batch, refusedForGood(batch, 'malformed', error));
+      this.#fail(batch, permanentRejection(batch, 'malformed', error));
     }
   };
 
@@ -368,18 +368,22 @@ export class Requests {
     );
   }
 
-  #refused(batch: Batch, nodeId: NodeId, { bytes, start, end, correlationId }: Frame): void {
-    if (end - start < refusalBytes) return;
-    const reason = refusalReason(bytes.readUInt32LE(start));
+  #handleRejection(
+    batch: Batch,
+    nodeId: NodeId,
+    { bytes, start, end, correlationId }: Frame,
+  ): void {
+    if (end - start < rejectionBytes) return;
+    const reason = rejectionReason(bytes.readUInt32LE(start));
     const isCurrent = correlationId === batch.delivery.requestId && batch.delivery.isSent;
     this.#counts.refusals += 1;
-    this.#sender.refused(batch, correlationId, reason);
+    this.#sender.recordRejection(batch, correlationId, reason);
     if (reason === 'malformed' || reason === 'wrong-machine' || reason === 'answer-too-large') {
-      this.#fail(batch, refusedForGood(batch, reason));
+      this.#fail(batch, permanentRejection(batch, reason));
       return;
     }
     if (reason === 'stopping') this.routing.suspect(nodeId, this.clock.nowMs());
-    const hasOther = this.routing.refused(nodeId, bytes.readUInt32LE(start + 4));
+    const hasOther = this.routing.handleRejection(nodeId, bytes.readUInt32LE(start + 4));
     // The rejection of an earlier attempt says nothing about the current one.
     if (!isCurrent) return;
     if (reason === 'disk-full' || reason === 'memory-full') {

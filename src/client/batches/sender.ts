@@ -18,7 +18,7 @@ import type { Prng } from '../../base/prng.js';
 import type { Clock } from '../../base/time/clock.js';
 import { bytesIn, viewOf } from '../../protocol/bytes.js';
 import { commandFlag, firstFlagsOffset, op, stampBatch } from '../../protocol/command.js';
-import { clientFrame, type RefusalReason, readHeaderBytes } from '../../protocol/frames.js';
+import { clientFrame, type RejectionReason, readHeaderBytes } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
 import { deferringRules } from '../../state-machine/sessions/answer-limits.js';
 import type { ClientBounds } from '../bounds.js';
@@ -172,9 +172,9 @@ export class Sender {
    */
   backOff(batch: Batch, { hasOther }: { readonly hasOther: boolean }): void {
     const delivery = deliveryOf(batch);
-    delivery.refusals += 1;
+    delivery.rejections += 1;
     // The first redirect to another node is followed immediately, but a chain of redirects is not.
-    if (hasOther && batch.options.route.pin === undefined && delivery.refusals === 1) return;
+    if (hasOther && batch.options.route.pin === undefined && delivery.rejections === 1) return;
     batch.outbox.backOff(this.#parts.clock.nowMs(), this.#parts.prng);
   }
 
@@ -214,7 +214,7 @@ export class Sender {
   deferred(batch: Batch): void {
     const delivery = deliveryOf(batch);
     delivery.session?.defer();
-    delivery.doubts.refusedAll();
+    delivery.doubts.rejectedAll();
     delivery.lastWord = { nodeId: delivery.nodeId, reason: 'deferred' };
     batch.outbox.lastWord = delivery.lastWord;
     batch.outbox.backOff(this.#parts.clock.nowMs(), this.#parts.prng);
@@ -239,7 +239,7 @@ export class Sender {
   }
 
   /** Records that a node rejected the attempt with this request id. */
-  refused(batch: Batch, requestId: number, reason: RefusalReason): void {
+  recordRejection(batch: Batch, requestId: number, reason: RejectionReason): void {
     this.#awaited.delete(requestId);
     if (reason !== 'in-doubt') clearDoubt(batch);
   }
@@ -461,7 +461,7 @@ export class Sender {
     const link = actor.link(destination);
     if (link === undefined) return false;
     const requestId = this.#nextId();
-    if (!this.#write(batch, link, requestId)) return this.#refusedBy(link, batch, nodeId);
+    if (!this.#write(batch, link, requestId)) return this.#handleSendFailure(link, batch, nodeId);
     const delivery = deliveryOf(batch);
     if (delivery.attempts > 0) {
       delivery.earlierIds ??= [];
@@ -512,7 +512,7 @@ export class Sender {
    * Handles a batch that the link's ring buffer did not accept. Returns true if it never will, in
    * which case the batch is reported as undeliverable.
    */
-  #refusedBy(link: ClientLink, batch: Batch, nodeId: NodeId): boolean {
+  #handleSendFailure(link: ClientLink, batch: Batch, nodeId: NodeId): boolean {
     if (link.refusal === 'too-large') {
       this.#reports.push({ kind: 'undeliverable', batch, reason: tooLarge(batch.byteLength - 1) });
       return true;
@@ -556,7 +556,7 @@ function deliveryOf(batch: Batch): BatchDelivery {
  * may have duplicated a frame.
  */
 function clearDoubt({ delivery }: Batch): void {
-  if (!delivery.isDetoured) delivery.doubts.refused();
+  if (!delivery.isDetoured) delivery.doubts.rejected();
 }
 
 /**
@@ -566,8 +566,8 @@ function clearDoubt({ delivery }: Batch): void {
  */
 function isTooLate({ options, delivery, deadlineMs }: Batch, nowMs: number): boolean {
   const { attempts, doubts } = delivery;
-  const isRefused = !options.isRead && attempts > 0 && doubts.outcome === 'rejected';
-  return isRefused && deadlineMs - nowMs < Math.min(lastAttemptMs, options.timeoutMs / 10);
+  const isRejected = !options.isRead && attempts > 0 && doubts.outcome === 'rejected';
+  return isRejected && deadlineMs - nowMs < Math.min(lastAttemptMs, options.timeoutMs / 10);
 }
 
 function wantsSerials({ delivery, options, registers }: Batch): boolean {

@@ -19,7 +19,7 @@ import { outcome } from '../../protocol/outcome.js';
 import { DecodedResponse, decode, entriesOf, type WholeRead } from '../batches/answers.js';
 import type { BatchOptions } from '../batches/batch.js';
 import type { ClientCore } from '../core.js';
-import { refuseRevision, valueAt } from '../results.js';
+import { throwIfRevisionUnavailable, valueAt } from '../results.js';
 
 /** The start time of a call that needs several requests. The call's timeout covers all of them. */
 export type Begun = Pick<BatchOptions, 'sinceMs'>;
@@ -113,7 +113,7 @@ export class MessageReads {
       const response = await this.#askForPart(call, revision, (batchOptions) =>
         this.#core.reads.addBy<DecodedResponse>(batchOptions, op.page, encode),
       );
-      refuseRevision(response, revision);
+      throwIfRevisionUnavailable(response, revision);
       revision ||= response.revision;
       const hasMore = response.outcome === outcome.done;
       const entries = entriesOf(response.bytes, codec, isCount ? 8 : 0);
@@ -168,7 +168,7 @@ export class MessageReads {
 
   #valuesOf(answers: WholeRead['answers'], keys: readonly Key[], revision: number): unknown[] {
     return answers.map((response, at) => {
-      refuseRevision(response, revision);
+      throwIfRevisionUnavailable(response, revision);
       const { bytes } = response;
       if (response.outcome !== outcome.ok) return undefined;
       return decode(this.#codec, keys[at] ?? '', { bytes, start: 0, end: bytes.length });

@@ -198,7 +198,7 @@ export class Routing {
    * from the presumed leader, or if no leader is known. Returns true if there is now another node
    * to try.
    */
-  refused(from: NodeId, leader: ActorId): boolean {
+  handleRejection(from: NodeId, leader: ActorId): boolean {
     this.#leave(from);
     const known = this.leaderId;
     if (known !== undefined && known !== from) return this.isAlive(known);

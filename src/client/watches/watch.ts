@@ -200,7 +200,7 @@ export class WatchIterator implements AsyncIterableIterator<RevisionChanges, und
 
   next(): Promise<Result> {
     if (this.#watch !== undefined) return this.#watch.next();
-    return this.#untold === undefined ? this.return() : this.#refuse(this.#untold.reason);
+    return this.#untold === undefined ? this.return() : this.#reject(this.#untold.reason);
   }
 
   async return(): Promise<Result> {
@@ -213,7 +213,7 @@ export class WatchIterator implements AsyncIterableIterator<RevisionChanges, und
     await this.return();
   }
 
-  #refuse(reason: unknown): Promise<Result> {
+  #reject(reason: unknown): Promise<Result> {
     this.#untold = undefined;
     return Promise.reject(reason);
   }

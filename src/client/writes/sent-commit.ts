@@ -21,7 +21,7 @@ import { outcome } from '../../protocol/outcome.js';
 import { type DecodedResponse, entriesOf, entryThere } from '../batches/answers.js';
 import type { CommitCallState } from '../batches/batch.js';
 
-type Refusal = () => RaftError;
+type ErrorFactory = () => RaftError;
 
 export class SentCommit implements CommitCallState {
   readonly commands: number;
@@ -34,7 +34,7 @@ export class SentCommit implements CommitCallState {
    * For each operation, a function that creates the error to throw if that operation is the one
    * that the store rejects.
    */
-  #refusals: (Refusal | undefined)[] | undefined;
+  #rejections: (ErrorFactory | undefined)[] | undefined;
 
   constructor(
     write: Omit<CalledWrite, 'call'>,
@@ -49,10 +49,10 @@ export class SentCommit implements CommitCallState {
     this.#use = write.use;
     this.#codec = codec;
     for (let at = 0; at < operations.length; at += 1) {
-      const refusal = refusalOf(operations[at] as StoreOperation);
-      if (refusal === undefined) continue;
-      this.#refusals ??= new Array(operations.length);
-      this.#refusals[at] = refusal;
+      const rejection = rejectionOf(operations[at] as StoreOperation);
+      if (rejection === undefined) continue;
+      this.#rejections ??= new Array(operations.length);
+      this.#rejections[at] = rejection;
     }
   }
 
@@ -99,8 +99,8 @@ export class SentCommit implements CommitCallState {
     }
     if (code === outcome.notNumber || code === outcome.leaseEnded) {
       const at = this.commands === 1 ? -1 : parts.findIndex((part) => part.outcome === code);
-      const refusal = this.#refusals?.at(at);
-      if (refusal) throw refusal();
+      const rejection = this.#rejections?.at(at);
+      if (rejection) throw rejection();
     }
     if (code === outcome.keyTooLong) {
       throw keyTooLong((parts.at(-1) as DecodedResponse).bytes.readDoubleLE(), this.#keyBytesMax);
@@ -134,7 +134,7 @@ function movedIn(bytes: Buffer, codec: Codec): StoreEntry[] {
   );
 }
 
-function refusalOf(operation: StoreOperation): Refusal | undefined {
+function rejectionOf(operation: StoreOperation): ErrorFactory | undefined {
   if (operation.kind === 'lock') return lockNotHeld.bind(undefined, operation.lock.name);
   if (operation.kind === 'increment') return notANumberAt.bind(undefined, operation.key);
   if (operation.kind !== 'set' || operation.leaseId === undefined) return undefined;

@@ -20,7 +20,7 @@ import { headerIn, withoutMembership } from '../../state-machine/snapshot/snapsh
 import type { Identity } from '../../storage/descriptions.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import { checkCodec, checkMachines, leadingNodes } from '../../storage/directory/identity.js';
-import { refuseNewerFiles } from '../../storage/directory/newer-files.js';
+import { rejectNewerFiles } from '../../storage/directory/newer-files.js';
 import {
   assertNew,
   fillStorages,
@@ -90,7 +90,7 @@ export async function restoreCluster(
  */
 export async function foundFrom(backup: RestoredState, cluster: NewCluster): Promise<void> {
   const directories = Object.values(cluster.directories);
-  refuseNewerFiles(readOnlyFileSystem, directories);
+  rejectNewerFiles(readOnlyFileSystem, directories);
   for (const directory of directories) assertNew(nodeFileSystem, directory);
   using _locks = await lockDirectories(directories);
   await inSteps((fileSystem) => restoreDirectories(backup, cluster, { fileSystem }));
@@ -112,7 +112,7 @@ export function* replaceFrom(
   { name, description, parts, next }: RestoredState,
   { clusterId, directories, layout, segmentBytes }: ReplacedCluster,
 ): Generator<void> {
-  refuseNewerFiles(fs, Object.values(directories));
+  rejectNewerFiles(fs, Object.values(directories));
   for (const directory of Object.values(directories)) fs.makeDirectory(directory);
   yield* finishReplacement(fs, directories);
   const survey = surveyOf(fs, directories);

@@ -74,7 +74,7 @@ export type Failures = ReadonlyMap<NodeId, RaftError>;
 export function decide(survey: Survey, places: Places, failures: Failures = new Map()): Decision {
   const { stored, directories } = places;
   const rivalry = rivalRecoveries(survey, Object.keys(places.founders));
-  if (rivalry !== undefined) return refuse(rivalry);
+  if (rivalry !== undefined) return reject(rivalry);
   const found = Object.entries(directories).map(([id, path]) => look(survey, id, path, failures));
   const current = found.filter(isKnown).filter(({ identity }) => {
     return !stored?.supersedes.includes(identity.clusterId);
@@ -85,7 +85,7 @@ export function decide(survey: Survey, places: Places, failures: Failures = new 
   const { clusterId, nodes: initialMembers } = first.identity;
   const membershipRecord = stored ?? initialMembershipRecord(Object.keys(directories));
   if (listOf(initialMembers) !== listOf(membershipRecord.founders)) {
-    return refuse(otherNodes(Object.keys(directories), first.directory, initialMembers));
+    return reject(otherNodes(Object.keys(directories), first.directory, initialMembers));
   }
   const logs = readableAmong(leading);
   const best = logs.length > 0 ? mostUpToDate(logs) : undefined;
@@ -98,10 +98,10 @@ export function decide(survey: Survey, places: Places, failures: Failures = new 
   if (hasMajority && !(best && contradicts(membershipRecord, best))) {
     return { kind: 'open', clusterId, leading, nodes };
   }
-  const refusals = hasMajority ? [] : nodes.flatMap(({ refusal }) => refusal ?? []);
+  const errors = hasMajority ? [] : nodes.flatMap(({ refusal }) => refusal ?? []);
   // Report the root cause. A data format 1 node gets `RAFT_STORAGE_FAILED` only because too few of
   // the other nodes are available to upgrade it.
-  const cause = refusals.find(({ code }) => code !== 'RAFT_STORAGE_FAILED') ?? refusals[0];
+  const cause = errors.find(({ code }) => code !== 'RAFT_STORAGE_FAILED') ?? errors[0];
   const error = cause
     ? (withRecovery(cause) as RaftError)
     : atOdds(membershipRecord, best ?? first);
@@ -186,17 +186,17 @@ function objectionTo(
 
 /** Decides the case in which no directory holds a node of a cluster that has run. */
 function withoutNodes(survey: Survey, places: Places, found: readonly NodeVerdict[]): Decision {
-  if (places.stored !== undefined) return refuse(allLost(places));
+  if (places.stored !== undefined) return reject(allLost(places));
   // An unreadable directory may belong to an earlier cluster.
   for (const { refusal, error } of found) {
     if (refusal === undefined) continue;
     const cause = error?.code === 'RAFT_STORAGE_CORRUPT' ? error : refusal;
-    return refuse(isLoss(cause) ? withoutOthers(cause) : cause);
+    return reject(isLoss(cause) ? withoutOthers(cause) : cause);
   }
   const unfinished = found.find(({ identity }) => identity?.state === 'restoring');
-  if (unfinished !== undefined) return refuse(interruptedRestore(unfinished.directory));
+  if (unfinished !== undefined) return reject(interruptedRestore(unfinished.directory));
   const trace = traceOf(survey, places, found);
-  if (trace !== undefined) return refuse(trace);
+  if (trace !== undefined) return reject(trace);
   return { kind: 'bootstrap', clusterId: found.find(isKnown)?.identity.clusterId };
 }
 
@@ -253,7 +253,7 @@ function hasOneOf(ids: readonly NodeId[]): (folder: Known) => boolean {
   };
 }
 
-function refuse(error: RaftError): Decision {
+function reject(error: RaftError): Decision {
   return { kind: 'refuse', error };
 }
 

@@ -65,14 +65,15 @@ export function newDirectoryOf(
   const directory = resolve(checkOption(text('a path'), 'dataDir', dataDir ?? join(home, nodeId)));
   const taken = Object.entries({ ...initialMembers, ...nodes });
   const [owner] = taken.find(([, path]) => isSameDirectory(path, directory)) ?? [];
-  if (owner !== undefined) throw refusal(directory, `is the directory of ${owner}`);
-  if (isSameDirectory(directory, home)) throw refusal(directory, 'is that of the whole cluster');
+  if (owner !== undefined) throw invalidDirectory(directory, `is the directory of ${owner}`);
+  if (isSameDirectory(directory, home))
+    throw invalidDirectory(directory, 'is that of the whole cluster');
   const name = basename(directory);
   if (
     isSameDirectory(dirname(directory), home) &&
     (isSignpostName(name) || /^\.sockets/.test(name))
   ) {
-    throw refusal(directory, 'balsa needs for itself');
+    throw invalidDirectory(directory, 'balsa needs for itself');
   }
   assertUnused(directory);
   return directory;
@@ -80,12 +81,12 @@ export function newDirectoryOf(
 
 /** Throws `RAFT_INVALID_OPTION` if the path is not a directory or already contains node files. */
 export function assertUnused(directory: string): void {
-  if (isOtherFile(directory)) throw refusal(directory, 'is a file');
+  if (isOtherFile(directory)) throw invalidDirectory(directory, 'is a file');
   const names = orNothing(() => readOnlyFileSystem.list(directory)) ?? [];
-  if (names.some(isNodeFile)) throw refusal(directory, 'has data');
+  if (names.some(isNodeFile)) throw invalidDirectory(directory, 'has data');
 }
 
-function refusal(directory: string, why: string): Error {
+function invalidDirectory(directory: string, why: string): Error {
   return invalidOption('dataDir', `names ${directory}, which ${why}`, 'a new directory');
 }
 

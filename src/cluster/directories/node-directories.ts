@@ -31,7 +31,7 @@ import {
   readIdentity,
   writeIdentity,
 } from '../../storage/directory/identity.js';
-import { refuseNewerFiles } from '../../storage/directory/newer-files.js';
+import { rejectNewerFiles } from '../../storage/directory/newer-files.js';
 import { removeIfEmpty } from '../../storage/directory/real-directories.js';
 import { discardStaged } from '../../storage/directory/replacement.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
@@ -121,7 +121,7 @@ export class NodeDirectories {
   #isClosed = false;
   #codec: StoredCodec | undefined;
   #footprint: Footprint | undefined;
-  #isRefused = false;
+  #hasFailed = false;
   #hadPeers = false;
 
   constructor(options: NodeDirectoryOptions) {
@@ -165,10 +165,10 @@ export class NodeDirectories {
    * Marks the start as failed, so that `close` rolls back what was written. `hadPeers` means that
    * other processes could have written to the cluster in the meantime.
    */
-  refuse(error: unknown, { hadPeers }: { readonly hadPeers: boolean }): void {
+  markStartFailed(error: unknown, { hadPeers }: { readonly hadPeers: boolean }): void {
     this.#hadPeers = hadPeers;
     // Never roll back after a lock conflict: the lock holder may be bootstrapping a cluster here.
-    this.#isRefused = !isRaftError(error, 'RAFT_STORAGE_LOCKED');
+    this.#hasFailed = !isRaftError(error, 'RAFT_STORAGE_LOCKED');
   }
 
   /**
@@ -181,7 +181,7 @@ export class NodeDirectories {
    */
   async open(restoredIndex: number = 0): Promise<void> {
     // Check this before locking, because taking a lock already modifies the directory.
-    refuseNewerFiles(readOnlyFileSystem, Object.values(this.directories));
+    rejectNewerFiles(readOnlyFileSystem, Object.values(this.directories));
     const survey = surveyAt(readOnlyFileSystem, this.#layout, this.directories);
     const early = decide(survey, this.#places);
     if (early.kind === 'refuse' && early.error.details.option === 'nodes') throw early.error;
@@ -213,7 +213,7 @@ export class NodeDirectories {
    * repaired.
    */
   async retry(nodeId: NodeId): Promise<void> {
-    refuseNewerFiles(readOnlyFileSystem, [this.directories[nodeId] ?? '']);
+    rejectNewerFiles(readOnlyFileSystem, [this.directories[nodeId] ?? '']);
     const admit = (): Promise<void> => inSteps((fs) => this.#admitAgain(fs, nodeId));
     // Share an attempt in progress, because two concurrent ones would lock each other out.
     const taking = this.#taking.get(nodeId) ?? this.#take(nodeId).then(admit);
@@ -342,7 +342,7 @@ export class NodeDirectories {
     this.#isClosed = true;
     await Promise.allSettled([this.#changing, ...this.#taking.values()]);
     await this.#removal.close();
-    const footprint = this.#isRefused ? this.#footprint : undefined;
+    const footprint = this.#hasFailed ? this.#footprint : undefined;
     if (this.#locks.size === this.#names.length) {
       if (this.#hadPeers) footprint?.keepIfUsed();
       footprint?.removeFiles(this.#options.isRestored ? 'restoring' : 'founding');
@@ -380,7 +380,7 @@ export class NodeDirectories {
    * for each node whether it can use its directory.
    */
   *admitAll(fs: FileSystem): Generator<unknown> {
-    refuseNewerFiles(fs, Object.values(this.directories));
+    rejectNewerFiles(fs, Object.values(this.directories));
     let survey = this.#survey(fs);
     assertUnchanged(survey, this.#layout);
     survey = yield* this.#resume(fs, survey, this.#names);

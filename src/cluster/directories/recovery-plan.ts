@@ -8,7 +8,7 @@
 import { RaftError } from '../../base/errors.js';
 import { invalidOption } from '../../base/options/options.js';
 import type { Configuration, NodeId } from '../../raft/index.js';
-import { refuseNewerFiles } from '../../storage/directory/newer-files.js';
+import { rejectNewerFiles } from '../../storage/directory/newer-files.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { mostUpToDate } from '../../storage/node-contents.js';
 import type { MembershipRecord } from '../membership/membership-record.js';
@@ -61,7 +61,7 @@ export function remainsIn(
   });
   const named = foldersOf(survey).map(({ directory }) => directory);
   const [cluster] = meant;
-  refuseNewerFiles(fs, new Set([...named, ...Object.values(cluster?.directories ?? {})]));
+  rejectNewerFiles(fs, new Set([...named, ...Object.values(cluster?.directories ?? {})]));
   if (cluster === undefined || meant.length > 1) throw notOneCluster(dataDir, meant.length);
   const { names, founders: initialMembers, directories } = cluster;
   const pathless = names.find((id) => pathIn(initialMembers, id) === undefined);

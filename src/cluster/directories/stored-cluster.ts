@@ -14,7 +14,7 @@ import { absentMachineUrl } from '../../replica/node/absent-machine.js';
 import { socketPlacesOf } from '../../sharing/socket/socket-folder.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import { leadingNodes } from '../../storage/directory/identity.js';
-import { refuseNewerFiles } from '../../storage/directory/newer-files.js';
+import { rejectNewerFiles } from '../../storage/directory/newer-files.js';
 import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.js';
 import { dataFormat } from '../../storage/format.js';
 import type { ClusterOptions } from '../options.js';
@@ -86,7 +86,7 @@ export function clusterIn(path: string): StoredCluster | undefined {
     const found = bootstrapped.map(({ names, clusterId }) => `${names.join(' ')} of ${clusterId}`);
     throw noCluster(path, `holds the nodes of several clusters (${found.join(', ')})`);
   }
-  refuseNewerFiles(fs, Object.values(cluster.directories));
+  rejectNewerFiles(fs, Object.values(cluster.directories));
   const found = Object.entries(cluster.directories).flatMap(([id, directory]) => {
     const node = findingIn(survey, directory);
     return isKnown(node) && node.identity.nodeId === id ? [node] : [];

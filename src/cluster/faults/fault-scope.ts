@@ -44,7 +44,7 @@ export function withPresentKinds<T extends Pick<Rule, 'kinds'>>(rule: T): T {
 }
 
 /** Throws `RAFT_INVALID_OPTION` for an empty list of nodes. */
-export function refuseNobody(name: string, who: unknown): void {
+export function rejectEmptyList(name: string, who: unknown): void {
   if (Array.isArray(who) && who.length === 0) throw invalidValue(name, who, 'at least one name');
 }
 
@@ -54,7 +54,7 @@ function checkNames(name: string, options: object, fields: readonly string[]): v
     if (who === undefined || who === null) {
       throw invalidValue(`${name}.${field}`, who, `a name or a list of names, or no ${field}`);
     }
-    refuseNobody(`${name}.${field}`, who);
+    rejectEmptyList(`${name}.${field}`, who);
   }
 }
 
@@ -66,7 +66,7 @@ export function checkCut(shape: PartitionShape, links: readonly Link[], size: nu
   checkNames('partition', shape, ['from', 'to', 'nodes', 'minority', 'bridge', 'groups', 'links']);
   if (shape.kind === 'symmetric') {
     for (const [at, group] of shape.groups.entries())
-      refuseNobody(`partition.groups[${at}]`, group);
+      rejectEmptyList(`partition.groups[${at}]`, group);
   }
   // A test may apply one shape to clusters of every size, so allow it on those that are too small
   // for it.
@@ -97,12 +97,12 @@ function checkScope(
   { kinds, between: coverage }: CheckedRule,
   { nodes, clients }: Participants,
 ): void {
-  refuseNobody(`${name}.kinds`, kinds);
+  rejectEmptyList(`${name}.kinds`, kinds);
   for (const [at, kind] of kinds?.entries() ?? []) {
     checkOption(kindOption, `${name}.kinds[${at}]`, kind);
   }
   if (typeof content === 'object') checkContent(`${name}.content`, content, kinds, nodes);
-  refuseNobody(`${name}.between`, between);
+  rejectEmptyList(`${name}.between`, between);
   if (typeof between === 'object') checkNames(`${name}.between`, between ?? {}, ['from', 'to']);
   if (nodes.size === 1) return;
   const isOfRaft = typeof content === 'object' || kinds?.every((kind) => raftKinds.includes(kind));

@@ -14,7 +14,7 @@ import { needsLeader, type Selector } from '../../network/selector.js';
 import type { NodeId } from '../../raft/index.js';
 import type { Assembly } from '../assembly.js';
 import { checkFaults, type DiskFaults } from './disk-faults.js';
-import { refuseNobody } from './fault-scope.js';
+import { rejectEmptyList } from './fault-scope.js';
 import { type LeaderWaitParts, nextLeader } from './leader-wait.js';
 
 /** What happens after a crash. */
@@ -96,7 +96,7 @@ export class NodeFaults {
   /** Like `#select`, but for methods that inject a fault: it rejects an empty list of nodes. */
   #hurt(who: Selector, act: Act): Promise<NodeId[]> {
     this.#assembly.assertOpen();
-    refuseNobody('selector', who);
+    rejectEmptyList('selector', who);
     return this.#select(who, act);
   }
 

@@ -150,11 +150,11 @@ export class Coordinator {
    * wait is limited to `requestTimeoutMs`.
    */
   async #waitForLast(settling: Promise<void>, signal: AbortSignal): Promise<void> {
-    const refusal = (): RaftError =>
+    const unsettledError = (): RaftError =>
       inProgress('the last change of members is not complete; it needs a majority of its voters');
-    if (!this.#canElect()) throw refusal();
+    if (!this.#canElect()) throw unsettledError();
     const timeoutMs = this.#host.options.requestTimeoutMs;
-    using limit = this.#limitOf({ timeoutMs, signal }, refusal);
+    using limit = this.#limitOf({ timeoutMs, signal }, unsettledError);
     await limit.race(settling);
   }
 

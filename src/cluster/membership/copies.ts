@@ -74,7 +74,8 @@ export class CopyCheck {
       const damage = this.#found.get(id);
       if (damage === undefined || damage === 'sound') continue;
       if (isEnough) await this.check(removed, signal);
-      if (!isEnough || removed.some((old) => this.isSound(old))) throw refusal(id, damage, removed);
+      if (!isEnough || removed.some((old) => this.isSound(old)))
+        throw damagedCopyError(id, damage, removed);
     }
     return isEnough;
   }
@@ -97,7 +98,11 @@ export class CopyCheck {
   }
 }
 
-function refusal(nodeId: NodeId, damage: RaftError, removed: readonly NodeId[]): RaftError {
+function damagedCopyError(
+  nodeId: NodeId,
+  damage: RaftError,
+  removed: readonly NodeId[],
+): RaftError {
   const message =
     `${removed.join(', ')} cannot be removed, because the copy of ${nodeId} would stay, and ` +
     `is not sound: ${damage.message}. Replace ${nodeId} first. If that is refused, too, add a ` +

@@ -17,7 +17,7 @@ import {
 } from '../../base/options/options.js';
 import { needsLeader, type Selector } from '../../network/selector.js';
 import type { NodeId } from '../../raft/index.js';
-import { refuseNobody } from '../faults/fault-scope.js';
+import { rejectEmptyList } from '../faults/fault-scope.js';
 import { Coordinator } from './coordinator.js';
 import type { CopyCheck } from './copies.js';
 import type { ChangeHost, HostedNode } from './host.js';
@@ -149,7 +149,7 @@ export class MemberChanges {
 
   async #select(who: Selector, signal: AbortSignal): Promise<NodeId[]> {
     const { list } = this.#host;
-    refuseNobody('who', who);
+    rejectEmptyList('who', who);
     // A voter may have no node if its directory was not found at startup. It can still be selected
     // by name.
     if (typeof who === 'string' && list.configuration.voters.includes(who)) return [who];

@@ -42,7 +42,7 @@ interface Word {
   /** Why the member cannot be used. */
   readonly problem?: RaftError;
   /** Whether the problem is permanent. */
-  readonly isRefused?: boolean;
+  readonly isPermanent?: boolean;
 }
 
 export class Members {
@@ -86,7 +86,7 @@ export class Members {
 
   /** Whether every member has a permanent problem, for example because none of them is an etcd. */
   get isHopeless(): boolean {
-    return this.#words.length > 0 && this.#words.every(({ isRefused }) => isRefused);
+    return this.#words.length > 0 && this.#words.every(({ isPermanent }) => isPermanent);
   }
 
   /** Returns the member with this address. Throws `RAFT_UNKNOWN_NODE` if there is none. */
@@ -161,9 +161,9 @@ export class Members {
   async #ask(member: EtcdMember): Promise<Word> {
     const word = await this.#wordOf(member).catch((failure): Word => {
       const { error, isFinal } = member.explain(failure);
-      return { member, problem: error, isRefused: isFinal };
+      return { member, problem: error, isPermanent: isFinal };
     });
-    if (word.problem && !word.isRefused) member.redial();
+    if (word.problem && !word.isPermanent) member.redial();
     return word;
   }
 
@@ -187,7 +187,7 @@ function wordIn(status: ResponseOf<'status'>, member: EtcdMember): Word {
   member.id = header?.memberId;
   if (compareTo(version, oldestMinor) < 0) {
     const why = `this is etcd ${version || 'of an unknown version'}; 3.4 or newer is needed`;
-    return { member, problem: problemOf(member, 'RAFT_WRONG_SERVER', why), isRefused: true };
+    return { member, problem: problemOf(member, 'RAFT_WRONG_SERVER', why), isPermanent: true };
   }
   if (compareTo(version, newestMinor) > 0) warnOf(version);
   if (isLearner) {

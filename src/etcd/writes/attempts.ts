@@ -40,7 +40,7 @@ export class WriteAttempts {
 
   /** Records that an attempt failed, with what is known about its effect. */
   ended(effect: AttemptEffect): void {
-    if (effect === 'none') this.#attempts.refused();
+    if (effect === 'none') this.#attempts.rejected();
     if (effect !== 'open') this.#open -= 1;
   }
 

@@ -204,7 +204,7 @@ export class Writer {
       const { compare, failure } = conditions;
       if (guards.length > 0) checkComparisons(compare.length, operationsMax);
       const isStale = ranges.length < guards.length;
-      const refused = increments[totals.indexOf(undefined)];
+      const invalidIncrement = increments[totals.indexOf(undefined)];
       // A write that cannot succeed must still report the state of its guards, so it sends a
       // transaction that always takes the failure branch.
       let transaction: EtcdTransaction = {
@@ -212,7 +212,7 @@ export class Writer {
         success: [],
         failure,
       };
-      if (!isStale && !refused) {
+      if (!isStale && !invalidIncrement) {
         const exists = (key: Uint8Array): boolean => conditions.exists(key);
         const parts = { space, sums, exists, leases: await leases.take(sums) };
         transaction = { compare, success: writesOf(operations, parts), failure };
@@ -230,7 +230,7 @@ export class Writer {
       const byName = new Map(kvs?.map((kv) => [nameOf(kv.key), kv]));
       const entries = this.#verdictOn(operations, byName, { isStale });
       if (entries) return { succeeded, revision, entries, deleted: 0, sums };
-      if (refused) throw notANumber(keyText(refused.key));
+      if (invalidIncrement) throw notANumber(keyText(invalidIncrement.key));
       await counters.lost(byName);
       found = byName;
     }

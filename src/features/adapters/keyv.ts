@@ -17,7 +17,7 @@ import {
   checkOption,
   checkOptions,
   invalidValue,
-  refuseExtra,
+  rejectExtraOptions,
 } from '../../base/options/options.js';
 import { wallClockMs } from '../../base/time/clock.js';
 import type { Entries } from './entries/entries.js';
@@ -339,7 +339,7 @@ function optionsIn(options: unknown): PlacementOptions {
   const hasOwn = typeof options === 'object' && ('timeoutMs' in given || 'bytesMax' in given);
   const { timeoutMs, bytesMax, ...others } = hasOwn ? given : {};
   const expected = 'only timeoutMs and bytesMax; give namespace and ttl to Keyv';
-  refuseExtra(hasOwn ? others : options, expected);
+  rejectExtraOptions(hasOwn ? others : options, expected);
   return checkOptions(placementOptions, { timeoutMs, bytesMax });
 }
 

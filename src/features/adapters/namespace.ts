@@ -195,12 +195,12 @@ export function valueToJson<T>(value: Value | undefined, codec: CodecName): T | 
  */
 async function codecOf(store: Store): Promise<CodecName> {
   const probe = store.atomic().set('codec', 0n).delete('codec');
-  const refusal: unknown = await probe.commit().catch((error) => error);
-  if (!isRaftError(refusal)) throw refusal;
-  if (refusal.code === 'RAFT_VALUE_NOT_CLONEABLE') return 'json';
-  if (refusal.details.option === 'value') return 'bytes';
-  if (refusal.details.option === 'key') return 'balsa';
-  throw refusal;
+  const rejection: unknown = await probe.commit().catch((error) => error);
+  if (!isRaftError(rejection)) throw rejection;
+  if (rejection.code === 'RAFT_VALUE_NOT_CLONEABLE') return 'json';
+  if (rejection.details.option === 'value') return 'bytes';
+  if (rejection.details.option === 'key') return 'balsa';
+  throw rejection;
 }
 
 function checkStore(store: unknown): void {

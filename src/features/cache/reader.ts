@@ -61,7 +61,7 @@ const peeksInRow = 16;
  * How many reads skip the fast path after `store.peek` throws. In a client process of a shared
  * store it always throws, and each error costs as much as ten reads.
  */
-const readsAfterRefusal = 1_024;
+const readsSkippedAfterError = 1_024;
 const noTags: readonly string[] = [];
 
 export class Reader {
@@ -99,7 +99,7 @@ export class Reader {
       if (noted === undefined) this.#notes.addHit(key, storeKey);
       return unpack(kindOf(record), payloadOf(record));
     } catch {
-      this.#turn = -readsAfterRefusal;
+      this.#turn = -readsSkippedAfterError;
       return undefined;
     }
   }

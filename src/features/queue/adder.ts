@@ -304,8 +304,8 @@ export class Adder {
         for (const { reject } of calls) reject(error);
         // Reject the waiting calls too. Each of them would either run into the same timeout, or
         // overtake a write that may still be applied.
-        const refusal = failureOf(error, 'rejected');
-        for (const { reject } of this.#waiting) reject(refusal);
+        const rejection = failureOf(error, 'rejected');
+        for (const { reject } of this.#waiting) reject(rejection);
         this.#waiting.clear();
         this.#waitingBytes = 0;
       }

@@ -21,7 +21,7 @@ export interface BulkResult<Job> {
   /**
    * The jobs that were skipped, because they do not exist or their state does not allow the change.
    */
-  readonly refused: readonly Job[];
+  readonly skipped: readonly Job[];
   /**
    * Why the operation stopped early. If `isUnknown` is set, more jobs than `changed` may have
    * changed.
@@ -90,12 +90,12 @@ async function changeEach<Job>(
   change: (job: Job) => Promise<boolean>,
   signal: AbortSignal,
 ): Promise<BulkResult<Job>> {
-  const refused: Job[] = [];
+  const skipped: Job[] = [];
   const errors: unknown[] = [];
   let changed = 0;
   const count = async (job: Job): Promise<void> => {
     if (await change(job)) changed += 1;
-    else refused.push(job);
+    else skipped.push(job);
   };
   try {
     for await (const batch of batches) {
@@ -105,9 +105,9 @@ async function changeEach<Job>(
     }
   } catch (error) {
     const isUnknown = errors.some((one) => isRaftError(one) && one.details.outcome === 'unknown');
-    return { changed, refused, failure: { error, isUnknown } };
+    return { changed, skipped, failure: { error, isUnknown } };
   }
-  return { changed, refused };
+  return { changed, skipped };
 }
 
 /**

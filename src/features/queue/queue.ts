@@ -43,7 +43,14 @@ import { metricsOf } from './metrics.js';
 import * as tables from './options.js';
 import { Replacer } from './replacer.js';
 import { endOf, resultOf } from './results.js';
-import { changeRules, ignoredBy, isCurrent, isOld, readRules, refuseOldWorkers } from './rules.js';
+import {
+  changeRules,
+  ignoredBy,
+  isCurrent,
+  isOld,
+  readRules,
+  rejectLegacyWorkers,
+} from './rules.js';
 import { declare, readSchedules, scheduleInfoOf, undeclare } from './schedules.js';
 import { keepsId } from './succession.js';
 import type * as api from './types.js';
@@ -205,7 +212,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
 
   async pause(options?: api.QueueCallOptions): Promise<void> {
     await this.#run(boundsOf(options), async (jobStore) => {
-      await refuseOldWorkers(jobStore, 'pause');
+      await rejectLegacyWorkers(jobStore, 'pause');
       await changeRules(jobStore, (rules) => ({ ...rules, isPaused: true }));
     });
   }
@@ -223,7 +230,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   async setLimits(limits: WorkLimits, options?: api.QueueCallOptions): Promise<void> {
     const checked = tables.limitsOf(limits);
     await this.#run(boundsOf(options), async (jobStore) => {
-      if (Object.keys(checked).length > 0) await refuseOldWorkers(jobStore, 'setLimits');
+      if (Object.keys(checked).length > 0) await rejectLegacyWorkers(jobStore, 'setLimits');
       await changeRules(jobStore, ({ isPaused }) => ({
         ...checked,
         ...(isPaused && { isPaused }),

@@ -21,14 +21,14 @@ const fieldBytes = 64;
 
 /**
  * Returns the record of a completed job with `value` as its result. If the value cannot be stored,
- * the record gets an error instead, and `refusal` is the cause.
+ * the record gets an error instead, and `rejection` is the cause.
  */
 export function withResult(
   { records }: JobStore,
   job: JobRecord,
   value: unknown,
   bytesMax: number = Infinity,
-): { readonly record: JobRecord; readonly refusal?: unknown } {
+): { readonly record: JobRecord; readonly rejection?: unknown } {
   const record = without(job, 'error', 'result', 'worker', 'isSpared');
   if (value === undefined) return { record };
   try {
@@ -39,8 +39,8 @@ export function withResult(
       Math.max(0, Math.min(bytesMax, records.bytesMax - taken)),
     );
     return { record: { ...record, result: packed } };
-  } catch (refusal) {
-    return { record: { ...record, error: brief(jobErrorOf(refusal)) }, refusal };
+  } catch (rejection) {
+    return { record: { ...record, error: brief(jobErrorOf(rejection)) }, rejection };
   }
 }
 

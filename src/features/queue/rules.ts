@@ -77,7 +77,7 @@ export function slotsOf(workers: readonly WorkerRecord[]): number {
  * Throws `RAFT_OLD_WORKER` if a 0.4.0 worker is alive. `rule` names the feature that it would
  * ignore, as the user wrote it.
  */
-export async function refuseOldWorkers(jobStore: JobStore, rule: string): Promise<void> {
+export async function rejectLegacyWorkers(jobStore: JobStore, rule: string): Promise<void> {
   const worker = (await jobStore.workers()).find(isOld);
   if (worker) throw ignoredBy(jobStore, worker, rule);
 }

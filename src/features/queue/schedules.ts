@@ -24,7 +24,7 @@ import type { JobStore } from './job-store.js';
 import { hasEnded, schedulePath } from './keys.js';
 import { type CheckedSchedule, timeZoneOption } from './options.js';
 import { headBytes, type JobBody } from './records.js';
-import { refuseOldWorkers } from './rules.js';
+import { rejectLegacyWorkers } from './rules.js';
 import type { ScheduleInfo } from './types.js';
 import { JobWriter } from './writer.js';
 
@@ -76,7 +76,7 @@ export async function declare(
   // job and in the schedule.
   const { body } = records.bodyOf(data, options, records.bytesMax / 2);
   const rule = overlap === 'skip' ? "overlap: 'skip'" : ruleOf({ body });
-  if (rule) await refuseOldWorkers(jobStore, rule);
+  if (rule) await rejectLegacyWorkers(jobStore, rule);
   const key = prefix + schedulePath + name;
   await store.transaction(async (tx) => {
     const value = await tx.get(key);

@@ -31,7 +31,7 @@ const mayBeInfinite = /\d[eE]\+?\d{3}|\d{300}/;
  */
 export function parseJson(text: string): Json {
   const plain = JSON.parse(text) as Json;
-  if (mayBeInfinite.test(text)) refuseInfinite(text);
+  if (mayBeInfinite.test(text)) rejectInfinite(text);
   if (!mayBeUnsafe.test(text)) return plain;
   const mark = unusedMark(text);
   const withMark = (token: string): string =>
@@ -57,7 +57,7 @@ function unusedMark(text: string): string {
   return `${number}:`;
 }
 
-function refuseInfinite(text: string): void {
+function rejectInfinite(text: string): void {
   for (const [token] of withoutStrings(text).matchAll(anyNumber)) {
     if (wholeNumber.test(token) || Number.isFinite(Number(token))) continue;
     const number = token.length > 40 ? `${token.slice(0, 40)}…` : token;

@@ -5,7 +5,7 @@
  */
 import { isRaftError } from '../../base/errors.js';
 import { lookalikeIn } from '../text/typography.js';
-import { type Command, commands, refusedCommands } from './commands/commands.js';
+import { type Command, commands, rejectedCommands } from './commands/commands.js';
 import { parseOptions, usageLines } from './commands/options.js';
 import { readLine, splitWords, withoutQuotes } from './line.js';
 import { PythonError } from './python.js';
@@ -28,8 +28,8 @@ export async function execute(run: Run, { text: raw, where }: ScriptLine): Promi
     const command = commands.get(name);
     if (command !== undefined && (command.isOfTool || !options.isStrict)) {
       await act(run, name, command, argumentText);
-    } else if (refusedCommands.has(name)) printer.error(`${name} is not available in balsa`);
-    else printer.refusal(`*** Unknown syntax: ${name} ${argumentText}`);
+    } else if (rejectedCommands.has(name)) printer.error(`${name} is not available in balsa`);
+    else printer.rejection(`*** Unknown syntax: ${name} ${argumentText}`);
   } catch (error) {
     report(run, error);
   } finally {
@@ -48,7 +48,7 @@ async function act(run: Run, name: string, command: Command, text: string): Prom
   for (let asked = 0; asked < options.helpAsked; asked += 1) printer.lines(usage);
   const [stray] = options.words;
   if (options.refused !== undefined) {
-    printer.refusal(options.refused);
+    printer.rejection(options.refused);
     printer.lines(usage);
   } else if (stray !== undefined && !command.isOfTool) {
     // balsa's own commands reject stray words, so that `drop a` does not drop the messages of all

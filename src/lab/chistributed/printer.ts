@@ -59,7 +59,7 @@ export class Printer {
    * Reports why a line was not run, and records a mistake. The original prints this on standard
    * output.
    */
-  refusal(text: string): void {
+  rejection(text: string): void {
     this.#note(text, { isInOutput: true });
     this.line(text);
   }

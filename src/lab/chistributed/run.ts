@@ -146,7 +146,7 @@ export class Run implements AsyncDisposable {
   nodeOf({ texts }: ParsedOptions): ChiNode | undefined {
     const id = texts.get('node_id') ?? null;
     const node = id === null ? undefined : this.nodes.get(id);
-    if (node === undefined) this.printer.refusal(`No such node: ${pythonText(id)}`);
+    if (node === undefined) this.printer.rejection(`No such node: ${pythonText(id)}`);
     return node;
   }
 

@@ -196,12 +196,12 @@ export class Nemesis {
 
   #steps(): { readonly atMs: number; readonly act: () => Promise<void> }[] {
     const { plan, target } = this.#options;
-    const refused = plan.find(({ fault }) => {
+    const unsupported = plan.find(({ fault }) => {
       if (fault.kind === 'change' && target.change === undefined) return true;
       return isSimulated(fault) && target.simulate === undefined;
     });
-    if (refused !== undefined) {
-      const text = `'${refused.fault.kind}' can only be done to a simulated cluster`;
+    if (unsupported !== undefined) {
+      const text = `'${unsupported.fault.kind}' can only be done to a simulated cluster`;
       throw new RaftError('RAFT_INVALID_OPTION', text);
     }
     return plan.flatMap((planned) => [

@@ -9,7 +9,7 @@
 import { isRaftError } from '../../base/errors.js';
 import type { NodeStatus, Reports } from '../../status/status.js';
 import type { RecordedEvent, TimerEvent } from '../recording/recording.js';
-import { refusalEvents } from '../recording/refusals.js';
+import { voteRejectionEvents } from '../recording/refusals.js';
 import type { SeenCluster } from './live-cluster.js';
 
 /** Both the timeout for a node's report and how long to keep polling after a campaign starts. */
@@ -82,7 +82,7 @@ export class ElectionWatch {
     node.isAsked = false;
     // Hosts before 0.6.0 do not support this report.
     if (!report || this.#nodes.get(id) !== node) return;
-    const events = refusalEvents(id, report.refusals, node.told ?? Infinity);
+    const events = voteRejectionEvents(id, report.refusals, node.told ?? Infinity);
     for (const event of events) add({ at: nowMs(), ...event });
     node.told = report.refusals.at(-1)?.count ?? 0;
     // If the slow-motion speed changed meanwhile, the reported times may be for the old speed.

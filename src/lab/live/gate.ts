@@ -30,15 +30,15 @@ export class Gate {
   }
 
   /** Returns why a request must be rejected, or `undefined` if it is allowed. */
-  refuse(request: IncomingMessage, query: URLSearchParams): Denial | undefined {
+  check(request: IncomingMessage, query: URLSearchParams): Denial | undefined {
     const { host = '', origin, 'sec-fetch-site': site, 'sec-fetch-mode': mode } = request.headers;
-    if (!this.#hosts.includes(host)) return refused('this server has another name');
+    if (!this.#hosts.includes(host)) return forbidden('this server has another name');
     const isOwnPage = origin === undefined || origin === `http://${host}`;
     // Browsers report where a request comes from. Another site may only navigate here, by a link.
     const isFromElsewhere = (site === 'cross-site' || site === 'same-site') && mode !== 'navigate';
-    if (!isOwnPage || isFromElsewhere) return refused('the request comes from another site');
+    if (!isOwnPage || isFromElsewhere) return forbidden('the request comes from another site');
     if (this.#isToken(query.get('token') ?? '')) return undefined;
-    return refused('the token in the address is wrong. Open the address that was printed last');
+    return forbidden('the token in the address is wrong. Open the address that was printed last');
   }
 
   #isToken(given: string): boolean {
@@ -47,6 +47,6 @@ export class Gate {
   }
 }
 
-function refused(why: string): Denial {
+function forbidden(why: string): Denial {
   return { status: 403, text: `Refused: ${why}.\n` };
 }

@@ -79,10 +79,10 @@ export class PageServer implements AsyncDisposable {
 
   async #handleRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const [path = '', query] = (request.url ?? '').split('?', 2);
-    const refusal =
-      this.#gate.refuse(request, new URLSearchParams(query)) ?? refuseRoute(request, path);
-    if (refusal !== undefined) {
-      this.#end(response, refusal, 'text/plain');
+    const rejection =
+      this.#gate.check(request, new URLSearchParams(query)) ?? checkRoute(request, path);
+    if (rejection !== undefined) {
+      this.#end(response, rejection, 'text/plain');
     } else if (path === '/') {
       this.#end(response, { status: 200, text: this.#parts.html }, 'text/html');
     } else if (path === '/events' || path === '/film') {
@@ -135,7 +135,7 @@ const methods = new Map([
   ['/store', 'POST'],
 ]);
 
-function refuseRoute({ method }: IncomingMessage, path: string): Denial | undefined {
+function checkRoute({ method }: IncomingMessage, path: string): Denial | undefined {
   const expected = methods.get(path);
   if (expected === undefined) return { status: 404, text: 'There is nothing here.\n' };
   if (method === expected) return undefined;

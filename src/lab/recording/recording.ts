@@ -35,7 +35,7 @@ export type RecordedEvent = { readonly at: number } & (
   | TrafficEvent
   | ElectionEvent
   | TimerEvent
-  | RefusalEvent
+  | VoteRejectionEvent
   | FaultEvent
   | CallEvent
   | LoadEvent
@@ -136,7 +136,7 @@ export interface TimerEvent {
 }
 
 /** A node rejected a vote request. */
-export interface RefusalEvent {
+export interface VoteRejectionEvent {
   readonly kind: 'refusal';
   readonly id: string;
   /** A sentence that names the candidate and the reason. */

@@ -3,7 +3,7 @@
  * web dashboard can explain in a sentence why each vote was denied.
  */
 import type { VoteRefusal } from '../../raft/index.js';
-import type { RefusalEvent } from './recording.js';
+import type { VoteRejectionEvent } from './recording.js';
 
 const reasons: Readonly<
   Record<VoteRefusal['reason'], (voter: string, candidate: string) => string>
@@ -18,12 +18,12 @@ const reasons: Readonly<
  * Returns events for the rejections by node `id` that have not been reported yet. Rejections are
  * numbered by their `count`, and `told` is the last count already reported.
  */
-export function refusalEvents(
+export function voteRejectionEvents(
   id: string,
-  refusals: readonly VoteRefusal[],
+  rejections: readonly VoteRefusal[],
   told: number,
-): RefusalEvent[] {
-  return refusals
+): VoteRejectionEvent[] {
+  return rejections
     .filter(({ count }) => count > told)
     .map(({ candidate, term, kind, reason }) => {
       const vote = kind === 'pre-vote' ? kind : 'vote';

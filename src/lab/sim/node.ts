@@ -61,7 +61,7 @@ export interface NodeWorld extends SimEnvironment {
   /**
    * Reports that the node stopped because of a storage error that the injected disk faults explain.
    */
-  refused(node: SimNode, error: unknown): void;
+  storageFailed(node: SimNode, error: unknown): void;
   /** Reports that the node threw an unexpected error. */
   failed(node: SimNode, error: unknown): void;
   /**
@@ -368,11 +368,11 @@ export class SimNode {
     try {
       action();
     } catch (error) {
-      if (!isStorageFailure(error) || !this.disk.mayRefuse(error)) {
+      if (!isStorageFailure(error) || !this.disk.isExpectedError(error)) {
         this.#world.failed(this, error);
         return;
       }
-      this.#refuse(error);
+      this.#stopOnStorageFailure(error);
     }
     this.#stall(this.disk.takeStalledMs());
   }
@@ -382,13 +382,13 @@ export class SimNode {
    * waiting clients that their outcome is unknown, and responds to nobody else. After a power loss
    * the replica is not closed.
    */
-  #refuse(error: unknown): void {
+  #stopOnStorageFailure(error: unknown): void {
     if (!this.disk.isPowerless) {
       this.isRefused = true;
       this.#booted?.replica.close();
     }
     this.#die();
-    this.#world.refused(this, error);
+    this.#world.storageFailed(this, error);
   }
 
   /** Whether the node is blocked on its disk, and therefore cannot do anything else. */

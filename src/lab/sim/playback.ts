@@ -270,7 +270,7 @@ const indexesPerDigest = 64;
 
 type Sender = Pick<Frame, 'source' | 'sourceIncarnation'>;
 
-const refusals = { f: 'full', d: 'dead', t: 'too-large' } as const;
+const rejectionsByLetter = { f: 'full', d: 'dead', t: 'too-large' } as const;
 
 /**
  * The outgoing channel of a replayed node. Each attempt to send succeeds or fails exactly as it did
@@ -319,7 +319,7 @@ class PlayedChannel implements Channel {
     if (letter === undefined) throw new RangeError('it sends more than it did');
     this.#next += 1;
     if (letter !== '.') {
-      this.refusal = refusals[letter as keyof typeof refusals] ?? 'full';
+      this.refusal = rejectionsByLetter[letter as keyof typeof rejectionsByLetter] ?? 'full';
       return false;
     }
     if (this.bytes.length < bodyBytesMax) this.bytes = Buffer.alloc(2 * bodyBytesMax);

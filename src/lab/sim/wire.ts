@@ -253,9 +253,9 @@ export class Wire implements Channel, ClientLink {
   ): boolean {
     const living = this.#wiring.space.incarnation(this.#destination);
     this.destinationIncarnation = living;
-    if (living === 0 || (incarnation !== 0 && incarnation !== living)) return this.#refuse('dead');
+    if (living === 0 || (incarnation !== 0 && incarnation !== living)) return this.#reject('dead');
     const underWay = this.#underWay[lane];
-    if (underWay > 0 && underWay + bodyBytesMax > this.#capacity[lane]) return this.#refuse('full');
+    if (underWay > 0 && underWay + bodyBytesMax > this.#capacity[lane]) return this.#reject('full');
     const { bytes, offset } = this.#wiring.reserve(bodyBytesMax);
     this.bytes = bytes;
     this.offset = offset;
@@ -329,7 +329,7 @@ export class Wire implements Channel, ClientLink {
     return true;
   }
 
-  #refuse(refusal: Refusal): false {
+  #reject(refusal: Refusal): false {
     this.refusal = refusal;
     return false;
   }

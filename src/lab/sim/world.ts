@@ -384,7 +384,7 @@ export class World implements NodeWorld, ClientWorld {
   /**
    * Called when a node has stopped because of an injected storage fault. It may be started again.
    */
-  refused(node: SimNode, error: unknown): void {
+  storageFailed(node: SimNode, error: unknown): void {
     this.note(`${node.id} stops: ${node.isRefused ? textOf(error) : 'its power is lost'}`);
   }
 

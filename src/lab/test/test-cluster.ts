@@ -11,7 +11,7 @@ import { Cluster } from '../../cluster/cluster.js';
 import { copyClusterOptions } from '../../cluster/create-cluster.js';
 import { openWith } from '../../cluster/opening.js';
 import type { ClusterOptions } from '../../cluster/options.js';
-import { openAfterCommands, refuseShared } from '../../cluster/other-processes.js';
+import { openAfterCommands, rejectSharedOption } from '../../cluster/other-processes.js';
 
 /** Registers a function that a test runner calls at the end of the test. */
 export type Teardown = (close: () => Promise<void>) => unknown;
@@ -67,7 +67,7 @@ export async function createTestCluster(options: TestClusterOptions = {}): Promi
   const { teardown, name = 'test', ...others } = copyClusterOptions(options, 'teardown');
   const register = checkOption(teardownOption, 'teardown', teardown);
   checkOption(text('a name'), 'name', name);
-  refuseShared(others);
+  rejectSharedOption(others);
   let opening: Promise<Cluster> | undefined;
   // Register the cleanup first, because the test may end while the cluster is still starting.
   const close = async (): Promise<void> => (await opening?.catch(() => undefined))?.close();

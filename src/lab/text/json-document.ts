@@ -29,7 +29,7 @@ export function parseDocument(text: string): unknown {
     const guess = position === undefined ? 'it ends too early' : 'a comma or a bracket is wrong';
     throw new TextError(lineAt(text, at), `is not valid JSON: ${cause ?? guess}`);
   }
-  refuseRepeats(text);
+  rejectDuplicateKeys(text);
   return document;
 }
 
@@ -52,7 +52,7 @@ function* tokensOf(text: string): Generator<Token> {
  * Throws if an object has a duplicate key, because `JSON.parse` would silently keep only the last
  * value.
  */
-function refuseRepeats(text: string): void {
+function rejectDuplicateKeys(text: string): void {
   const open: Set<string>[] = [];
   let previous = '';
   for (const { at, word } of tokensOf(text)) {

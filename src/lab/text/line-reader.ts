@@ -83,7 +83,7 @@ export class LineReader {
   end(): void {
     this.#units ??= 'bytes';
     if (this.#units === 'bytes') this.#cut(this.#held.toString('latin1'));
-    else if (this.#held.length > 0) throw this.#refusal('ends in half a character of UTF-16');
+    else if (this.#held.length > 0) throw this.#error('ends in half a character of UTF-16');
     // Some DOS and Windows tools mark the end of a file with Ctrl-Z.
     if (this.#rest.endsWith('\x1a')) this.#rest = this.#rest.slice(0, -1);
     this.#finish();
@@ -97,7 +97,7 @@ export class LineReader {
       if (at > 0) this.#finish();
       this.#rest += part;
       if (this.#rest.length <= lineLengthMax) continue;
-      throw this.#refusal(`has more than ${lineLengthMax} characters`);
+      throw this.#error(`has more than ${lineLengthMax} characters`);
     }
   }
 
@@ -105,10 +105,10 @@ export class LineReader {
     const raw = this.#rest;
     const text = this.#units === 'bytes' && /[\x80-\xff]/.test(raw) ? this.#decode(raw) : raw;
     if (text.includes('\0')) {
-      throw this.#refusal(`is not text in UTF-8, UTF-16 or Windows-1252; ${advice}`);
+      throw this.#error(`is not text in UTF-8, UTF-16 or Windows-1252; ${advice}`);
     }
     if (this.#units !== 'bytes' && /\p{Surrogate}/u.test(text)) {
-      throw this.#refusal('has half a character of UTF-16');
+      throw this.#error('has half a character of UTF-16');
     }
     // Check every line for a byte order mark, because concatenated files have one at the start of
     // each part.
@@ -123,16 +123,16 @@ export class LineReader {
     this.#seen ??= own;
     if (this.#seen.isUtf8 !== own.isUtf8) {
       const [is, other] = own.isUtf8 ? ['is', 'is not'] : ['is not', 'is'];
-      throw this.#refusal(`${is} UTF-8, but line ${this.#seen.line} ${other}; ${advice}`);
+      throw this.#error(`${is} UTF-8, but line ${this.#seen.line} ${other}; ${advice}`);
     }
     if (own.isUtf8) return bytes.toString();
-    if (raw.startsWith('\xef\xbb\xbf')) throw this.#refusal('is not UTF-8, but has its mark');
+    if (raw.startsWith('\xef\xbb\xbf')) throw this.#error('is not UTF-8, but has its mark');
     return raw.replace(/[\x80-\x9f]/g, (byte) =>
       windowsCharacters.charAt(byte.charCodeAt(0) - 128),
     );
   }
 
-  #refusal(problem: string): TextError {
+  #error(problem: string): TextError {
     return new TextError(this.#line, problem);
   }
 }

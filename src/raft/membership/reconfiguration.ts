@@ -42,8 +42,8 @@ export function proposeChange(
 ): ProposeChangeResult {
   const { leadership, leaderId, membership } = state;
   if (leadership === undefined) {
-    const refusal = { accepted: false, reason: 'not-leader' } as const;
-    return leaderId === undefined ? refusal : { ...refusal, leaderId };
+    const rejection = { accepted: false, reason: 'not-leader' } as const;
+    return leaderId === undefined ? rejection : { ...rejection, leaderId };
   }
   if (leadership.transferee !== undefined) {
     return { accepted: false, reason: 'transferring', leaderId: leadership.transferee };

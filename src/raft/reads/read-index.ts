@@ -50,14 +50,14 @@ export function handleReadIndex(state: RaftState, { from, readId }: MessageOf<'r
   );
   if (older >= 0) reads.waiting.splice(older, 1);
   if (leadership === undefined || reads.waiting.length >= options.readsMax) {
-    refuseRead(state, { from, readId });
+    rejectRead(state, { from, readId });
   } else {
     reads.waiting.push({ readId, since: state.nextReadId, from });
   }
 }
 
 /** Rejects another node's ReadIndex request. */
-export function refuseRead(state: RaftState, read: Asked): void {
+export function rejectRead(state: RaftState, read: Asked): void {
   respond(state, read, undefined);
 }
 

@@ -45,7 +45,7 @@ export function handleAppendEntries(state: RaftState, message: MessageOf<'append
   const isVerified =
     prevLogIndex < log.baseIndex || termAt(log, prevLogIndex) === message.prevLogTerm;
   if (!isVerified) {
-    refuseAppend(state, message);
+    rejectAppend(state, message);
     return;
   }
   appendMissing(state, message);
@@ -84,7 +84,7 @@ function appendMissing(
 }
 
 /** Rejects an AppendEntries, with a hint at the last index where the logs may match. */
-export function refuseAppend(
+export function rejectAppend(
   state: RaftState,
   { from, prevLogIndex, prevLogTerm }: MessageOf<'append-entries'>,
 ): void {

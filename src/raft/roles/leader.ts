@@ -56,8 +56,8 @@ export function tickLeader(state: RaftState, leadership: LeaderState): void {
 export function propose(state: RaftState, payload: Uint8Array): ProposeResult {
   const { leadership, leaderId, log, options, currentTerm } = state;
   if (leadership === undefined) {
-    const refusal = { accepted: false, reason: 'not-leader' } as const;
-    return leaderId === undefined ? refusal : { ...refusal, leaderId };
+    const rejection = { accepted: false, reason: 'not-leader' } as const;
+    return leaderId === undefined ? rejection : { ...rejection, leaderId };
   }
   const { transferee } = leadership;
   if (transferee !== undefined) {
@@ -82,8 +82,8 @@ export function propose(state: RaftState, payload: Uint8Array): ProposeResult {
 export function transferLeadership(state: RaftState, to: NodeId): TransferResult {
   const { leadership, leaderId, configuration, timers } = state;
   if (leadership === undefined) {
-    const refusal = { accepted: false, reason: 'not-leader' } as const;
-    return leaderId === undefined ? refusal : { ...refusal, leaderId };
+    const rejection = { accepted: false, reason: 'not-leader' } as const;
+    return leaderId === undefined ? rejection : { ...rejection, leaderId };
   }
   if (to === state.id) return { accepted: false, reason: 'already-leader', leaderId: state.id };
   if (!isMember(configuration, to)) return { accepted: false, reason: 'unknown-node' };

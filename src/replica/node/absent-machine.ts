@@ -25,13 +25,13 @@ export function isAbsentMachine(url: string): boolean {
 
 export function absentMachineOf(url: string): Machine {
   const name = Buffer.from(url.slice(scheme.length), 'hex').toString('utf16le');
-  const refuse = (): never => {
+  const throwAbsent = (): never => {
     throw machineIsAbsent();
   };
   return {
     ...(name !== '' && { name }),
     apply: () => null,
-    query: refuse,
+    query: throwAbsent,
     // Must not throw: replaying an import from the log takes a snapshot of the state that it
     // replaces.
     snapshot: () => new Uint8Array(0),

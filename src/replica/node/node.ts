@@ -11,7 +11,7 @@
  * as notices.
  *
  * If the storage or a custom state machine fails, a restart would not help. The node then does not
- * crash, but becomes a `RefusedNode`, which only reports the error.
+ * crash, but becomes a `FailedNode`, which only reports the error.
  */
 
 import { runActor } from '../../actor/actor.js';
@@ -59,7 +59,7 @@ import {
   openNodeStorage,
   type StorageRecord,
 } from './node-storage.js';
-import { packRefusal, RefusedNode, type StorageNotice } from './refused-node.js';
+import { FailedNode, packFailure, type StorageNotice } from './refused-node.js';
 import { RevisionTimeline } from './revision-timeline.js';
 import { filesFreed, stoppingMsMax } from './saving-limit.js';
 import { Timekeeper } from './timekeeper.js';
@@ -146,7 +146,7 @@ export async function startNode(context: ActorContext<NodeRecord>): Promise<Beha
   const loading = urls.map(async ([slot, url]) => [slot, await loadMachine(url)] as const);
   return Promise.all(loading).then(
     (machines) => openNode(context, new Map(machines)),
-    (error: unknown) => new RefusedNode(context, packRefusal(error)),
+    (error: unknown) => new FailedNode(context, packFailure(error)),
   );
 }
 
@@ -155,7 +155,7 @@ type Machines = ReadonlyMap<string, Machine>;
 
 /**
  * Opens the storage and boots the node. If the storage or a state machine cannot be opened, returns
- * a `RefusedNode`, which stays alive only to report the error.
+ * a `FailedNode`, which stays alive only to report the error.
  */
 function openNode(context: ActorContext<NodeRecord>, machines: Machines): Behavior {
   // A node on a shared thread can be killed while it is starting. In that case its next incarnation
@@ -164,13 +164,13 @@ function openNode(context: ActorContext<NodeRecord>, machines: Machines): Behavi
   try {
     return new Node(context, machines);
   } catch (error) {
-    if (mustRefuse(error)) return new RefusedNode(context, packRefusal(error));
+    if (isPermanentFailure(error)) return new FailedNode(context, packFailure(error));
     throw error;
   }
 }
 
 /** Whether an error is permanent, so that restarting the thread would not fix it. */
-function mustRefuse(error: unknown): boolean {
+function isPermanentFailure(error: unknown): boolean {
   const codes = ['RAFT_MACHINE_FAILED', 'RAFT_INVALID_OPTION'] as const;
   return isStorageFailure(error) || codes.some((code) => isRaftError(error, code));
 }
@@ -195,7 +195,7 @@ class Node implements Behavior {
   #isAbandoned = false;
   #meter: TurnMeter | undefined;
   /** Replaces the normal behavior after the storage or a custom state machine has failed. */
-  #refused: RefusedNode | undefined;
+  #failed: FailedNode | undefined;
 
   constructor(context: ActorContext<NodeRecord>, machines: Machines) {
     const { self, gauges, tickMs, timeline } = context.data;
@@ -240,12 +240,12 @@ class Node implements Behavior {
 
   /** Runs one loop iteration. Returns true if another one should follow immediately. */
   turn(): boolean {
-    if (this.#refused) return this.#refused.turn();
+    if (this.#failed) return this.#failed.turn();
     try {
       return this.#meter === undefined ? this.#work() : this.#workMetered(this.#meter);
     } catch (error) {
-      if (!mustRefuse(error)) throw error;
-      this.#refuse(error);
+      if (!isPermanentFailure(error)) throw error;
+      this.#fail(error);
       return true;
     }
   }
@@ -253,7 +253,7 @@ class Node implements Behavior {
   /** Returns the time at which the node needs its next loop iteration, even if no frame arrives. */
   dueMs(): number {
     try {
-      return this.#refused ? Number.POSITIVE_INFINITY : this.#time.dueMs();
+      return this.#failed ? Number.POSITIVE_INFINITY : this.#time.dueMs();
     } catch (error) {
       // A control call may have hit a storage failure. Only `turn` can take the node out of
       // service, so rethrow the error there.
@@ -364,7 +364,7 @@ class Node implements Behavior {
       this.#context.wake();
       return result;
     },
-    leaderView: () => (this.#refused ? undefined : this.#booted.replica.changes.view),
+    leaderView: () => (this.#failed ? undefined : this.#booted.replica.changes.view),
     proposeChange: (steps: readonly MemberChange[], condition: ChangeCondition) => {
       this.#context.wake();
       return this.#booted.replica.changes.propose(steps, condition);
@@ -391,7 +391,7 @@ class Node implements Behavior {
   async close(): Promise<void> {
     this.#meter?.close();
     this.#exports.close();
-    if (this.#refused !== undefined) return;
+    if (this.#failed !== undefined) return;
     if (this.#opened.disk !== undefined) await this.#save({ limitMs: stoppingMsMax });
     if (this.#isAbandoned) return;
     try {
@@ -404,7 +404,7 @@ class Node implements Behavior {
       // Files may have been removed since the last write. Report the failure so that it is not
       // lost.
       const failure = storageFailure(error, 'closing its log', this.#context.data.self.id);
-      this.#refused = new RefusedNode(this.#context, packRefusal(failure));
+      this.#failed = new FailedNode(this.#context, packFailure(failure));
     }
   }
 
@@ -429,7 +429,7 @@ class Node implements Behavior {
     for (let step = work.next(); ; step = work.next()) {
       if (step.done) return step.value;
       await nextTurn();
-      if (this.#isAbandoned || this.#refused) work.throw(nodeDown(this.#context.data.self.id));
+      if (this.#isAbandoned || this.#failed) work.throw(nodeDown(this.#context.data.self.id));
     }
   }
 
@@ -444,7 +444,7 @@ class Node implements Behavior {
   async #save(order: ClosingOrder): Promise<void> {
     const node = {
       replica: this.#booted.replica,
-      hasEnded: () => this.#isAbandoned || this.#refused !== undefined,
+      hasEnded: () => this.#isAbandoned || this.#failed !== undefined,
       settled: () => this.#opened.queue?.settled(),
       wake: () => this.#context.wake(),
     };
@@ -452,7 +452,7 @@ class Node implements Behavior {
       await saveAtClose(node, order);
     } catch (error) {
       // A failed snapshot loses no data, because the log still contains all entries.
-      if (!mustRefuse(error)) throw error;
+      if (!isPermanentFailure(error)) throw error;
     }
   }
 
@@ -460,10 +460,10 @@ class Node implements Behavior {
    * Takes the node out of service after a storage or state machine failure. Pending writes are
    * reported as having an unknown outcome, and no further requests are served.
    */
-  #refuse(error: unknown): void {
+  #fail(error: unknown): void {
     this.#context.mailbox.release();
     this.#booted.replica.close();
-    this.#refused = new RefusedNode(this.#context, packRefusal(error));
+    this.#failed = new FailedNode(this.#context, packFailure(error));
   }
 
   #boot(storage: Storage, members: MemberTable, machines: Machines): LoggedReplica {

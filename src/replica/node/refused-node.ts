@@ -27,12 +27,12 @@ type StorageHandlers = { readonly storage: (notice: StorageNotice) => void };
  * Serializes an error for the supervisor. Omits the cause and the stack, which says nothing about
  * the disk.
  */
-export function packRefusal(error: unknown): ErrorRecord {
+export function packFailure(error: unknown): ErrorRecord {
   const { stack: _, cause: __, ...record } = packError(error);
   return record;
 }
 
-export class RefusedNode implements Behavior {
+export class FailedNode implements Behavior {
   readonly #context: ActorContext<Identified>;
   readonly control: Record<string, (...args: never[]) => unknown>;
 

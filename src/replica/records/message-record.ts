@@ -21,7 +21,7 @@ import { jsonText } from '../../base/print/json-text.js';
 import { stringText } from '../../base/print/string-text.js';
 import { BatchReader, commandFlag, op, opName } from '../../protocol/command.js';
 import { configurationText } from '../../protocol/configuration-entry.js';
-import { clientFrame, refusalReason } from '../../protocol/frames.js';
+import { clientFrame, rejectionReason } from '../../protocol/frames.js';
 import { decodeValue } from '../../protocol/value.js';
 import type { Entry, Message, MessageKind } from '../../raft/message.js';
 import { decodeMessage, fieldsOf } from '../wire.js';
@@ -69,7 +69,7 @@ export function recordOf(frame: Frame): MessageRecord | undefined {
     case clientFrame.writeReply:
       return { type: 'redirectSetResponse', fields: { id } };
     case clientFrame.refusal: {
-      const error = refusalReason(frame.bytes.readUInt32LE(frame.start));
+      const error = rejectionReason(frame.bytes.readUInt32LE(frame.start));
       return { type: 'redirectSetResponse', fields: { id, error } };
     }
     default: {

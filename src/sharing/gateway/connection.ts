@@ -88,7 +88,7 @@ export class ClientConnection {
         reader.skip();
       }
     } catch (error) {
-      this.refuse(error);
+      this.reject(error);
     }
     if (mustWait && !this.#isPaused) this.#socket.pause();
     if (!mustWait && this.#isPaused) this.#socket.resume();
@@ -113,7 +113,7 @@ export class ClientConnection {
   }
 
   /** Sends the client an error, on a best-effort basis, and closes the connection. */
-  refuse(error: unknown): void {
+  reject(error: unknown): void {
     const { stack: _, ...record } = packError(error);
     this.tell({ kind: 'refused', error: record });
     this.flush();

@@ -15,8 +15,8 @@ import {
   clientFrame,
   noActor,
   partHeaderBytes,
-  refusalBytes,
-  refusalCode,
+  rejectionBytes,
+  rejectionCode,
   topicsOfClient,
 } from '../../protocol/frames.js';
 import { setTopic, topicOf } from '../../protocol/ordered-channel.js';
@@ -173,8 +173,8 @@ export class Relay {
     if (nowMs - connection.blockedSinceMs < blockedMsMax) return false;
     if (frame.kind === clientFrame.watch) return true;
     const { actor, incarnation, correlationId } = frame;
-    const body = Buffer.alloc(refusalBytes);
-    body.writeUInt32LE(refusalCode.overloaded, 0);
+    const body = Buffer.alloc(rejectionBytes);
+    body.writeUInt32LE(rejectionCode.overloaded, 0);
     body.writeUInt32LE(this.#hints.get(actor)?.body.readUInt32LE(0) ?? noActor, 4);
     connection.send({ kind: clientFrame.refusal, actor, incarnation, correlationId }, body);
     return true;

@@ -44,14 +44,14 @@ export class HostConnection {
   readonly #socket: Connection;
   readonly #reader: FrameReader;
   readonly #writer: FrameWriter;
-  #refusal: Error | undefined;
+  #rejection: Error | undefined;
   #isWelcomed = false;
 
   private constructor(socket: Connection, reader: FrameReader) {
     this.#socket = socket;
     this.#reader = reader;
     this.#writer = new FrameWriter(socket, () => this.onActivity());
-    this.closed = new Promise((resolve) => socket.once('close', () => resolve(this.#refusal)));
+    this.closed = new Promise((resolve) => socket.once('close', () => resolve(this.#rejection)));
   }
 
   /** Connects to the gateway's socket. Rejects with the system error if nothing is listening. */
@@ -146,12 +146,12 @@ export class HostConnection {
   }
 
   #guarded(read: () => void): void {
-    if (this.#refusal !== undefined) return;
+    if (this.#rejection !== undefined) return;
     try {
       read();
     } catch (error) {
       const isTooLong = isRaftError(error, 'RAFT_VALUE_TOO_LARGE') && !this.#isWelcomed;
-      this.#refusal = isTooLong ? notUnderstood('an answer that is no frame') : (error as Error);
+      this.#rejection = isTooLong ? notUnderstood('an answer that is no frame') : (error as Error);
       this.close();
     }
   }

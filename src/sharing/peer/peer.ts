@@ -254,12 +254,12 @@ export class Peer<Store extends EmbeddedClient> {
     const { signal } = this.#closing;
     await attached.catch(() => first.close());
     for (let connection: HostConnection | undefined = first; connection !== undefined; ) {
-      const refusal = await connection.closed;
+      const rejection = await connection.closed;
       this.#noteOfHost({ lostAt: wallClockMs() });
       this.#detach();
       if (!signal.aborted) this.events.emit({ kind: 'host-lost', at: this.#steady.nowMs() });
       // Pause, to avoid a busy loop with a gateway that rejects every connection.
-      if (refusal !== undefined) await sleep(this.#clock, retryMs.min, { signal });
+      if (rejection !== undefined) await sleep(this.#clock, retryMs.min, { signal });
       connection = await this.#findNext();
     }
   }

@@ -6,7 +6,7 @@
  *     op.atomic | lock guards | other guards | operations | op.once or op.move
  *
  * A first pass (`evaluate`) checks all commands without changing anything. A second pass then
- * either applies all of them (`change`) or rejects all of them (`refuse`). The response has one
+ * either applies all of them (`change`) or rejects all of them (`rejectCommands`). The response has one
  * outcome for the whole commit, followed by one for each command. `op.once` makes the commit
  * idempotent (`once-command.ts`), and `op.move` renames keys (`move-command.ts`).
  *
@@ -122,7 +122,7 @@ function carryOut(
     evaluateReserve(state, batch, progress);
     batch.returnTo(place, commandsLeft);
   }
-  if (progress.problem !== undefined) return refuseAll(state, batch, response, progress);
+  if (progress.problem !== undefined) return rejectAll(state, batch, response, progress);
   progress.whole = response.reserve();
   state.contents.records.revision += 1;
   return change(state, batch, response, progress)
@@ -130,7 +130,7 @@ function carryOut(
     : changeRest(state, batch, response, progress);
 }
 
-function* refuseAll(
+function* rejectAll(
   state: State,
   batch: BatchReader,
   response: ResponseWriter,
@@ -138,7 +138,7 @@ function* refuseAll(
 ): Work {
   if (progress.problem === outcome.full) rejectAsFull(state, response);
   else response.push(progress.problem as Outcome);
-  while (!refuse(state, batch, response, progress)) yield;
+  while (!rejectCommands(state, batch, response, progress)) yield;
 }
 
 function* changeRest(
@@ -315,7 +315,7 @@ function isCheck(part: BatchReader): boolean {
  * The second pass of a failed commit: appends an outcome for each command. A guard's outcome
  * includes the key's current entry, which the client will want to know.
  */
-function refuse(
+function rejectCommands(
   { contents, time, budget }: State,
   batch: BatchReader,
   response: ResponseWriter,

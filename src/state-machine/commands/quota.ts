@@ -86,7 +86,7 @@ export function exceeds(command: BatchReader, { records, bytesMax }: Contents): 
  */
 export function rejectAsFull(state: State, response: ResponseWriter): void {
   const { contents, settings } = state;
-  state.hasRefused = true;
+  state.hasRejectedAsFull = true;
   const { once, size, byteLength } = contents.records;
   const { exemptBytes, keysMax } = contents;
   // Records that fit into their separate byte allowance still count against the limit on keys.

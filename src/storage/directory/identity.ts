@@ -20,7 +20,7 @@ import type { FileSystem } from '../file-system/file-system.js';
 import {
   dataFormat,
   mayBeFlipped,
-  refuseNewer,
+  rejectNewerFormat,
   replayedFormat,
   settingsFormat,
   writtenVersions,
@@ -73,7 +73,7 @@ function readAsWritten(fs: FileSystem, directory: string): Identity | undefined 
   // unless it looks like a flipped bit.
   const isDamage = (version: number): boolean =>
     mayBeFlipped(version) && writtenVersions.some(isSoundAs);
-  if (typeof format === 'number' && !isDamage(format)) refuseNewer(path, format);
+  if (typeof format === 'number' && !isDamage(format)) rejectNewerFormat(path, format);
   const old = format === 1 ? oldIdentityOf(members, checksumOf) : undefined;
   if (old !== undefined) return old;
   throw corrupt(path, 0, 'the file does not say whose directory this is');

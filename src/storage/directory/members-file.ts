@@ -9,7 +9,7 @@
 import { join } from 'node:path';
 import type { Configuration, NodeId } from '../../raft/index.js';
 import type { FileSystem } from '../file-system/file-system.js';
-import { mayBeFlipped, refuseNewer } from '../format.js';
+import { mayBeFlipped, rejectNewerFormat } from '../format.js';
 import { attempt } from '../storage-error.js';
 import { corrupt } from '../wal/wal-segment.js';
 import { checksumOf, readMembers, writeChecked } from './checked-json.js';
@@ -69,7 +69,8 @@ export function readMembersFile(fs: FileSystem, path: string): StoredMembership 
   const { checksum, format, ...record } = attempt('reading its members', path, read);
   const isSound = checksum === checksumOf({ format: membersFileFormat, ...record });
   if (isSound && format === membersFileFormat) return record as unknown as StoredMembership;
-  if (typeof format === 'number' && !(isSound && mayBeFlipped(format))) refuseNewer(path, format);
+  if (typeof format === 'number' && !(isSound && mayBeFlipped(format)))
+    rejectNewerFormat(path, format);
   throw corrupt(path, 0, 'the file does not say which nodes the cluster has');
 }
 

@@ -4,7 +4,7 @@
  */
 import { isRaftError } from '../../base/errors.js';
 import type { FileSystem } from '../file-system/file-system.js';
-import { mayBeFlipped, refuseNewer } from '../format.js';
+import { mayBeFlipped, rejectNewerFormat } from '../format.js';
 import { listSnapshots, SnapshotFileReader, snapshotPath } from '../snapshot/snapshot-files.js';
 import {
   listSegments,
@@ -18,7 +18,7 @@ import { readIdentity } from './identity.js';
  * Throws `RAFT_STORAGE_NEWER` if any file in these directories has a later format. Only headers are
  * read. Corruption and I/O errors are ignored here, and are reported by whatever needs the file.
  */
-export function refuseNewerFiles(fs: FileSystem, directories: Iterable<string>): void {
+export function rejectNewerFiles(fs: FileSystem, directories: Iterable<string>): void {
   for (const directory of directories) {
     onlyNewer(() => readIdentity(fs, directory));
     for (const sequence of onlyNewer(() => listSegments(fs, directory)) ?? []) {
@@ -46,7 +46,7 @@ function checkedHeader(fs: FileSystem, path: string): Buffer {
   file.read(header, 0);
   const version = header.readUInt32LE(8);
   const isPlausible = header.toString('latin1', 0, 5) === 'balsa' && version < 2 ** 16;
-  if (isPlausible && !mayBeFlipped(version)) refuseNewer(path, version);
+  if (isPlausible && !mayBeFlipped(version)) rejectNewerFormat(path, version);
   return header;
 }
 

@@ -26,7 +26,7 @@ import { attempt, withRepair } from '../storage-error.js';
 import { lockDirectories } from './directory-lock.js';
 import { directoryIdOf, isBootstrapped, readIdentity, writeIdentity } from './identity.js';
 import { membersFilePath, readMembersFile, type StoredMembership } from './members-file.js';
-import { refuseNewerFiles } from './newer-files.js';
+import { rejectNewerFiles } from './newer-files.js';
 import { finishedFiles } from './replacement.js';
 
 export interface Rebuilt {
@@ -83,7 +83,7 @@ interface Plan {
 }
 
 function planRebuild(fs: FileSystem, directory: string, paths: readonly string[]): Plan {
-  refuseNewerFiles(fs, [directory, ...paths]);
+  rejectNewerFiles(fs, [directory, ...paths]);
   const others = paths.map((path) => ({ directory: path, identity: identityOf(fs, path) }));
   const membershipRecord = newestMembershipRecord(fs, others);
   const nodeId = missingNode(others, directory, membershipRecord);

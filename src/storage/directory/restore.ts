@@ -25,7 +25,7 @@ import type { Storage } from '../storage.js';
 import { storageFailure } from '../storage-error.js';
 import { directoryIdOf, readIdentity, writeIdentity } from './identity.js';
 import { membersFilePath } from './members-file.js';
-import { refuseNewerFiles } from './newer-files.js';
+import { rejectNewerFiles } from './newer-files.js';
 
 /** The initial state of a restored cluster. */
 export interface RestoredState extends BackupState {
@@ -53,7 +53,7 @@ export function* restoreDirectories(
   const { fileSystem: fs = nodeFileSystem } = options;
   const paths = Object.values(directories);
   try {
-    refuseNewerFiles(fs, paths);
+    rejectNewerFiles(fs, paths);
     for (const directory of paths) assertNew(fs, directory);
     for (const directory of paths) fs.makeDirectory(directory);
     yield* found(backup, { clusterId, directories }, { ...options, fileSystem: fs });

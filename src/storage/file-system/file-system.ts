@@ -187,10 +187,10 @@ function removeFile(path: string): void {
 export const readOnlyFileSystem: FileSystem = {
   ...nodeFileSystem,
   open: (path) => new WatchedFile(path, O_RDONLY),
-  rename: (from) => refuseChange(from),
-  remove: (path) => refuseChange(path),
-  makeDirectory: (path) => refuseChange(path),
-  syncDirectory: (path) => refuseChange(path),
+  rename: (from) => rejectChange(from),
+  remove: (path) => rejectChange(path),
+  makeDirectory: (path) => rejectChange(path),
+  syncDirectory: (path) => rejectChange(path),
 };
 
 /**
@@ -235,7 +235,7 @@ function isOfStore(path: string): boolean {
   return isRecord || fs.existsSync(join(dirname(path), 'identity.json'));
 }
 
-function refuseChange(path: string): never {
+function rejectChange(path: string): never {
   throw Object.assign(new Error(`EROFS: only looking, '${path}'`), { code: 'EROFS' });
 }
 

@@ -8,7 +8,7 @@
  */
 import { join } from 'node:path';
 import type { FileSystem } from '../file-system/file-system.js';
-import { dataFormat, isKnownVersion, refuseNewer } from '../format.js';
+import { dataFormat, isKnownVersion, rejectNewerFormat } from '../format.js';
 import type { SnapshotBytes, SnapshotName, StoredSnapshots } from '../storage.js';
 import { corrupt } from '../wal/wal-segment.js';
 import { type FoundHead, PieceReader, PieceWriter } from './piece-file.js';
@@ -61,7 +61,7 @@ export class SnapshotFileReader extends PieceReader {
   constructor(fs: FileSystem, location: SnapshotDirectory, name: SnapshotName) {
     const require = (head: FoundHead | undefined, path: string): FoundHead => {
       if (!head?.isSound) throw corrupt(path, 0, 'the file does not begin as a snapshot');
-      refuseNewer(path, head.version);
+      rejectNewerFormat(path, head.version);
       if (!isKnownVersion(head.version)) {
         throw corrupt(path, 8, `it has version ${head.version}, which no release writes`);
       }

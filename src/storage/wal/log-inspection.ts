@@ -8,7 +8,7 @@ import type { HardState } from '../../raft/index.js';
 import type { Identity } from '../descriptions.js';
 import { parseMembers } from '../directory/checked-json.js';
 import { directoryIdOf, readIdentity } from '../directory/identity.js';
-import { refuseNewerFiles } from '../directory/newer-files.js';
+import { rejectNewerFiles } from '../directory/newer-files.js';
 import { finishedFiles } from '../directory/replacement.js';
 import { type FileSystem, readOnlyFileSystem } from '../file-system/file-system.js';
 import { recoverState } from '../recovery.js';
@@ -90,7 +90,7 @@ const triesMax = 100;
  * the list is unchanged, the error is real.
  */
 function whileFilesCome<T>(fs: FileSystem, directory: string, look: (files: FileSystem) => T): T {
-  refuseNewerFiles(fs, [directory]);
+  rejectNewerFiles(fs, [directory]);
   for (let tries = 1; ; tries++) {
     let before = '';
     try {

@@ -26,7 +26,7 @@ export interface SpareOptions extends SegmentOptions {
   /** Chooses a segment's size, at least `bytesMin`. Default: every segment has `segmentBytes`. */
   readonly lengthOfNext?: (request: SegmentRequest) => number;
   /** Called when the disk had no space for the spare segment. */
-  readonly onRefusal?: () => void;
+  readonly onOutOfSpace?: () => void;
 }
 
 /** Every size that `lengthOfNext` chooses is a multiple of this. */
@@ -141,7 +141,7 @@ export class SpareSegment implements Disposable {
     } catch (error) {
       if (!isOutOfSpace(error)) throw error;
       this.giveUp();
-      this.#options.onRefusal?.();
+      this.#options.onOutOfSpace?.();
       return false;
     }
   }

@@ -15,7 +15,7 @@ import { RaftError } from '../../base/errors.js';
 import { allocateScratch } from '../../base/memory/scratch.js';
 import { crc32 } from '../../base/runtime/builtins.js';
 import type { FileSystem, OpenFile } from '../file-system/file-system.js';
-import { dataFormat, isKnownVersion, refuseNewer } from '../format.js';
+import { dataFormat, isKnownVersion, rejectNewerFormat } from '../format.js';
 import type { SegmentName } from './wal-record.js';
 
 export const segmentHeaderBytes = 32;
@@ -72,7 +72,7 @@ export function readSegmentHeader(
     bytes.readUInt32LE(crcAt) === crc32(bytes.subarray(0, crcAt));
   if (!isHeader) throw corrupt(path, 0, 'the file does not begin as a segment of a log');
   const found = { version: bytes.readUInt32LE(8), sequence: bytes.readUInt32LE(12) };
-  refuseNewer(path, found.version);
+  rejectNewerFormat(path, found.version);
   if (!isKnownVersion(found.version)) {
     throw corrupt(path, 8, `it has version ${found.version}, which no release writes`);
   }

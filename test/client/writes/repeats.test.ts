@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { RefusalReason } from '../../../src/protocol/frames.js';
+import type { RejectionReason } from '../../../src/protocol/frames.js';
 import { reactions, ready, writes } from '../conversation.js';
 import type { Reaction } from '../fake-cluster.js';
 import { watch } from '../watch.js';
@@ -47,7 +47,7 @@ test('a late response to the first attempt settles a write that was resent', asy
   t.is(cluster.client.counters.pendingCalls, 0);
 });
 
-const passing: readonly RefusalReason[] = [
+const passing: readonly RejectionReason[] = [
   'no-leader',
   'overloaded',
   'log-full',

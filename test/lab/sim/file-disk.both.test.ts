@@ -99,7 +99,7 @@ test('a missing directory is rejected', (t) => {
   disk.lose();
 
   const error = t.throws(() => disk.open(), { code: 'RAFT_STORAGE_LOST' });
-  t.true(disk.mayRefuse(error));
+  t.true(disk.isExpectedError(error));
 });
 
 test('a log with data missing in the middle is rejected, which is not a violation', (t) => {
@@ -112,7 +112,7 @@ test('a log with data missing in the middle is rejected, which is not a violatio
     try {
       t.is(disk.open().log.lastIndex, 30);
     } catch (error) {
-      t.true(disk.mayRefuse(error));
+      t.true(disk.isExpectedError(error));
       refused += 1;
     }
     t.deepEqual(reports, []);
@@ -131,7 +131,7 @@ test('what was never synced does not count as the last sync, which a bad disk ma
     try {
       disk.open();
     } catch (error) {
-      t.true(disk.mayRefuse(error));
+      t.true(disk.isExpectedError(error));
     }
     t.deepEqual(reports, [], `seed ${seed}`);
   }
@@ -141,13 +141,13 @@ test('a storage error is allowed from a failing disk, but not from a healthy one
   const { disk } = createDisk();
   const storage = disk.open();
   const error = Object.assign(new Error('any'), { code: 'RAFT_STORAGE_FAILED' });
-  t.false(disk.mayRefuse(error));
+  t.false(disk.isExpectedError(error));
 
   disk.fail({ errorChance: 1 });
   storage.append([makeEntry(1, 1, 16)]);
   t.throws(() => storage.sync(() => t.fail()), { code: 'RAFT_STORAGE_FAILED' });
 
-  t.true(disk.mayRefuse(error));
+  t.true(disk.isExpectedError(error));
 });
 
 test('a stall is reported once', (t) => {

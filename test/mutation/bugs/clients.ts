@@ -218,8 +218,8 @@ export const clients: readonly Mutant[] = [
       },
       {
         file: 'client/batches/sender.js',
-        find: 'if (!delivery.isDetoured)\n        delivery.doubts.refused();',
-        replace: "while (delivery.doubts.outcome === 'unknown') delivery.doubts.refused();",
+        find: 'if (!delivery.isDetoured)\n        delivery.doubts.rejected();',
+        replace: "while (delivery.doubts.outcome === 'unknown') delivery.doubts.rejected();",
       },
     ],
   },

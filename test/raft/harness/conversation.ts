@@ -4,7 +4,7 @@
  * A transcript is meant to be read. Arrows are messages when they arrive (`x>` when they are lost),
  * other lines tell what a node has become or decided. `docs/transcripts/README.md` has the notation.
  */
-import { refusalEvents } from '../../../src/lab/recording/refusals.js';
+import { voteRejectionEvents } from '../../../src/lab/recording/refusals.js';
 import type {
   Configuration,
   EntryHeader,
@@ -145,7 +145,7 @@ export class Conversation {
   #noteRefusals({ id, raft }: TestNode): void {
     const { refusals } = raft.election;
     const told = this.#refusals.get(raft) ?? 0;
-    for (const { text } of refusalEvents(id, refusals, told)) this.#line(text);
+    for (const { text } of voteRejectionEvents(id, refusals, told)) this.#line(text);
     this.#refusals.set(raft, refusals.at(-1)?.count ?? 0);
   }
 

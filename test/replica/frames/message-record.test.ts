@@ -2,7 +2,7 @@ import test from 'ava';
 import type { Frame } from '../../../src/actor/mailbox/mailbox.js';
 import { BatchWriter } from '../../../src/protocol/batch-writer.js';
 import { op } from '../../../src/protocol/command.js';
-import { clientFrame, refusalCode } from '../../../src/protocol/frames.js';
+import { clientFrame, rejectionCode } from '../../../src/protocol/frames.js';
 import { EncodedValue } from '../../../src/protocol/value.js';
 import type { Message } from '../../../src/raft/index.js';
 import { type MessageRecord, recordOf } from '../../../src/replica/records/message-record.js';
@@ -145,7 +145,7 @@ test('a redirectSet may have its key and value as in the course project', (t) =>
 
 test('the response to a redirectSet contains an error if the leader rejected it', (t) => {
   const refusal = Buffer.alloc(8);
-  refusal.writeUInt32LE(refusalCode['not-leader'], 0);
+  refusal.writeUInt32LE(rejectionCode['not-leader'], 0);
 
   t.deepEqual(recordOf(frame(clientFrame.refusal, refusal, 6)), {
     type: 'redirectSetResponse',

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { clientFrame, refusalCode } from '../../../src/protocol/frames.js';
+import { clientFrame, rejectionCode } from '../../../src/protocol/frames.js';
 import type { Channel } from '../../../src/replica/channel.js';
 import { Replies } from '../../../src/replica/replies.js';
 
@@ -39,8 +39,8 @@ test('responses that wait for ring space keep their own bytes (seed 3009 of the 
 
   replies.send({ actor: 9, incarnation: 1, requestId: 1 }, 'control', 67, scratch);
   scratch.write('other');
-  replies.refuse({ actor: 9, incarnation: 1, requestId: 2 }, 'overloaded');
-  replies.refuse({ actor: 9, incarnation: 1, requestId: 3 }, 'not-leader');
+  replies.reject({ actor: 9, incarnation: 1, requestId: 2 }, 'overloaded');
+  replies.reject({ actor: 9, incarnation: 1, requestId: 3 }, 'not-leader');
   channel.isOpen = true;
   replies.flush();
 
@@ -49,8 +49,8 @@ test('responses that wait for ring space keep their own bytes (seed 3009 of the 
     [1, 2, 3],
   );
   t.is(channel.sent[0]?.body.toString('latin1'), 'first');
-  t.is(channel.sent[1]?.body.readUInt32LE(0), refusalCode.overloaded);
-  t.is(channel.sent[2]?.body.readUInt32LE(0), refusalCode['not-leader']);
+  t.is(channel.sent[1]?.body.readUInt32LE(0), rejectionCode.overloaded);
+  t.is(channel.sent[2]?.body.readUInt32LE(0), rejectionCode['not-leader']);
 });
 
 for (const [kind, reason] of [
@@ -67,7 +67,7 @@ for (const [kind, reason] of [
 
     const [refusal] = channel.sent;
     t.like(refusal, { requestId: 1, kind: clientFrame.refusal });
-    t.is(refusal?.body.readUInt32LE(0), refusalCode[reason]);
+    t.is(refusal?.body.readUInt32LE(0), rejectionCode[reason]);
     t.is(replies.size, 0);
   });
 }
@@ -80,7 +80,7 @@ test('a client that exits with unread responses is no longer held (seed 26400154
     unhold: (actor: number) => void held.delete(actor),
   };
   const replies = new Replies(exchange, () => true);
-  replies.refuse({ actor: 9, incarnation: 1, requestId: 1 }, 'overloaded');
+  replies.reject({ actor: 9, incarnation: 1, requestId: 1 }, 'overloaded');
   t.true(held.has(9));
 
   replies.forget(9);

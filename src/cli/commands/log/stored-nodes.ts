@@ -17,7 +17,7 @@ import { lookUpForCommand } from '../../../cluster/directories/stored-cluster.js
 import { findingIn, type Survey } from '../../../cluster/directories/survey.js';
 import { hasMissedUpgrade, isInterrupted } from '../../../cluster/directories/upgrade.js';
 import { leadingNodes } from '../../../storage/directory/identity.js';
-import { refuseNewerFiles } from '../../../storage/directory/newer-files.js';
+import { rejectNewerFiles } from '../../../storage/directory/newer-files.js';
 import { readOnlyFileSystem as fs } from '../../../storage/file-system/file-system.js';
 
 export interface StoredNode {
@@ -48,7 +48,7 @@ export function storedNodesIn(path: string): StoredNodes {
   const { survey, clusters } = withLogs ? lookUp(fs, first.dataDir, { withLogs }) : first;
   const all: readonly Places[] = clusters.length > 0 ? clusters : elsewhere(survey);
   const named = foldersOf(survey).map(({ directory }) => directory);
-  refuseNewerFiles(
+  rejectNewerFiles(
     fs,
     new Set([...named, ...all.flatMap((one) => Object.values(one.directories))]),
   );

@@ -82,7 +82,7 @@ async function run(flags: Flags, terminal: Terminal): Promise<number> {
   const { codec } = source;
   await using opened = await openTarget(flags, { ...(codec && { codec }), ...toOptions });
   const target = opened?.store;
-  if (!replace) await refuseKeys(target);
+  if (!replace) await assertEmpty(target);
   const stores = { source, target, isDryRun, mayReplace: replace };
   const { copied, found } = await copyAndVerify(stores, terminal);
   stdout.write(`${summary(flags, copied)}\n`);
@@ -222,13 +222,13 @@ async function openTarget(flags: Flags, given: object): Promise<OpenedStore | un
     // Opening the target would upgrade its format, so first check on a copy that it is empty. A
     // target that is rejected must stay unchanged.
     await using copy = await openDirectory(to, 'try', trial);
-    await refuseKeys(copy.store);
+    await assertEmpty(copy.store);
   }
   return closing(await openAlone(to, given));
 }
 
 /** Rejects with `RAFT_INVALID_OPTION` unless the target is empty. */
-async function refuseKeys(target: Store | undefined): Promise<void> {
+async function assertEmpty(target: Store | undefined): Promise<void> {
   const keys = (await target?.count()) ?? 0;
   if (keys === 0) return;
   const expected = 'an empty one, or --replace, which makes it equal to the source';

@@ -109,7 +109,7 @@ async function changeChosen(work: Choice, idWords: string[], terminal: Terminal)
       ? changeFailedJobs({ store, name }, verb, terminal.signal)
       : removeCompletedJobs({ store, name }, terminal.signal));
     // A job that was changed concurrently by someone else does not count as a failure.
-    return tell(work, { ...result, refused: [] }, terminal);
+    return tell(work, { ...result, skipped: [] }, terminal);
   });
 }
 
@@ -128,9 +128,9 @@ function changeNamed(work: Work, ids: readonly string[], terminal: Terminal): Pr
   const { word, verb, flags } = work;
   return withQueue({ word, use: 'write', flags }, terminal, async (queue) => {
     const result = await changeJobs(ids, (id) => queue[verb](id), terminal.signal);
-    const refused = result.failure ? [] : result.refused.toSorted();
+    const refused = result.failure ? [] : result.skipped.toSorted();
     for (const id of refused) terminal.stderr.write(`balsa: ${await whyNot(queue, verb, id)}\n`);
-    return tell(work, { ...result, refused }, terminal);
+    return tell(work, { ...result, skipped: refused }, terminal);
   });
 }
 
@@ -140,7 +140,7 @@ function changeNamed(work: Work, ids: readonly string[], terminal: Terminal): Pr
  */
 export function tell(
   { verb, flags }: Omit<Work, 'word'>,
-  { changed, refused: skipped, failure }: BulkResult<string>,
+  { changed, skipped, failure }: BulkResult<string>,
   { stdout, stderr }: Terminal,
 ): number {
   if (failure) {

@@ -178,7 +178,7 @@ class Story {
           this.#tellLeader(leaderId, cutMs);
         }),
       ]).then(([atMs]) => this.#tellResumed(atMs - cutMs));
-      await Promise.all([this.#refusedSet(nodeId), succeeded]);
+      await Promise.all([this.#setWithoutQuorum(nodeId), succeeded]);
     }
     this.#say.event('healed');
     this.#say.row('healed', 'all nodes hear each other');
@@ -279,7 +279,7 @@ class Story {
   }
 
   /** Writes to a node that cannot reach a quorum, and throws unless that write fails. */
-  async #refusedSet(nodeId: NodeId): Promise<void> {
+  async #setWithoutQuorum(nodeId: NodeId): Promise<void> {
     const elapsed = stopwatch();
     const options = { node: nodeId, timeoutMs: isolatedTimeoutMs, signal: this.#signal };
     const error = await this.#cluster.set(ghostKey, 'boo', options).then(

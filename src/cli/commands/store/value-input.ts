@@ -70,7 +70,7 @@ function parse(json: string, codec: CodecName): unknown {
     const why = (cause as Error).message;
     throw invalidOption('the value', `is not JSON (${why})`, 'JSON, or --text', cause);
   }
-  refuseRounded(json);
+  assertNotRounded(json);
   // The `json` codec has no type tags, so there an object with a `$balsa` property is a plain
   // object.
   const meant = codec === 'json' ? value : unmarked(value);
@@ -81,7 +81,7 @@ function parse(json: string, codec: CodecName): unknown {
 /**
  * Throws if the JSON text contains an integer that would be rounded, or a number that overflows.
  */
-function refuseRounded(json: string): void {
+function assertNotRounded(json: string): void {
   for (const [at, piece] of splitAtStrings(json).entries()) {
     for (const [digits] of at % 2 === 0 ? piece.matchAll(/\d[\d.eE+-]*/g) : []) {
       const number = Number(digits);

@@ -133,7 +133,7 @@ async function show(
   const { stdout, signal } = terminal;
   const quitting = new AbortController();
   const ending = AbortSignal.any([signal, quitting.signal]);
-  let refusal = '';
+  let errorText = '';
   const question = new NodePrompt();
   const confirmation = new Confirmation();
   const draw = (): void => {
@@ -141,7 +141,7 @@ async function show(
     const usual = question.line ? promptHelp : carryOut ? help : readOnlyHelp;
     const offered = confirmation.line ? confirmationHelp : usual;
     const keys = wrapped(offered, { columns, gap: '   ' }).map(stdout.colours.dim);
-    const said = wrapped(printable(confirmation.line ?? question.line ?? refusal).split(' '), {
+    const said = wrapped(printable(confirmation.line ?? question.line ?? errorText).split(' '), {
       columns,
     });
     const footer = [...said.slice(0, saidLinesMax).map((line) => line.slice(0, columns)), ...keys];
@@ -158,10 +158,10 @@ async function show(
     const order = orderFor(key);
     if (!ending.aborted) draw();
     if (order === undefined || carryOut === undefined) return;
-    refusal = '';
+    errorText = '';
     const { isDone, text } = await carryOut(order);
     // Show only failures. A successful order is visible in the table and in the list of events.
-    if (!isDone) refusal = text;
+    if (!isDone) errorText = text;
     if (!ending.aborted) draw();
   };
   using screen = new Screen({ onKey: (key) => void press(key), onResize: draw });

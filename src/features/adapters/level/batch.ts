@@ -28,7 +28,8 @@ export function storeWrites(
   return last.map(([key, value]) => {
     const own = value && space.storeValue(value);
     bytes += value?.length ?? 0;
-    if (bytes > writeBytesMax && !splitBatches) throw refused(last.length, tooLarge(writeBytesMax));
+    if (bytes > writeBytesMax && !splitBatches)
+      throw batchTooLargeError(last.length, tooLarge(writeBytesMax));
     return [key, own];
   });
 }
@@ -39,11 +40,11 @@ export async function writeWhole(store: Store, writes: readonly LevelWrite[]): P
     await commit(store, writes);
   } catch (cause) {
     if (!isTooLarge(cause) || writes.length === 1) throw cause;
-    throw refused(writes.length, cause);
+    throw batchTooLargeError(writes.length, cause);
   }
 }
 
-function refused(keys: number, cause: RaftError): RaftError {
+function batchTooLargeError(keys: number, cause: RaftError): RaftError {
   const advice = 'write smaller batches, or set the option splitBatches';
   const message = `a batch of ${keys} keys was refused: ${cause.message}; ${advice}`;
   return new RaftError(cause.code, message, { cause, details: cause.details });

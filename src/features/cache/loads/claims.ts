@@ -99,11 +99,11 @@ export class Claims {
       };
       const claim = claimWith(allPaths.slice(0, tagsMax)) ?? claimWith(ownPaths);
       const written = claim && (await this.#write(claim.all, claim.step.bytes, check));
-      if (claim && written && !written.isRefused && !written.isTooLarge) {
+      if (claim && written && !written.hasFailedCondition && !written.isTooLarge) {
         return { token, tags: claim.links(), use };
       }
       use.end('gone');
-      return written?.isRefused ? 'taken' : 'none';
+      return written?.hasFailedCondition ? 'taken' : 'none';
     } catch (error) {
       use.end(outcomeSaidBy(error) === 'rejected' ? 'gone' : 'left');
       throw error;

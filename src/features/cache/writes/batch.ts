@@ -27,7 +27,7 @@ export interface Task {
   /** The number of steps that have been committed. */
   done: number;
   /** Result: whether a step's condition failed. */
-  isRefused: boolean;
+  hasFailedCondition: boolean;
   /** Result: the record that the last applied step replaced or removed. */
   replaced: StoredRecord | undefined;
 }
@@ -112,8 +112,8 @@ export class Batch<T extends Task> {
   write(epoch: number): Atomic | undefined {
     const space = this.#space;
     for (const [task, end] of this.tasks) {
-      task.isRefused = false;
-      for (let at = task.done; at < end && !task.isRefused; at += 1) {
+      task.hasFailedCondition = false;
+      for (let at = task.done; at < end && !task.hasFailedCondition; at += 1) {
         this.#apply(task, task.steps[at] as Step);
       }
     }
@@ -150,10 +150,10 @@ export class Batch<T extends Task> {
   #apply(task: Task, step: Step): void {
     const slot = this.#slots.get(step.key) as Slot;
     const { record } = slot;
-    task.isRefused = step.condition?.(record) === false;
+    task.hasFailedCondition = step.condition?.(record) === false;
     if (step.kind === 'tag') step.token = payloadOf(record ?? recordOf(step.content())) as string;
     const tag = step.kind === 'tag' ? record : undefined;
-    if (task.isRefused || (tag && (slot.write || !slot.isAtRisk))) return;
+    if (task.hasFailedCondition || (tag && (slot.write || !slot.isAtRisk))) return;
     // No check is needed if an earlier step in this commit already writes the key.
     if ((step.condition || step.kind === 'tag') && slot.write === undefined) slot.isChecked = true;
     task.replaced = record;

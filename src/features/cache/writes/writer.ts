@@ -25,7 +25,7 @@ import { backOff, overloaded } from '../pauses.js';
 import { Batch, type Task } from './batch.js';
 import { removal, type Step } from './steps.js';
 
-export type Written = Pick<Task, 'isRefused' | 'replaced'> & {
+export type Written = Pick<Task, 'hasFailedCondition' | 'replaced'> & {
   /**
    * True if the cache had no space for the value. The write was then replaced by a removal of its
    * key, under the same condition if it had one.
@@ -89,7 +89,12 @@ export class Writer {
         throw overloaded(`too many writes wait in this handle of a cache; ${advice}`);
       }
       this.#waiting.bytes += callBytes + bytes;
-      const results = { done: 0, isRefused: false, replaced: undefined, isTooLarge: false };
+      const results = {
+        done: 0,
+        hasFailedCondition: false,
+        replaced: undefined,
+        isTooLarge: false,
+      };
       const call = { steps, bytes, check, resolve, reject, ...results };
       this.#calls.add(call);
       if (bytes === 0) {
@@ -160,7 +165,7 @@ export class Writer {
     if (epoch === undefined) {
       // Either the first entry is too large, or the capacity has shrunk and the next batch will be
       // smaller.
-      if (allocator.isTooLarge(entryBytes)) refuse(first);
+      if (allocator.isTooLarge(entryBytes)) convertToRemoval(first);
       return 'no room';
     }
     const sending = this.#send(batch, epoch);
@@ -181,7 +186,7 @@ export class Writer {
     if (!succeeded) return 'conflict';
     for (const [call, done] of tasks) {
       call.done = done;
-      if (!call.isRefused && done < call.steps.length) continue;
+      if (!call.hasFailedCondition && done < call.steps.length) continue;
       this.completed += 1;
       this.#end(call).resolve(this.#withoutLeftovers(call));
     }
@@ -246,8 +251,8 @@ export class Writer {
     const old = call.replaced && linksOf(call.replaced).chunks;
     if (!pin && !old) return call;
     const deletes = [
-      pin && store.delete(call.isRefused ? { prefix: pin } : pin),
-      old && !call.isRefused && store.delete({ prefix: keys.chunk(old.token, '') }),
+      pin && store.delete(call.hasFailedCondition ? { prefix: pin } : pin),
+      old && !call.hasFailedCondition && store.delete({ prefix: keys.chunk(old.token, '') }),
     ];
     return allSettled(deletes).then(() => call);
   }
@@ -276,7 +281,7 @@ export class Writer {
 }
 
 /** Turns a write that is too large into a removal, so that the key does not keep its old value. */
-function refuse(call: Call): void {
+function convertToRemoval(call: Call): void {
   const { key, condition } = call.steps.at(-1) as Step;
   Object.assign(call, { steps: [removal(key, condition)], done: 0, isTooLarge: true });
 }

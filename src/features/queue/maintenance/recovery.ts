@@ -71,20 +71,20 @@ export class Recovery {
     }
     const dead = new Set(active.map((path) => placeOf(path).section));
     for (const { name: worker } of workers) dead.delete(worker);
-    let refusal: unknown;
+    let rejection: unknown;
     let orphans = 0;
     for (const worker of dead) {
       await this.#takeOver(worker).catch((error: unknown) => {
         if (!isStoreFull(error)) throw error;
-        refusal = error;
+        rejection = error;
         orphans += active.filter((path) => placeOf(path).section === worker).length;
       });
     }
-    if (refusal && turns.orphans === 0)
-      presence.report(fullStoreError(jobStore, 'takeover', refusal));
+    if (rejection && turns.orphans === 0)
+      presence.report(fullStoreError(jobStore, 'takeover', rejection));
     const involvesOrphans = orphans > 0 || turns.orphans > 0;
     turns.orphans = orphans;
-    if (refusal) this.task.wake(turns.waitMs + fullStoreRetryMs);
+    if (rejection) this.task.wake(turns.waitMs + fullStoreRetryMs);
     this.#onLook(involvesOrphans);
   }
 

@@ -326,7 +326,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
       const kept = record.keepMs ? withResult(jobStore, record, value) : undefined;
       const to = kept && moved(job, 'completed', kept.record).to;
       const onCommit = (): void => {
-        if (kept?.refusal) report(kept.refusal);
+        if (kept?.rejection) report(kept.rejection);
         tell('completed', this.#job, value);
       };
       this.#end('completed', this.#outcomeOf({ job, to, isCompleted: true }, onCommit, { value }));

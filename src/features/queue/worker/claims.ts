@@ -252,10 +252,10 @@ export class Claims {
    */
   async #claimWhatFits(): Promise<void> {
     for (;;) {
-      const { refusals } = this.#endings;
+      const { rejections } = this.#endings;
       await this.#claim();
       const isOver = this.#stepInMs > 0 || this.#isUnsure || this.#presence.signal.aborted;
-      if (isOver || refusals === this.#endings.refusals) return;
+      if (isOver || rejections === this.#endings.rejections) return;
     }
   }
 

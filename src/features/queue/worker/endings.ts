@@ -48,7 +48,7 @@ export class Endings {
    */
   parked: Outcome[] = [];
   /** How many commits a full store has rejected. */
-  refusals = 0;
+  rejections = 0;
   /**
    * Whether the worker is closing. Outcomes that are parked from then on are left to crash recovery
    * by another worker.
@@ -70,7 +70,7 @@ export class Endings {
    */
   #singlesLeft = 0;
   /** The store's error that caused the detail to be reduced. */
-  #refusal: unknown;
+  #rejection: unknown;
   /** Whether outcomes were parked and reported, and some of them are still uncommitted. */
   #isWaitingForSpace = false;
 
@@ -123,7 +123,7 @@ export class Endings {
     if (!result.succeeded) return result;
     const done = this.pending.splice(0, count);
     if (done.some((one) => losesResult(one, this.#detail)))
-      this.#presence.report(fullStoreError(this.#jobStore, 'result', this.#refusal));
+      this.#presence.report(fullStoreError(this.#jobStore, 'result', this.#rejection));
     if (this.#detail !== 'bare' || --this.#singlesLeft <= 0) this.#detail = 'whole';
     if (this.#isWaitingForSpace) this.#resumeAfter(done);
     for (const { job, onCommit } of done) {
@@ -185,17 +185,17 @@ export class Endings {
     const detail = this.#detail;
     this.#detail = 'whole';
     if (!isStoreFull(error)) throw error;
-    this.#refusal = error;
-    this.refusals += 1;
+    this.#rejection = error;
+    this.rejections += 1;
     this.#singlesLeft = this.pending.length;
     if (detail === 'bare') this.#park(error);
     else this.#detail = detail === 'whole' ? 'short' : 'bare';
   }
 
-  #park(refusal: unknown): void {
-    if (!this.pending.some(needsSpace)) throw refusal;
+  #park(rejection: unknown): void {
+    if (!this.pending.some(needsSpace)) throw rejection;
     if (!this.#isWaitingForSpace)
-      this.#presence.report(fullStoreError(this.#jobStore, 'attempts', refusal));
+      this.#presence.report(fullStoreError(this.#jobStore, 'attempts', rejection));
     this.#isWaitingForSpace = true;
     if (this.#isClosing) this.pending = this.pending.map(withoutSnooze);
     this.parked.push(...this.pending.filter(needsSpace));

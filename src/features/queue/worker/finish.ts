@@ -15,7 +15,7 @@
 
 import type { BalsaTransaction } from '../../../api/balsa-store.js';
 import type { Bounds } from '../../../api/bounds/call-limit.js';
-import { isRefusedForSize, outcomeSaidBy } from '../../../api/write-outcome.js';
+import { isRejectedForSize, outcomeSaidBy } from '../../../api/write-outcome.js';
 import { onAbort } from '../../../base/time/on-abort.js';
 import { afterReal, type Cancel, nowMs } from '../../shared/ambient.js';
 import { fitted, isStoreFull, moved, noReserve, reserve } from '../changes.js';
@@ -166,7 +166,7 @@ export class Finish {
             if (!bounds.timeoutMs) endMs = nowMs() + timeoutMs;
             this.#detail = 'whole';
           } else throw error;
-        } else if (isRefusedForSize(error) && mayBeSpared(record) && !keepsMark) keepsMark = true;
+        } else if (isRejectedForSize(error) && mayBeSpared(record) && !keepsMark) keepsMark = true;
         else throw error;
       }
       if (endMs !== Infinity) rest = { ...bounds, timeoutMs: Math.max(1, endMs - nowMs()) };
@@ -174,18 +174,18 @@ export class Finish {
   }
 
   /**
-   * Waits until the store may have space, and rejects with `refusal` if `endMs` passes first. A
+   * Waits until the store may have space, and rejects with `rejection` if `endMs` passes first. A
    * closing worker does not wait, and returns the job to the queue.
    */
-  async #waitForSpace(refusal: unknown, endMs: number, signal?: AbortSignal): Promise<void> {
+  async #waitForSpace(rejection: unknown, endMs: number, signal?: AbortSignal): Promise<void> {
     const listeners: Disposable[] = [];
     let cancelTimeout: Cancel | undefined;
     const wait = new Promise<void>((resolve, reject) => {
-      void untilReserve(this.#jobStore, this.#presence, refusal).then(resolve);
+      void untilReserve(this.#jobStore, this.#presence, rejection).then(resolve);
       for (const one of [this.#closing, this.#owner.signal, signal])
         if (one) listeners.push(onAbort(one, resolve));
       if (endMs !== Infinity)
-        cancelTimeout = afterReal(Math.max(0, endMs - nowMs()), () => reject(refusal));
+        cancelTimeout = afterReal(Math.max(0, endMs - nowMs()), () => reject(rejection));
     }).finally(() => {
       cancelTimeout?.();
       for (const listener of listeners) listener[Symbol.dispose]();
@@ -219,14 +219,14 @@ export class Finish {
     if (job.record.keepMs) {
       // The user's code may have added another job with this id.
       const hasId = (await tx.get(`${jobStore.prefix}id/${job.id}`)) === undefined;
-      const { record, refusal } = withResult(
+      const { record, rejection } = withResult(
         jobStore,
         owner.record,
         value,
         provisional.resultBytes,
       );
       const why = 'the worker has died after finish, before it had stored the result';
-      const first = refusal ? { ...record, error: brief(jobErrorOf(lost(why))) } : record;
+      const first = rejection ? { ...record, error: brief(jobErrorOf(lost(why))) } : record;
       const kept = this.#detail === 'whole' ? first : withoutResult(first);
       const to = this.#fitted(job, { ...kept, worker: this.#presence.name });
       const ttlMs = Math.max(job.record.keepMs, provisional.ttlMs);
@@ -243,7 +243,7 @@ export class Finish {
    * Replaces the provisional record at `key`, if there is one. In a full store, drops the result
    * and reports that.
    */
-  async #storeAt(key: string, { record, refusal, hasValue }: CopiedResult): Promise<void> {
+  async #storeAt(key: string, { record, rejection, hasValue }: CopiedResult): Promise<void> {
     const jobStore = this.#jobStore;
     const { store, records } = jobStore;
     const path = jobStore.pathOf(key);
@@ -264,7 +264,7 @@ export class Finish {
     };
     try {
       await write(record, noReserve);
-      if (refusal) this.#presence.report(refusal);
+      if (rejection) this.#presence.report(rejection);
     } catch (error) {
       if (!isStoreFull(error)) throw error;
       await write(withoutResult(record), reserve);

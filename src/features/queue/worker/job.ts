@@ -89,9 +89,9 @@ function shadow(job: RunningJob, name: string, value: unknown): void {
  * already aborted, and its methods fail with `reason`.
  */
 export function lostJob({ records }: JobStore, stored: StoredJob, reason: Error): BalsaJob {
-  const refuse = (): Promise<never> => Promise.reject(reason);
+  const fail = (): Promise<never> => Promise.reject(reason);
   const signal = AbortSignal.abort(reason);
   const snooze = (): void => signal.throwIfAborted();
-  const job = new RunningJob(stored, { signal, finish: refuse, progress: refuse, snooze });
+  const job = new RunningJob(stored, { signal, finish: fail, progress: fail, snooze });
   return Object.assign(job, { data: orNothing(() => records.unpack(stored.record.data)) });
 }

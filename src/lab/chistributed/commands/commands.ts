@@ -79,7 +79,7 @@ export const commands: ReadonlyMap<string, Command> = new Map([
 ]);
 
 /** Commands of the original that would run external programs. balsa recognizes and rejects them. */
-export const refusedCommands: ReadonlySet<string> = new Set(['shell', 'edit', 'py', 'pyscript']);
+export const rejectedCommands: ReadonlySet<string> = new Set(['shell', 'edit', 'py', 'pyscript']);
 
 function both(options: readonly OptionSpec[], act: Act): Command {
   return { isOfTool: true, options, act };

@@ -51,7 +51,7 @@ export async function recoverNode(run: Run, options: ParsedOptions): Promise<voi
 export async function createPartition(run: Run, { texts }: ParsedOptions): Promise<void> {
   const name = texts.get('name') ?? null;
   if (run.partitions.has(name)) {
-    run.printer.refusal(`There is already a partition with this name: ${pythonText(name)}`);
+    run.printer.rejection(`There is already a partition with this name: ${pythonText(name)}`);
     return;
   }
   const side1 = texts.get('partition')?.split(',');
@@ -62,7 +62,7 @@ export async function createPartition(run: Run, { texts }: ParsedOptions): Promi
   const side2 = partition2 === '' ? othersThan(run, side1) : partition2.split(',');
   const unknown = [...side1, ...side2].find((id) => !run.nodes.has(id));
   if (unknown !== undefined) {
-    run.printer.refusal(`No such node: ${unknown}`);
+    run.printer.rejection(`No such node: ${unknown}`);
     return;
   }
   const isCut = side1.some((one) => side2.some((other) => other !== one));
@@ -73,7 +73,7 @@ export async function createPartition(run: Run, { texts }: ParsedOptions): Promi
 export function removePartition(run: Run, options: ParsedOptions): void {
   const name = options.texts.get('name') ?? null;
   if (heal(run, name, options)) return;
-  run.printer.refusal(`There is no partition with this name: ${pythonText(name)}`);
+  run.printer.rejection(`There is no partition with this name: ${pythonText(name)}`);
 }
 
 export function showPartitions(run: Run, { flags }: ParsedOptions): void {

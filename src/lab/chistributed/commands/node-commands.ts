@@ -62,7 +62,7 @@ async function toRunning(
   const node = nodeOrLeader(run, options);
   if (node === undefined) return undefined;
   if (!run.isAlive(node.id)) {
-    run.printer.refusal(`Node ${node.id} is not running`);
+    run.printer.rejection(`Node ${node.id} is not running`);
     return undefined;
   }
   await act(await run.open(), [node.id]);
@@ -77,7 +77,7 @@ function nodeOrLeader(run: Run, options: ParsedOptions): ChiNode | undefined {
   const name = options.texts.get('node_id');
   if (name !== 'leader' || run.nodes.has(name)) return run.nodeOf(options);
   const leader = leaderOf(run);
-  if (leader === undefined) run.printer.refusal('No node leads; run leader --wait first');
+  if (leader === undefined) run.printer.rejection('No node leads; run leader --wait first');
   return leader && run.nodes.get(leader.id);
 }
 

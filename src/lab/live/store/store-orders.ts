@@ -23,12 +23,12 @@ export async function changeStore(
   switch (order.order) {
     case 'retry-job':
       if (await openQueue(store, order.queue).retry(order.id)) return 'The job waits again.';
-      throw refused('This job is no longer failed or delayed.');
+      throw rejection('This job is no longer failed or delayed.');
     case 'retry-failed':
       return await retryFailed(store, order.queue, signal);
     case 'cancel-job':
       if (await openQueue(store, order.queue).cancel(order.id)) return 'The job is cancelled.';
-      throw refused('This job has ended meanwhile.');
+      throw rejection('This job has ended meanwhile.');
     case 'pause-queue':
       await openQueue(store, order.queue).pause();
       return 'The queue is paused. Running jobs go on.';
@@ -37,33 +37,34 @@ export async function changeStore(
       return 'The workers start jobs again.';
     case 'clear-cache':
       if (await clearCache(store, order.name)) return 'The cache is cleared.';
-      throw refused('This cache is empty already.');
+      throw rejection('This cache is empty already.');
     case 'remove-job': {
       const { queue, id, state } = order;
       if (await openQueue(store, queue).remove(id, { state })) return 'The job is removed.';
-      throw refused(
+      throw rejection(
         state === 'active' ? 'A worker runs this job. Cancel it.' : `This job is not ${state} now.`,
       );
     }
     case 'delete-key': {
       // Deleting an internal key directly would corrupt the counters of its queue or cache.
-      if (kindOf(order.key) === 'queue') throw refused('This key is of a queue. Remove its job.');
-      if (kindOf(order.key) === 'cache') throw refused('This key is of a cache. Clear the cache.');
-      if (kindOf(order.key) === 'once') throw refused('This key is a record of once.');
+      if (kindOf(order.key) === 'queue') throw rejection('This key is of a queue. Remove its job.');
+      if (kindOf(order.key) === 'cache')
+        throw rejection('This key is of a cache. Clear the cache.');
+      if (kindOf(order.key) === 'once') throw rejection('This key is a record of once.');
       const { key, revision: ifRevision } = order;
       const { succeeded, existed, entry } = await store.delete(
         key,
         ifRevision ? { ifRevision } : {},
       );
       if (succeeded && existed) return 'The key is deleted.';
-      if (entry === undefined) throw refused('This key is gone already.');
-      throw refused(
+      if (entry === undefined) throw rejection('This key is gone already.');
+      throw rejection(
         'This key has changed since it was listed. Try again, or delete it under "Ask the store".',
       );
     }
     case 'break-lock':
       if (await store.breakLock(order.name, { token: order.token })) return 'The lock is broken.';
-      throw refused('That holder has released the lock meanwhile.');
+      throw rejection('That holder has released the lock meanwhile.');
     default:
       return assertNever(order);
   }
@@ -80,9 +81,9 @@ async function retryFailed(store: BalsaStore, name: string, signal: AbortSignal)
     throw new Error(`${done}${more}. Then it stopped: ${why}. Press "Retry all" for the rest.`);
   }
   if (changed > 0) return `${done}.`;
-  throw refused('No job is failed now.');
+  throw rejection('No job is failed now.');
 }
 
-function refused(why: string): RaftError {
+function rejection(why: string): RaftError {
   return new RaftError('RAFT_INVALID_OPTION', why, { details: { outcome: 'rejected' } });
 }

@@ -42,7 +42,7 @@ export interface Disk {
   /** Called when the node dies. Writes that were not synced may be lost. */
   crash(): void;
   /** Whether the faults injected into this disk justify the storage throwing `error`. */
-  mayRefuse(error: unknown): boolean;
+  isExpectedError(error: unknown): boolean;
   /** Returns how long the disk has blocked its node since the previous call, in ms. */
   takeStalledMs(): number;
   /** Releases the disk's memory. The disk cannot be used afterwards. */
@@ -96,7 +96,7 @@ export class MemoryDisk implements Disk {
     this.#incarnation = undefined;
   }
 
-  mayRefuse(): boolean {
+  isExpectedError(): boolean {
     return false;
   }
 

@@ -155,7 +155,7 @@ export class FileDisk implements Disk {
     this.#spoiled += 1;
   }
 
-  mayRefuse(error: unknown): boolean {
+  isExpectedError(error: unknown): boolean {
     const isSpoiled = this.#isSpoiled;
     if (this.#isPowerless) return true;
     this.#options.watch.reached(`refused: ${isRaftError(error) ? error.code : 'another error'}`);

@@ -15,7 +15,7 @@ const range = { prefix: 'file/' } as const;
 const keyBytes = 64;
 /** The number of small writes made to the full store after the faults have ended. */
 const hitsCount = 40;
-const refuses = 'a full store refuses additions';
+const rejectsWrites = 'a full store refuses additions';
 const empties = 'a full store can be emptied';
 
 export async function filling(program: Program): Promise<void> {
@@ -91,11 +91,11 @@ class Files {
       if (results.some(isFull)) break;
       const error = results.find((result) => isRaftError(result));
       if (isRaftError(error, 'RAFT_SESSION_EXPIRED')) left += count;
-      else if (error !== undefined) program.report(refuses, `it says ${error}`);
+      else if (error !== undefined) program.report(rejectsWrites, `it says ${error}`);
     }
     const keys = await program.demand(empties, 'keys', () => listOf(store.keys(range, patient)));
     const ghost = keys.find((key) => this.#rejected.has(key));
-    if (ghost !== undefined) program.report(refuses, `${ghost} was rejected, and is there`);
+    if (ghost !== undefined) program.report(rejectsWrites, `${ghost} was rejected, and is there`);
     if (storeBytesMax === undefined) return;
     const isAbove = keys.length * valueBytes > storeBytesMax;
     if (!isAbove && (keys.length + 3) * (valueBytes + keyBytes) >= storeBytesMax) return;

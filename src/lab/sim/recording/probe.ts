@@ -20,7 +20,7 @@ import type {
   RecordedEvent,
   Recording,
 } from '../../recording/recording.js';
-import { refusalEvents } from '../../recording/refusals.js';
+import { voteRejectionEvents } from '../../recording/refusals.js';
 import { describeMessage } from '../trace.js';
 
 /** The current state of a node. `booted` is `undefined` while the node is down. */
@@ -47,7 +47,7 @@ export class Probe {
    * For each incarnation of a node, the sequence number of the last vote rejection that was
    * recorded.
    */
-  readonly #refusals = new WeakMap<BootedReplica['raft'], number>();
+  readonly #rejectionCounts = new WeakMap<BootedReplica['raft'], number>();
   /** The messages in flight, by the key that identifies them. */
   readonly #underWay = new Map<unknown, Sent[]>();
   #endsAt = 0;
@@ -80,7 +80,7 @@ export class Probe {
     const isShown = this.#members?.nodes.includes(node.id) ?? true;
     if (isNew && isShown) this.add({ at, ...event });
     if (isNew) this.#tellElection(at, event, before);
-    this.#tellRefusals(at, node);
+    this.#recordRejections(at, node);
     const { log } = node;
     if (log === undefined || !isShown) return;
     const end = `${log.firstIndex} ${log.lastIndex} ${log.termAt(log.lastIndex)}`;
@@ -162,12 +162,12 @@ export class Probe {
     }
   }
 
-  #tellRefusals(at: number, { id, booted }: SeenNode): void {
+  #recordRejections(at: number, { id, booted }: SeenNode): void {
     if (booted === undefined) return;
     const { refusals } = booted.raft.election;
-    const told = this.#refusals.get(booted.raft) ?? 0;
-    for (const event of refusalEvents(id, refusals, told)) this.add({ at, ...event });
-    this.#refusals.set(booted.raft, refusals.at(-1)?.count ?? 0);
+    const told = this.#rejectionCounts.get(booted.raft) ?? 0;
+    for (const event of voteRejectionEvents(id, refusals, told)) this.add({ at, ...event });
+    this.#rejectionCounts.set(booted.raft, refusals.at(-1)?.count ?? 0);
   }
 
   #tellElection(at: number, { id, role, term }: NodeEvent, before: NodeEvent | undefined): void {

@@ -62,7 +62,7 @@ export class LiveStores {
     function guarded(this: StoreInside, ...args: unknown[]): unknown {
       const clock = this.common?.clock;
       if (clock !== undefined && !(simulatedKey in clock)) {
-        refuse(part === 'get' ? 'a call' : callText({ method: name, args }), guarded);
+        rejectIfSimulated(part === 'get' ? 'a call' : callText({ method: name, args }), guarded);
       }
       return Reflect.apply(original as Callback, this, args);
     }
@@ -79,7 +79,7 @@ export class LiveStores {
  * If the caller is simulated code, throws, and fails the run even if the application catches the
  * error. Does nothing for other callers.
  */
-function refuse(call: string, entry: Callback): void {
+function rejectIfSimulated(call: string, entry: Callback): void {
   const simulationContext = current();
   if (simulationContext === undefined) return;
   const { line } = callSiteOf(entry);

@@ -85,7 +85,7 @@ export class CallNotes {
    */
   follow(made: Call, site: CallSite, send: Send): Promise<unknown> {
     const [bed, thread] = [this.#bed, this.#thread];
-    if (bed.isOver) return this.#refuse(made);
+    if (bed.isOver) return this.#rejectAfterRun(made);
     const begunAt = thread.nowMs();
     const { timeoutMs, once } = optionsOf(made);
     const untilMs = Number.isSafeInteger(timeoutMs) ? begunAt + (timeoutMs as number) : 0;
@@ -223,7 +223,7 @@ export class CallNotes {
    * Handles a call to a store whose run is over. Ordinary code gets a rejection. Simulated code
    * fails its own run and never gets a response, because it might retry forever.
    */
-  async #refuse(call: Call): Promise<unknown> {
+  async #rejectAfterRun(call: Call): Promise<unknown> {
     const caller = current();
     if (caller === undefined) return this.#bed.assertRunning();
     const text =
