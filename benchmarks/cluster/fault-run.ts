@@ -47,20 +47,24 @@ export async function underFaults(
   const { cluster, clock, virtual } = testbed;
   const events: TimelineEvent[] = [];
   const end = new AbortController();
-  const note = (event: Omit<TimelineEvent, 'atMs'>): void => {
+  const recordEvent = (event: Omit<TimelineEvent, 'atMs'>): void => {
     if (!end.signal.aborted) events.push({ atMs: clock.nowMs(), ...event });
   };
   using _ = cluster.onAny((event) => {
     if (event.kind !== 'leader-elected') return;
     const { nodeId, term } = event;
-    note({ kind: 'election', name: `${nodeId} elected`, text: `${nodeId} leads in term ${term}` });
+    recordEvent({
+      kind: 'election',
+      name: `${nodeId} elected`,
+      text: `${nodeId} leads in term ${term}`,
+    });
   });
   const nemesis = new Nemesis({
     target: targetOf(testbed, point, end.signal),
     clock,
     plan: faultPlanOf(point),
     prng: new Prng(seed),
-    onFault: (update) => note(eventOf(update)),
+    onFault: (update) => recordEvent(eventOf(update)),
   });
   const [reports] = await Promise.all([
     measure().finally(() => end.abort()),

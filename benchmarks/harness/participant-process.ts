@@ -30,12 +30,12 @@ export class ParticipantProcess {
       detached: true,
     });
     let said = '';
-    const note = (text: unknown): void => {
+    const collectOutput = (text: unknown): void => {
       said += String(text);
     };
-    this.#child.stderr?.on('data', note);
+    this.#child.stderr?.on('data', collectOutput);
     this.#child
-      .on('error', note)
+      .on('error', collectOutput)
       .on('message', (reply) => this.#onReply(reply as ParticipantReply));
     this.#closed = new Promise((resolve) => {
       this.#child.once('close', (code, signalName) => {

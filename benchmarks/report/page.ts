@@ -54,7 +54,7 @@ function plotsOf(
   section: Section,
   measured: readonly Measured[],
 ): (Pick<Plot, 'name' | 'title'> & { readonly svg: string })[] {
-  const note = noteOf(section, measured);
+  const note = captionOf(section, measured);
   const first = measured[0]?.runs[0];
   const lines = first && section.linePlot?.(first);
   if (lines) return [{ ...lines, svg: `${drawLinePlot(lines, plotWidth.narrow, note)}\n` }];
@@ -174,7 +174,7 @@ function originOf(measured: readonly Measured[]): string {
  * Returns a plot's caption, such as `AMD EPYC, 2 cores; commit 1234abcd; medians and ranges of 3
  * runs of balsa bench`.
  */
-function noteOf(benchmark: Benchmark, measured: readonly Measured[]): string {
+function captionOf(benchmark: Benchmark, measured: readonly Measured[]): string {
   const { cpu, cores } = describeMachine();
   const runs = runCount(measured);
   const how = runs === 1 ? '1 run' : `medians and ranges of ${runs} runs`;

@@ -164,7 +164,7 @@ export class Silence {
   }
 
   /** Records that the client has seen the revocation, and now releases those leases itself. */
-  noteRevoked(localLeaseId: number): void {
+  acknowledgeRevocation(localLeaseId: number): void {
     this.#floats[float.noticedTicket] = localLeaseId;
     addFenced(this.#changes, 0, 1);
   }

@@ -133,7 +133,7 @@ export class Contention {
    * Updates the round-trip estimate. One slow commit says little about the next, so the estimate
    * falls quickly and rises slowly.
    */
-  noteTrip(tookMs: number): void {
+  recordRoundTrip(tookMs: number): void {
     const { tripMs } = this;
     const risen = Math.min(tookMs, 1.02 * tripMs);
     this.tripMs = Math.max(tookMs < tripMs / 2 ? tookMs : Math.max(risen, 0.9 * tripMs), tripMsMin);
@@ -227,7 +227,7 @@ export class Contender {
     const { clock, tripMs } = this.#contention;
     const { signal } = this.#call;
     const standing = this.#contention.standingOf(key, clock.nowMs());
-    if (this.#endedCommits > 0) notePause(standing, revision, this.#endedCommits);
+    if (this.#endedCommits > 0) recordPause(standing, revision, this.#endedCommits);
     this.#endedCommits = 0;
     let seen = revision;
     let changes = 0;
@@ -265,12 +265,12 @@ export class Contender {
 
   #recordResponse(): number {
     const nowMs = this.#contention.clock.nowMs();
-    this.#contention.noteTrip(nowMs - this.#sentMs);
+    this.#contention.recordRoundTrip(nowMs - this.#sentMs);
     return nowMs;
   }
 }
 
-function notePause(standing: Standing, revision: number, commits: number): void {
+function recordPause(standing: Standing, revision: number, commits: number): void {
   const { resumedAt } = standing;
   standing.stride = resumedAt > 0 ? Math.max(1, (revision - resumedAt) / commits) : 1;
   standing.pausedAt = revision;

@@ -158,9 +158,9 @@ const hasWarned = Symbol.for('balsa has warned of delete({})');
 export function deletedSpanOf(target: Key | KeyRange, options: KeyOptions = {}): KeySpan {
   if (!isRange(target)) return spanOf(target, options);
   const fields = fieldsOfRange(target);
-  const noted = mainProcess as NodeJS.Process & { [hasWarned]?: boolean };
-  if (Object.keys(fields).length === 0 && !noted[hasWarned]) {
-    noted[hasWarned] = true;
+  const flags = mainProcess as NodeJS.Process & { [hasWarned]?: boolean };
+  if (Object.keys(fields).length === 0 && !flags[hasWarned]) {
+    flags[hasWarned] = true;
     process.emitWarning(
       "delete({}) deletes all keys, and is deprecated. If you mean it, use delete({ prefix: '' })",
       { type: 'DeprecationWarning', code: 'BALSA_DELETE_ALL' },

@@ -48,7 +48,7 @@ export function checkWords(command: Command, words: readonly string[]): void {
     }
     const next = word.includes('=') ? undefined : valueAfter(command, flag, words[at + 1]);
     if (next !== undefined) at += 1;
-    noteValue(given, flag, next ?? /=(.*)/s.exec(word)?.[1]);
+    recordValue(given, flag, next ?? /=(.*)/s.exec(word)?.[1]);
   }
 }
 
@@ -73,7 +73,7 @@ function valueAfter(command: Command, flag: Flag, word: string | undefined): str
 }
 
 /** Records a flag's value. Throws if a flag that is not repeatable already has a different one. */
-function noteValue(given: Map<Flag, string | undefined>, flag: Flag, value?: string): void {
+function recordValue(given: Map<Flag, string | undefined>, flag: Flag, value?: string): void {
   const earlier = given.get(flag);
   if (given.has(flag) && earlier !== value && !flag.description.endsWith('repeatable')) {
     const both = `${describe(earlier ?? '')} and ${describe(value ?? '')}`;

@@ -164,7 +164,7 @@ export class Assembly implements AsyncDisposable {
       if ('nodeId' in notice && !this.members.table.withId(notice.nodeId)) return;
       if (notice.kind.startsWith('operator-')) this.onOperator?.(delivered);
       else if (notice.kind === 'leadership') this.elections.hear(notice);
-      else if (notice.kind === 'membership') this.noteConfiguration(notice);
+      else if (notice.kind === 'membership') this.recordConfiguration(notice);
       else if (notice.kind === 'digest') this.corruption.hear(notice);
       else if (notice.kind === 'unversioned') this.#warnUnversioned(notice.slot);
       else if (notice.kind === 'storage') this.#onStorageFailure(notice);
@@ -212,8 +212,8 @@ export class Assembly implements AsyncDisposable {
   }
 
   /** Records the configuration that a leader reported, and emits an event if it has changed. */
-  noteConfiguration(reported: ReportedMembership): void {
-    if (!this.members.noteConfiguration(reported)) return;
+  recordConfiguration(reported: ReportedMembership): void {
+    if (!this.members.recordConfiguration(reported)) return;
     const { configuration } = reported;
     this.emit({ kind: 'configuration-changed', configuration, at: systemClock.nowMs() });
   }
@@ -277,7 +277,7 @@ export class Assembly implements AsyncDisposable {
     ]);
     await Promise.all([...connecting, ...starting]);
     if (autostart) await this.#catchUp();
-    this.#gateway?.noteDone('replay');
+    this.#gateway?.markStepDone('replay');
     await this.#data?.showPaths();
     if (!isNeeded) listen()?.catch(() => undefined);
   }
@@ -305,7 +305,7 @@ export class Assembly implements AsyncDisposable {
   #prepareDisk(dataDir: Readonly<Record<string, string>>): void {
     assertSyncAllowed(Object.values(dataDir).join(', '));
     this.#data = new NodeDirectories(directoryOptionsOf(this.options, dataDir));
-    this.#data.noteFootprint();
+    this.#data.recordFootprint();
     this.#data.onLost = (nodeId, error) => deposeNode(this, nodeId, error);
     const { supervisor, members, options } = this;
     const access = this.#access;

@@ -79,14 +79,14 @@ export class CorruptionMonitor {
     this.#checkedIndex = index;
     for (const { board } of this.#nodes(agreeing)) board.isDiverged = false;
     if (disputed.length === 0) this.#disputedSince = undefined;
-    else this.#noteDispute(disputed, index);
+    else this.#reportDispute(disputed, index);
   }
 
   /**
    * Reports nodes that differ without a majority. If a running node has yet to send its digest, it
    * may still complete a majority, so the report is put off until the next check.
    */
-  #noteDispute(disputed: readonly NodeId[], index: number): void {
+  #reportDispute(disputed: readonly NodeId[], index: number): void {
     const { members, supervisor } = this.#cluster;
     this.#disputedSince ??= index;
     const isAwaited = (id: NodeId): boolean =>

@@ -66,7 +66,7 @@ export class GatewayThread {
     this.#parts = parts;
     this.#folder = new SocketFolder(socketPlacesOf(options.layout?.founders ?? {}));
     this.actor = supervisor.allocateActor();
-    for (const node of members.nodes) this.#note(node);
+    for (const node of members.nodes) this.#register(node);
     // No actor is running yet, so these connections complete immediately.
     for (const { actor } of members.nodes) void supervisor.connect(this.actor, actor);
   }
@@ -102,7 +102,7 @@ export class GatewayThread {
    * memory and links, or will get them when it starts.
    */
   async addNode(node: MemberNode): Promise<void> {
-    this.#note(node);
+    this.#register(node);
     await this.#parts.supervisor.connect(this.actor, node.actor);
     await this.#send('setNodes', () => this.#present);
   }
@@ -120,7 +120,7 @@ export class GatewayThread {
     await this.#send('setNodes', () => this.#present);
   }
 
-  #note({ id, actor, slot, gaugeMemory: gauges }: MemberNode): void {
+  #register({ id, actor, slot, gaugeMemory: gauges }: MemberNode): void {
     this.#nodes.set(id, { id, actor, slot, gauges, timeline: allocateTimeline() });
   }
 
@@ -138,7 +138,7 @@ export class GatewayThread {
    * gateway is down.
    */
   publish(event: ClusterEvent): void {
-    if (event.kind === 'leader-elected') this.noteDone('election');
+    if (event.kind === 'leader-elected') this.markStepDone('election');
     const child = this.#child;
     if (this.#parts.access !== 'shared' || child?.state !== 'ready') return;
     child.call('publish', [event]).catch(() => undefined);
@@ -148,7 +148,7 @@ export class GatewayThread {
    * Marks a startup step as finished. After both, records the time at which the host became ready,
    * which operators see as the end of the downtime.
    */
-  noteDone(step: 'replay' | 'election'): void {
+  markStepDone(step: 'replay' | 'election'): void {
     if (!this.#awaited.delete(step) || this.#awaited.size > 0) return;
     const readyAt = wallClockMs();
     this.#host = { ...this.#host, readyAt };

@@ -151,8 +151,8 @@ export class ClusterMembers {
    * Records and publishes the configuration that a leader reported. Returns true if it has changed.
    * Outdated reports are ignored.
    */
-  noteConfiguration(reported: ReportedMembership): boolean {
-    if (!this.list.noteConfiguration(reported)) return false;
+  recordConfiguration(reported: ReportedMembership): boolean {
+    if (!this.list.recordConfiguration(reported)) return false;
     this.#publish();
     return true;
   }

@@ -68,12 +68,12 @@ function withAdvice({ code, message, details }: RaftError): RaftError {
  * otherwise silently have its own store.
  */
 export function warnInClusterWorker(): void {
-  const noted = mainProcess as NodeJS.Process & { [hasWarned]?: boolean };
+  const flaggedProcess = mainProcess as NodeJS.Process & { [hasWarned]?: boolean };
   // Only a forked process can be a worker, so other processes skip loading the module.
-  if (noted[hasWarned] || noted.send === undefined) return;
+  if (flaggedProcess[hasWarned] || flaggedProcess.send === undefined) return;
   const processes = process.getBuiltinModule('node:cluster') as { readonly isWorker?: boolean };
   if (!processes.isWorker) return;
-  noted[hasWarned] = true;
+  flaggedProcess[hasWarned] = true;
   process.emitWarning(
     'this process is a worker of node:cluster, and its balsa store is its own: the other workers ' +
       'see neither its keys nor its locks. Use openStore({ dataDir, shared: true }) in all of them',

@@ -245,7 +245,7 @@ export class ResponseReader {
   #at = 0;
   #end = 0;
   #left = 0;
-  #noteEnd = 0;
+  #trailerEnd = 0;
 
   reset({ bytes, start, end }: ByteRange): void {
     if (bytes !== this.bytes) {
@@ -266,7 +266,7 @@ export class ResponseReader {
     this.hasValue = false;
     this.#at = start + headerBytes;
     this.#end = start + byteLength;
-    this.#noteEnd = end;
+    this.#trailerEnd = end;
     this.#left = this.count;
   }
 
@@ -293,7 +293,7 @@ export class ResponseReader {
   }
 
   /** The hint text that follows the response. Usually empty. */
-  get note(): string {
+  get hint(): string {
     return this.bytes.toString('utf8', this.#end, this.#causesStart());
   }
 
@@ -301,13 +301,13 @@ export class ResponseReader {
    * The error that a custom state machine threw for the current outcome, if the node included it.
    */
   get cause(): Error | undefined {
-    const causes = this.bytes.subarray(this.#causesStart(), this.#noteEnd);
+    const causes = this.bytes.subarray(this.#causesStart(), this.#trailerEnd);
     return causeIn(causes, this.count - this.#left - 1);
   }
 
   #causesStart(): number {
-    const at = this.bytes.subarray(this.#end, this.#noteEnd).indexOf(causeMark);
-    return at < 0 ? this.#noteEnd : this.#end + at;
+    const at = this.bytes.subarray(this.#end, this.#trailerEnd).indexOf(causeMark);
+    return at < 0 ? this.#trailerEnd : this.#end + at;
   }
 
   /** Whether the batch was deferred. Valid only before the first call to `next`. */

@@ -8,7 +8,7 @@
  * successful write as its value. If the record needs a result that is known only when the write is
  * applied (`total`, `deleted`, or a custom command's `result`), that field comes last and is 0
  * until the state machine fills it in (`endingWith`). The command's arguments are `ttlMs`, the
- * codec's index in `codecNames`, `valueBytesMax`, and a bit mask of `onceNotes`.
+ * codec's index in `codecNames`, `valueBytesMax`, and a bit mask of `onceFlags`.
  */
 import { isRaftError } from '../base/errors.js';
 import { bufferOf, bytesIn, copyBytes } from './bytes.js';
@@ -59,7 +59,7 @@ export const codecNames = ['balsa', 'json', 'bytes'] as const;
  * Flags that say what the state machine adds to the record. Without `failure`, a failed guard
  * stores no record.
  */
-export const onceNotes = { total: 1, deleted: 2, failure: 4 } as const;
+export const onceFlags = { total: 1, deleted: 2, failure: 4 } as const;
 
 const printBytes = 16;
 const [colon, comma] = [0x3a, 0x2c];

@@ -163,7 +163,7 @@ export class Applier {
     machine.budget.left = bounds.applyStepsMax;
     // After resuming a long entry, do not start the next one in the same call. Reads and snapshots
     // had to wait for the long entry, so they go first.
-    if (machine.isBusy) this.#note(machine.resume());
+    if (machine.isBusy) this.#finishEntry(machine.resume());
     else if (!this.#checkpoint.isBehind && !this.#check.isBehind)
       this.#applyEntries(last, bytesMax);
     if (this.#lastApplied > before) raft.applied(this.#lastApplied);
@@ -192,16 +192,18 @@ export class Applier {
         send &&
         ((response: Uint8Array): void => {
           this.#parts.beforeResponse();
-          send(machine.withNote(response));
+          send(machine.withDiagnostics(response));
         });
-      this.#note(this.#entryBytes > 0 ? machine.apply(payload, { index, term }, onResponse) : 0);
+      this.#finishEntry(
+        this.#entryBytes > 0 ? machine.apply(payload, { index, term }, onResponse) : 0,
+      );
       if (machine.isBusy || machine.budget.left <= 0) return;
       bytesLeft -= this.#entryBytes;
     }
   }
 
   /**
-   * Scans ahead in the log for deferral markers (`DeferralNotes`). A node that runs a placeholder
+   * Scans ahead in the log for deferral markers (`DeferralMarkers`). A node that runs a placeholder
    * for a custom state machine needs them to know how much of a batch was applied.
    */
   #readAhead(): void {
@@ -227,14 +229,14 @@ export class Applier {
     const membership = index <= raft.membership.index ? raft.configurationAt(index) : undefined;
     if (membership?.index !== index) return false;
     machine.membership = membership;
-    this.#note(0);
+    this.#finishEntry(0);
     return true;
   }
 
   /**
    * Advances `lastApplied` and the counters for the current entry, unless that entry has paused.
    */
-  #note(commands: number): void {
+  #finishEntry(commands: number): void {
     if (this.#parts.machine.isBusy) return;
     this.commandsApplied += commands;
     if (this.#isAwaited) this.writesServed += commands - this.#parts.machine.lastParts;
@@ -242,7 +244,10 @@ export class Applier {
     const copiedBytes = this.#parts.machine.takeCopiedBytes();
     if (this.#pacedUntil === 0) this.#pace.earn(this.#entryBytes + copiedBytes);
     else this.#pace.spend(this.#entryBytes, costOf.coldApply);
-    this.#checkpoint.note(this.#entryBytes + Math.floor(copiedBytes / copiesPerLogByte), commands);
+    this.#checkpoint.recordApplied(
+      this.#entryBytes + Math.floor(copiedBytes / copiesPerLogByte),
+      commands,
+    );
     this.#check.applied(this.#lastApplied);
   }
 

@@ -120,10 +120,10 @@ export class Proposer {
   }
 
   /**
-   * Proposes the pending deferral markers (`DeferralNotes`), which record how much of a batch was
+   * Proposes the pending deferral markers (`DeferralMarkers`), which record how much of a batch was
    * applied. Returns false if they have to be retried later.
    */
-  noteDeferrals(): boolean {
+  proposeDeferralMarkers(): boolean {
     const { machine } = this.#parts;
     for (const batch of machine.deferrals.take()) this.#add(batch, nobody);
     this.#flush();

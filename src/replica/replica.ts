@@ -272,12 +272,12 @@ export class Replica {
     if (needsMaintenance) this.#reads.ask(this.#raft.ticks);
     this.#pump();
     this.#proposals.release();
-    this.#space.noteStored();
+    this.#space.recordStored();
     const hasEntries = this.#applier.apply();
     const { isBusy } = machine;
     const hasStateWork = !isBusy && this.#useState(needsMaintenance || this.#needsMaintenance);
-    const hasNotes =
-      machine.deferrals.areDue && this.#gate.hasCaughtUp && this.#proposer.noteDeferrals();
+    const hasDeferralMarkers =
+      machine.deferrals.areDue && this.#gate.hasCaughtUp && this.#proposer.proposeDeferralMarkers();
     const hasChanges = this.watches.serve(isBusy);
     if (needsMaintenance) this.#pump();
     if (this.#replies.size > 0) this.#replies.flush();
@@ -285,7 +285,7 @@ export class Replica {
     if (needsStorageMaintenance) this.#storageMaintenance.run(this.#applier.lastApplied);
     this.#passed = undefined;
     const { stage } = this.#gate;
-    const isUnfinished = hasEntries || hasNotes || hasStateWork || hasChanges;
+    const isUnfinished = hasEntries || hasDeferralMarkers || hasStateWork || hasChanges;
     const isWaiting = stage === 'elected' || stage === 'caught-up' || !this.#reads.isEmpty;
     if (isUnfinished || isWaiting || silences !== undefined) this.#needsMaintenance = true;
     return isUnfinished;

@@ -28,7 +28,7 @@ import { trackReserve } from './commands/reserve.js';
 import { expire, nextEndMs } from './expiry.js';
 import type { Publisher } from './publisher.js';
 import { capacityFor, ResponseMeter } from './sessions/deferral.js';
-import { assertNeedsNoNote } from './sessions/deferral-notes.js';
+import { assertNeedsNoMarker } from './sessions/deferral-notes.js';
 import { RecentCauses } from './sessions/recent-causes.js';
 import type { Session } from './sessions/session.js';
 import { presentRules } from './settings.js';
@@ -55,8 +55,8 @@ interface OpenEntry extends EntryPosition {
    * response, or if it may contain long results.
    */
   meter: ResponseMeter | undefined;
-  /** Under which condition to add a deferral marker for the batch. See `DeferralNotes`. */
-  note: 'never' | 'if-deferred' | 'always';
+  /** Under which condition to add a deferral marker for the batch. See `DeferralMarkers`. */
+  markerPolicy: 'never' | 'if-deferred' | 'always';
   /** The store's revision before the batch. */
   revision: number;
   response: Uint8Array | undefined;
@@ -122,7 +122,7 @@ export class EntryApplier {
       stage: 'next',
       session: undefined,
       meter: undefined,
-      note: 'never',
+      markerPolicy: 'never',
       revision: 0,
       response: undefined,
       work: undefined,
@@ -201,10 +201,10 @@ export class EntryApplier {
     entry.meter =
       capacity < Infinity ? new ResponseMeter(this.#state, this.#response, capacity) : undefined;
     // A batch that waits behind a deferred one needs no marker: every node can work that out.
-    if (machines.size === 0 || entry.session?.isDeferred !== false) entry.note = 'never';
+    if (machines.size === 0 || entry.session?.isDeferred !== false) entry.markerPolicy = 'never';
     else {
-      entry.note = wasDeferred && batch.format >= submitRules ? 'always' : 'if-deferred';
-      this.#followNote(entry);
+      entry.markerPolicy = wasDeferred && batch.format >= submitRules ? 'always' : 'if-deferred';
+      this.#followMarker(entry);
     }
     this.#response.begin();
     return undefined;
@@ -214,17 +214,17 @@ export class EntryApplier {
    * Makes a node with a placeholder state machine, which produces no results, stop the batch where
    * the real state machine stopped it, according to the deferral marker in the log.
    */
-  #followNote(entry: OpenEntry): void {
+  #followMarker(entry: OpenEntry): void {
     const { deferrals, machines } = this.#state;
     const applied = deferrals.appliedOf(entry.index, this.#reader);
     if (applied !== undefined) {
       entry.meter = new ResponseMeter(this.#state, this.#response, Infinity);
       entry.meter.countMax = applied;
     } else if (
-      entry.note === 'always' &&
+      entry.markerPolicy === 'always' &&
       [...machines.values()].some((host) => host.isPlaceholder)
     ) {
-      assertNeedsNoNote(this.#reader, entry.index);
+      assertNeedsNoMarker(this.#reader, entry.index);
     }
   }
 
@@ -242,7 +242,10 @@ export class EntryApplier {
     // An empty batch has no serial number under which to cache its response.
     if (session && count > 0) this.#state.sessions.keep(session, firstSerial, response);
     if (session && applied > 0 && applied < count) this.#deferRest(session, applied, entry.index);
-    if (entry.note === 'always' || (entry.note === 'if-deferred' && applied < count)) {
+    if (
+      entry.markerPolicy === 'always' ||
+      (entry.markerPolicy === 'if-deferred' && applied < count)
+    ) {
       this.#state.deferrals.add(entry.index, batch, applied);
     }
     if (count === 1 && ownOps.includes(batch.op)) entry.commands -= 1;

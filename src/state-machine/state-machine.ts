@@ -51,7 +51,7 @@ import {
 import { Publisher } from './publisher.js';
 import { timesLeft } from './queries/lease-queries.js';
 import { Queries, type ReadTime } from './queries/query.js';
-import { DeferralNotes } from './sessions/deferral-notes.js';
+import { DeferralMarkers } from './sessions/deferral-notes.js';
 import { SessionTable } from './sessions/session-table.js';
 import { type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.js';
 import { entriesInPiecesOf, type PieceBounds } from './snapshot/contents-snapshot.js';
@@ -81,7 +81,7 @@ export class StateMachine {
   onLockUpdate: LeaseTable['onUpdate'];
   /** The work budget. Work pauses when it is used up. If it is unlimited, `apply` never pauses. */
   readonly budget: Budget = new Budget();
-  readonly deferrals: DeferralNotes = new DeferralNotes();
+  readonly deferrals: DeferralMarkers = new DeferralMarkers();
   readonly bounds: StoreBounds;
   readonly #initial: StoreSettings;
   #readableTerm: number | undefined;
@@ -157,12 +157,12 @@ export class StateMachine {
    * fills the store if it is full, and the errors that custom state machines threw. Call this only
    * from the `onResponse` callback.
    */
-  withNote(response: Uint8Array): Uint8Array {
+  withDiagnostics(response: Uint8Array): Uint8Array {
     const { causes } = this.#applier;
     const { hasRejectedAsFull } = this.#state;
     if (!hasRejectedAsFull && causes === undefined) return response;
-    const note = hasRejectedAsFull ? [this.#fullStoreHint.of(this.#state, this.byteLength)] : [];
-    return Buffer.concat([response, ...note, ...(causes ?? [])]);
+    const hint = hasRejectedAsFull ? [this.#fullStoreHint.of(this.#state, this.byteLength)] : [];
+    return Buffer.concat([response, ...hint, ...(causes ?? [])]);
   }
 
   /** Continues the paused entry. The return value is the same as for `apply`. */

@@ -7,7 +7,7 @@ import type { RaftMembership } from '../raft/index.js';
 import type { StoreBounds } from './bounds.js';
 import type { Contents } from './contents.js';
 import type { Machines } from './machine-host.js';
-import type { DeferralNotes } from './sessions/deferral-notes.js';
+import type { DeferralMarkers } from './sessions/deferral-notes.js';
 import type { SessionTable } from './sessions/session-table.js';
 import type { StoreSettings } from './settings.js';
 import type { StoreTime } from './store-time.js';
@@ -33,7 +33,7 @@ export interface State {
   /** The newest membership that was applied, or `undefined` if the members have never changed. */
   membership?: RaftMembership | undefined;
   readonly machines: Machines;
-  readonly deferrals: DeferralNotes;
+  readonly deferrals: DeferralMarkers;
   readonly bounds: StoreBounds;
   /** The work budget that remains in this iteration of the node's loop. Not replicated. */
   readonly budget: Budget;

@@ -222,7 +222,7 @@ export class DiskSpace implements DiskUsage {
    * Records that files were removed. A queued file system removes them later, and `isFreeing` is
    * true until it has.
    */
-  noteRemoval(): void {
+  recordRemoval(): void {
     const { whenDone = (done) => done() } = this.#options;
     this.#removals += 1;
     whenDone(() => {

@@ -471,7 +471,7 @@ class FileStorage implements Storage {
       if (!this.snapshots.isKept(name)) hold(snapshotPath(directory, name));
       this.#fs.remove(snapshotPath(directory, name), { stays: true });
     }
-    if (isScarce || this.disk.hasLeftovers) this.disk.noteRemoval();
+    if (isScarce || this.disk.hasLeftovers) this.disk.recordRemoval();
   }
 
   /** The index of the oldest entry that recovery may need. */

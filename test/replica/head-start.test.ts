@@ -18,7 +18,7 @@ function appliedBy(entries: number, state: object): number {
     storage: { log: memory.log, usage: { logBytes: 0 }, disk: {} },
     machine: new StateMachine(),
     limits: { boundsReplay: true, applyBytesMax: 2 ** 20 },
-    checkpoint: { note() {} },
+    checkpoint: { recordApplied() {} },
     proposals: { takeCommitted: () => ({}) },
     pace: new Pace(10),
     bounds: nodeBounds,

@@ -11,7 +11,7 @@ test('the revision of a moment has what the turns before it have applied', (t) =
     [30, 5],
     [40, 9],
   ])
-    timeline.note(nowMs, revision);
+    timeline.record(nowMs, revision);
 
   const found = [15, 20, 29, 30, 39, 40].map((atMs) => timeline.revisionAt(atMs, 12));
 
@@ -21,7 +21,7 @@ test('the revision of a moment has what the turns before it have applied', (t) =
 test('a timeline that has gone round knows its last moments, and guesses no others @slow', (t) => {
   const timeline = new RevisionTimeline(allocateTimeline());
   for (let turn = 1; turn <= 20_000; turn += 1) {
-    timeline.note(turn, turn);
+    timeline.record(turn, turn);
     if (turn > 3_000 && timeline.revisionAt(turn - 3_000, turn) !== turn - 2_999) t.fail(`${turn}`);
   }
 

@@ -5,10 +5,10 @@ test('turns that save are counted apart, each with the longest and the long ones
   const meter = new TurnMeter();
   t.teardown(() => meter.close());
 
-  meter.note(3, false);
-  meter.note(20, true);
-  meter.note(5, true);
-  meter.note(10, false);
+  meter.record(3, false);
+  meter.record(20, true);
+  meter.record(5, true);
+  meter.record(10, false);
 
   t.like(meter.take(), {
     saving: { turns: 2, longestMs: 20, longTurns: 1 },
@@ -21,10 +21,10 @@ test('a save lasts from its first turn to its last, and is reported once', (t) =
   const meter = new TurnMeter();
   t.teardown(() => meter.close());
 
-  meter.note(20, true);
+  meter.record(20, true);
   const { saved, savingSinceMs } = meter.take();
-  meter.note(5, true);
-  meter.note(1, false);
+  meter.record(5, true);
+  meter.record(1, false);
   const after = meter.take();
 
   t.deepEqual(saved, []);
@@ -42,7 +42,7 @@ test.serial('a turn that saves and blocks the thread is a delay of the saving ti
   t.teardown(() => meter.close());
 
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30);
-  meter.note(30, true);
+  meter.record(30, true);
   // The timer of the watch was set first, so it fires first.
   await new Promise((resolve) => setTimeout(resolve, 1));
 

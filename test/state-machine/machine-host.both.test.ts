@@ -128,7 +128,7 @@ test('the stack of an error is in no digest and no snapshot', (t) => {
     const payload = payloadOf([{ ...by(1), commands: [{ ...command(0), args: [64] }] }]);
     let sent: Buffer;
     machine.apply(payload, { index: 2, term: 1 }, (answer) => {
-      sent = Buffer.from(machine.withNote(answer));
+      sent = Buffer.from(machine.withDiagnostics(answer));
     });
     t.true(sent.includes(path));
     return [machine.digest(), snapshotOf(machine), sent.length];

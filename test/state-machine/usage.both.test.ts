@@ -28,7 +28,7 @@ class Filled {
     const payload = payloadOf([{ commands: [set('new', 'x'.repeat(1_000))] }]);
     const answers = {};
     this.machine.apply(payload, { index: ++this.#index, term: 1 }, (kept) => {
-      Object.assign(answers, { kept: Buffer.from(kept), sent: this.machine.withNote(kept) });
+      Object.assign(answers, { kept: Buffer.from(kept), sent: this.machine.withDiagnostics(kept) });
     });
     return answers;
   }
@@ -37,7 +37,7 @@ class Filled {
     const bytes = Buffer.from(this.write(bytesMax).sent);
     const reader = new ResponseReader();
     reader.reset({ bytes, start: 0, end: bytes.length });
-    return reader.note;
+    return reader.hint;
   }
 }
 

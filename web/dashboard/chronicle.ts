@@ -66,10 +66,10 @@ export class Chronicle {
     const { at } = event;
     switch (event.kind) {
       case 'members':
-        this.#noteMembers(event, at);
+        this.#recordMembers(event, at);
         break;
       case 'node':
-        this.#noteRole(event, at);
+        this.#recordRole(event, at);
         break;
       case 'election':
         this.happenings.push({ at, text: electionText(event), kind: 'election' });
@@ -122,7 +122,7 @@ export class Chronicle {
     this.calls.set(bin, badness[outcome] > badness[before] ? outcome : before);
   }
 
-  #noteMembers(members: MembersEvent, at: number): void {
+  #recordMembers(members: MembersEvent, at: number): void {
     for (const text of this.#narrator.tell(members)) {
       this.happenings.push({ at, text, kind: 'members' });
     }
@@ -141,7 +141,7 @@ export class Chronicle {
   /**
    * Updates the leadership periods. A period lasts for as long as the node believes it is leader.
    */
-  #noteRole({ id, term, role, state }: NodeEvent, at: number): void {
+  #recordRole({ id, term, role, state }: NodeEvent, at: number): void {
     const leads = role === 'leader' && (state === 'running' || state === 'paused');
     if (leads) this.#reigns.lead(id, term, at);
     else this.#reigns.end(id, at);

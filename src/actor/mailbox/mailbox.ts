@@ -210,7 +210,7 @@ export class Mailbox {
     // Take only about half of the ring before it is released, so that a sender that keeps writing
     // during the drain still finds space.
     let bytesLeft = Math.min(bytesMax, reader.capacity >> 1);
-    this.#noteTaken(link);
+    this.#recordTaken(link);
     for (let taken = 0; taken < framesMax && bytesLeft > 0; taken += 1) {
       if (lane === 'bulk' && link.isHeld) return;
       const at = reader.take();
@@ -222,7 +222,7 @@ export class Mailbox {
     this.isDrained = false;
   }
 
-  #noteTaken(link: LinkReader): void {
+  #recordTaken(link: LinkReader): void {
     if (!this.#taken.includes(link)) this.#taken.push(link);
   }
 
@@ -240,7 +240,7 @@ export class Mailbox {
     const link = this.#linkOf((routed.memory.words[(at >> 2) + 1] ?? 0) & 0xffff);
     if (link === undefined) return;
     const reader = link[lane];
-    this.#noteTaken(link);
+    this.#recordTaken(link);
     for (let direct = reader.take(); direct >= 0; direct = reader.take()) {
       if (this.#open(link, reader, lane, direct)) handler(this.#frame);
     }

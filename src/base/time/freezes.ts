@@ -40,12 +40,12 @@ export class Freezes {
    * because the caller may be about to wait and a freeze could begin soon afterwards.
    */
   frozenMs(nowMs: number): number {
-    this.#note(nowMs);
+    this.#detectFreeze(nowMs);
     if (this.#dueMs === Number.POSITIVE_INFINITY) this.#lookLater(nowMs);
     return this.#frozenMs;
   }
 
-  #note(nowMs: number): void {
+  #detectFreeze(nowMs: number): void {
     if (nowMs >= this.#cpu.atMs + cpuReadingMs) {
       const { user, system } = cpuUsage();
       const usedMs = (user + system) / 1_000;
@@ -66,7 +66,7 @@ export class Freezes {
 
   readonly #look = (): void => {
     const nowMs = this.#nowMs();
-    this.#note(nowMs);
+    this.#detectFreeze(nowMs);
     if (this.waits > 0) this.#lookLater(nowMs);
     else this.#dueMs = Number.POSITIVE_INFINITY;
   };

@@ -45,7 +45,7 @@ export class DecodedResponse implements CommandResponse {
     this.index = reader.index;
     this.revision = revision;
     this.bytes = hasValue ? bufferCopyOf({ bytes, start, end }) : nothing;
-    this.note = reader.outcome === outcome.full ? reader.note : '';
+    this.note = reader.outcome === outcome.full ? reader.hint : '';
     this.cause = reader.outcome === outcome.failed ? reader.cause : undefined;
   }
 }

@@ -64,7 +64,7 @@ export class Lapses {
     const revokedLocalLeaseId = isSilent ? this.#revokedLocalLeaseId : silence.revokedLocalLeaseId;
     const isRevoked = revokedLocalLeaseId !== this.#revokedLocalLeaseId;
     this.#revokedLocalLeaseId = revokedLocalLeaseId;
-    if (isRevoked) silence.noteRevoked(revokedLocalLeaseId);
+    if (isRevoked) silence.acknowledgeRevocation(revokedLocalLeaseId);
     if (isRevoked || silentMs >= this.#shortestMs) this.#lapse(silentMs);
     this.#plan(silence);
   };

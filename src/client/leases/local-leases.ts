@@ -96,7 +96,7 @@ export class LocalLeases {
 
   /** Applies lock state updates from a node. They may be duplicated, late or out of order. */
   hear(body: ByteRange): void {
-    for (const update of readLeaseUpdates(body)) this.#note(update);
+    for (const update of readLeaseUpdates(body)) this.#applyUpdate(update);
     if (this.#timer === undefined || this.#isTimerForWaiting !== this.#isWaiting) this.#plan();
   }
 
@@ -104,7 +104,7 @@ export class LocalLeases {
   stop(): void {
     this.#core.lapses.stop();
     for (const localLeaseId of [...this.#positions.keys()])
-      this.#note({ localLeaseId, token: 0, state: localLeaseState.ended });
+      this.#applyUpdate({ localLeaseId, token: 0, state: localLeaseState.ended });
     this.#plan();
   }
 
@@ -175,7 +175,7 @@ export class LocalLeases {
     return this.#positions.size > this.#held;
   }
 
-  #note(update: LeaseUpdate): void {
+  #applyUpdate(update: LeaseUpdate): void {
     const position = this.#positions.get(update.localLeaseId);
     if (position === undefined) return;
     position.token = update.token;
@@ -251,12 +251,12 @@ export class LocalLeases {
     const known = new Set<number>();
     for (const update of readLeaseUpdates({ bytes, start: 0, end: bytes.length })) {
       known.add(update.localLeaseId);
-      this.#note(update);
+      this.#applyUpdate(update);
     }
     for (const localLeaseId of localLeases) {
       const token = this.#positions.get(localLeaseId)?.token ?? 0;
       const hasEnded = token !== 0 && token <= revision && !known.has(localLeaseId);
-      if (hasEnded) this.#note({ localLeaseId, token, state: localLeaseState.ended });
+      if (hasEnded) this.#applyUpdate({ localLeaseId, token, state: localLeaseState.ended });
     }
   }
 }

@@ -26,7 +26,7 @@ import {
 } from '../../api/writes/write.js';
 import type { BatchWriter } from '../../protocol/batch-writer.js';
 import { anyRevision, batchHeaderBytes, op } from '../../protocol/command.js';
-import { codecNames, onceNotes } from '../../protocol/once-record.js';
+import { codecNames, onceFlags } from '../../protocol/once-record.js';
 import { moveBytesMax } from '../../protocol/prefix.js';
 import { EncodedValue } from '../../protocol/value.js';
 import type { BatchOptions } from '../batches/batch.js';
@@ -233,9 +233,9 @@ export class CommitSender implements Decider {
   ): boolean {
     const { codec, valueBytesMax } = this.#core.requests.limits;
     const notes =
-      (method === 'increment' ? onceNotes.total : 0) |
-      (isDeletion(method) ? onceNotes.deleted : 0) |
-      (recordsFailure(method) ? onceNotes.failure : 0);
+      (method === 'increment' ? onceFlags.total : 0) |
+      (isDeletion(method) ? onceFlags.deleted : 0) |
+      (recordsFailure(method) ? onceFlags.failure : 0);
     const ttlMs = this.#encoder.ttlArguments(once.ttlMs)?.[0] ?? 0;
     const numbers = [ttlMs, codecNames.indexOf(codec), valueBytesMax, notes];
     return writer.addBytes(op.once, once.key, record, numbers);

@@ -156,7 +156,7 @@ export class NodeDirectories {
   /**
    * Records what is on disk before anything is written, so that a failed start can be rolled back.
    */
-  noteFootprint(): void {
+  recordFootprint(): void {
     const { directories, newClusterId } = this.#options;
     this.#footprint = new Footprint(Object.values(directories), newClusterId);
   }
@@ -193,7 +193,7 @@ export class NodeDirectories {
       const failure = this.#failures.get(nodeId);
       if (isRaftError(failure, 'RAFT_STORAGE_LOCKED')) throw failure;
     }
-    this.#footprint?.noteLocked(restoredIndex);
+    this.#footprint?.recordLocked(restoredIndex);
     await inSteps((fs) => this.admitAll(fs));
     await sweepFormerNodes(survey, this.#places);
   }

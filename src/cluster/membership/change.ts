@@ -213,7 +213,7 @@ export async function settle(
     // replaces it.
     const old = list.ids.filter((id) => !list.tentative.has(id));
     if (old.some((id) => !isMember(view.configuration, id))) list.tentative.clear();
-    for (const id of list.notePromotions(voters)) host.emit('node-promoted', id);
+    for (const id of list.recordPromotions(voters)) host.emit('node-promoted', id);
     for (const id of list.ids) {
       const stays = voters.includes(id) || (learners.includes(id) && !list.tentative.has(id));
       if (!stays) await retireNode(host, id, { mayHaveVoted: true });

@@ -90,7 +90,7 @@ export interface ChangeHost {
    * Records a leader's configuration in `list`, after processing all earlier reports from the
    * nodes.
    */
-  noteConfiguration(reported: ReportedMembership): void;
+  recordConfiguration(reported: ReportedMembership): void;
   /**
    * Creates a node without starting it and adds it to `list`, or throws synchronously. In an
    * existing partition, the node is placed on the side of `leaderId`. The promise resolves once the

@@ -51,7 +51,7 @@ export class LeaderLine {
           : await responseTo(this.#host.call(leaderId, ['leaderView'], limitOf(signal)), signal);
       if (view !== undefined && view.term >= this.#term) {
         this.#term = view.term;
-        this.#host.noteConfiguration(view);
+        this.#host.recordConfiguration(view);
         if (view.isStable && isWanted(view)) return view;
       }
       await this.pause(backoff.next(), signal);

@@ -67,11 +67,11 @@ export class LiveHost implements ChangeHost {
   readonly call: ChangeHost['call'] = async (id, [method, ...args], limit) =>
     (await this.#assembly.supervisor.child(id).call(method, args, limit)) as never;
 
-  noteConfiguration(reported: ReportedMembership): void {
+  recordConfiguration(reported: ReportedMembership): void {
     // Process pending reports first. The leader has sent one for each earlier configuration, and
     // each must become an event.
     this.#assembly.supervisor.readMail();
-    this.#assembly.noteConfiguration(reported);
+    this.#assembly.recordConfiguration(reported);
   }
 
   create(id: NodeId, leaderId: NodeId): Promise<void> {

@@ -129,7 +129,7 @@ export class MemberList {
    * Records the configuration that a leader reported, and returns true if it has changed. Outdated
    * reports are ignored.
    */
-  noteConfiguration({ term, index, configuration }: ReportedMembership): boolean {
+  recordConfiguration({ term, index, configuration }: ReportedMembership): boolean {
     const known = this.#reported;
     if (term < known.term || (term === known.term && index <= known.index)) return false;
     this.#reported = { term, index, configuration };
@@ -141,7 +141,7 @@ export class MemberList {
    * Records the committed voters, which are no longer tentative. Returns those that were newly
    * promoted.
    */
-  notePromotions(voters: readonly NodeId[]): NodeId[] {
+  recordPromotions(voters: readonly NodeId[]): NodeId[] {
     const promoted = voters.filter((id) => !this.#voters.includes(id));
     this.#voters = voters;
     for (const id of voters) this.tentative.delete(id);

@@ -110,7 +110,7 @@ export class SessionStore extends BaseStore {
    */
   override createSession(...[request, read]: Parameters<CreateSession>): ReturnType<CreateSession> {
     const session = super.createSession(request, read);
-    this.#sessions.noteCopy(session, read);
+    this.#sessions.recordCopy(session, read);
     return session;
   }
 }

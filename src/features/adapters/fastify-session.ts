@@ -55,7 +55,7 @@ export class FastifySessionStore<S extends object = any> {
     const read = this.#sessions.get(id).then((session) => {
       if (session === null) return null;
       const origin = new Origin();
-      this.#sessions.noteCopy(origin, session);
+      this.#sessions.recordCopy(origin, session);
       return Object.assign(session, { [originKey]: origin });
     });
     return withCallback(callback, read);
@@ -112,7 +112,7 @@ export class FastifySessionStore<S extends object = any> {
   /** Uses the marker to link Fastify's copy of a session to the version that was read. */
   #traced(session: S): S {
     const origin: unknown = Object(session)[originKey];
-    if (origin instanceof Origin) this.#sessions.noteCopy(session, origin);
+    if (origin instanceof Origin) this.#sessions.recordCopy(session, origin);
     return session;
   }
 }

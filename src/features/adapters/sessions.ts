@@ -160,7 +160,7 @@ export class Sessions<S extends Session> {
    * Records that a framework copied `read`, a result of `get`, so that `copy` gets the same merge
    * base. Does nothing if `copy` already has one.
    */
-  noteCopy(copy: object, read: object): void {
+  recordCopy(copy: object, read: object): void {
     const seen = this.#seen.get(read);
     if (seen && !this.#seen.has(copy)) this.#remember(copy, seen);
   }

@@ -32,7 +32,7 @@ import { CacheSpace } from './format/space.js';
 import type { UsageCounters } from './format/usage-counters.js';
 import { type CacheLimits, cacheLimits } from './limits.js';
 import { Loader, type LoaderParts } from './loads/loader.js';
-import { Notes } from './notes.js';
+import { ReadLog } from './notes.js';
 import {
   type CheckedLoad,
   cacheOptions,
@@ -85,7 +85,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     this.name = checkOption(nameOption, 'name', name);
     const options = checkOptions(cacheOptions, given ?? {});
     const space = new CacheSpace(store, name, traits, limits);
-    const notes = new Notes(limits.notesMax);
+    const readLog = new ReadLog(limits.notesMax);
     const bound = new Bound(options.bytesMax);
     // Ignore errors from the user's `onError`. They must not fail the call, which continues without
     // the store.
@@ -96,15 +96,15 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const allocator = new SpaceAllocator({
       space,
       bound,
-      hits: notes.hits,
+      hits: readLog.hits,
       onUsageCounters,
       onError,
     });
     const waiting = { bytes: 0 };
-    const [reader, writer] = [new Reader(space, notes), new Writer(space, allocator, waiting)];
+    const [reader, writer] = [new Reader(space, readLog), new Writer(space, allocator, waiting)];
     const pack = (value: Value): Packed | undefined =>
       this.#pack(value) ?? orNothing(() => this.#pack(value, copyBytesMax));
-    this.#parts = { space, notes, bound, allocator, reader, writer, options, onError, pack };
+    this.#parts = { space, readLog, bound, allocator, reader, writer, options, onError, pack };
     this.#writer = new Writer(space, allocator, waiting);
     this.#space = space;
     this.#limit = new CallLimit(options.timeoutMs);
@@ -186,14 +186,14 @@ export class StoreCache<T = Value> implements api.Cache<T> {
 
   async clear(options?: api.CacheCallOptions): Promise<void> {
     const clear = (call: Call): Promise<unknown> =>
-      call.track(this.#writer.clear(checkOf(call)).then(() => this.#parts.notes.clear()));
+      call.track(this.#writer.clear(checkOf(call)).then(() => this.#parts.readLog.clear()));
     await this.#limit.run(clear, boundsOf(options));
   }
 
   async stats(options?: api.CacheCallOptions): Promise<api.CacheStats> {
-    const { space, notes, allocator } = this.#parts;
+    const { space, readLog, allocator } = this.#parts;
     return await this.#limit.run(async (call) => {
-      if (notes.counts.hits + notes.counts.misses + notes.hits.size > 0)
+      if (readLog.counts.hits + readLog.counts.misses + readLog.hits.size > 0)
         await this.#reporter.report();
       await allocator.swept();
       return await statsOf(this.#parts, call.bind(space.store));
@@ -215,7 +215,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
 
   /** Records a hit, or a miss if `value` is `undefined`, and returns `value`. */
   #count(value: Value | undefined): Value | undefined {
-    const { counts } = this.#parts.notes;
+    const { counts } = this.#parts.readLog;
     if (value === undefined) counts.misses += 1;
     else counts.hits += 1;
     this.#reporter.wake();

@@ -6,7 +6,7 @@
  * less accurate, but never lets the cache exceed its size limit.
  */
 
-export class Notes {
+export class ReadLog {
   /**
    * Maps the user's key to the store key for each entry that was already hit in the current
    * reporting period. A repeated hit needs only this lookup, and does not even rebuild the store

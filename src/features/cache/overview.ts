@@ -12,7 +12,7 @@ import { isExpired } from './format/record.js';
 import { CacheSpace } from './format/space.js';
 import { type State, UsageCounters, usageCountersBytes } from './format/usage-counters.js';
 import { cacheLimits } from './limits.js';
-import type { Notes } from './notes.js';
+import type { ReadLog } from './notes.js';
 import type { CacheStats } from './types.js';
 
 /**
@@ -42,19 +42,20 @@ export async function cacheOverviewOf(store: BalsaStore, name: string): Promise<
 }
 
 /**
- * Computes the statistics of a cache. A handle passes its `bound` and `notes`, so that the result
+ * Computes the statistics of a cache. A handle passes its `bound` and `readLog`, so that the result
  * reflects its own size limit and unreported counts. `store` carries the call's timeout and signal.
  */
 export async function statsOf(
   {
     space,
     bound,
-    notes,
-  }: { space: CacheSpace; bound?: { in(state: State): number }; notes?: Notes },
+    readLog,
+  }: { space: CacheSpace; bound?: { in(state: State): number }; readLog?: ReadLog },
   store: BalsaStore,
 ): Promise<CacheStats> {
   const { kind, state, sweep, paidBytes } = await UsageCounters.read(space, store);
-  const sumOf = (name: keyof Notes['counts']): number => state[name] + (notes?.counts[name] ?? 0);
+  const sumOf = (name: keyof ReadLog['counts']): number =>
+    state[name] + (readLog?.counts[name] ?? 0);
   const [hits, misses, loads] = [sumOf('hits'), sumOf('misses'), sumOf('loads')];
   let bytes = kind === 'none' ? 0 : usageCountersBytes(space);
   if (paidBytes > countedBytes) bytes = Math.min(bytes + paidBytes, state.bytesMax);

@@ -28,7 +28,7 @@ import {
   type TagLink,
 } from './format/record.js';
 import type { CacheSpace } from './format/space.js';
-import type { Notes } from './notes.js';
+import type { ReadLog } from './notes.js';
 
 /**
  * A load lock: the right to fill a key with a loaded value. Overwriting or deleting the key, or
@@ -66,13 +66,13 @@ const noTags: readonly string[] = [];
 
 export class Reader {
   readonly #space: CacheSpace;
-  readonly #notes: Notes;
+  readonly #readLog: ReadLog;
   /** Counts consecutive fast-path reads. Negative while the fast path is suspended. */
   #turn = 0;
 
-  constructor(space: CacheSpace, notes: Notes) {
+  constructor(space: CacheSpace, readLog: ReadLog) {
     this.#space = space;
-    this.#notes = notes;
+    this.#readLog = readLog;
   }
 
   /**
@@ -83,8 +83,8 @@ export class Reader {
   peek(key: string, tags: readonly string[] = noTags): Value | undefined {
     this.#turn = this.#turn < peeksInRow ? this.#turn + 1 : 0;
     if (this.#turn <= 0) return undefined;
-    const noted = this.#notes.recent.get(key);
-    const storeKey = noted ?? this.#space.keys.entry(key);
+    const knownStoreKey = this.#readLog.recent.get(key);
+    const storeKey = knownStoreKey ?? this.#space.keys.entry(key);
     try {
       const record = this.#peekAt(storeKey);
       if (record === undefined || isExpired(record)) return undefined;
@@ -96,7 +96,7 @@ export class Reader {
         const records = this.#space.linkedKeys(links).map((one) => this.#peekAt(one));
         if (!isValid(links, records)) return undefined;
       }
-      if (noted === undefined) this.#notes.addHit(key, storeKey);
+      if (knownStoreKey === undefined) this.#readLog.addHit(key, storeKey);
       return unpack(kindOf(record), payloadOf(record));
     } catch {
       this.#turn = -readsSkippedAfterError;
@@ -110,12 +110,13 @@ export class Reader {
    * of an async function.
    */
   find(key: string, store: BalsaStore, tags: readonly string[] = noTags): Promise<Found> {
-    const noted = this.#notes.recent.get(key);
-    const storeKey = noted ?? this.#space.keys.entry(key);
+    const knownStoreKey = this.#readLog.recent.get(key);
+    const storeKey = knownStoreKey ?? this.#space.keys.entry(key);
     return store.get(storeKey).then((stored): Found | Promise<Found> => {
       const record = this.#space.fromValue(stored);
       if (record === undefined || isExpired(record)) return { kind: 'miss', stale: record };
-      if (noted === undefined && kindOf(record) !== 'l') this.#notes.addHit(key, storeKey);
+      if (knownStoreKey === undefined && kindOf(record) !== 'l')
+        this.#readLog.addHit(key, storeKey);
       if (hasLinks(record) || tags.length > 0) return this.#follow(record, store, tags);
       return { kind: 'hit', value: unpack(kindOf(record), payloadOf(record)) };
     });

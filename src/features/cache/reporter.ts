@@ -15,12 +15,12 @@ import type { SpaceAllocator } from './capacity/space-allocator.js';
 import { accessDigits, accessOf, digitsOf } from './format/keys.js';
 import type { CacheSpace } from './format/space.js';
 import { UsageCounters } from './format/usage-counters.js';
-import type { Notes } from './notes.js';
+import type { ReadLog } from './notes.js';
 import { pause } from './pauses.js';
 
 interface ReporterParts {
   readonly space: CacheSpace;
-  readonly notes: Notes;
+  readonly readLog: ReadLog;
   readonly allocator: SpaceAllocator;
   readonly onError: (error: unknown) => void;
 }
@@ -65,9 +65,9 @@ export class Reporter {
     if (this.#isDue) return;
     this.#isDue = true;
     afterInBackground(this.#delayMs * (1 - random() / 4), async () => {
-      const { space, notes } = this.#parts;
+      const { space, readLog } = this.#parts;
       const isQuiet =
-        this.#delayMs === delayMs.max && notes.counts.hits + notes.counts.misses < onEtcd.calls;
+        this.#delayMs === delayMs.max && readLog.counts.hits + readLog.counts.misses < onEtcd.calls;
       this.#delayMs = Math.min(4 * this.#delayMs, delayMs.max);
       await this.#last;
       this.#isDue = false;
@@ -81,8 +81,8 @@ export class Reporter {
     const period = Math.floor(taken / (1 + periodShare * state.bytesMax));
     if (period === this.#period) return;
     this.#period = period;
-    this.#parts.notes.recent.clear();
-    if (this.#parts.notes.hits.size >= earlyKeys) void this.#inTurn(() => this.#reportHits());
+    this.#parts.readLog.recent.clear();
+    if (this.#parts.readLog.hits.size >= earlyKeys) void this.#inTurn(() => this.#reportHits());
   }
 
   /** Reports now, after any report in progress. Never rejects: errors go to `onError`. */
@@ -103,9 +103,9 @@ export class Reporter {
   }
 
   async #reportCounts(): Promise<void> {
-    const { space, notes, allocator } = this.#parts;
+    const { space, readLog, allocator } = this.#parts;
     for (; ; await pause(random() * delayMs.retry)) {
-      const [usageCounters, counts] = [await UsageCounters.read(space), { ...notes.counts }];
+      const [usageCounters, counts] = [await UsageCounters.read(space), { ...readLog.counts }];
       // Don't create the keys of an empty cache just to store statistics.
       if (usageCounters.kind === 'none') return;
       const names = (['hits', 'misses', 'loads'] as const).filter((name) => counts[name] > 0);
@@ -113,21 +113,22 @@ export class Reporter {
         names.map((name) => [name, usageCounters.state[name] + counts[name]]),
       );
       if (!(await allocator.update(usageCounters, names.length > 0 ? sums : undefined))) continue;
-      for (const name of names) notes.counts[name] = Math.max(0, notes.counts[name] - counts[name]);
+      for (const name of names)
+        readLog.counts[name] = Math.max(0, readLog.counts[name] - counts[name]);
       return;
     }
   }
 
   async #reportHits(): Promise<void> {
-    const { space, notes, allocator } = this.#parts;
+    const { space, readLog, allocator } = this.#parts;
     const count = Math.ceil(
       Math.min(space.recordBytesMax / 2, allocator.capacity / 64 + 1) / accessDigits,
     );
-    for (const all = [...notes.hits]; all.length > 0; ) {
+    for (const all = [...readLog.hits]; all.length > 0; ) {
       const keys = all.splice(0, count);
       const text = keys.map((key) => digitsOf(accessOf(key), accessDigits)).join('');
       if (!(await allocator.offer(`a/${newToken()}`, text))) return;
-      for (const key of keys) notes.hits.delete(key);
+      for (const key of keys) readLog.hits.delete(key);
     }
   }
 }

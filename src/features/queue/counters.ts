@@ -127,7 +127,7 @@ export class Counters {
    * Called for each commit that writes deltas. Starts a merge with probability `1 / deltasMax`, so
    * that deltas are merged even if each process writes only a few.
    */
-  noteDelta(): void {
+  maybeMergeDeltas(): void {
     if (random() * this.#source.limits.deltasMax < 1) void this.#sumDeltas();
   }
 

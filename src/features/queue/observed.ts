@@ -57,7 +57,7 @@ export async function presentRevision({ store }: JobStore, signal?: AbortSignal)
   return (await unobserved(() => store.atomic().commit(signal && { signal }))).revision;
 }
 
-export function noteStart(jobStore: JobStore, job: StoredJob): void {
+export function recordAttemptStart(jobStore: JobStore, job: StoredJob): void {
   observer()?.event(`${attemptText(jobStore, job)} starts`, valuesOf(jobStore, job), 'ok');
 }
 
@@ -77,7 +77,12 @@ export type Ending = keyof typeof endings;
  * Reports that an attempt finished. `change` is what the worker is about to write. It is absent if
  * the job was completed by `job.finish` or is gone.
  */
-export function noteEnd(jobStore: JobStore, job: StoredJob, how: Ending, change?: Move): void {
+export function recordAttemptEnd(
+  jobStore: JobStore,
+  job: StoredJob,
+  how: Ending,
+  change?: Move,
+): void {
   const seen = observer();
   if (seen === undefined) return;
   const error = how === 'failed' ? change?.to?.record.error : undefined;
@@ -108,7 +113,7 @@ export function observedCommit<Result extends { readonly succeeded: boolean }>(
     return warning === undefined ? [] : [seen.warn(warning, valuesOf(jobStore, job))];
   });
   const end = (isDone: boolean): void => {
-    if (isDone) for (const move of moves) noteMove(seen, jobStore, move);
+    if (isDone) for (const move of moves) recordMove(seen, jobStore, move);
     else for (const takeBack of warnings) takeBack();
   };
   commit.then(
@@ -119,13 +124,13 @@ export function observedCommit<Result extends { readonly succeeded: boolean }>(
   return commit;
 }
 
-function noteMove(seen: FeatureObserver, jobStore: JobStore, { job, to }: Move): void {
-  const note = (text: string): void => seen.event(text, valuesOf(jobStore, job), 'fail');
+function recordMove(seen: FeatureObserver, jobStore: JobStore, { job, to }: Move): void {
+  const emit = (text: string): void => seen.event(text, valuesOf(jobStore, job), 'fail');
   if ((to?.record.losses ?? 0) > (job.record.losses ?? 0)) {
     const how = to?.record.isSpared && to.state === 'waiting' ? 'is repeated, it was' : 'counts as';
-    note(`${attemptText(jobStore, job)} ${how} lost with its worker`);
+    emit(`${attemptText(jobStore, job)} ${how} lost with its worker`);
   }
-  if (to?.state === 'failed') note(`${jobStore.name}: a job is failed, it has no attempt left`);
+  if (to?.state === 'failed') emit(`${jobStore.name}: a job is failed, it has no attempt left`);
   if (to === undefined || to.state === 'failed' || to.state === 'completed')
     seen.release(idOf(jobStore, job));
 }

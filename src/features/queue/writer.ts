@@ -209,7 +209,7 @@ export class JobWriter {
   }
 
   get #name(): string {
-    if (this.#token === undefined && this.#usesDeltas) this.#jobStore.counters.noteDelta();
+    if (this.#token === undefined && this.#usesDeltas) this.#jobStore.counters.maybeMergeDeltas();
     this.#token ??= this.#jobStore.counters.newName();
     return this.#token;
   }

@@ -55,8 +55,8 @@ async function act(run: Run, name: string, command: Command, text: string): Prom
     // nodes.
     printer.error(`${name} has the word ${stray}, which belongs to no option; it was not run`);
   } else if (options.helpAsked === 0) {
-    noteLookalikes(run, text, stray);
-    if (faultCommands.includes(name)) noteStrayNode(run, options.words);
+    reportLookalikes(run, text, stray);
+    if (faultCommands.includes(name)) recordStrayNode(run, options.words);
     await command.act(run, options);
   }
 }
@@ -71,7 +71,7 @@ const faultCommands: readonly string[] = ['fail_node', 'recover_node', 'create_p
  * Records a mistake if a node name belongs to no option. For example, `fail_node -n a b` does not
  * affect b.
  */
-function noteStrayNode({ nodes, printer }: Run, words: readonly string[]): void {
+function recordStrayNode({ nodes, printer }: Run, words: readonly string[]): void {
   const id = words.find((word) => nodes.has(word));
   if (id !== undefined) printer.shortfall(`the node ${id} belongs to no option, and is ignored`);
 }
@@ -80,7 +80,7 @@ function noteStrayNode({ nodes, printer }: Run, words: readonly string[]): void 
  * Reports curly quotes and similar lookalike characters. The original recognizes only straight
  * quotes, so `-v “two words”` stores `“two`.
  */
-function noteLookalikes({ printer }: Run, text: string, stray: string | undefined): void {
+function reportLookalikes({ printer }: Run, text: string, stray: string | undefined): void {
   const unquoted = splitWords(text).filter((word) => withoutQuotes(word) === word);
   const lookalike = lookalikeIn(unquoted.join(' '));
   if (lookalike === undefined) return;

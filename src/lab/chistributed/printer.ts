@@ -60,7 +60,7 @@ export class Printer {
    * output.
    */
   rejection(text: string): void {
-    this.#note(text, { isInOutput: true });
+    this.#recordMistake(text, { isInOutput: true });
     this.line(text);
   }
 
@@ -69,7 +69,7 @@ export class Printer {
    * intended, and records a mistake.
    */
   misreading(text: string): void {
-    this.#note(text, { isInOutput: false });
+    this.#recordMistake(text, { isInOutput: false });
     this.warning(`${this.where}: ${text}`);
   }
 
@@ -78,7 +78,7 @@ export class Printer {
    * case, so it shows only in the run's verdict.
    */
   shortfall(text: string): void {
-    this.#note(text, { isInOutput: false });
+    this.#recordMistake(text, { isInOutput: false });
   }
 
   /**
@@ -95,7 +95,7 @@ export class Printer {
 
   /** Prints `ERROR: TEXT` on standard error, and records a mistake. */
   error(text: string): void {
-    this.#note(text, { isInOutput: false });
+    this.#recordMistake(text, { isInOutput: false });
     this.#complain('red', `ERROR: ${text}`);
   }
 
@@ -109,7 +109,7 @@ export class Printer {
    * advice.
    */
   exception(type: string, text: string): void {
-    this.#note(text, { isInOutput: false });
+    this.#recordMistake(text, { isInOutput: false });
     this.#complain('red', `EXCEPTION of type '${type}' occurred with message: '${text}'`);
     this.#complain(
       'yellow',
@@ -133,7 +133,7 @@ export class Printer {
     this.trace(`${seconds} [chistributed] ${level.toUpperCase()}: ${text}`);
   }
 
-  #note(text: string, { isInOutput }: Pick<Mistake, 'isInOutput'>): void {
+  #recordMistake(text: string, { isInOutput }: Pick<Mistake, 'isInOutput'>): void {
     const { where, mistakes } = this;
     const alike = mistakes.filter((mistake) => mistake.isInOutput === isInOutput);
     if (where === undefined || alike.length >= mistakesMax) return;

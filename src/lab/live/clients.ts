@@ -123,13 +123,13 @@ export class LiveClients implements AsyncDisposable {
       onEvent: (event) => {
         const process = event.process + run * processesMax;
         const time = Number(event.time) + shiftNs;
-        this.#note({ ...event, key: keyOf(event.key), process, time });
+        this.#record({ ...event, key: keyOf(event.key), process, time });
       },
     });
     await recorder.run();
   }
 
-  #note(event: HistoryEvent): void {
+  #record(event: HistoryEvent): void {
     const usedMs = systemClock.nowMs();
     const history = this.#histories.get(event.key);
     if (history === undefined) {

@@ -61,7 +61,7 @@ export class Windows {
 
   /** Runs an unmeasured window. Its writes and errors are still recorded. */
   async warmUp(seconds: number): Promise<void> {
-    if (seconds > 0) this.#note(await this.#clients(seconds));
+    if (seconds > 0) this.#recordOutcomes(await this.#clients(seconds));
   }
 
   async measure(seconds: number): Promise<readonly LoadReport[]> {
@@ -70,7 +70,7 @@ export class Windows {
       ? this.#withUsage(seconds)
       : this.#clients(seconds));
     this.#seconds += (this.#clock.nowMs() - beganMs) / 1_000;
-    this.#note(reports);
+    this.#recordOutcomes(reports);
     this.#latencies.push(...reports.map(({ latencies }) => latencies));
     this.#reads.push(...reports.flatMap(({ readLatencies }) => readLatencies ?? []));
     this.#writes.push(...reports.flatMap(({ writeLatencies }) => writeLatencies ?? []));
@@ -114,7 +114,7 @@ export class Windows {
     return reports;
   }
 
-  #note(reports: readonly LoadReport[]): void {
+  #recordOutcomes(reports: readonly LoadReport[]): void {
     for (const { writeRecord, errors } of reports) {
       this.writeRecords.push(writeRecord);
       for (const [code, count] of Object.entries(errors)) {

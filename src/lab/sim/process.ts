@@ -86,7 +86,7 @@ export class HistoryWriter {
     const event = { ...told, time: this.#time };
     this.history.push(event);
     if (event.type !== 'invoke') this.ended[event.type] += 1;
-    world.note(JSON.stringify(event));
+    world.traceEvent(JSON.stringify(event));
     const { error = precondition } = event;
     const begunMs = this.#begunMs.get(event.process);
     this.#begunMs.delete(event.process);

@@ -171,7 +171,7 @@ class Simulation {
       onFault: (news) => {
         const { what, planned, details } = news;
         if (what === 'begins') world.reach(`fault: ${planned.fault.kind}`);
-        world.note(`fault ${faults.indexOf(planned)} ${what}: ${details}`);
+        world.traceEvent(`fault ${faults.indexOf(planned)} ${what}: ${details}`);
         const event = faultEvent(news, world.time.nowMs());
         if (event !== undefined) probe?.add(event);
       },

@@ -34,7 +34,7 @@ export class Trace {
 
   /** Records the delivery of a frame. */
   arrived(nowMs: number, frame: SimFrame, nameOf: (actor: number) => string): void {
-    this.#note(nowMs);
+    this.#record(nowMs);
     this.#mix(frame.source * 0x10000 + frame.destination);
     this.#mix(frame.kind);
     const { bytes, start, end } = frame;
@@ -56,8 +56,8 @@ export class Trace {
   }
 
   /** Records any other event, given as text. The text is hashed, so it must be deterministic. */
-  note(nowMs: number, text: string): void {
-    this.#note(nowMs);
+  record(nowMs: number, text: string): void {
+    this.#record(nowMs);
     for (let at = 0; at < text.length; at += 1) this.#mix(text.charCodeAt(at));
     this.#line(nowMs, text);
   }
@@ -69,13 +69,13 @@ export class Trace {
 
   /** Records that a node has completed a loop iteration. No line is emitted. */
   turned(nowMs: number, node: number, commitIndex: number, currentTerm: number): void {
-    this.#note(nowMs);
+    this.#record(nowMs);
     this.#mix(node);
     this.#mix(commitIndex);
     this.#mix(currentTerm);
   }
 
-  #note(nowMs: number): void {
+  #record(nowMs: number): void {
     this.#events += 1;
     const ms = Math.floor(nowMs);
     this.#mix(ms);

@@ -197,14 +197,14 @@ export class World implements NodeWorld, ClientWorld {
     const node = this.#createNode(row);
     // Align the node's clock with the machine's monotonic clock, which a reboot may have reset.
     node.clock.jump(this.host.clockMs - this.time.nowMs());
-    this.note(`${row.id} is made in slot ${row.slot}`);
+    this.traceEvent(`${row.id} is made in slot ${row.slot}`);
     return node;
   }
 
   /** Records that a leader has just accepted a membership change that should result in `voters`. */
   proposed(node: SimNode, steps: readonly MemberChange[], voters: readonly string[]): void {
     const text = steps.map(({ kind, id }) => `${kind} ${id}`).join(', ');
-    this.note(`${node.id} begins change ${node.booted?.raft.membership.index}: ${text}`);
+    this.traceEvent(`${node.id} begins change ${node.booted?.raft.membership.index}: ${text}`);
     this.invariants.proposed(node, voters);
   }
 
@@ -216,7 +216,7 @@ export class World implements NodeWorld, ClientWorld {
     if (!this.nodes.includes(node)) return;
     node.lose();
     this.wiring.space.resume(node.actor);
-    this.note(`${node.id} is retired`);
+    this.traceEvent(`${node.id} is retired`);
     this.slots.vacate(node);
     this.wiring.network.removeEnd(node.id);
     for (const other of [...this.nodes, ...this.clients]) other.forget(node.actor);
@@ -228,7 +228,7 @@ export class World implements NodeWorld, ClientWorld {
     if (this.#violation !== undefined) return;
     this.#violation = { invariant, text, atMs: this.time.nowMs() };
     if (error !== undefined) Object.defineProperty(this.#violation, 'error', { value: error });
-    this.note(`violation: ${invariant}: ${text}`);
+    this.traceEvent(`violation: ${invariant}: ${text}`);
     if (this.setup.trace === undefined) return;
     for (const node of this.nodes) this.trace.remark(this.time.nowMs(), `then ${nodeText(node)}`);
   }
@@ -245,8 +245,8 @@ export class World implements NodeWorld, ClientWorld {
   }
 
   /** Adds an event to the trace, and lets the probe record the current state of every node. */
-  note(text: string): void {
-    this.trace.note(this.time.nowMs(), text);
+  traceEvent(text: string): void {
+    this.trace.record(this.time.nowMs(), text);
     for (const node of this.nodes) this.#record(node);
   }
 
@@ -385,7 +385,7 @@ export class World implements NodeWorld, ClientWorld {
    * Called when a node has stopped because of an injected storage fault. It may be started again.
    */
   storageFailed(node: SimNode, error: unknown): void {
-    this.note(`${node.id} stops: ${node.isRefused ? textOf(error) : 'its power is lost'}`);
+    this.traceEvent(`${node.id} stops: ${node.isRefused ? textOf(error) : 'its power is lost'}`);
   }
 
   /**

@@ -7,7 +7,7 @@
 import { checkOption, flag, invalidOption, type Option } from '../../base/options/options.js';
 import type { Client } from '../../client/client.js';
 import { clusterOptions } from '../../cluster/options.js';
-import { notedStore } from './calls/noted-store.js';
+import { trackedStore } from './calls/noted-store.js';
 import type { TestBed } from './test-bed.js';
 import type { SimThread } from './thread.js';
 
@@ -46,6 +46,6 @@ export function openSimulated(
   // These suggest that the application targets etcd, which enables the etcd-only faults. Check the
   // given options and not `settings`, because the test's own store always has `exactlyOnce`.
   if (isAddress || retry || exactlyOnce) bed.isOnEtcd = true;
-  if (thread !== bed.test) bed.limits.noteTimeout(settings.requestTimeoutMs);
-  return notedStore(bed, thread, thread === bed.test ? usual : settings);
+  if (thread !== bed.test) bed.limits.recordTimeout(settings.requestTimeoutMs);
+  return trackedStore(bed, thread, thread === bed.test ? usual : settings);
 }

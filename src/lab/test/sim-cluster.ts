@@ -13,7 +13,7 @@ import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions, Rule } from '../../network/rule.js';
 import type { Selector } from '../../network/selector.js';
 import type { NodeReport } from '../faults/nemesis.js';
-import { notedStore } from './calls/noted-store.js';
+import { trackedStore } from './calls/noted-store.js';
 import type { FaultLog } from './faults/fault-log.js';
 import { NetworkByHand } from './faults/network-by-hand.js';
 import { NodesByHand } from './faults/nodes-by-hand.js';
@@ -106,5 +106,5 @@ export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
   // Stores that the application opens get these methods too, because it may use `createCluster` and
   // then call `waitForLeader` or `status`.
   bed.open = (thread, options, target) => extend(openSimulated(bed, thread, options, target));
-  return extend(notedStore(bed, bed.test));
+  return extend(trackedStore(bed, bed.test));
 }

@@ -18,7 +18,7 @@ import {
 import { isThenable } from '../../base/runtime/promises.js';
 import type { Client } from '../../client/client.js';
 import { inside } from './ambient/ambient.js';
-import { notedStore } from './calls/noted-store.js';
+import { trackedStore } from './calls/noted-store.js';
 import { ClientFaults } from './faults/client-faults.js';
 import type { FaultLog, Heal } from './faults/fault-log.js';
 import { type SimCluster, simClusterOf } from './sim-cluster.js';
@@ -154,7 +154,7 @@ function run<T>(
         // `AsyncLocalStorage`.
         if (thread.isPaused) await new Promise<void>((resume) => thread.do(resume));
         bed.world.stir();
-        resolve(await inside(thread, async () => work(notedStore(bed, thread))));
+        resolve(await inside(thread, async () => work(trackedStore(bed, thread))));
       } catch (error) {
         reject(error);
       }

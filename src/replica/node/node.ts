@@ -270,7 +270,7 @@ class Node implements Behavior {
     meter.begin();
     const beganMs = systemClock.nowMs();
     const hasMore = this.#work();
-    meter.note(systemClock.nowMs() - beganMs, wasSaving || saves.begun > begun);
+    meter.record(systemClock.nowMs() - beganMs, wasSaving || saves.begun > begun);
     return hasMore;
   }
 
@@ -283,7 +283,7 @@ class Node implements Behavior {
     mailbox.release();
     this.#booted.inputLog?.turn(time, this.#booted);
     const gauges = this.#publishGauges();
-    if (beganMs) this.#latency.note(gauges, { beganMs, endedMs: systemClock.nowMs() });
+    if (beganMs) this.#latency.recordTurn(gauges, { beganMs, endedMs: systemClock.nowMs() });
     return time.hasMore;
   }
 
@@ -297,7 +297,7 @@ class Node implements Behavior {
   readonly #drain = (): void => {
     const { mailbox, data } = this.#context;
     mailbox.drain(this.#receive);
-    this.#timeline?.noteTurn(systemClock.nowMs(), this.#booted.machine, data.run);
+    this.#timeline?.recordTurn(systemClock.nowMs(), this.#booted.machine, data.run);
   };
 
   readonly #receive = (frame: Frame): void => {

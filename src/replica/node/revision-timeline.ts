@@ -46,7 +46,7 @@ export class RevisionTimeline {
     return { endMs: this.#numbers[1] ?? 0, revision: this.#numbers[2] ?? 0 };
   }
 
-  noteLastRun({ endMs, revision }: EndedRun): void {
+  recordLastRun({ endMs, revision }: EndedRun): void {
     if (this.#count[1] !== 0) return;
     this.#numbers.set([endMs, revision], 1);
     Atomics.store(this.#count, 1, 1);
@@ -54,17 +54,17 @@ export class RevisionTimeline {
 
   /**
    * Records the state machine's revision and, once its time belongs to the current `run`, the end
-   * of the previous run. Call it at the same point as `note`.
+   * of the previous run. Call it at the same point as `record`.
    */
-  noteTurn(nowMs: number, { revision, lastRun, time }: StateMachine, run: string): void {
-    this.note(nowMs, revision);
-    if (lastRun !== undefined && time.run === run) this.noteLastRun(lastRun);
+  recordTurn(nowMs: number, { revision, lastRun, time }: StateMachine, run: string): void {
+    this.record(nowMs, revision);
+    if (lastRun !== undefined && time.run === run) this.recordLastRun(lastRun);
   }
 
   /**
    * Records the current revision. Call it after reading the mailbox and before applying entries.
    */
-  note(nowMs: number, revision: number): void {
+  record(nowMs: number, revision: number): void {
     const numbers = this.#numbers;
     let count = this.#count[0] ?? 0;
     if (count === 0 || numbers[rowAt(count - 1) + 1] !== revision) {

@@ -81,11 +81,11 @@ export class TurnMeter {
    * Records a finished turn. `isSaving` is true if a snapshot was in progress at any point during
    * it.
    */
-  note(tookMs: number, isSaving: boolean): void {
+  record(tookMs: number, isSaving: boolean): void {
     const endedMs = systemClock.nowMs();
     const before = this.#waitedBeforeMs;
     const waitedMs = before === undefined ? before : (this.#cpuWait.totalMs() ?? before) - before;
-    (isSaving ? this.#saving : this.#otherwise).note(tookMs, waitedMs);
+    (isSaving ? this.#saving : this.#otherwise).record(tookMs, waitedMs);
     this.#hasSaved ||= isSaving;
     const save = this.#save;
     this.#save = isSaving ? { beganMs: save?.beganMs ?? endedMs - tookMs, endedMs } : undefined;
@@ -113,7 +113,7 @@ export class TurnMeter {
   #setTimer(): void {
     const dueMs = systemClock.nowMs() + resolutionMs;
     const fire = (): void => {
-      (this.#hasSaved ? this.#saving : this.#otherwise).noteDelay(systemClock.nowMs() - dueMs);
+      (this.#hasSaved ? this.#saving : this.#otherwise).recordDelay(systemClock.nowMs() - dueMs);
       this.#hasSaved = false;
       this.#setTimer();
     };
@@ -129,13 +129,13 @@ class Times {
   #all = none;
   #own: LongTurns | undefined;
 
-  note(tookMs: number, waitedMs: number | undefined): void {
+  record(tookMs: number, waitedMs: number | undefined): void {
     this.#turns += 1;
     this.#all = withTurn(this.#all, tookMs);
     if (waitedMs !== undefined) this.#own = withTurn(this.#own ?? none, tookMs - waitedMs);
   }
 
-  noteDelay(lateMs: number): void {
+  recordDelay(lateMs: number): void {
     this.#delayMicros.record(Math.max(1, Math.round(1_000 * lateMs)));
   }
 

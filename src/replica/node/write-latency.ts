@@ -30,7 +30,7 @@ export class WriteLatency {
   #before: Gauges | undefined;
   #askedMs = Number.NEGATIVE_INFINITY;
 
-  /** Whether measuring is active, in which case the node must call `note` after each iteration. */
+  /** Whether measuring is active, in which case the node must call `recordTurn` after each iteration. */
   isOn = false;
 
   /** Returns the recent percentiles. The first call starts the measurement. */
@@ -44,7 +44,7 @@ export class WriteLatency {
   }
 
   /** Records a finished loop iteration, given the node's gauges at its end. */
-  note(gauges: Gauges, { beganMs, endedMs }: Record<'beganMs' | 'endedMs', number>): void {
+  recordTurn(gauges: Gauges, { beganMs, endedMs }: Record<'beganMs' | 'endedMs', number>): void {
     const before = this.#before;
     this.isOn = endedMs - this.#askedMs < idleMsMax;
     this.#before = this.isOn && gauges.role === 'leader' ? gauges : undefined;

@@ -145,7 +145,7 @@ export class Checkpoint {
   }
 
   /** Records that an entry was applied. */
-  note(byteLength: number, commands: number): void {
+  recordApplied(byteLength: number, commands: number): void {
     this.#unsaved.commands += commands;
     this.#unsaved.entries += 1;
     this.#unsaved.bytes += byteLength;
@@ -169,8 +169,8 @@ export class Checkpoint {
     this.#writer?.giveUp();
     this.#writer = undefined;
     this.#partials.replace(undefined);
-    this.#partials.noteBegin();
-    this.#noteSaved({ ...this.#unsaved });
+    this.#partials.recordStart();
+    this.#recordSaved({ ...this.#unsaved });
   }
 
   /** Queues an export. It starts once `minIndex` is applied. */
@@ -313,7 +313,7 @@ export class Checkpoint {
     this.#triedEntries = covered.entries;
     this.#mustMeasure = false;
     this.#peakBytes = 0;
-    this.#partials.noteBegin();
+    this.#partials.recordStart();
     return {
       admits: (byteLength) => partial === undefined || this.#partials.admit(partial, byteLength),
       onEnd: (result) => {
@@ -323,13 +323,13 @@ export class Checkpoint {
         this.#hasFailed = result === 'full';
         if (this.#hasFailed) return;
         this.#partials.replace(partial);
-        this.#noteSaved(covered);
+        this.#recordSaved(covered);
         raft.snapshotTaken(name.index, name.term);
       },
     };
   }
 
-  #noteSaved(covered: CheckpointFacts['unsaved']): void {
+  #recordSaved(covered: CheckpointFacts['unsaved']): void {
     this.#unsaved.entries -= covered.entries;
     this.#unsaved.commands -= covered.commands;
     this.#unsaved.bytes -= covered.bytes;

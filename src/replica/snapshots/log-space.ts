@@ -40,7 +40,7 @@ export class LogSpace {
 
   /**
    * Whether the log can take `byteLength` more bytes and keep the reserved space for this purpose.
-   * For `store`, a true result also counts the bytes as used until `noteStored` is called.
+   * For `store`, a true result also counts the bytes as used until `recordStored` is called.
    */
   hasSpaceFor(byteLength: number, purpose: keyof typeof reserves): boolean {
     const { storage, limits } = this.#parts;
@@ -60,7 +60,7 @@ export class LogSpace {
   }
 
   /** Records that all accepted entries have been appended to the log. */
-  noteStored(): void {
+  recordStored(): void {
     this.#unstoredBytes = 0;
     this.#unwrittenBytes = 0;
   }

@@ -71,7 +71,7 @@ export class PartialCheckpoints {
   }
 
   /** Records the start of a checkpoint of either kind. */
-  noteBegin(): void {
+  recordStart(): void {
     this.#changesBefore = this.#parts.machine.records.history.bytesWritten;
   }
 

@@ -165,7 +165,7 @@ class Gateway implements Behavior, ConnectionOwner {
       this.#context.wake();
     },
     noteReady: (readyAt: number) => {
-      this.#reception.noteReady(readyAt);
+      this.#reception.recordReady(readyAt);
       this.#context.wake();
     },
     publish: (event: ClusterEvent) => {
@@ -392,7 +392,7 @@ class Gateway implements Behavior, ConnectionOwner {
 
   #hinted(frame: Frame): void {
     this.#tellChanges();
-    this.#relay.noteHint(frame);
+    this.#relay.recordHint(frame);
     for (const client of this.#clients.values()) client.send(headOf(frame, 0), bytesIn(frame));
   }
 

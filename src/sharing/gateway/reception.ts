@@ -92,7 +92,7 @@ export class GatewayReception {
   }
 
   /** Records the time at which this host's nodes became ready to serve. */
-  noteReady(readyAt: number): void {
+  recordReady(readyAt: number): void {
     if (this.hosts) this.#changeHosts(amendHosts(this.hosts, { readyAt }));
   }
 

@@ -124,7 +124,7 @@ export class Relay {
   }
 
   /** Saves a `leader-hint` for clients that connect later. */
-  noteHint(frame: Frame): void {
+  recordHint(frame: Frame): void {
     const body = Buffer.from(bytesIn(frame));
     this.#hints.set(frame.source, { incarnation: frame.sourceIncarnation, body });
   }

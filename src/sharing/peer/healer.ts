@@ -45,7 +45,7 @@ class Pauses {
    * Records when a restart finished. The reset period counts from then, because a restart can be
    * slow.
    */
-  note(nowMs: number): void {
+  recordRestart(nowMs: number): void {
     this.#lastMs = nowMs;
   }
 
@@ -128,7 +128,7 @@ export class Healer implements Disposable {
     await Promise.allSettled(this.#curable.map(({ nodeId }) => this.#hosted.restart(nodeId)));
     if (this.#state !== 'restarting') return;
     this.#state = 'watching';
-    pauses.note(this.#clock.nowMs());
+    pauses.recordRestart(this.#clock.nowMs());
     this.#plan();
   }
 }

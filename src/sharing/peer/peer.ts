@@ -255,7 +255,7 @@ export class Peer<Store extends EmbeddedClient> {
     await attached.catch(() => first.close());
     for (let connection: HostConnection | undefined = first; connection !== undefined; ) {
       const rejection = await connection.closed;
-      this.#noteOfHost({ lostAt: wallClockMs() });
+      this.#recordHostFacts({ lostAt: wallClockMs() });
       this.#detach();
       if (!signal.aborted) this.events.emit({ kind: 'host-lost', at: this.#steady.nowMs() });
       // Pause, to avoid a busy loop with a gateway that rejects every connection.
@@ -313,7 +313,7 @@ export class Peer<Store extends EmbeddedClient> {
     this.#hello = { ...this.#hello, hosts: welcome.hosts };
     this.#hostFormat = formatOfHost(welcome);
     this.#actor.connect(connection, welcome.state);
-    this.#noteFailures(welcome.state.failures);
+    this.#setFailures(welcome.state.failures);
     this.calls.connect(connection);
     const { isHost, hostPid } = this;
     this.events.emit({ kind: 'host-found', isHost, hostPid, at: this.#steady.nowMs() });
@@ -328,7 +328,7 @@ export class Peer<Store extends EmbeddedClient> {
     this.#connection = undefined;
     this.#actor.connect(undefined);
     this.calls.connect(undefined);
-    if (!this.#actor.isLocal) this.#noteFailures([]);
+    if (!this.#actor.isLocal) this.#setFailures([]);
     this.store.peerDown();
   }
 
@@ -349,7 +349,7 @@ export class Peer<Store extends EmbeddedClient> {
     if (this.#plan.isOperator) return;
     this.#healer = new Healer(hosted, this.#clock, (reason) => {
       this.#tellOf('host-stepped-down', reason);
-      this.#noteOfHost({ hasSteppedDown: true });
+      this.#recordHostFacts({ hasSteppedDown: true });
       this.#yield();
     });
   }
@@ -371,7 +371,7 @@ export class Peer<Store extends EmbeddedClient> {
   }
 
   /** Records facts about the latest host, to be passed to the next host in the hello. */
-  #noteOfHost(facts: Partial<HostRun>): void {
+  #recordHostFacts(facts: Partial<HostRun>): void {
     if (this.#hello.hosts) this.#hello = { ...this.#hello, hosts: amendHosts(this.hosts, facts) };
   }
 
@@ -399,8 +399,8 @@ export class Peer<Store extends EmbeddedClient> {
     if (notice.kind === 'hosts') this.#hello = { ...this.#hello, hosts: notice.hosts };
     if (notice.kind === 'event') this.#passOn(notice.event);
     if (notice.kind !== 'nodes') return;
-    this.#actor.noteNodes(notice);
-    this.#noteFailures(notice.failures);
+    this.#actor.updateNodes(notice);
+    this.#setFailures(notice.failures);
     this.#haveNodesChanged = true;
   }
 
@@ -412,7 +412,7 @@ export class Peer<Store extends EmbeddedClient> {
     void inMicrotask(() => this.events.emit(event));
   }
 
-  #noteFailures(failures: readonly NodeFailure[]): void {
+  #setFailures(failures: readonly NodeFailure[]): void {
     for (const nodeId of this.#actor.members.ids) this.#failures.clear(nodeId);
     for (const failure of failures) this.#failures.set(failure);
   }
@@ -426,7 +426,7 @@ export class Peer<Store extends EmbeddedClient> {
     const { code } = error;
     const message = lostHost + error.message;
     if (code === 'RAFT_TIMEOUT' || code === 'RAFT_NODE_DOWN') return;
-    this.#noteFailures(this.#actor.members.ids.map((nodeId) => ({ nodeId, code, message })));
+    this.#setFailures(this.#actor.members.ids.map((nodeId) => ({ nodeId, code, message })));
     this.store.peerDown();
   }
 

@@ -127,7 +127,7 @@ export class RoamingActor implements ClientActor {
     this.#connection = connection;
     if (this.#local === undefined) this.#begin({ hasNodes: state !== undefined });
     else if (connection !== undefined) this.#areHoldsDue = true;
-    if (state !== undefined) this.noteNodes(state);
+    if (state !== undefined) this.updateNodes(state);
   }
 
   /**
@@ -151,7 +151,7 @@ export class RoamingActor implements ClientActor {
     this.#copy({ members, configuration });
   }
 
-  noteNodes({ nodes, configuration }: NodesNotice): void {
+  updateNodes({ nodes, configuration }: NodesNotice): void {
     if (this.#local !== undefined) {
       this.followTable();
       return;

@@ -17,7 +17,7 @@
 import { numbersAsBytes, type ResponseWriter } from '../../protocol/answer.js';
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { numberAt } from '../../protocol/number.js';
-import { onceNotes } from '../../protocol/once-record.js';
+import { onceFlags } from '../../protocol/once-record.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
 import { type Contents, stateBytesMax } from '../contents.js';
 import type { Address } from '../memory/memory.js';
@@ -26,7 +26,13 @@ import type { State } from '../state.js';
 import type { Work } from '../work.js';
 import { changeKey, deleteSpan, isNew, isSpanUnchanged, problemWith } from './key-commands.js';
 import { type Head, headOf, lengthening, moveKeys } from './move-command.js';
-import { isUsed, keepRecord, notes, recordOfFailure, recordOfSuccess } from './once-command.js';
+import {
+  isUsed,
+  keepRecord,
+  recordOfFailure,
+  recordOfSuccess,
+  wantsDetail,
+} from './once-command.js';
 import { exceeds, leaseBytes, rejectAsFull } from './quota.js';
 import { addGrowth, admitCommit } from './reserve.js';
 
@@ -285,7 +291,7 @@ function evaluateOnce(contents: Contents, once: BatchReader, progress: Progress)
   if (progress.isLockLost) return;
   if (isUsed(contents, once)) progress.problem = outcome.repeated;
   else if (problem === undefined) evaluatePart(contents, once, progress);
-  else if (isFailedGuard(problem) && notes(once, onceNotes.failure)) {
+  else if (isFailedGuard(problem) && wantsDetail(once, onceFlags.failure)) {
     const record = recordOfFailure(contents, once, progress.failedKey);
     const wanted = contents.records.countedBytes + (record?.length ?? Number.POSITIVE_INFINITY);
     const fits = wanted <= Math.min(contents.bytesMax, stateBytesMax);
@@ -367,8 +373,8 @@ function change(
  * increment. Returns `undefined` if the record that the client sent is already complete.
  */
 function completed(once: BatchReader, { deleted, total }: Progress): Uint8Array | undefined {
-  if (notes(once, onceNotes.deleted)) return recordOfSuccess(once, deleted);
-  if (total === undefined || !notes(once, onceNotes.total)) return undefined;
+  if (wantsDetail(once, onceFlags.deleted)) return recordOfSuccess(once, deleted);
+  if (total === undefined || !wantsDetail(once, onceFlags.total)) return undefined;
   return recordOfSuccess(once, numberAt(total, 0, total.length) ?? 0);
 }
 

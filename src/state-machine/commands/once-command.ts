@@ -43,10 +43,10 @@ import { leaseFor } from './key-commands.js';
 const short = sourceOf(2 ** 11);
 
 /**
- * Returns whether the client requested this detail, one of the `onceNotes` flags, in the record.
+ * Returns whether the client requested this detail, one of the `onceFlags` flags, in the record.
  */
-export function notes(once: BatchReader, note: number): boolean {
-  return (once.argument(3) & note) !== 0;
+export function wantsDetail(once: BatchReader, detail: number): boolean {
+  return (once.argument(3) & detail) !== 0;
 }
 
 /** Returns whether the idempotency key is already used, which makes this commit a retry. */

@@ -21,7 +21,7 @@ export class OnceUsage {
    * Updates the figures after a change, given the record's size before and after it. A size is 0 if
    * the key is absent or has no TTL or lease.
    */
-  note(bytesBefore: number, bytesNow: number): void {
+  recordChange(bytesBefore: number, bytesNow: number): void {
     this.count += Number(bytesNow > 0) - Number(bytesBefore > 0);
     this.byteLength += bytesNow - bytesBefore;
   }

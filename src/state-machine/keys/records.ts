@@ -464,7 +464,7 @@ export class Records extends KeyView<Pages> {
     if (isRecordKey(memory, key)) {
       const bytesBefore = this.#leasedBytes(key, beforeOf(memory, version), leaseBefore);
       const bytesNow = this.#leasedBytes(key, version, leaseId);
-      this.once.note(bytesBefore, bytesNow);
+      this.once.recordChange(bytesBefore, bytesNow);
       if (isOfCommand(memory, key)) this.once.commandBytes += bytesNow - bytesBefore;
     }
     const hasLeft = leaseBefore !== 0 && leaseBefore !== leaseId;

@@ -16,17 +16,17 @@ import { BatchWriter } from '../../protocol/batch-writer.js';
 import type { ByteRange } from '../../protocol/bytes.js';
 import { BatchReader, type BatchStamp, batchHeaderBytes, op } from '../../protocol/command.js';
 
-type Note = readonly [index: number, clientId: number, firstSerial: number, applied: number];
+type Marker = readonly [index: number, clientId: number, firstSerial: number, applied: number];
 
 /**
  * The markers that one node knows of. They are not replicated: each node derives its own, so that
  * whichever node is the leader can log them.
  */
-export class DeferralNotes {
+export class DeferralMarkers {
   /** The markers that this node has created, but not yet applied from the log. */
-  readonly #unlogged = new Map<string, Note>();
+  readonly #unlogged = new Map<string, Marker>();
   /** The markers in `#unlogged` that have not been proposed yet. */
-  readonly #unproposed = new Map<string, Note>();
+  readonly #unproposed = new Map<string, Marker>();
   /** The number of applied commands for each marker that `readAhead` has found. */
   readonly #ahead = new Map<string, number>();
 
@@ -35,10 +35,10 @@ export class DeferralNotes {
   }
 
   add(index: number, { clientId, firstSerial }: BatchStamp, applied: number): void {
-    const note = [index, clientId, firstSerial, applied] as const;
-    if (this.#ahead.has(nameOf(note))) return;
-    this.#unlogged.set(nameOf(note), note);
-    this.#unproposed.set(nameOf(note), note);
+    const marker = [index, clientId, firstSerial, applied] as const;
+    if (this.#ahead.has(nameOf(marker))) return;
+    this.#unlogged.set(nameOf(marker), marker);
+    this.#unproposed.set(nameOf(marker), marker);
   }
 
   /** Returns a batch to propose for each pending marker, and considers them proposed. */
@@ -50,7 +50,7 @@ export class DeferralNotes {
 
   /** Makes all unlogged markers pending again, because a proposal may never reach the log. */
   putBack(): void {
-    for (const [name, note] of this.#unlogged) this.#unproposed.set(name, note);
+    for (const [name, marker] of this.#unlogged) this.#unproposed.set(name, marker);
   }
 
   /**
@@ -85,7 +85,7 @@ export class DeferralNotes {
  * Throws if a placeholder cannot apply the batch without a marker, because an operation that may
  * change keys follows a custom state machine's command. Leaves the reader before the first command.
  */
-export function assertNeedsNoNote(batch: BatchReader, index: number): void {
+export function assertNeedsNoMarker(batch: BatchReader, index: number): void {
   let hasResults = false;
   while (batch.nextCommand()) {
     if (batch.op === op.command) hasResults = true;
@@ -107,10 +107,10 @@ function nameIn(command: BatchReader): string {
   return nameOf([0, 1, 2].map((at) => command.argument(at)));
 }
 
-function batchOf(note: Note): ByteRange {
+function batchOf(marker: Marker): ByteRange {
   const bytes = Buffer.alloc(3 * batchHeaderBytes);
   const writer = new BatchWriter();
   writer.reset(bytes);
-  writer.add(op.deferral, '', undefined, note);
+  writer.add(op.deferral, '', undefined, marker);
   return { bytes, start: 0, end: writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 }) };
 }

@@ -67,7 +67,7 @@ function probesOf(records: Records, { keys, start, end, groupOf }: SampledRange)
     return probe;
   };
   const gaps: (readonly [Probe, Probe])[] = [];
-  const note = (low: Probe, high: Probe): void => {
+  const queueGap = (low: Probe, high: Probe): void => {
     const between = high.at - low.at - 1;
     if (between * Math.abs(high.bytes - low.bytes) > trustedShare * records.byteLength) {
       gaps.unshift([low, high]);
@@ -76,14 +76,14 @@ function probesOf(records: Records, { keys, start, end, groupOf }: SampledRange)
   let last: Probe | undefined;
   for (const at of spread(start, end)) {
     const probe = look(at);
-    if (last) note(last, probe);
+    if (last) queueGap(last, probe);
     last = probe;
   }
   for (let left = spreadKeys; left > 0 && gaps.length > 0; left -= 1) {
     const [low, high] = gaps.shift() as [Probe, Probe];
     const middle = look((low.at + high.at) >>> 1);
-    note(low, middle);
-    note(middle, high);
+    queueGap(low, middle);
+    queueGap(middle, high);
   }
   return probes;
 }

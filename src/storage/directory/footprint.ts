@@ -47,7 +47,7 @@ export class Footprint {
    * Call this once startup holds the directory locks. Until then, another process may have run a
    * cluster here. `lastIndex` is the last index of the log that this startup restored, or 0.
    */
-  noteLocked(lastIndex: number): void {
+  recordLocked(lastIndex: number): void {
     this.#identities = this.#directories.map(identityOf);
     this.#lastIndex = lastIndex;
     this.keepIfUsed();

@@ -103,14 +103,14 @@ export class FaultyFileSystem implements FileSystem {
     const length = this.#lengths.get(from);
     if (length === undefined) this.#lengths.delete(to);
     else this.#lengths.set(to, length);
-    this.#noteGone(from);
+    this.#recordRemoved(from);
   }
 
   remove(path: string, ifHeld?: IfHeld): void {
     this.#mayFail('unlink', path);
     this.#freeBytes += this.#bytesOf(path);
     this.#inner.remove(path, ifHeld);
-    this.#noteGone(path);
+    this.#recordRemoved(path);
   }
 
   list(directory: string): string[] {
@@ -142,7 +142,7 @@ export class FaultyFileSystem implements FileSystem {
   }
 
   /** Records that a file is gone, and remembers that until the inner file system has caught up. */
-  #noteGone(path: string): void {
+  #recordRemoved(path: string): void {
     this.#lengths.set(path, 0);
     for (const [known, length] of this.#lengths) {
       if (length === 0 && !this.#inner.exists(known)) this.#lengths.delete(known);

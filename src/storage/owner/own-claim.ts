@@ -31,11 +31,11 @@ export async function showClaim(place: Place): Promise<OwnClaim | undefined> {
   let claim = newClaim(place, { hasSocket: true });
   const held: Disposable[] = [];
   let socketId: string | undefined;
-  const noteSocket = (): void => {
+  const recordSocketId = (): void => {
     socketId = idOfSocket(place, claim);
   };
   try {
-    held.push(await listen(place, claim, noteSocket));
+    held.push(await listen(place, claim, recordSocketId));
   } catch (error) {
     // A competing process mistook the socket's temporary file for a dead process's, and removed it.
     if (codeOf(error) === 'ENOENT') return undefined;
@@ -61,7 +61,7 @@ export async function showClaim(place: Place): Promise<OwnClaim | undefined> {
     withdraw();
     throw error;
   }
-  noteSocket();
+  recordSocketId();
   const hasOtherSocket = (): boolean => (idOfSocket(place, claim) ?? socketId) !== socketId;
   return { claim, hasOtherSocket, [Symbol.dispose]: withdraw };
 }

@@ -8,7 +8,7 @@ function hostWith(states: Record<string, string>, cut: readonly string[] = []) {
   const nodes = Object.keys(states);
   const list = new MemberList({ nodes, isClient: () => false });
   const configuration = { voters: ['n2', 'n3', 'n6'], learners: [] };
-  list.noteConfiguration({ term: 1, index: 9, configuration });
+  list.recordConfiguration({ term: 1, index: 9, configuration });
   const status = () => ({
     nodes: nodes.map((id) => ({ id, state: states[id] })),
     isCut: (source: string) => cut.includes(source),

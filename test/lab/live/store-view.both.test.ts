@@ -263,7 +263,7 @@ test('the growth of a counter is that of the last minute, and begins anew after 
   ];
 
   const seen = samples.map(([seconds, total]) =>
-    growth.note('q', { atMs: 1_000 * seconds, total }),
+    growth.record('q', { atMs: 1_000 * seconds, total }),
   );
 
   t.deepEqual(

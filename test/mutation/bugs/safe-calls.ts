@@ -88,7 +88,7 @@ export const safeCalls: readonly Mutant[] = [
     id: 'once-forgets-failure',
     title: 'the repeat of a `cas` that has failed is judged again',
     seen: design,
-    edits: [commit('isFailedGuard(problem) && notes(once, onceNotes.failure)', 'false')],
+    edits: [commit('isFailedGuard(problem) && wantsDetail(once, onceFlags.failure)', 'false')],
   },
   {
     id: 'once-takes-other-write',

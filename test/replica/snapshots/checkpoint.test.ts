@@ -56,13 +56,13 @@ test('an export whose snapshot is overtaken fails, and the state is still saved'
   t.false(checkpoint.step(40), 'nobody wants a snapshot yet');
   checkpoint.queueExport(job);
   t.false(checkpoint.step(38), 'what is wanted was not applied yet');
-  checkpoint.note(limits.checkpointBytes, 1);
+  checkpoint.recordApplied(limits.checkpointBytes, 1);
   t.true(checkpoint.step(40));
   // A leader begins to send its own snapshot to this node.
   storage.beginSnapshot({ index: 41, term: 1 }).abandon();
   apply(machine, 41, { commands: [set('k1', 'later')] });
   storage.append([makeEntry(41, 1, 8)]);
-  checkpoint.note(limits.checkpointBytes, 1);
+  checkpoint.recordApplied(limits.checkpointBytes, 1);
   while (checkpoint.step(41));
 
   await t.throwsAsync(job.done, { code: 'RAFT_NODE_DOWN' });
@@ -97,10 +97,10 @@ test('an export job that comes while the state is saved gets the next snapshot, 
 
 test('a checkpoint that becomes due during an export is taken right after it', (t) => {
   const { storage, checkpoint } = exporting();
-  checkpoint.note(limits.checkpointBytes - 1, 1);
+  checkpoint.recordApplied(limits.checkpointBytes - 1, 1);
   t.true(checkpoint.step(1));
 
-  checkpoint.note(1, 1);
+  checkpoint.recordApplied(1, 1);
   while (checkpoint.step(1));
 
   t.is(storage.log.snapshotIndex, 1);
@@ -108,7 +108,7 @@ test('a checkpoint that becomes due during an export is taken right after it', (
 
 test('a node that closes during an export still saves its state', (t) => {
   const { storage, checkpoint } = exporting();
-  checkpoint.note(2 ** 20, 1);
+  checkpoint.recordApplied(2 ** 20, 1);
   t.true(checkpoint.step(1));
 
   while (checkpoint.closingShare !== undefined) checkpoint.stepBeforeClose(1);
@@ -129,7 +129,7 @@ test('an export fails when the node installs a snapshot, so that its reader begi
 
 test('an export continues when the concurrent checkpoint runs out of space', async (t) => {
   const { storage, checkpoint, job } = exporting(2 ** 16);
-  checkpoint.note(limits.checkpointBytes, 1);
+  checkpoint.recordApplied(limits.checkpointBytes, 1);
 
   while (checkpoint.step(1));
 
@@ -148,7 +148,7 @@ test('pitfall 19: a snapshot has the index of what was applied, whatever is comm
   const eager = { ...limits, checkpointBytes: 8 };
   const checkpoint = checkpointOf({ raft: ahead, storage, machine, limits: eager });
 
-  checkpoint.note(8, 1);
+  checkpoint.recordApplied(8, 1);
   while (checkpoint.step(30));
 
   t.is(storage.log.snapshotIndex, 30);
@@ -164,7 +164,7 @@ test('a small state is saved even if there is no space for its history', (t) => 
   const eager = { ...limits, checkpointBytes: 8 };
   const checkpoint = checkpointOf({ raft, storage, machine, limits: eager });
 
-  checkpoint.note(8, 1);
+  checkpoint.recordApplied(8, 1);
   while (checkpoint.step(100));
 
   t.is(storage.log.snapshotIndex, 100);
@@ -179,7 +179,7 @@ test('the frames of one loop iteration share the space that is left in the log',
 
   t.is(accepted(), 13, 'three entries are the reserve');
   t.is(accepted(), 0);
-  space.noteStored();
+  space.recordStored();
   t.is(accepted(), 13);
 });
 
@@ -192,9 +192,9 @@ test('a closing cluster waits for a snapshot only if the log is long relative to
   }
   const checkpoint = checkpointOf({ raft, storage, machine, limits });
 
-  checkpoint.note(2 ** 20, 1);
+  checkpoint.recordApplied(2 ** 20, 1);
   const afterShortLog = checkpoint.closingShare;
-  checkpoint.note(2 ** 20, 1);
+  checkpoint.recordApplied(2 ** 20, 1);
   const shares = [checkpoint.closingShare];
   for (checkpoint.stepBeforeClose(24); checkpoint.isSaving; checkpoint.stepBeforeClose(24)) {
     shares.push(checkpoint.closingShare);
@@ -245,7 +245,7 @@ test('a snapshot pauses for a slow reader, and goes on when it has read', (t) =>
 test('a reader that stands still holds no checkpoint back, and still gets it all', (t) => {
   const { storage, machine, checkpoint, parts, fetch } = streaming();
 
-  checkpoint.note(limits.checkpointBytes, 1);
+  checkpoint.recordApplied(limits.checkpointBytes, 1);
   while (checkpoint.step(80));
   fetch();
 
@@ -257,7 +257,7 @@ test('a reader that sets the pace holds the snapshot back, even if a checkpoint 
   const { storage, checkpoint, stream, fetch } = streaming();
   stream.setsPace = true;
 
-  checkpoint.note(limits.checkpointBytes, 1);
+  checkpoint.recordApplied(limits.checkpointBytes, 1);
   while (checkpoint.step(80));
 
   t.is(storage.log.snapshotIndex, 0);
@@ -270,7 +270,7 @@ test('writes that outrun a snapshot wait for it', (t) => {
   const pace = new Pace(10);
   const checkpoint = checkpointOf({ raft, storage, machine, limits }, pace);
   pace.tick({ ticks: 10, commitIndex: 80 }, false);
-  checkpoint.note(limits.checkpointBytes, 1);
+  checkpoint.recordApplied(limits.checkpointBytes, 1);
   t.false(checkpoint.step(80), 'the budget is spent');
   t.false(checkpoint.isBehind);
 
@@ -289,7 +289,7 @@ test('a small state is saved once the node has caught up, and again after a paus
   const checkpoint = checkpointOf({ ...parts, limits: { ...limits, boundsReplay: true } });
   const savedAfter = (index: number): number => {
     storage.append([makeEntry(index, 1, 8)]);
-    checkpoint.note(8, 20_000);
+    checkpoint.recordApplied(8, 20_000);
     while (checkpoint.step(index));
     return storage.log.snapshotIndex;
   };

@@ -17,7 +17,7 @@
 import assert from 'node:assert';
 import type { Value } from '../../../api/store.js';
 import { copyOf, type Packed } from '../format/payload.js';
-import type { Notes } from '../notes.js';
+import type { ReadLog } from '../notes.js';
 import type { CheckedCache } from '../options.js';
 import { pause } from '../pauses.js';
 import type { Claim, Found, Miss, Reader } from '../reader.js';
@@ -83,7 +83,7 @@ interface Waiter {
 type ClaimEnd = 'filled' | 'died' | 'no value' | 'running';
 
 export interface LoaderParts extends ClaimParts {
-  readonly notes: Notes;
+  readonly readLog: ReadLog;
   readonly reader: Reader;
   readonly options: CheckedCache;
   readonly onError: (error: unknown) => void;
@@ -257,9 +257,9 @@ export class Loader {
 
   /** Calls the user's `load` function and serializes its result. */
   async #call(request: Request): Promise<Loaded> {
-    const { notes, pack } = this.#parts;
+    const { readLog, pack } = this.#parts;
     const { key, load } = request;
-    notes.counts.loads += 1;
+    readLog.counts.loads += 1;
     const value = await load(key);
     const packed = value === undefined ? undefined : pack(value);
     return { request, value, packed };

@@ -112,13 +112,13 @@ export class Handover {
     return await Promise.all(reads);
   }
 
-  noteClaim(jobs: readonly StoredJob[]): void {
+  recordClaim(jobs: readonly StoredJob[]): void {
     const last = jobs.at(-1);
     if (last) this.#isLow = priorityIn(last.rank) < 0;
   }
 
   /** Records that one of this worker's jobs is no longer active. */
-  noteEnd({ id, rank }: StoredJob): void {
+  recordJobEnd({ id, rank }: StoredJob): void {
     const { successors } = this.#parts;
     if (groupIn(rank) !== undefined) this.#hasUpdates = true;
     if (successors.has(id)) this.#ids.add(id);

@@ -27,7 +27,7 @@ import { afterFailure, afterSnooze, backoffOf, moved, passed, reserve } from '..
 import { graceMs } from '../groups/grace.js';
 import { stateOf } from '../infos.js';
 import type { JobStore, StoredJob } from '../job-store.js';
-import { type Ending, noteEnd, noteStart } from '../observed.js';
+import { type Ending, recordAttemptEnd, recordAttemptStart } from '../observed.js';
 import { snoozeOption } from '../options.js';
 import { isPermanent } from '../permanent-error.js';
 import { type JobRecord, jobErrorOf, without } from '../records.js';
@@ -278,7 +278,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     const { jobStore, handler } = this.#parts;
     const { data } = this.stored.record;
     this.#startTimeout();
-    noteStart(jobStore, this.stored);
+    recordAttemptStart(jobStore, this.stored);
     let value: unknown;
     try {
       value = await handler(Object.assign(this.#job, { data: jobStore.records.unpack(data) }));
@@ -431,7 +431,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
 
   #stop(how: Ending, outcome?: Outcome): void {
     assert(!this.#isOver, 'an attempt ends once');
-    if (this.hasBegun) noteEnd(this.#parts.jobStore, this.stored, how, outcome);
+    if (this.hasBegun) recordAttemptEnd(this.#parts.jobStore, this.stored, how, outcome);
     this.#state = 'over';
     this.#cancelTimeout?.();
     this.#progress?.stop();

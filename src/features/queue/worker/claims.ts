@@ -107,7 +107,7 @@ export class Claims {
       this.#task.wake();
     });
     this.#endings = new Endings(jobStore, presence, {
-      onLeave: (job) => parts.handover.noteEnd(job),
+      onLeave: (job) => parts.handover.recordJobEnd(job),
       onSpace: () => this.wake(),
     });
     this.#throttle = new Throttle({
@@ -372,7 +372,7 @@ export class Claims {
    */
   async #take(jobs: readonly StoredJob[], isUncounted: boolean): Promise<number> {
     const { listeners, closing } = this.#parts;
-    this.#parts.handover.noteClaim(jobs);
+    this.#parts.handover.recordClaim(jobs);
     const hasCapacity = !isUncounted || jobs.length === 0 || (await this.#limiter.mayBegin());
     const isPassed = jobs.some(isOffered) ? await this.#parts.handover.passedAmong(jobs) : [];
     if (listeners.reacting) await listeners.reacting;
@@ -387,20 +387,20 @@ export class Claims {
       this.#slots.take(attempt);
       this.#isolation.enter(attempt);
     }
-    this.#throttle.noteStarts(count);
+    this.#throttle.recordStarts(count);
     return count;
   }
 
   #ended(attempt: Attempt, outcome: Outcome | undefined): void {
     this.#isolation.leave(attempt);
     if (outcome) this.#endings.pending.push(outcome);
-    else this.#parts.handover.noteEnd(attempt.stored);
+    else this.#parts.handover.recordJobEnd(attempt.stored);
     // When workers compete for `activeMax`, claim immediately, so that the commit that frees
     // capacity also uses it.
     if (this.#limiter.isScarce) this.#claimInMs = 0;
     const isRemoved =
       (outcome?.isCompleted || attempt.hasFinished) && !attempt.stored.record.keepMs;
-    if (isRemoved && this.#throttle.noteFreedSpace()) this.#claimInMs = 0;
+    if (isRemoved && this.#throttle.recordFreedSpace()) this.#claimInMs = 0;
     this.#slots.free(attempt);
   }
 }

@@ -39,7 +39,7 @@ export class Retries {
   #isStoreFull = false;
 
   /** Records a failure, and returns whether to report it. */
-  noteFailure(error: unknown): boolean {
+  recordFailure(error: unknown): boolean {
     const wasStoreFull = this.#isStoreFull;
     this.#isStoreFull = isStoreFull(error);
     return !(wasStoreFull && this.#isStoreFull);
@@ -130,7 +130,7 @@ export class Task {
         await this.#step();
         this.#retries.reset();
       } catch (error) {
-        if (this.#retries.noteFailure(error) && !signal.aborted) report(error);
+        if (this.#retries.recordFailure(error) && !signal.aborted) report(error);
         this.#isWanted = true;
         await this.#retries.pause(signal);
       }
@@ -150,7 +150,7 @@ export async function persist(
       await step();
       return;
     } catch (error) {
-      if (retries.noteFailure(error) && !signal.aborted) report(error);
+      if (retries.recordFailure(error) && !signal.aborted) report(error);
       await retries.pause(signal);
     }
   } while (!signal.aborted);

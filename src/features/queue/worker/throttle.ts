@@ -53,12 +53,12 @@ export class Throttle {
     return this.#starts;
   }
 
-  noteStarts(count: number): void {
+  recordStarts(count: number): void {
     this.#starts = Math.max(0, this.#starts - count);
   }
 
   /** Records a job that has freed its space. Returns whether that lets more jobs start. */
-  noteFreedSpace(): boolean {
+  recordFreedSpace(): boolean {
     if (this.#starts === Infinity) return false;
     this.#starts = Math.min(this.#starts + 2, Math.max(stuckJobs, this.#options.concurrency));
     return true;

@@ -117,7 +117,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
         retries.reset();
         if (!signal.aborted) await this.#serve(presence, endTurn);
       } catch (error) {
-        if (retries.noteFailure(error) && !signal.aborted) this.#storeFailed(error);
+        if (retries.recordFailure(error) && !signal.aborted) this.#storeFailed(error);
       }
       endTurn?.();
       if (this.#presence) await briefly(this.#presence.close());

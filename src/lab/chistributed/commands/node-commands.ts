@@ -17,7 +17,7 @@ export async function start(run: Run, options: ParsedOptions): Promise<void> {
     return;
   }
   const up = bringUp(run, node);
-  if (options.flags.has('no-wait')) void noteIfLate(run, node, up);
+  if (options.flags.has('no-wait')) void markFailedIfLate(run, node, up);
   else await awaitUp(run, node, up);
 }
 
@@ -103,7 +103,7 @@ function bringUp(run: Run, node: ChiNode): Promise<void> {
 
 /** Waits for a node to start. If it dies during startup, the run stops. */
 async function awaitUp(run: Run, node: ChiNode, up: Promise<void>): Promise<void> {
-  await noteIfLate(run, node, up);
+  await markFailedIfLate(run, node, up);
   const { printer } = run;
   if (node.state === 'failed') printer.line(`Node ${node.id} is running but in a failed state`);
   if (node.state !== 'crashed') return;
@@ -111,7 +111,7 @@ async function awaitUp(run: Run, node: ChiNode, up: Promise<void>): Promise<void
   run.ended = 'node-crashed';
 }
 
-async function noteIfLate(run: Run, node: ChiNode, up: Promise<void>): Promise<void> {
+async function markFailedIfLate(run: Run, node: ChiNode, up: Promise<void>): Promise<void> {
   const { signal, startLimitMs } = run.options;
   if ((await run.pause(startLimitMs, up)) || signal.aborted) return;
   node.state = 'failed';

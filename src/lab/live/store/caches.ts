@@ -32,7 +32,7 @@ export class CacheBrowser {
     const cache = await cacheOverviewOf(store, name);
     const atMs = systemClock.nowMs();
     const recently = (counter: 'hits' | 'misses'): number =>
-      this.#growth.note(`${counter} ${name}`, { atMs, total: cache[counter] }).by;
+      this.#growth.record(`${counter} ${name}`, { atMs, total: cache[counter] }).by;
     return { ...cache, recent: { hits: recently('hits'), misses: recently('misses') } };
   }
 }

@@ -21,7 +21,7 @@ export class Growth {
    * Records a sample. Returns the increase (`by`) and elapsed time (`withinMs`) since the newest
    * sample that is at least a minute old, or since the oldest sample if none is.
    */
-  note(name: string, now: Sample): { readonly by: number; readonly withinMs: number } {
+  record(name: string, now: Sample): { readonly by: number; readonly withinMs: number } {
     for (const [other, samples] of this.#samples) {
       if ((samples.at(-1)?.atMs ?? 0) < now.atMs - keptMs) this.#samples.delete(other);
     }

@@ -35,7 +35,7 @@ export async function queuesOf(
   const rows = names.slice(0, queuesMax).map(async (name): Promise<QueueRow> => {
     const queue = await queueOverviewOf(store, name);
     const sample = { atMs: systemClock.nowMs(), total: queue.completedTotal };
-    return { ...queue, recentlyCompleted: growth.note(name, sample) };
+    return { ...queue, recentlyCompleted: growth.record(name, sample) };
   });
   return { rows: await Promise.all(rows), next: names[queuesMax] };
 }

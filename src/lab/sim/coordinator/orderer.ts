@@ -144,10 +144,10 @@ export class Orderer {
     this.#abort = new AbortController();
     this.#isCalling = true;
     this.#lastError = undefined;
-    world.note(`order: ${JSON.stringify(order)}`);
+    world.traceEvent(`order: ${JSON.stringify(order)}`);
     world.stir();
     const end = (outcome: string): void => {
-      world.note(`order ends: ${outcome} ${this.#lastError ?? ''}`);
+      world.traceEvent(`order ends: ${outcome} ${this.#lastError ?? ''}`);
       world.reach(`order ${outcome}`);
       this.#process.look();
       this.#isCalling = false;
@@ -203,7 +203,7 @@ export class Orderer {
     const world = this.#world;
     const { run, membershipRecords } = this.#process;
     if (this.#isHealed || run === undefined) return;
-    world.note(`fault at a step, for ${forMs} ms: ${JSON.stringify(fault)}`);
+    world.traceEvent(`fault at a step, for ${forMs} ms: ${JSON.stringify(fault)}`);
     world.reach(`fault at a step: ${fault.kind}`);
     if (fault.kind === 'abort') {
       world.stir();

@@ -57,7 +57,7 @@ export class SimulatedHost implements ChangeHost {
     this.line = new NodeLine(world, thread);
     this.#world = world;
     this.#held = held;
-    world.onMembership = (reported) => thread.setTimer(0, () => this.noteConfiguration(reported));
+    world.onMembership = (reported) => thread.setTimer(0, () => this.recordConfiguration(reported));
   }
 
   status(): HostStatus {
@@ -82,8 +82,8 @@ export class SimulatedHost implements ChangeHost {
   readonly call: ChangeHost['call'] = (id, call, limit) =>
     this.line.call(id, call as unknown as Call, limit) as never;
 
-  noteConfiguration(reported: ReportedMembership): void {
-    this.list.noteConfiguration(reported);
+  recordConfiguration(reported: ReportedMembership): void {
+    this.list.recordConfiguration(reported);
   }
 
   create(id: string): Promise<void> {
@@ -109,7 +109,8 @@ export class SimulatedHost implements ChangeHost {
     await this.clock.step();
   }
 
-  readonly emit: ChangeHost['emit'] = (kind, nodeId) => this.#world.note(`${kind}: ${nodeId}`);
+  readonly emit: ChangeHost['emit'] = (kind, nodeId) =>
+    this.#world.traceEvent(`${kind}: ${nodeId}`);
 
   #stateOf({ id, isUp, isPaused }: SimNode): NodeState {
     if (isUp && !isPaused) return 'running';

@@ -110,13 +110,13 @@ export class Program {
     try {
       const result = await call;
       ended.ok += 1;
-      this.world.note(`${this.plan.kind}: ${what}: ok`);
+      this.world.traceEvent(`${this.plan.kind}: ${what}: ok`);
       return result;
     } catch (error) {
       if (!isRaftError(error) || /^RAFT_(?:BROKEN|INVALID)/.test(error.code)) throw error;
       ended[isRejected(error) ? 'fail' : 'info'] += 1;
       this.world.callFailed(error.code, begunMs);
-      this.world.note(`${this.plan.kind}: ${what}: ${error.code}`);
+      this.world.traceEvent(`${this.plan.kind}: ${what}: ${error.code}`);
       return error;
     }
   }

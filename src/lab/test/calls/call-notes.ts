@@ -1,7 +1,7 @@
 /**
  * Tracks each call that the application makes to one store in `simulate`, from start to completion,
  * and applies the faults that target individual calls. `noted-store.ts` intercepts the calls and
- * passes them to `CallNotes.follow`, which:
+ * passes them to `CallTracker.follow`, which:
  *
  * - records the call, for error messages, the replay page and deadlock detection;
  * - delays it (`slow-call`) or fails it as a broken etcd connection would (`connection-loss`), if
@@ -38,7 +38,7 @@ import type { CallSite } from './call-site.js';
 import { argumentOf } from './call-table.js';
 import { copyArguments } from './held-calls.js';
 import { type ConnectionLoss, connectionError } from './lost-connection.js';
-import { notingRepeat } from './repeats.js';
+import { withDuplicateCallback } from './repeats.js';
 
 /** Passes a call to the real client. */
 export type Send = (args: readonly unknown[]) => Promise<unknown>;
@@ -68,7 +68,7 @@ const neverHeld = [
   ...['release', 'close', 'submit', 'query'],
 ];
 
-export class CallNotes {
+export class CallTracker {
   readonly #bed: TestBed;
   readonly #thread: SimThread;
   readonly #settings: StoreSettings;
@@ -93,17 +93,18 @@ export class CallNotes {
     const client = thread.id;
     const call: BegunCall = { method, args, steps, feature, client, site, begunAt, untilMs };
     if (this.#isSpinning(call)) return new Promise(() => {});
-    if (untilMs > 0) bed.limits.noteTimeout(timeoutMs as number);
+    if (untilMs > 0) bed.limits.recordTimeout(timeoutMs as number);
     if (once !== undefined) bed.limits.hasOnce = true;
     const end = this.#begin(call);
-    const noteRepeat = (): void => {
+    const markDuplicate = (): void => {
       call.isRepeat = true;
     };
-    const noting: Send = (given) => send(notingRepeat({ method, args: given }, noteRepeat));
-    return this.#send(call, once === undefined ? send : noting).then(
+    const sendDetectingDuplicate: Send = (given) =>
+      send(withDuplicateCallback({ method, args: given }, markDuplicate));
+    return this.#send(call, once === undefined ? send : sendDetectingDuplicate).then(
       (value) => {
-        if (call.method === 'lock' || call.method === 'lease') this.#noteHolding(value as Lease);
-        else if (hasClaimed(made, value)) this.#noteClaim(made);
+        if (call.method === 'lock' || call.method === 'lease') this.#recordHolding(value as Lease);
+        else if (hasClaimed(made, value)) this.#recordClaim(made);
         end('ok', () => resultText(call, value));
         return value;
       },
@@ -237,7 +238,7 @@ export class CallNotes {
    * Records an acquired lock or lease, and reports it as a point at which a fault may begin,
    * because the holder may make no further calls.
    */
-  #noteHolding({ signal }: Pick<Lease, 'signal'>): void {
+  #recordHolding({ signal }: Pick<Lease, 'signal'>): void {
     const thread = this.#thread;
     if (signal.aborted) return;
     thread.holdings += 1;
@@ -247,7 +248,7 @@ export class CallNotes {
     this.#bed.faults.moment(thread, 'holds');
   }
 
-  #noteClaim(call: Call): void {
+  #recordClaim(call: Call): void {
     const { ifAbsent, ifRevision } = optionsOf(call);
     this.#thread.hasClaimed = true;
     if (call.method !== 'set' || ifAbsent || ifRevision !== undefined)

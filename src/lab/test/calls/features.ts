@@ -71,7 +71,7 @@ export class Features {
       call,
       methods: (object, label, names) => this.#followMethods(object, label, names, feature, thread),
       hide: (run) => this.#within({ feature }, run),
-      event: (words, values, how) => this.#note(thread, () => eventText(words, values), how),
+      event: (words, values, how) => this.#recordEvent(thread, () => eventText(words, values), how),
       warn: (words, values) => {
         const warning = { text: eventText(words, values) };
         this.#warnings.add(warning);
@@ -186,7 +186,7 @@ export class Features {
     );
   }
 
-  #note(thread: SimThread, text: () => string, outcome: 'ok' | 'fail'): void {
+  #recordEvent(thread: SimThread, text: () => string, outcome: 'ok' | 'fail'): void {
     const { isTraced, calls } = this.#bed;
     if (!isTraced) return;
     const at = thread.nowMs();

@@ -4,7 +4,7 @@
  * atomic writes, iterators, locks, leases and state machine clients.
  *
  * Each wrapper describes the call as a `Call` (`call.ts`), finds the line that made it
- * (`call-site.ts`), and passes it to `CallNotes`. That lets the simulation inject faults into the
+ * (`call-site.ts`), and passes it to `CallTracker`. That lets the simulation inject faults into the
  * call, show it on the replay page, and report what a stuck application is waiting for. The
  * wrappers also record TTLs, so that faults can outlast them.
  *
@@ -19,7 +19,7 @@ import { EmbeddedClient } from '../../../client/embedded-client.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread, StoreSettings } from '../thread.js';
 import type { Call, Step } from './call.js';
-import { CallNotes } from './call-notes.js';
+import { CallTracker } from './call-notes.js';
 import { callSiteOf } from './call-site.js';
 import { positionOf, rowOf, valuesOf } from './call-table.js';
 
@@ -51,19 +51,19 @@ const stepCalls = ['check', 'move', ...methodsWhere(({ on }) => on === 'keys')];
  * Creates a separate, instrumented handle to the thread's client with these settings. Closing it
  * leaves the thread's other handles open.
  */
-export function notedStore(
+export function trackedStore(
   bed: TestBed,
   thread: SimThread,
   settings: StoreSettings = thread.settings,
 ): Client {
-  return new NotedStore(bed, thread, settings).store;
+  return new TrackedStore(bed, thread, settings).store;
 }
 
-class NotedStore {
+class TrackedStore {
   readonly store: EmbeddedClient;
   readonly #bed: TestBed;
   readonly #thread: SimThread;
-  readonly #notes: CallNotes;
+  readonly #tracker: CallTracker;
   /**
    * Whether a store method is running. Any methods that it calls are internal, and are not tracked
    * as application calls.
@@ -76,7 +76,7 @@ class NotedStore {
     this.store = store;
     this.#bed = bed;
     this.#thread = thread;
-    this.#notes = new CallNotes(bed, thread, settings);
+    this.#tracker = new CallTracker(bed, thread, settings);
     for (const name of storeCalls) this.#wrap(methods, name, (args) => ({ method: name, args }));
     for (const [method, inner] of objectCalls) {
       this.#wrapResult(methods, method, (made, first) => {
@@ -89,7 +89,7 @@ class NotedStore {
     }
     this.#wrapResult(methods, 'atomic', (write) => {
       const steps: Step[] = [];
-      this.#noteSteps(write, steps);
+      this.#recordSteps(write, steps);
       this.#wrap(write, 'commit', (args) => ({ method: 'commit', args, steps: [...steps] }));
     });
     this.#wrap(methods, 'transaction', (args) => this.#transaction(args));
@@ -102,7 +102,7 @@ class NotedStore {
     replace(methods, 'peek', (peek) => (key) => {
       bed.assertRunning();
       if (store.isClosed) return peek(key);
-      this.#notes.countPeek();
+      this.#tracker.countPeek();
       if (thread.isSilent) throw tryGet('a fault has cut this client off from the nodes');
       return bed.operator.store.peek(key as string);
     });
@@ -125,7 +125,7 @@ class NotedStore {
         if (this.#isInside) return original(...given);
         const made = this.#bed.features.mark(callOf(given));
         const call = hasOwnArguments ? made : this.#withTtl(made);
-        return this.#notes.follow(call, callSiteOf(entry), (args) => {
+        return this.#tracker.follow(call, callSiteOf(entry), (args) => {
           const result = this.#as({ isInside: true }, () =>
             original(...(hasOwnArguments ? given : args)),
           );
@@ -169,7 +169,7 @@ class NotedStore {
       // those for `once`, are not recorded.
       const tx: Methods = {};
       for (const name of [...stepCalls, 'info']) if (own[name]) tx[name] = own[name].bind(own);
-      this.#noteSteps(tx, steps);
+      this.#recordSteps(tx, steps);
       return this.#as({ isInside: false }, () => code(tx));
     };
     return { method, args: [run, ...others], steps };
@@ -179,7 +179,7 @@ class NotedStore {
    * Wraps the methods of an atomic write or a transaction, so that each call is appended to
    * `steps`.
    */
-  #noteSteps(object: Methods, steps: Step[]): void {
+  #recordSteps(object: Methods, steps: Step[]): void {
     for (const method of stepCalls) {
       replace(object, method, (original) => (...args) => {
         if (this.#isInside) return original(...args);
@@ -211,7 +211,7 @@ class NotedStore {
     const options = Object(args[at]) as { readonly ttlMs?: unknown };
     const stated = ttlAt < 0 ? options.ttlMs : args[ttlAt];
     const isOfKey = rowOf(method).on === 'keys';
-    const hasDeadline = valuesOf(call).filter((value) => limits.noteDeadlines(value)).length > 0;
+    const hasDeadline = valuesOf(call).filter((value) => limits.recordDeadlines(value)).length > 0;
     const isClaim = hasDeadline || (isOfKey && stated !== undefined);
     if (isClaim) this.#thread.hasWrittenTtl = true;
     if (stated === undefined) return { ...call, isClaim };

@@ -15,7 +15,10 @@ const onceNames = ['key', 'ttlMs', 'fingerprint', 'onRepeat'];
  * Returns the call's arguments with an `onRepeat` that calls `note` and then the application's own
  * callback. Invalid options are returned unchanged.
  */
-export function notingRepeat({ method, args }: Step, note: () => void): readonly unknown[] {
+export function withDuplicateCallback(
+  { method, args }: Step,
+  note: () => void,
+): readonly unknown[] {
   const at = positionOf(method, 'options');
   const options = args[at];
   if (!isRecord(options, writeOptionNames)) return args;

@@ -53,10 +53,10 @@ export class ProgramLimits {
 
   constructor(sources: LimitSources) {
     this.#sources = sources;
-    this.noteTimeout(sources.requestTimeoutMs);
+    this.recordTimeout(sources.requestTimeoutMs);
   }
 
-  noteTimeout(timeoutMs: number): void {
+  recordTimeout(timeoutMs: number): void {
     if (timeoutMs <= busyMsMax) this.#timeoutMs = Math.max(this.#timeoutMs, timeoutMs);
     else this.#patienceMs = Math.min(this.#patienceMs, timeoutMs);
   }
@@ -73,7 +73,7 @@ export class ProgramLimits {
     const { unitMs, minMs } = etcdTtl;
     const rounded = Math.max(minMs, Math.ceil(stated / unitMs) * unitMs);
     const ttlMs = this.lateness === undefined ? stated : rounded * (isOfKey ? this.lateness : 1);
-    this.#note(ttlMs);
+    this.#recordTtl(ttlMs);
     return ttlMs;
   }
 
@@ -86,7 +86,7 @@ export class ProgramLimits {
    * Records the deadlines in a written value, and returns whether there are any. An application may
    * implement its own TTL, as in `{ until: Date.now() + 30_000 }`.
    */
-  noteDeadlines(value: unknown): boolean {
+  recordDeadlines(value: unknown): boolean {
     const isRecord = typeof value === 'object' && value?.constructor === Object;
     const fields = isRecord ? Object.keys(value).slice(0, fieldsMax) : [];
     const wallClockMs = this.#sources.wallClockMs();
@@ -97,7 +97,7 @@ export class ProgramLimits {
         typeof one === 'number' || one instanceof Date ? Number(one) - wallClockMs : 0,
       )
       .filter((leftMs) => leftMs > etcdTtl.unitMs && leftMs <= yearMs);
-    for (const leftMs of deadlines) this.#note(leftMs);
+    for (const leftMs of deadlines) this.#recordTtl(leftMs);
     return deadlines.length > 0;
   }
 
@@ -130,7 +130,7 @@ export class ProgramLimits {
     return pauseMs;
   }
 
-  #note(ttlMs: number): void {
+  #recordTtl(ttlMs: number): void {
     const magnitude = Math.floor(Math.log2(ttlMs));
     this.#ttls.set(magnitude, Math.max(ttlMs, this.#ttls.get(magnitude) ?? 0));
   }
@@ -140,7 +140,7 @@ export class ProgramLimits {
    * which may use the default TTL.
    */
   #upTo(limitMs: number): number[] {
-    for (const { ttlMs } of this.#sources.leases()) this.#note(ttlMs);
+    for (const { ttlMs } of this.#sources.leases()) this.#recordTtl(ttlMs);
     return [...this.#ttls.values()].filter((ms) => ms <= limitMs).sort((a, b) => a - b);
   }
 }

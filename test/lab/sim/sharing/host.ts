@@ -84,7 +84,7 @@ export class SimulatedHost implements Hosted {
       hasPeers: folder.signs.length > 0,
       drained: ({ row, booted }) => {
         if (booted)
-          timelines[row.slot]?.noteTurn(world.time.nowMs(), booted.machine, world.host.run);
+          timelines[row.slot]?.recordTurn(world.time.nowMs(), booted.machine, world.host.run);
       },
     };
     world.wiring.space.setIncarnation(gatewayActor, parts.nextIncarnation());

@@ -140,7 +140,7 @@ export class SharingMachine {
       const text = `process ${process.pid} opens beside ${this.host?.parts.process.pid}`;
       world.report('one host at a time', text);
     }
-    world.note(`process ${process.pid} is the host`);
+    world.traceEvent(`process ${process.pid} is the host`);
     world.reach(this.host === undefined ? 'first host' : 'takeover');
     const host = new SimulatedHost({
       ...{ world, kernel, process, folder, unlock },

@@ -104,7 +104,7 @@ class SharingSimulation implements FaultStage {
   #start(role: Role): Application {
     const application = new Application(this, role);
     this.applications.push(application);
-    this.#world.note(`process ${application.process.pid} starts as a ${role}`);
+    this.#world.traceEvent(`process ${application.process.pid} starts as a ${role}`);
     return application;
   }
 
@@ -128,7 +128,7 @@ class SharingSimulation implements FaultStage {
         const host = this.#active.find(({ process }) => machine.hostIn(process));
         const victim = (prng.chance(0.7) && host) || prng.pick([undefined, ...this.#active]);
         if (victim === undefined) return;
-        this.#world.note(`fault: ${name}, process ${victim.process.pid}`);
+        this.#world.traceEvent(`fault: ${name}, process ${victim.process.pid}`);
         this.#world.reach(`fault: ${name}`);
         fault(this, victim);
       });

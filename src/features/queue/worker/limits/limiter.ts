@@ -39,7 +39,7 @@ import {
   StartLog,
   slackMsOf,
   sumOf,
-  withoutNoted,
+  withoutEntry,
 } from './start-log.js';
 
 /** What the limits allow for one claim. */
@@ -66,7 +66,7 @@ export interface Allowance {
 export interface Booking {
   readonly isPrepaid: boolean;
   readonly guard?: Check;
-  readonly noted?: Start;
+  readonly logged?: Start;
 }
 
 interface Callbacks {
@@ -206,11 +206,11 @@ export class Limiter {
     if (!rate && !(this.isScarce && isAdding)) return { isPrepaid };
     assert(reading !== undefined, 'a guarded claim has read its key');
     const { key, revision, starts } = reading;
-    const noted = rate && ([nowMs() + slackMsOf(rate), count] as const);
-    this.#log.set(write, reading, noted ? [...starts, noted] : starts, {
+    const logged = rate && ([nowMs() + slackMsOf(rate), count] as const);
+    this.#log.set(write, reading, logged ? [...starts, logged] : starts, {
       hasCopy: this.#rate !== undefined,
     });
-    return { isPrepaid, guard: { key, revision }, ...(noted && { noted }) };
+    return { isPrepaid, guard: { key, revision }, ...(logged && { logged }) };
   }
 
   /**
@@ -238,15 +238,15 @@ export class Limiter {
    * its timestamp allowed for, the time is moved forward, or the next window would allow too many
    * starts. If fewer jobs started than were booked, the rest are refunded.
    */
-  async correct({ isPrepaid, noted }: Booking, count: number): Promise<void> {
+  async correct({ isPrepaid, logged }: Booking, count: number): Promise<void> {
     const rate = this.#rate;
     if (isPrepaid) this.#prepaid.use(count);
-    if (!noted || !rate) return;
-    const atMs = Math.max(noted[0], nowMs());
-    if (atMs === noted[0] && count === noted[1]) return;
+    if (!logged || !rate) return;
+    const atMs = Math.max(logged[0], nowMs());
+    if (atMs === logged[0] && count === logged[1]) return;
     await this.#log.update(rate, (starts) => ({
-      starts: [...withoutNoted(starts, noted, rate), [atMs, count]],
-      isRefund: count < noted[1],
+      starts: [...withoutEntry(starts, logged, rate), [atMs, count]],
+      isRefund: count < logged[1],
     }));
   }
 

@@ -19,18 +19,18 @@ import {
   type StartLog,
   slackMsOf,
   sumOf,
-  withoutNoted,
+  withoutEntry,
 } from './start-log.js';
 
 /**
  * A reservation of starts. Invariant: no window contains more `used` starts than the count in
- * `noted`, the grant's entry in the log.
+ * `logged`, the grant's entry in the log.
  */
 interface Grant {
   /** An `ended` grant allows no more starts, and has to be settled. */
   state: 'open' | 'ended';
   rate: Rate;
-  readonly noted: Start;
+  readonly logged: Start;
   /** The number of starts made, by timestamp. */
   readonly used: Map<number, number>;
   readonly cancel: Cancel;
@@ -72,7 +72,7 @@ export class Prepaid {
   get left(): number {
     if (this.#grant?.state !== 'open') return 0;
     const {
-      noted: [untilMs, count],
+      logged: [untilMs, count],
       used,
       rate,
     } = this.#grant;
@@ -117,20 +117,20 @@ export class Prepaid {
     const old = this.#drop();
     const used = [...(old?.used ?? [])];
     const demand = wanted && Math.max(wanted, sumOf(used));
-    let noted: Start = [0, 0];
+    let logged: Start = [0, 0];
     const change = (before: readonly Start[]) => {
-      const starts = old ? [...withoutNoted(before, old.noted, rate), ...used] : before;
+      const starts = old ? [...withoutEntry(before, old.logged, rate), ...used] : before;
       const recent = starts.filter(([time]) => time + rate.windowMs > nowMs());
-      noted = [nowMs() + aheadMs, this.countFor(recent, rate, demand)];
-      return old || noted[1] > 0 ? { starts: [...recent, noted], isRefund: !!old } : undefined;
+      logged = [nowMs() + aheadMs, this.countFor(recent, rate, demand)];
+      return old || logged[1] > 0 ? { starts: [...recent, logged], isRefund: !!old } : undefined;
     };
     await this.#log.update(rate, change, known);
-    if (noted[1] === 0) return;
+    if (logged[1] === 0) return;
     const cancel = afterInBackground(aheadMs, () => {
       grant.state = 'ended';
       this.#onEnd();
     });
-    const grant: Grant = { state: 'open', rate, noted, used: new Map(), cancel };
+    const grant: Grant = { state: 'open', rate, logged, used: new Map(), cancel };
     this.#grant = grant;
   }
 

@@ -158,8 +158,8 @@ export class StartLog {
     return starts.filter(([time]) => this.#timeOf(time) + windowMs > atMs && time <= lastMs);
   }
 
-  #timeOf(noted: number): number {
-    return this.#latest.get(noted) ?? noted;
+  #timeOf(logged: number): number {
+    return this.#latest.get(logged) ?? logged;
   }
 }
 
@@ -171,7 +171,7 @@ export function sumOf(starts: readonly Start[]): number {
  * Subtracts an entry that a worker added earlier, unless it has left the window. A merge may have
  * moved its count to a later entry.
  */
-export function withoutNoted(starts: readonly Start[], [atMs, count]: Start, rate: Rate): Start[] {
+export function withoutEntry(starts: readonly Start[], [atMs, count]: Start, rate: Rate): Start[] {
   let left = atMs + rate.windowMs > nowMs() ? count : 0;
   return starts.map(([time, own]) => {
     const taken = time >= atMs ? Math.min(own, left) : 0;
