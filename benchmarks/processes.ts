@@ -173,7 +173,7 @@ function rowsOf(
 /** Starts a participant process and opens a store in it. */
 async function opened(group: ParticipantGroup, input: OpenInput): Promise<ParticipantProcess> {
   const one = await group.start();
-  await one.ask('open', { ...input, key: 'key0' });
+  await one.call('open', { ...input, key: 'key0' });
   return one;
 }
 
@@ -195,14 +195,14 @@ async function serve(run: Run): Promise<Record<'served' | 'safe', ProcessRow[]>>
   const host = await opened(group, shared);
   const joiner = await opened(group, shared);
   const redis = server && (await group.start());
-  await redis?.ask('connectRedis', { path, enableAutoPipelining: false });
+  await redis?.call('connectRedis', { path, enableAutoPipelining: false });
   const kinds = ['set', 'increment', 'get'] as const;
   run.tell(0, 'warming up');
   for (const one of [joiner, redis])
-    await one?.ask('serve', { kind: 'set', outstanding: serverKeys }, 0);
+    await one?.call('serve', { kind: 'set', outstanding: serverKeys }, 0);
   for (const kind of kinds) {
-    await joiner.ask('serve', { kind, outstanding: 4 }, (kind === 'get' ? 500 : 2_000) * seconds);
-    await redis?.ask('serve', { kind, outstanding: 4 }, 300 * seconds);
+    await joiner.call('serve', { kind, outstanding: 4 }, (kind === 'get' ? 500 : 2_000) * seconds);
+    await redis?.call('serve', { kind, outstanding: 4 }, 300 * seconds);
   }
   const rows: ProcessRow[] = [];
   for (const load of kinds.flatMap((kind) =>
@@ -211,7 +211,7 @@ async function serve(run: Run): Promise<Record<'served' | 'safe', ProcessRow[]>>
     const what = `${load.kind}s a second, ${count(load.outstanding)} in flight`;
     run.tell(0, what);
     const speeds = await medians({ joiner, redis }, Math.ceil(5 * seconds), (one) =>
-      one.ask('serve', load, sliceMs.server),
+      one.call('serve', load, sliceMs.server),
     );
     const own = { what, unit: 'perSecond', figure: speeds.joiner, load } as const;
     rows.push(...rowsOf(own, { redis: speeds.redis }));
@@ -233,14 +233,14 @@ async function transactions(pair: Pair, socket: string, run: Run): Promise<Proce
   const [{ joiner, redis }, { keys, outstanding }] = [pair, counterLoad];
   const what = `transactions a second, ${outstanding} in flight`;
   run.tell(0, what);
-  await joiner.ask('useCounters', { keys });
-  await redis?.ask('useCounters', { keys, other: { kind: 'redis', socket } });
-  await joiner.ask('transactions', counterLoad, 1_500 * run.seconds);
-  await redis?.ask('transactions', counterLoad, 500 * run.seconds);
+  await joiner.call('useCounters', { keys });
+  await redis?.call('useCounters', { keys, other: { kind: 'redis', socket } });
+  await joiner.call('transactions', counterLoad, 1_500 * run.seconds);
+  await redis?.call('transactions', counterLoad, 500 * run.seconds);
   const speeds = await medians(pair, Math.ceil(5 * run.seconds), (one) =>
-    one.ask('transactions', counterLoad, sliceMs.transactions),
+    one.call('transactions', counterLoad, sliceMs.transactions),
   );
-  for (const one of [joiner, redis]) await one?.ask('verifyCounters');
+  for (const one of [joiner, redis]) await one?.call('verifyCounters');
   return beside({ what, unit: 'perSecond', figure: speeds.joiner }, 'redis', speeds.redis);
 }
 
@@ -248,18 +248,18 @@ async function transactions(pair: Pair, socket: string, run: Run): Promise<Proce
 async function safeCalls(contestants: Pair, { seconds, tell }: Run): Promise<ProcessRow[]> {
   const { joiner, redis } = contestants;
   for (const one of [joiner, redis]) {
-    await one?.ask('safe', { kind: 'prepare', outstanding: serverKeys, keys: serverKeys }, 0);
+    await one?.call('safe', { kind: 'prepare', outstanding: serverKeys, keys: serverKeys }, 0);
   }
   const rows: ProcessRow[] = [];
   for (const [kind, name] of Object.entries(safeKinds) as [SafeKind, string][]) {
     const load = { kind, outstanding: safeOutstanding, keys: serverKeys };
-    await joiner.ask('safe', load, 1_000 * seconds);
-    await redis?.ask('safe', load, 300 * seconds);
+    await joiner.call('safe', load, 1_000 * seconds);
+    await redis?.call('safe', load, 300 * seconds);
     for (const keys of [serverKeys, 1]) {
       const what = `${name} a second, ${keys === 1 ? 'one key' : `${keys} keys`}`;
       tell(0, what);
       const speeds = await medians(contestants, Math.ceil(5 * seconds), (one) =>
-        one.ask('safe', { ...load, keys }, Math.min(sliceMs.server, 200 * seconds)),
+        one.call('safe', { ...load, keys }, Math.min(sliceMs.server, 200 * seconds)),
       );
       const own = { what, unit: 'perSecond', figure: speeds.joiner } as const;
       rows.push(...rowsOf(own, { redis: speeds.redis }));
@@ -281,11 +281,11 @@ async function onOneKey(
   const roundMs = 500 * seconds;
   const together = (kind: SafeLoad['kind'], forMs = roundMs): Promise<number[]> => {
     const load = { kind, outstanding: hotKey.outstanding, keys: 1 };
-    return Promise.all(crowd.map((one) => one.ask('safe', load, forMs)));
+    return Promise.all(crowd.map((one) => one.call('safe', load, forMs)));
   };
   const plain = async (): Promise<number> => sumOf(await together('increment'));
   const serial = (): Promise<number> =>
-    single.ask('safe', { kind: 'transaction', outstanding: 1, keys: 1 }, roundMs);
+    single.call('safe', { kind: 'transaction', outstanding: 1, keys: 1 }, roundMs);
   const rows: ProcessRow[] = [];
   for (const [kind, name, referenceName, reference] of [
     ['incrementOnce', safeKinds.incrementOnce, 'plain increments', plain],
@@ -350,19 +350,19 @@ async function calls(run: Run): Promise<Record<'joined' | 'alone', ProcessRow[]>
       ...rowsOf({ what, unit: 'perSecond', figure: speeds.host }, { 'not shared': speeds.plain }),
     );
   }
-  await plain.ask('verify');
+  await plain.call('verify');
   await plain.kill();
 
   tell(0.2, 'calls from another process');
   const joiner = await opened(group, shared);
   const pipelined = server && (await group.start());
-  await pipelined?.ask('connectRedis', { path: redisPath, enableAutoPipelining: true });
+  await pipelined?.call('connectRedis', { path: redisPath, enableAutoPipelining: true });
   const [echo, bare] = [await group.start(), await group.start()];
-  await echo.ask('serveEcho', echoPath);
-  await bare.ask('connectEcho', echoPath);
+  await echo.call('serveEcho', echoPath);
+  await bare.call('connectEcho', echoPath);
   const sets = await inTurns('sets', { joiner, host, pipelined }, run);
   const gets = await inTurns('gets', { joiner, bare }, run);
-  for (const one of [joiner, host, pipelined]) await one?.ask('verify');
+  for (const one of [joiner, host, pipelined]) await one?.call('verify');
   const joined = [
     ...rowsOf(
       { what: 'a get from another process', unit: 'micros', figure: 1e6 / gets.joiner },
@@ -387,10 +387,10 @@ async function inTurns<All extends Contestants>(
 ): Promise<Speeds<All>> {
   // Under load, a store's threads need several seconds of JIT compilation.
   for (let round = 0; round < (order === 'sets' ? 3 : 1); round += 1) {
-    for (const one of Object.values(contestants)) await one?.ask(order, 1_000 * seconds);
+    for (const one of Object.values(contestants)) await one?.call(order, 1_000 * seconds);
   }
   const slices = Math.ceil((1_000 * seconds) / sliceMs[order]);
-  return await medians(contestants, slices, (one) => one.ask(order, sliceMs[order]));
+  return await medians(contestants, slices, (one) => one.call(order, sliceMs[order]));
 }
 
 /**
@@ -419,7 +419,7 @@ async function handOver(run: Run): Promise<Record<'takeover' | 'opening', Proces
   await using group = new ParticipantGroup(run.signal);
   const dataDir = directory.path;
   let owner = await opened(group, { dataDir, shared: false, size: run.nodes });
-  await owner.ask('fill', run.keys);
+  await owner.call('fill', run.keys);
   let { keys } = run;
   const times = { plain: [] as number[], shared: [] as number[], takeover: [] as number[] };
   for (let round = 0; round < run.rounds; round += 1) {
@@ -429,14 +429,14 @@ async function handOver(run: Run): Promise<Record<'takeover' | 'opening', Proces
       const next = await (isTakeover
         ? opened(group, { dataDir, shared: true, size: run.nodes })
         : group.start());
-      if (isTakeover) found.push(await next.ask('takeOver', { pid: owner.pid, key }));
+      if (isTakeover) found.push(await next.call('takeOver', { pid: owner.pid, key }));
       await owner.kill();
       if (!isTakeover)
         found.push(
-          await next.ask('open', { dataDir, shared: way !== 'plain', size: run.nodes, key }),
+          await next.call('open', { dataDir, shared: way !== 'plain', size: run.nodes, key }),
         );
       keys += 1;
-      await next.ask('assertCount', keys);
+      await next.call('assertCount', keys);
       owner = next;
     }
   }
@@ -460,20 +460,20 @@ async function handOverInCrowd(run: Run): Promise<ProcessRow> {
   const plain = { dataDir: join(directory.path, 'plain'), shared: false, size: run.nodes };
   const shared = { dataDir: join(directory.path, 'shared'), shared: true, size: run.nodes };
   let [owner, host] = [await opened(group, plain), await opened(group, shared)];
-  for (const one of [owner, host]) await one.ask('fill', smallKeys);
+  for (const one of [owner, host]) await one.call('fill', smallKeys);
   const waiters: ParticipantProcess[] = [];
   const [openings, takeovers] = [[] as number[], [] as number[]];
   for (let round = 0; round < run.rounds; round += 1) {
     while (waiters.length < run.waiters) waiters.push(await opened(group, shared));
     await owner.kill();
     owner = await group.start();
-    openings.push(await owner.ask('open', { ...plain, key: 'key0' }));
+    openings.push(await owner.call('open', { ...plain, key: 'key0' }));
     const elapsed = stopwatch();
     await host.kill();
-    const areHosts = await Promise.all(waiters.map((one) => one.ask('write', 'key0')));
+    const areHosts = await Promise.all(waiters.map((one) => one.call('write', 'key0')));
     takeovers.push(elapsed().ms);
     [host] = waiters.splice(areHosts.indexOf(true), 1) as [ParticipantProcess];
-    await host.ask('assertCount', smallKeys);
+    await host.call('assertCount', smallKeys);
   }
   const what = `a takeover with ${run.waiters} waiting, ${count(smallKeys)} keys`;
   const own = { what, unit: 'ms', figure: spreadOf(takeovers).median } as const;
@@ -514,7 +514,7 @@ async function openIdle(
  */
 async function cpuMeter(all: readonly ParticipantProcess[]): Promise<() => Promise<number>> {
   const cpuMs = async (): Promise<number> =>
-    sumOf(await Promise.all(all.map((one) => one.ask('cpuMs'))));
+    sumOf(await Promise.all(all.map((one) => one.call('cpuMs'))));
   const [beforeMs, beganMs] = [await cpuMs(), systemClock.nowMs()];
   return async () => (1e6 * ((await cpuMs()) - beforeMs)) / (systemClock.nowMs() - beganMs);
 }

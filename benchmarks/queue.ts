@@ -3,7 +3,7 @@
  * store that several processes share.
  *
  * One child process hosts the store and adds the jobs. Four more each run a worker whose handler
- * does nothing. This process controls them through `askQueue`, which calls the methods of the
+ * does nothing. This process controls them through `callQueue`, which calls the methods of the
  * `QueueDriver` in `jobs/queues.ts`. A round times how long the workers take to finish `--jobs`
  * jobs.
  *
@@ -108,7 +108,7 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
   const open = async (): Promise<ParticipantProcess> => {
     const one = await group.start();
     const dataDir = join(subject.path, 'shared');
-    await one.ask('open', { dataDir, shared: true, size: size.nodes, key: 'key0' });
+    await one.call('open', { dataDir, shared: true, size: size.nodes, key: 'key0' });
     return one;
   };
   const host = await open();
@@ -165,12 +165,12 @@ async function waits(run: Run): Promise<RatioRow[]> {
     await useQueue(run, redis);
     await startWorkers(run, concurrencies[0]);
     // Run some untimed jobs first, because the workers are still starting.
-    await host.askQueue('fill', 2 * batchJobs);
-    await host.askQueue('untilLeft', 0);
-    await host.askQueue('trickle', samples);
-    await host.askQueue('untilLeft', 0);
+    await host.callQueue('fill', 2 * batchJobs);
+    await host.callQueue('untilLeft', 0);
+    await host.callQueue('trickle', samples);
+    await host.callQueue('untilLeft', 0);
     const worked = await stopWorkers(run, 2 * batchJobs + samples);
-    await host.askQueue('clear');
+    await host.callQueue('clear');
     return spreadOf(worked.flatMap(({ waitsMs }) => waitsMs));
   };
   const ours = await spreadIn();
@@ -225,12 +225,12 @@ async function longQueues(run: Run): Promise<RatioRow[]> {
    */
   const roundsWith = async (left: number, behind?: JobKind): Promise<Round[]> => {
     await useQueue(run);
-    if (behind) await host.askQueue('fill', backlog, behind);
-    if (behind?.groups) await host.askQueue('hold');
+    if (behind) await host.callQueue('fill', backlog, behind);
+    if (behind?.groups) await host.callQueue('hold');
     const rounds: Round[] = [];
     while (rounds.length < run.rounds) rounds.push(await round(run, concurrencies[1], left));
-    if (behind?.groups) await host.askQueue('stop');
-    await host.askQueue('clear');
+    if (behind?.groups) await host.callQueue('stop');
+    await host.callQueue('clear');
     return rounds;
   };
   run.tell(0.65, 'short queues');
@@ -267,9 +267,9 @@ async function freshRound(
   { redis, kind = {} }: { readonly redis?: string | undefined; readonly kind?: JobKind } = {},
 ): Promise<Round> {
   await useQueue(run, redis);
-  await run.host.askQueue('fill', run.jobs, kind);
+  await run.host.callQueue('fill', run.jobs, kind);
   const figures = await round(run, concurrency, run.jobs);
-  await run.host.askQueue('clear');
+  await run.host.callQueue('clear');
   return figures;
 }
 
@@ -279,15 +279,15 @@ async function freshRound(
  */
 async function round(run: Run, concurrency: number, waiting: number): Promise<Round> {
   const { host } = run;
-  const left = (countMax: number): Promise<number> => host.askQueue('untilLeft', countMax);
-  await host.askQueue('fill', waiting - (await left(waiting)));
-  const countingMs = await host.askQueue('countingMs');
-  const revision = await host.ask('revision');
+  const left = (countMax: number): Promise<number> => host.callQueue('untilLeft', countMax);
+  await host.callQueue('fill', waiting - (await left(waiting)));
+  const countingMs = await host.callQueue('countingMs');
+  const revision = await host.call('revision');
   const elapsed = stopwatch();
   await startWorkers(run, concurrency);
   const gone = waiting - (await left(waiting - run.jobs));
   const perSecond = (1_000 * gone) / elapsed().ms;
-  const commits = ((await host.ask('revision')) - revision) / gone;
+  const commits = ((await host.call('revision')) - revision) / gone;
   await stopWorkers(run, waiting);
   return { perSecond, commits, countingMs };
 }
@@ -297,11 +297,11 @@ async function round(run: Run, concurrency: number, waiting: number): Promise<Ro
  * balsa's.
  */
 async function useQueue({ host, workers }: Run, redis?: string): Promise<void> {
-  await Promise.all([host, ...workers].map((one) => one.ask('useQueue', { name: 'jobs', redis })));
+  await Promise.all([host, ...workers].map((one) => one.call('useQueue', { name: 'jobs', redis })));
 }
 
 async function startWorkers({ workers }: Run, concurrency: number): Promise<void> {
-  await Promise.all(workers.map((one) => one.askQueue('work', concurrency)));
+  await Promise.all(workers.map((one) => one.callQueue('work', concurrency)));
 }
 
 /**
@@ -309,8 +309,8 @@ async function startWorkers({ workers }: Run, concurrency: number): Promise<void
  * jobs. `total` is the number of jobs that the queue has held since the workers started.
  */
 async function stopWorkers({ host, workers }: Run, total: number): Promise<Worked[]> {
-  const worked = await Promise.all(workers.map((one) => one.askQueue('stop')));
-  const gone = total - (await host.askQueue('untilLeft', total));
+  const worked = await Promise.all(workers.map((one) => one.callQueue('stop')));
+  const gone = total - (await host.callQueue('untilLeft', total));
   const calls = worked.reduce((sum, one) => sum + one.count, 0);
   if (calls === gone) return worked;
   throw new PeerFailure(`${count(gone)} jobs are gone after ${count(calls)} calls of a handler`);

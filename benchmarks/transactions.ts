@@ -137,10 +137,10 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
   tell(0.5, 'taking turns');
   const slices = Math.ceil((1_000 * size.seconds) / sliceMs);
   const speeds = await medians(ready, slices, (one) =>
-    one.ask('transactions', size, Math.min(sliceMs, 1_000 * size.seconds)),
+    one.call('transactions', size, Math.min(sliceMs, 1_000 * size.seconds)),
   );
   for (const [name, one] of Object.entries(ready)) {
-    await one?.ask('verifyCounters').catch((error) => {
+    await one?.call('verifyCounters').catch((error) => {
       throw error instanceof PeerFailure ? new PeerFailure(`${name}: ${error.message}`) : error;
     });
   }
@@ -164,12 +164,12 @@ async function warmedUp(
   const one = await group.start();
   if (typeof store === 'number') {
     const place = isSynced && { dataDir: directory };
-    await one.ask('open', { ...place, shared: false, size: store, key: 'key0' });
+    await one.call('open', { ...place, shared: false, size: store, key: 'key0' });
   }
-  if (!(await one.ask('useCounters', { keys, other }))) return undefined;
+  if (!(await one.call('useCounters', { keys, other }))) return undefined;
   // balsa gets a longer warm-up, because its threads need several seconds of JIT compilation,
   // whereas the other stores are native code.
-  await one.ask('transactions', { outstanding }, (other ? 500 : 2_000) * seconds);
+  await one.call('transactions', { outstanding }, (other ? 500 : 2_000) * seconds);
   return one;
 }
 

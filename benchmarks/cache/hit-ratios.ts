@@ -27,9 +27,9 @@ export async function hitRatios(run: Run, traces: readonly Trace[]): Promise<Cac
     run.tell(at / traces.length, what);
     const bytesMax = Math.max(boundBytesMin, Math.round(new Set(keys).size / 10) * textBytes);
     await renew([one], bytesMax);
-    const hits = await one.askCaches('replay', 'cache', keys);
-    const { entries } = await one.askCaches('stats');
-    const theirs = run.hasRedis ? await one.askCaches('replay', 'redis', keys) : undefined;
+    const hits = await one.callCaches('replay', 'cache', keys);
+    const { entries } = await one.callCaches('stats');
+    const theirs = run.hasRedis ? await one.callCaches('replay', 'redis', keys) : undefined;
     const percentOf = (count: number): number => (100 * count) / keys.length;
     const own = { what, unit: 'percent', figure: percentOf(hits) } as const;
     const row = beside(own, 'exact LRU', percentOf(hitsOfLru(keys, entries)));

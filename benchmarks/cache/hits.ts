@@ -47,9 +47,9 @@ export async function hits(run: Run): Promise<CacheRow[]> {
       run.tell(at / places.length, what);
       const load: HitLoad = { ...kind, outstanding };
       const hasRedis = run.hasRedis && !load.isTagged;
-      await one.askCaches('prepare', load);
+      await one.callCaches('prepare', load);
       const micros = await inTurns({ ...run, hasRedis }, async (side) => {
-        return 1e6 / (await one.askCaches('hits', side, load, hitSliceMs));
+        return 1e6 / (await one.callCaches('hits', side, load, hitSliceMs));
       });
       const row = beside({ what, unit: 'micros', figure: micros.cache }, 'plain get', micros.plain);
       rows.push(load.isTagged ? row : besideRedis(row, micros.redis));

@@ -31,13 +31,13 @@ export async function memory(run: Run): Promise<CacheRow[]> {
     const samples: Sample[] = [];
     while (samples.length < floods) {
       run.tell(((side === 'cache' ? 0 : 1) + samples.length / floods) / 2, `flooding ${side}`);
-      await host.askCaches('flood', side);
-      samples.push({ ...(await host.askCaches('sizes', side)), diskBytes: bytesBelow(directory) });
+      await host.callCaches('flood', side);
+      samples.push({ ...(await host.callCaches('sizes', side)), diskBytes: bytesBelow(directory) });
     }
     return samples;
   };
   const ours = await samplesOf('cache', stage.storeDirectory);
-  await host.askCaches('assertFull');
+  await host.callCaches('assertFull');
   const theirs = hasRedis ? await samplesOf('redis', stage.redisDirectory) : undefined;
   const half = floods >> 1;
   return (Object.keys(names) as (keyof Sample)[]).map((name) => {

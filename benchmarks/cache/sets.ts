@@ -57,18 +57,18 @@ async function measure(run: Run, all: Writers, cases: readonly Case[]): Promise<
   await renew(all, run.bytesMax);
   // Every process takes part in filling the cache, so that its code is warm before it is measured.
   for (const side of ['cache', 'cache', 'plain'] as const) {
-    await Promise.all(all.map((one) => one.askCaches('flood', side)));
+    await Promise.all(all.map((one) => one.callCaches('flood', side)));
   }
-  if (run.hasRedis) await all[0]?.askCaches('flood', 'redis');
+  if (run.hasRedis) await all[0]?.callCaches('flood', 'redis');
   const rows: CacheRow[] = [];
   for (const [at, [name, writers, load]] of cases.entries()) {
     const what = `sets a second, ${name}`;
     run.tell(at / cases.length, what);
     const speeds = await inTurns(run, async (side) => {
-      const each = writers.map((one) => one.askCaches('sets', side, load, setSliceMs));
+      const each = writers.map((one) => one.callCaches('sets', side, load, setSliceMs));
       return (await Promise.all(each)).reduce((sum, speed) => sum + speed);
     });
-    await writers[0]?.askCaches('assertFull');
+    await writers[0]?.callCaches('assertFull');
     const own = { what, unit: 'perSecond', figure: speeds.cache } as const;
     rows.push(besideRedis(beside(own, 'plain sets', speeds.plain), speeds.redis));
   }

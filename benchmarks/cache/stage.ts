@@ -56,8 +56,8 @@ export class Stage implements AsyncDisposable {
     }
     const one = await this.#group.start();
     const place = this.#isOnDisk && { dataDir: this.storeDirectory };
-    await one.ask('open', { ...place, shared: this.#isOnDisk, size, key: 'key0', ...own });
-    await one.ask('useCaches', { redis: hasRedis ? socket : undefined });
+    await one.call('open', { ...place, shared: this.#isOnDisk, size, key: 'key0', ...own });
+    await one.call('useCaches', { redis: hasRedis ? socket : undefined });
     return one;
   }
 
@@ -74,8 +74,8 @@ export class Stage implements AsyncDisposable {
  * the same limit.
  */
 export async function renew(all: readonly ParticipantProcess[], bytesMax: number): Promise<void> {
-  for (const one of all) await one.askCaches('open', bytesMax);
-  await all[0]?.askCaches('empty');
+  for (const one of all) await one.callCaches('open', bytesMax);
+  await all[0]?.callCaches('empty');
 }
 
 /**

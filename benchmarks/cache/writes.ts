@@ -14,7 +14,7 @@ export async function writes(run: Run): Promise<CacheRow[]> {
   await using stage = new Stage(run, 'in memory');
   const one = await stage.join({ size: 1, threads: 0 });
   await renew([one], Math.max(2 ** 17, 100 * accesses));
-  const { plain, ...calls } = await one.askCaches('writes', accesses);
+  const { plain, ...calls } = await one.callCaches('writes', accesses);
   return Object.entries(calls).map(([name, figure]) => {
     const own = { what: `bytes written, a ${name}`, unit: 'perCall', figure } as const;
     return beside(own, 'plain set', plain);

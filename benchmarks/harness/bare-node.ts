@@ -14,7 +14,7 @@ import { fdatasyncSync, openSync, writeSync } from 'node:fs';
  * The indexes of the four counters, in the order of a write's stages. Each counts the writes that
  * have reached its stage. They are spaced apart so that they are in different cache lines.
  */
-export const counter = { asked: 0, sent: 32, stored: 64, acknowledged: 96 } as const;
+export const counter = { requested: 0, sent: 32, stored: 64, acknowledged: 96 } as const;
 
 export interface BareNode {
   readonly counters: Int32Array;
@@ -41,7 +41,7 @@ export function runBareNode({ counters, isLeader, file }: BareNode): never {
     while (Atomics.load(counters, at) === count) Atomics.wait(counters, at, count);
   };
   for (let done = 0; ; done += 1) {
-    waitBeyond(isLeader ? counter.asked : counter.sent, done);
+    waitBeyond(isLeader ? counter.requested : counter.sent, done);
     if (isLeader) raise(counters, counter.sent);
     if (descriptor !== undefined) {
       writeSync(descriptor, record, 0, recordBytes, (done * recordBytes) % fileBytes);

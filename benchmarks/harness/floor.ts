@@ -38,8 +38,8 @@ export class Floor implements AsyncDisposable {
    */
   async write(): Promise<void> {
     const counters = this.#counters;
-    const done = Atomics.load(counters, counter.asked);
-    raise(counters, counter.asked);
+    const done = Atomics.load(counters, counter.requested);
+    raise(counters, counter.requested);
     while (Atomics.load(counters, counter.acknowledged) === done) {
       await Atomics.waitAsync(counters, counter.acknowledged, done).value;
     }

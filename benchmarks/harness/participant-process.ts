@@ -55,7 +55,7 @@ export class ParticipantProcess {
    * Calls a method of the participant and resolves to its result. Calls must not overlap. Rejects
    * with a `PeerFailure` if the call fails or the process exits, or with the signal's reason.
    */
-  async ask<Order extends keyof Participant>(
+  async call<Order extends keyof Participant>(
     order: Order,
     ...input: Parameters<Participant[Order]>
   ): Promise<Awaited<ReturnType<Participant[Order]>>> {
@@ -70,19 +70,19 @@ export class ParticipantProcess {
   }
 
   /** Calls a method of the queue driver that the participant has opened. */
-  askQueue<Order extends keyof QueueDriver>(
+  callQueue<Order extends keyof QueueDriver>(
     order: Order,
     ...input: Parameters<QueueDriver[Order]>
   ): ReturnType<QueueDriver[Order]> {
-    return this.ask('queue', order, input) as ReturnType<QueueDriver[Order]>;
+    return this.call('queue', order, input) as ReturnType<QueueDriver[Order]>;
   }
 
   /** Calls a method of the participant's cache driver. */
-  askCaches<Order extends keyof CacheDriver>(
+  callCaches<Order extends keyof CacheDriver>(
     order: Order,
     ...input: Parameters<CacheDriver[Order]>
   ): ReturnType<CacheDriver[Order]> {
-    return this.ask('caches', order, input) as ReturnType<CacheDriver[Order]>;
+    return this.call('caches', order, input) as ReturnType<CacheDriver[Order]>;
   }
 
   /** Sends SIGKILL, and resolves when the process has exited. */
@@ -111,7 +111,7 @@ export class ParticipantGroup implements AsyncDisposable {
     this.#signal.throwIfAborted();
     const one = new ParticipantProcess(this.#signal);
     this.#all.push(one);
-    await one.ask('cpuMs');
+    await one.call('cpuMs');
     return one;
   }
 

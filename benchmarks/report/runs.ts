@@ -97,13 +97,13 @@ function withLastFlags(command: string): string {
 /**
  * Returns the flags that set the size of a run, which are appended to every example of the section.
  */
-function sizeOf({ name, tiny, options, wordsFor }: Section, asked: ReportOptions): string {
-  if (asked.tiny) return tiny;
-  if (wordsFor !== undefined) return wordsFor(asked.seconds);
+function sizeOf({ name, tiny, options, wordsFor }: Section, requested: ReportOptions): string {
+  if (requested.tiny) return tiny;
+  if (wordsFor !== undefined) return wordsFor(requested.seconds);
   const given = {
-    seconds: 'seconds' in options ? asked.seconds : undefined,
-    kills: name === 'failover' ? asked.kills : undefined,
-    trials: name === 'reelection' ? asked.trials : undefined,
+    seconds: 'seconds' in options ? requested.seconds : undefined,
+    kills: name === 'failover' ? requested.kills : undefined,
+    trials: name === 'reelection' ? requested.trials : undefined,
   };
   return Object.entries(given)
     .flatMap(([flag, value]) => (value === undefined ? [] : `--${flag} ${value}`))

@@ -239,7 +239,7 @@ export class Contender {
       const [before, beganMs] = [seen, clock.nowMs()];
       const pauseMs = Math.min(lookTrips * tripMs, quietMs - stillMs, this.#patienceMs);
       await sleep(clock, pauseMs, signal && { signal });
-      const askedMs = clock.nowMs();
+      const polledAtMs = clock.nowMs();
       seen = await look();
       const spentMs = Math.max(pauseMs, clock.nowMs() - beganMs);
       this.#waitedMs += spentMs;
@@ -247,7 +247,7 @@ export class Contender {
       if (seen === before) continue;
       changes += 1;
       if (changes >= changesOfCrowd) standing.company = 'crowded';
-      stillMs = clock.nowMs() - askedMs;
+      stillMs = clock.nowMs() - polledAtMs;
       quietMs = quietMsFor(standing, seen, tripMs);
     }
     if (changes < changesOfCrowd && standing.losses === 0) {

@@ -431,7 +431,7 @@ export class TransactionRun implements BalsaTransaction {
     for (;;) {
       const revision = this.#revision;
       const seen = this.#engine.observe(name, revision, this.#call);
-      const observation = seen ?? (await this.#ask(keyBytes(name, this.#engine), revision));
+      const observation = seen ?? (await this.#fetch(keyBytes(name, this.#engine), revision));
       // If a concurrent read has narrowed the interval, this result may be too new. Then read
       // again.
       if (this.#agrees(observation)) return observation;
@@ -446,8 +446,8 @@ export class TransactionRun implements BalsaTransaction {
     return true;
   }
 
-  async #ask(key: Uint8Array, revision: number): Promise<Observation> {
-    return await ask((query, call) => this.#readPage(query, call), key, revision, this.#call);
+  async #fetch(key: Uint8Array, revision: number): Promise<Observation> {
+    return await fetchKey((query, call) => this.#readPage(query, call), key, revision, this.#call);
   }
 
   async #readPage(query: PageQuery, call: ReadCall): Promise<Page> {
@@ -467,11 +467,12 @@ export async function lookAt(
   call: CheckedCall,
 ): Promise<Observation> {
   return (
-    engine.observe(key, 0, call) ?? (await ask(engine.readPage, keyBytes(key, engine), 0, call))
+    engine.observe(key, 0, call) ??
+    (await fetchKey(engine.readPage, keyBytes(key, engine), 0, call))
   );
 }
 
-async function ask(
+async function fetchKey(
   readPage: ReadPage,
   key: Uint8Array,
   revision: number,

@@ -163,9 +163,11 @@ export class EmbeddedClient extends StoreMethods implements Client {
       const call = checkOption(this.common.options.read, '', options);
       const own = this.#encoder.key(key);
       const ask = (): Promise<unknown> => this.#messages.get(own, call);
-      const mustAsk =
+      const needsRequest =
         !this.#mayLook(call) || (options !== undefined && this.#messages.isNeededFor(call));
-      const value = mustAsk ? ask() : memory.read(call, (past) => memory.value(own, past), ask);
+      const value = needsRequest
+        ? ask()
+        : memory.read(call, (past) => memory.value(own, past), ask);
       return value as Promise<T | undefined>;
     } catch (error) {
       return Promise.reject(error);

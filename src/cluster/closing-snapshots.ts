@@ -32,7 +32,7 @@ export async function saveBeforeClose(cluster: ClosingCluster): Promise<void> {
   if (options.dataDir === undefined) return;
   const commitIndexes = (): number[] => members.nodes.map(({ gauges }) => gauges().commitIndex);
   const hasMachines = Object.keys(options.machines).length > 0;
-  const ends = hasMachines ? await askAll(cluster, ['seal']) : [];
+  const ends = hasMachines ? await callAllNodes(cluster, ['seal']) : [];
   const sealed = ends.filter((end) => end !== undefined);
   // The next version of a custom state machine can restore a snapshot, but may be unable to replay
   // this log. A sealed node must therefore save everything, and gets a longer timeout.
@@ -40,17 +40,17 @@ export async function saveBeforeClose(cluster: ClosingCluster): Promise<void> {
     sealed.length > 0
       ? [{ index: Math.max(...sealed) }, options.startTimeoutMs]
       : [{ index: Math.max(...commitIndexes()), limitMs: savingMsMax }, savingMsMax];
-  const responses = await askAll(cluster, ['saveAtClose', order], timeoutMs);
+  const responses = await callAllNodes(cluster, ['saveAtClose', order], timeoutMs);
   // If a node is missing, the others keep all the files that it may need to catch up.
   if (responses.length < members.nodes.length) return;
-  await askAll(cluster, ['shrinkAtClose', Math.min(...commitIndexes())]);
+  await callAllNodes(cluster, ['shrinkAtClose', Math.min(...commitIndexes())]);
 }
 
 /**
  * Calls a method on every node that is not paused, and returns the results of the calls that
  * succeed.
  */
-async function askAll<Name extends keyof NodeCalls>(
+async function callAllNodes<Name extends keyof NodeCalls>(
   { supervisor, members }: ClosingCluster,
   [name, ...args]: NodeCall<Name>,
   timeoutMs: number = savingMsMax,

@@ -35,8 +35,8 @@ export async function transferLeadership(
     const left = { timeoutMs, ...(signal && { signal }) };
     const leader = await waits.waitForLeader(left);
     if (leader === to) return;
-    const isAsked = await orderTransfer(assembly, leader, to, left);
-    if (!isAsked) continue;
+    const isRequested = await orderTransfer(assembly, leader, to, left);
+    if (!isRequested) continue;
     const { electionTimeout } = assembly.options;
     // The leader abandons a failed transfer after an election timeout, and can then be asked again.
     const patienceMs = Math.min(timeoutMs, 2 * electionTimeout.maxMs);

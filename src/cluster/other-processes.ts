@@ -12,10 +12,10 @@ import { isRaftError, RaftError } from '../base/errors.js';
 import { invalidOption } from '../base/options/options.js';
 import { limitClock, mainProcess, sleep } from '../base/time/clock.js';
 import { sleepWhileBusy } from '../sharing/peer/busy-signal.js';
-import { askToYield, SocketFolder, socketPlacesOf } from '../sharing/socket/socket-folder.js';
+import { requestYield, SocketFolder, socketPlacesOf } from '../sharing/socket/socket-folder.js';
 import type { ResolvedOptions } from './options.js';
 
-const askEveryMs = 20;
+const retryIntervalMs = 20;
 /**
  * A global symbol, because the ES module and CommonJS builds of this package can both be loaded.
  */
@@ -49,8 +49,8 @@ export async function openAfterCommands<T>(
       const { file } = error.details;
       const isGone = (): boolean => typeof file === 'string' && !existsSync(file);
       let mayOpen = false;
-      for (; limitClock.nowMs() < endMs && (await askToYield(folder)); mayOpen = true) {
-        if (!(await sleepWhileBusy(folder))) await sleep(limitClock, askEveryMs);
+      for (; limitClock.nowMs() < endMs && (await requestYield(folder)); mayOpen = true) {
+        if (!(await sleepWhileBusy(folder))) await sleep(limitClock, retryIntervalMs);
       }
       if (!(mayOpen || isGone()) || limitClock.nowMs() >= endMs) throw withAdvice(error);
     }

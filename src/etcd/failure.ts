@@ -182,7 +182,7 @@ export function etcdErrorIn(failure: unknown): EtcdErrorName | undefined {
 }
 
 /** The endpoint to which the failed request was sent. */
-export interface Asked {
+export interface Endpoint {
   readonly address: string;
   /** A hint about HTTP proxies, which is added to the message if there is no connection. */
   readonly proxyNote?: string | undefined;
@@ -191,7 +191,7 @@ export interface Asked {
 /**
  * Classifies a failed request: its possible effect, whether it is final, and the error to report.
  */
-export function meaningOf({ address, proxyNote }: Asked, failure: unknown): FailureMeaning {
+export function meaningOf({ address, proxyNote }: Endpoint, failure: unknown): FailureMeaning {
   const { code: status, details } = detailsOf(failure);
   const answer = etcdErrorIn(failure);
   const row: Row | undefined = answer

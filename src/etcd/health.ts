@@ -36,11 +36,11 @@ export async function healthOfEtcd(
   const resolved = resolveEtcdOptions(options);
   const environment = await loadEnvironment();
   const { key } = new KeySpace(resolved).nothing;
-  const ask = async (address: string): Promise<Asked> => {
+  const probe = async (address: string): Promise<MemberProbe> => {
     const member = new EtcdMember(environment, address, resolved);
-    return await askMember(member, key, call).finally(() => member.close());
+    return await probeMember(member, key, call).finally(() => member.close());
   };
-  const named = await Promise.all(addresses.map(ask));
+  const named = await Promise.all(addresses.map(probe));
   const denied = named.find(({ problem }) => problem?.code === 'RAFT_ACCESS_DENIED');
   if (denied !== undefined) throw denied.problem;
   const { members = [] } = named.find((one) => one.members !== undefined) ?? {};
@@ -49,26 +49,30 @@ export async function healthOfEtcd(
   // An address in the URL that returned no status may be any of the other members, under a
   // different address. Query the others only if such addresses cannot account for all of them.
   const unnamed = others.length > ids.filter((id) => id === undefined).length ? others : [];
-  const asking = unnamed.flatMap(({ id, clientUrl }) => {
+  const probing = unnamed.flatMap(({ id, clientUrl }) => {
     const address = clientUrl.replace(/^\w+:\/\/|\/$/g, '');
     if (addresses.includes(address)) return [];
-    return address === '' ? neverStarted(id) : ask(address);
+    return address === '' ? neverStarted(id) : probe(address);
   });
-  return [...named, ...(await Promise.all(asking))];
+  return [...named, ...(await Promise.all(probing))];
 }
 
-interface Asked extends MemberHealth {
+interface MemberProbe extends MemberHealth {
   readonly members?: readonly Received<'Member'>[] | undefined;
 }
 
-async function askMember(member: EtcdMember, key: Uint8Array, call: MemberCall): Promise<Asked> {
+async function probeMember(
+  member: EtcdMember,
+  key: Uint8Array,
+  call: MemberCall,
+): Promise<MemberProbe> {
   const { address } = member;
   // Some etcd versions reveal the status and the member list only to root.
   const unlessDenied = (failure: unknown): undefined => {
     if (member.explain(failure).error.code !== 'RAFT_ACCESS_DENIED') throw failure;
   };
-  let status: Asked['status'];
-  let members: Asked['members'];
+  let status: MemberProbe['status'];
+  let members: MemberProbe['members'];
   try {
     if (member.login.isNeeded) await member.prepare(call);
     status = await member.call('status', {}, call).catch(unlessDenied);
@@ -88,14 +92,14 @@ async function askMember(member: EtcdMember, key: Uint8Array, call: MemberCall):
   }
 }
 
-function troubleIn(address: string, status: Asked['status']): RaftError | undefined {
+function troubleIn(address: string, status: MemberProbe['status']): RaftError | undefined {
   if (status?.leader === '0') return new RaftError('RAFT_NO_LEADER', `${address} knows no leader`);
   if (!status?.error) return undefined;
   const code = status.error.includes('NOSPACE') ? 'RAFT_OVERLOADED' : 'RAFT_STORAGE_CORRUPT';
   return new RaftError(code, `${address} reports ${status.error.trim()}`);
 }
 
-function neverStarted(id: string): Asked {
+function neverStarted(id: string): MemberProbe {
   const problem = new RaftError('RAFT_NODE_DOWN', `member ${id} was added, and has never started`);
   return { address: id, status: undefined, hasAnswered: false, problem };
 }

@@ -12,7 +12,7 @@
 
 import { takeUntaken, termAt } from './log.js';
 import { advanceChange, isChangeDue } from './membership/reconfiguration.js';
-import { askForReads, isReadRequestDue } from './reads/read-index.js';
+import { isReadRequestDue, sendReadRequest } from './reads/read-index.js';
 import type { Leadership, Ready } from './ready.js';
 import { advanceCommit, areAppendsDue, sendAppends } from './replication.js';
 import { recordOwnVote } from './roles/candidate.js';
@@ -49,7 +49,7 @@ export function takeReady(state: RaftState): Ready {
   if (state.leadership !== undefined && isChangeDue(state, state.leadership)) {
     advanceChange(state, state.leadership);
   }
-  askForReads(state);
+  sendReadRequest(state);
   if (state.leadership !== undefined) sendAppends(state, state.leadership);
   forgetOvertaken(state);
   const { outbox, handed } = state;

@@ -20,7 +20,7 @@ import type { Message, NodeId } from './message.js';
 import { type RaftOptions, resolveOptions } from './options.js';
 import { dueTicks, elapse, endQuiescence } from './quiescence.js';
 import { holdsLease } from './reads/lease.js';
-import { askReadIndex } from './reads/read-index.js';
+import { queueRead } from './reads/read-index.js';
 import type {
   ElectionStatus,
   ProposeChangeResult,
@@ -198,7 +198,7 @@ export class Raft {
    * `readsAborted`.
    */
   readIndex(): ReadIndexResult {
-    return askReadIndex(this.#state);
+    return queueRead(this.#state);
   }
 
   /**

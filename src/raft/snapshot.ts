@@ -151,7 +151,7 @@ export function handleInstallSnapshot(
     known?.from === message.from && known.index === snapshotIndex && known.term === snapshotTerm;
   const nextOffset = isSame ? known.nextOffset : 0;
   if (offset !== nextOffset) {
-    askForPart(state, message, nextOffset);
+    requestSnapshotPart(state, message, nextOffset);
     return;
   }
   // A new snapshot replaces the parts of an earlier one that the caller has not taken yet.
@@ -165,7 +165,7 @@ export function handleInstallSnapshot(
     membership: message.membership,
   };
   state.outbox.snapshotParts.push(message);
-  if (!message.isLast) askForPart(state, message, end);
+  if (!message.isLast) requestSnapshotPart(state, message, end);
 }
 
 /**
@@ -213,7 +213,7 @@ export function rejectInstall(state: RaftState): void {
 }
 
 /** Follower: responds to a snapshot part with the offset that the leader should send next. */
-export function askForPart(
+export function requestSnapshotPart(
   state: RaftState,
   { from, snapshotIndex, snapshotTerm }: MessageOf<'install-snapshot'>,
   nextOffset: number,

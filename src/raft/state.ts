@@ -92,7 +92,7 @@ interface ReadQueue {
   /** The id of the ReadIndex request in flight, or 0 if there is none. */
   pendingReadId: number;
   /** The tick at which the pending request was sent. */
-  askedAt: number;
+  requestedAt: number;
   /**
    * The commit index when the pending request was sent. A leader confirms the reads at this index.
    */
@@ -263,7 +263,7 @@ export function createState(options: ResolvedRaftOptions): RaftState {
     votes: new Map(),
     refusals: [],
     leadership: undefined,
-    reads: { waiting: [], pendingReadId: 0, askedAt: 0, index: 0 },
+    reads: { waiting: [], pendingReadId: 0, requestedAt: 0, index: 0 },
     nextReadId: options.incarnation * readIdsPerIncarnation + 1,
     outbox: createOutbox(),
     handed: {

@@ -30,7 +30,7 @@ import {
 } from './roles/follower.js';
 import { handleHeartbeatResponse } from './roles/leader.js';
 import { becomeFollower, followLeader } from './roles/transition.js';
-import { askForPart, handleInstallSnapshot, handleSnapshotResponse } from './snapshot.js';
+import { handleInstallSnapshot, handleSnapshotResponse, requestSnapshotPart } from './snapshot.js';
 import type { RaftState } from './state.js';
 
 /** Handles one message from a peer. Any response is queued in `state.outbox`. */
@@ -131,7 +131,7 @@ function rejectStale(state: RaftState, message: Message): void {
       rejectAppend(state, message);
       return;
     case 'install-snapshot':
-      askForPart(state, message, 0);
+      requestSnapshotPart(state, message, 0);
       return;
     case 'heartbeat':
       // Do not echo the heartbeat's values. The sender may since have restarted and become the

@@ -158,10 +158,10 @@ export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedRepl
   for (const [actor, incarnation] of own.clients) {
     replica.attachClient(actor, incarnation);
     const isClient = members.withActor(actor) === undefined;
-    if (isClient && isLate) replica.watches.askForHolds(actor);
+    if (isClient && isLate) replica.watches.requestHolds(actor);
   }
   // Clients in other processes keep waiting even while the gateway is down.
-  if (gateway?.hasPeers) replica.watches.askForHolds(gateway.actor);
+  if (gateway?.hasPeers) replica.watches.requestHolds(gateway.actor);
   return { raft, machine, replica, startedAtMs };
 }
 

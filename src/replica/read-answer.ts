@@ -56,9 +56,9 @@ export function respondToRead(
  * Runs a query and converts request errors to rejection reasons. A bad request must not crash the
  * node.
  */
-function query(ask: () => ByteRange): ByteRange | RejectionReason {
+function query(execute: () => ByteRange): ByteRange | RejectionReason {
   try {
-    return ask();
+    return execute();
   } catch (error) {
     if (isRaftError(error, 'RAFT_BROKEN_INVARIANT')) return 'malformed';
     if (isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) return 'answer-too-large';

@@ -30,15 +30,15 @@ interface Read extends ReadRequest {
    */
   readonly mayMove: boolean;
   /** When the read arrived, on the node's monotonic clock. */
-  readonly askedMs: number;
+  readonly receivedMs: number;
 }
 
 export class Reads {
   readonly #parts: ReplicaOptions;
   readonly #replies: Replies;
   readonly #clock: NodeClock;
-  /** Reads that have arrived since the last call of `ask`. */
-  #asked: Read[] = [];
+  /** Reads that have arrived since the last call of `requestReadIndex`. */
+  #received: Read[] = [];
   /**
    * Reads that are waiting for ReadIndex confirmation, by the read id that the Raft core assigned.
    */
@@ -58,14 +58,14 @@ export class Reads {
   }
 
   get pending(): number {
-    let count = this.#asked.length + this.#confirmed.length;
+    let count = this.#received.length + this.#confirmed.length;
     if (this.#unconfirmed.size === 0) return count;
     for (const { reads } of this.#unconfirmed.values()) count += reads.length;
     return count;
   }
 
   get isEmpty(): boolean {
-    return this.#asked.length + this.#unconfirmed.size + this.#confirmed.length === 0;
+    return this.#received.length + this.#unconfirmed.size + this.#confirmed.length === 0;
   }
 
   receive({ bytes, start, end }: Frame, origin: Origin): void {
@@ -79,22 +79,22 @@ export class Reads {
     const consistency = bytes.readUInt32LE(start);
     const mayMove = consistency !== consistencyCode.stale && bytes.readUInt32LE(start + 4) === 0;
     const askedMs = this.#clock.nowMs;
-    this.#asked.push({ ...origin, consistency, mayMove, askedMs, batch });
+    this.#received.push({ ...origin, consistency, mayMove, receivedMs: askedMs, batch });
   }
 
   /**
    * Determines the read index of the newly received reads, with one ReadIndex request for all that
    * need it.
    */
-  ask(tick: number): void {
-    if (this.#asked.length === 0) return;
+  requestReadIndex(tick: number): void {
+    if (this.#received.length === 0) return;
     const reads: Read[] = [];
-    for (const read of this.#asked) {
+    for (const read of this.#received) {
       const index = this.#indexFor(read.consistency);
       if (index === undefined) reads.push(read);
       else this.#confirmed.push({ index, read });
     }
-    this.#asked = [];
+    this.#received = [];
     if (reads.length === 0) return;
     const result = this.#parts.raft.readIndex();
     if (result.accepted) this.#unconfirmed.set(result.readId, { reads, sinceTick: tick });
@@ -136,7 +136,7 @@ export class Reads {
     let hasMore = false;
     for (const one of this.#confirmed.splice(0)) {
       const { read } = one;
-      const askedMs = hasClock && gate.canExpire ? read.askedMs : undefined;
+      const askedMs = hasClock && gate.canExpire ? read.receivedMs : undefined;
       if (one.index > lastApplied || bytesLeft <= 0 || pageLooks() >= lastLook) {
         this.#confirmed.push(one);
         hasMore ||= one.index <= lastApplied;
@@ -148,7 +148,7 @@ export class Reads {
         if (nowMs - askedMs < patienceTicks * clock.tickMs) this.#confirmed.push(one);
         else this.#replies.reject(read, 'read-aborted');
       } else {
-        const time = hasClock ? { nowMs, askedMs } : undefined;
+        const time = hasClock ? { nowMs, receivedMs: askedMs } : undefined;
         const options = { index: lastApplied, entryBytesMax, clock: time, bounds };
         bytesLeft -= respondToRead(machine, read, options, this.#replies);
         this.served += 1;
@@ -160,7 +160,7 @@ export class Reads {
   /** Rejects all pending reads because the node is stopping. */
   close(): void {
     const reads = [
-      ...this.#asked,
+      ...this.#received,
       ...this.#confirmed.map(({ read }) => read),
       ...[...this.#unconfirmed.keys()].flatMap((readId) => this.#take(readId)),
     ];

@@ -269,7 +269,7 @@ export class Replica {
     if (needsMaintenance) this.#beginMaintenance(silences);
     if (needsStorageMaintenance) this.#checkpoint.tick();
     if (this.#isLeader || needsMaintenance) this.#proposer.propose();
-    if (needsMaintenance) this.#reads.ask(this.#raft.ticks);
+    if (needsMaintenance) this.#reads.requestReadIndex(this.#raft.ticks);
     this.#pump();
     this.#proposals.release();
     this.#space.recordStored();
@@ -439,7 +439,7 @@ export class Replica {
     this.#forwards.giveUpOlderThan(oldest);
     this.#reads.giveUpOlderThan(oldest);
     this.#notices.tick(this.clock.tickedMs);
-    this.watches.askAgain(this.#raft.ticks);
+    this.watches.retryHoldRequests(this.#raft.ticks);
     const { pace } = this;
     pace.tick(this.#raft, this.#waitsForBudget);
     pace.spend(this.#storage.disk?.free(pace.leftBytes / costOf.freeing) ?? 0, costOf.freeing);

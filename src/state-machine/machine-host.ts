@@ -153,9 +153,9 @@ export class MachineHost {
   }
 
   /** Runs the query at the reader's position, and appends its result or error to the response. */
-  read(question: BatchReader, response: ResponseWriter): void {
+  read(query: BatchReader, response: ResponseWriter): void {
     try {
-      const result = this.#machine.query(valueAt(question));
+      const result = this.#machine.query(valueAt(query));
       const bytes = resultToBytes(requireSynchronous('query', result));
       response.push(outcome.done, bytes, 0, bytes.length);
     } catch (error) {

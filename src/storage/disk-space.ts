@@ -55,7 +55,7 @@ const plentyBytes = 2 ** 32;
  * Free space is also polled after this many bytes of log. Otherwise a burst of writes could use up
  * the spare segment of a full disk before the next poll.
  */
-const askEveryBytes = 2 ** 18;
+const pollEveryBytes = 2 ** 18;
 /**
  * With less free space than this, files are not removed gradually, because the next write may need
  * their blocks.
@@ -89,8 +89,8 @@ export class DiskSpace implements DiskUsage {
   #isScarce = false;
   #hasBallast: boolean;
   #freeBytes = 0;
-  #askAtMs = Number.NEGATIVE_INFINITY;
-  #askedAtSpaceBytes = 0;
+  #nextPollMs = Number.NEGATIVE_INFINITY;
+  #spaceBytesAtPoll = 0;
   #exhaustedCalls = 0;
   #removals = 0;
   #freeBytesWhenExhausted = 0;
@@ -113,9 +113,9 @@ export class DiskSpace implements DiskUsage {
 
   get freeBytes(): number {
     const nowMs = this.#options.nowMs?.();
-    if (nowMs === undefined || nowMs >= this.#askAtMs) {
-      this.#freeBytes = this.#ask();
-      this.#askAtMs = (nowMs ?? 0) + (this.#freeBytes > plentyBytes ? 1_000 : 10);
+    if (nowMs === undefined || nowMs >= this.#nextPollMs) {
+      this.#freeBytes = this.#queryFreeBytes();
+      this.#nextPollMs = (nowMs ?? 0) + (this.#freeBytes > plentyBytes ? 1_000 : 10);
     }
     return this.#freeBytes / (this.#options.nodesOnDisk ?? 1);
   }
@@ -172,27 +172,27 @@ export class DiskSpace implements DiskUsage {
       if (isScarce) this.#owner.onScarce();
       else wal.spare.endPause();
     });
-    this.#askAtMs = Number.NEGATIVE_INFINITY;
+    this.#nextPollMs = Number.NEGATIVE_INFINITY;
   }
 
   reserveLog(byteLength: number): boolean {
     return this.#owner.useLog((wal) => {
       const { spaceBytes } = wal;
-      if (Math.abs(spaceBytes - this.#askedAtSpaceBytes) >= askEveryBytes) {
-        this.#askedAtSpaceBytes = spaceBytes;
-        this.#askAtMs = Number.NEGATIVE_INFINITY;
+      if (Math.abs(spaceBytes - this.#spaceBytesAtPoll) >= pollEveryBytes) {
+        this.#spaceBytesAtPoll = spaceBytes;
+        this.#nextPollMs = Number.NEGATIVE_INFINITY;
       }
       if (byteLength <= spaceBytes) return true;
       // Replace a spare segment that is too small only if the disk has space for a larger one.
       const missing = byteLength + 1_024 - wal.spare.byteLength;
       const hasNoSpace =
-        wal.spare.byteLength > 0 && missing > 0 && this.#ask() < 2 * missing + mebi;
+        wal.spare.byteLength > 0 && missing > 0 && this.#queryFreeBytes() < 2 * missing + mebi;
       return !hasNoSpace && wal.reserve(byteLength);
     });
   }
 
   makeSpace(byteLength: number): boolean {
-    const missing = byteLength - this.#ask();
+    const missing = byteLength - this.#queryFreeBytes();
     if (missing <= 0 && !this.isExhausted) return true;
     return this.#owner.useLog(({ spare, spaceBytes }) => {
       // Give up the spare segment only if the snapshot's log record and a vote still fit without
@@ -204,7 +204,7 @@ export class DiskSpace implements DiskUsage {
       if (this.#hasBallast) this.#fs.remove(this.#ballastPath);
       this.#hasBallast = false;
       if (missing >= ofBallast) spare.giveUp();
-      return byteLength <= this.#ask();
+      return byteLength <= this.#queryFreeBytes();
     });
   }
 
@@ -214,8 +214,8 @@ export class DiskSpace implements DiskUsage {
    */
   recordOutOfSpace(): void {
     this.#exhaustedCalls = exhaustedCalls;
-    this.#freeBytesWhenExhausted = this.#ask();
-    this.#askAtMs = Number.NEGATIVE_INFINITY;
+    this.#freeBytesWhenExhausted = this.#queryFreeBytes();
+    this.#nextPollMs = Number.NEGATIVE_INFINITY;
   }
 
   /**
@@ -227,7 +227,7 @@ export class DiskSpace implements DiskUsage {
     this.#removals += 1;
     whenDone(() => {
       this.#removals -= 1;
-      this.#askAtMs = Number.NEGATIVE_INFINITY;
+      this.#nextPollMs = Number.NEGATIVE_INFINITY;
     });
   }
 
@@ -236,7 +236,7 @@ export class DiskSpace implements DiskUsage {
    * Called from the storage's `maintain`. Returns true if a segment may have become obsolete.
    */
   maintain({ mayUseSpace }: { mayUseSpace: boolean }): boolean {
-    if (this.isExhausted && this.#ask() > this.#freeBytesWhenExhausted + mebi) {
+    if (this.isExhausted && this.#queryFreeBytes() > this.#freeBytesWhenExhausted + mebi) {
       this.#exhaustedCalls = 0;
       this.#owner.useLog(({ spare }) => spare.endPause());
     }
@@ -251,7 +251,7 @@ export class DiskSpace implements DiskUsage {
     const limits = { bytesMax, spaceBytes: this.reserveBytes };
     // Enter a large spare segment only if the disk has space for the small one that must follow it.
     return this.#owner.useLog((wal) => {
-      return wal.shorten(limits) || (this.#ask() >= mebi && wal.enterLongSpare(limits));
+      return wal.shorten(limits) || (this.#queryFreeBytes() >= mebi && wal.enterLongSpare(limits));
     });
   }
 
@@ -302,12 +302,12 @@ export class DiskSpace implements DiskUsage {
     const { least, first, most } = segmentBytes;
     const grown = Math.min(most, this.#enoughBytes, Math.max(first, 2 * bytesBefore));
     const usual = bytesWanted ?? (this.#isScarce ? first : grown);
-    const share = this.#ask() / (2 * (this.#options.nodesOnDisk ?? 1));
-    this.#askAtMs = Number.NEGATIVE_INFINITY;
+    const share = this.#queryFreeBytes() / (2 * (this.#options.nodesOnDisk ?? 1));
+    this.#nextPollMs = Number.NEGATIVE_INFINITY;
     return least * Math.ceil(Math.max(least, bytesMin, Math.min(usual, share)) / least);
   }
 
-  #ask(): number {
+  #queryFreeBytes(): number {
     return this.#fs.freeBytes?.(this.#options.directory) ?? Number.POSITIVE_INFINITY;
   }
 }

@@ -80,7 +80,7 @@ export const fixed = {
     'storage/snapshot/piece-file metadataBytesMax',
     'storage/wal/wal-record typeMax',
     'state-machine/commands/move-command keyBytesMax',
-    'state-machine/commands/reserve askedBytesMax',
+    'state-machine/commands/reserve requestedBytesMax',
     'state-machine/commands/revision-skip targetMax',
     'state-machine/keys/key-table slotBitsMax',
     'state-machine/leases/lease-table leaseIdMax',

@@ -1,7 +1,7 @@
 /**
  * The web dashboard's connection to the server of a live cluster. It receives recorded events as
  * server-sent events, reconnects when the stream fails, and sends commands (`order`) and store
- * queries (`ask`) as POST requests. `src/lab/recording/live.ts` defines the protocol.
+ * queries (`query`) as POST requests. `src/lab/recording/live.ts` defines the protocol.
  */
 
 import type { Order, OrderResult } from '../../src/lab/recording/live.js';
@@ -33,8 +33,8 @@ export class ServerConnection {
     return post<OrderResult>('order', order);
   }
 
-  ask<Name extends Part>(part: Name, question: StoreQueries[Name]): Promise<Reply<Name>> {
-    return post<Reply<Name>>('store', { part, ...question });
+  query<Name extends Part>(part: Name, parameters: StoreQueries[Name]): Promise<Reply<Name>> {
+    return post<Reply<Name>>('store', { part, ...parameters });
   }
 
   close(): void {

@@ -89,7 +89,7 @@ const dial = new Dial({
 const store =
   connection &&
   new StorePage({
-    ask: (part, question) => connection.ask(part, question),
+    sendQuery: (part, question) => connection.query(part, question),
     order: send,
     onRights: (rights) => {
       if (rights.access === access && rights.isAttached === isAttached) return;

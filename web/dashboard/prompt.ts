@@ -50,9 +50,9 @@ export class Prompt {
 
   async #run(line: string, order: (order: Order) => Promise<OrderResult>): Promise<void> {
     const node = this.#node.value;
-    const question = make('div', `${node}> ${line}`);
+    const request = make('div', `${node}> ${line}`);
     const response = make('div', '…', 'answer');
-    this.#transcript.append(question, response);
+    this.#transcript.append(request, response);
     while (this.#transcript.childElementCount > 2 * transcriptMax)
       this.#transcript.firstChild?.remove();
     this.#transcript.scrollTop = this.#transcript.scrollHeight;

@@ -184,7 +184,9 @@ export class EtcdMembers implements AsyncDisposable {
   /** Resolves to a key's etcd version, which is the number of times it was written. */
   async version(key: string, signal: AbortSignal): Promise<number> {
     const { port } = await this.leader(signal);
-    const { kvs } = await ask(port, 'kv/range', { key: Buffer.from(key).toString('base64') });
+    const { kvs } = await postToGateway(port, 'kv/range', {
+      key: Buffer.from(key).toString('base64'),
+    });
     return Number(kvs?.[0]?.version ?? 0);
   }
 
@@ -312,10 +314,14 @@ interface GatewayResponse {
   readonly kvs?: readonly { readonly version: string }[];
 }
 
-async function ask(port: number, path: string, question: object): Promise<GatewayResponse> {
+async function postToGateway(
+  port: number,
+  path: string,
+  request: object,
+): Promise<GatewayResponse> {
   const response = await fetch(`http://127.0.0.1:${port}/v3/${path}`, {
     method: 'POST',
-    body: JSON.stringify(question),
+    body: JSON.stringify(request),
     signal: AbortSignal.timeout(startTimeoutMs),
   });
   return (await response.json()) as GatewayResponse;
@@ -325,7 +331,7 @@ type Told = { readonly port: number; readonly id?: string; readonly leaderId?: s
 
 /** Queries a member for its id and its leader's id. Both are absent if it does not respond. */
 async function statusAt({ port }: Member): Promise<Told> {
-  const { header, leader } = await ask(port, 'maintenance/status', {}).catch(
+  const { header, leader } = await postToGateway(port, 'maintenance/status', {}).catch(
     (): GatewayResponse => ({}),
   );
   return { port, ...(header && { id: header.member_id }), ...(leader && { leaderId: leader }) };

@@ -228,7 +228,7 @@ export class LinkMemory implements FrameMemory {
   }
 
   /** Asks the receiver to wake the sender when it next frees space in a ring. */
-  askForSpace(): void {
+  requestSpace(): void {
     Atomics.store(this.words, word.wantsSpace, 1);
   }
 
@@ -397,7 +397,7 @@ export class LinkWriter {
     let at = this.#ring.reserve(byteLength);
     if (at >= 0) return at;
     const ringMemory = this.#isRouted && this.#detour ? this.#detour.memory : this.memory;
-    ringMemory.askForSpace();
+    ringMemory.requestSpace();
     // Try again: if the receiver freed space just before it saw the request, no wake-up will come.
     at = this.#ring.reserve(byteLength);
     if (at >= 0) return at;

@@ -31,8 +31,8 @@ export async function reelection(laboratory: Laboratory): Promise<Chapter> {
     'the term ends without a leader, and they vote again. Fewer terms are better. For ' +
     'comparison, students of a university course on distributed systems have made this ' +
     'experiment with their own Raft. Their nodes, marked `course` here, needed 3 to 13 terms.';
-  const asked = { about, examples, runs: 1 };
-  const { plots, body } = await measure(reelectionBenchmark, asked, laboratory);
+  const plan = { about, examples, runs: 1 };
+  const { plots, body } = await measure(reelectionBenchmark, plan, laboratory);
   const terms = marksOf(plots[0], 'this cluster');
   const most = Math.max(...terms.map(({ median }) => median));
   return {
@@ -53,8 +53,8 @@ export async function downtime(laboratory: Laboratory): Promise<Chapter> {
     'next fault. When the leader crashes or its disk fails, the supervisor tells the other nodes ' +
     'at once. On a network nobody does, and they wait for their election timeout: that is the ' +
     'unannounced crash.';
-  const asked = { about, examples, runs: 1 };
-  const { plots, body } = await measure(downtimeBenchmark, asked, laboratory);
+  const plan = { about, examples, runs: 1 };
+  const { plots, body } = await measure(downtimeBenchmark, plan, laboratory);
   const medianOf = (fault: string): string => {
     const row = plots[0]?.rows.find(({ label }) => label === fault);
     return medianText(plots[0], Object.values(row?.marks ?? {})[0]);
@@ -113,7 +113,7 @@ function medianText(plot: Plot | undefined, mark: PlotMark | undefined): string 
 }
 
 /** What to measure: the introductory text, the labelled sets of flags, and the runs of each. */
-interface Asked {
+interface MeasurementPlan {
   readonly about: string;
   readonly examples: Benchmark['examples'];
   readonly runs: number;
@@ -127,7 +127,7 @@ interface Asked {
  */
 async function measure(
   benchmark: Benchmark,
-  { about, examples, runs, hidden = [] }: Asked,
+  { about, examples, runs, hidden = [] }: MeasurementPlan,
   { signal, tell, origin }: Laboratory,
 ): Promise<{ readonly plots: readonly Plot[]; readonly body: Markup }> {
   const total = runs * Object.keys(examples).length;

@@ -21,7 +21,7 @@ export class Shell implements AsyncIterableIterator<string> {
   readonly #output: NodeJS.WriteStream;
   readonly #interface: Interface;
   readonly #typed: string[] = [];
-  #asking: ((result: IteratorResult<string>) => void) | undefined;
+  #resolveNext: ((result: IteratorResult<string>) => void) | undefined;
   #isClosed = false;
 
   constructor(complete: Complete) {
@@ -56,7 +56,7 @@ export class Shell implements AsyncIterableIterator<string> {
     if (line !== undefined) return Promise.resolve({ done: false, value: line });
     if (this.#isClosed) return Promise.resolve({ done: true, value: undefined });
     return new Promise((resolve) => {
-      this.#asking = resolve;
+      this.#resolveNext = resolve;
       // Preserve the cursor, since the user may have started typing while the last command ran.
       this.#interface.prompt(true);
     });
@@ -71,7 +71,7 @@ export class Shell implements AsyncIterableIterator<string> {
    * Clears the prompt, calls `write`, and then redraws the prompt with what has been typed so far.
    */
   print(write: () => void): void {
-    if (this.#asking === undefined || this.#isClosed || this.#output.isTTY !== true) {
+    if (this.#resolveNext === undefined || this.#isClosed || this.#output.isTTY !== true) {
       write();
       return;
     }
@@ -82,18 +82,18 @@ export class Shell implements AsyncIterableIterator<string> {
   }
 
   #handleLine(line: string): void {
-    if (this.#asking === undefined) {
+    if (this.#resolveNext === undefined) {
       this.#typed.push(line);
       return;
     }
-    const asking = this.#asking;
-    this.#asking = undefined;
-    asking({ done: false, value: line });
+    const resolveNext = this.#resolveNext;
+    this.#resolveNext = undefined;
+    resolveNext({ done: false, value: line });
   }
 
   #close(): void {
     this.#isClosed = true;
-    this.#asking?.({ done: true, value: undefined });
-    this.#asking = undefined;
+    this.#resolveNext?.({ done: true, value: undefined });
+    this.#resolveNext = undefined;
   }
 }

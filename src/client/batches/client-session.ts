@@ -73,7 +73,7 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
    * During a deferral: no batch with an old number is pending, and `takeDoubts` has returned those
    * whose outcome is unknown.
    */
-  #hasAsked = false;
+  #hasTakenDoubts = false;
   #unconfirmedBytes = 0;
   /**
    * Whether the nodes know the session's _owner_, the thread whose exit closes the session. `sent`
@@ -160,8 +160,8 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
    * are no longer in doubt.
    */
   takeDoubts(): readonly Batch[] {
-    if (!this.#isDeferred || this.#hasAsked || this.lastOpen()) return none;
-    this.#hasAsked = true;
+    if (!this.#isDeferred || this.#hasTakenDoubts || this.lastOpen()) return none;
+    this.#hasTakenDoubts = true;
     const doubts = this.#numbered.takeAll().filter(({ delivery }) => delivery.isInDoubt);
     for (const batch of doubts) this.#numbered.push(batch);
     return doubts;
@@ -169,10 +169,10 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
 
   /** Finishes a deferral if possible. Returns false while an old serial number is still needed. */
   #resume(): boolean {
-    if (!this.#hasAsked || this.#numbered.peek()) return false;
+    if (!this.#hasTakenDoubts || this.#numbered.peek()) return false;
     this.#last = undefined;
     this.#isDeferred = false;
-    this.#hasAsked = false;
+    this.#hasTakenDoubts = false;
     return true;
   }
 

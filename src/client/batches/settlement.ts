@@ -53,11 +53,11 @@ const claims = new WeakMap<Batch, Promise<readonly DecodedResponse[]>>();
 
 /** Determines whether the call at position `at` of a failed batch was applied. */
 export async function settleCall(sender: ClaimSender, batch: Batch, at: number): Promise<Settled> {
-  const asked = claims.get(batch) ?? sendClaim(sender, batch);
-  claims.set(batch, asked);
+  const pendingClaim = claims.get(batch) ?? sendClaim(sender, batch);
+  claims.set(batch, pendingClaim);
   let responses: readonly DecodedResponse[];
   try {
-    responses = await asked;
+    responses = await pendingClaim;
   } catch (error) {
     claims.delete(batch);
     // The failure of the claim says nothing about the write, whose outcome is still unknown.

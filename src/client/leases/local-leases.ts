@@ -36,7 +36,7 @@ const againMs = 1_000;
  * The polling intervals that make up for lost notifications: one while the client is waiting for
  * any lock, and one while it only holds locks.
  */
-const askMs = { waiting: 1_000, holding: 5_000 } as const;
+const pollMs = { waiting: 1_000, holding: 5_000 } as const;
 
 /** The client's entry in the wait queue of a lock. The first entry in a queue holds the lock. */
 interface Position {
@@ -60,7 +60,7 @@ export class LocalLeases {
    * Whether the poll timer was set while waiting for a lock, and therefore keeps the thread alive.
    */
   #isTimerForWaiting = false;
-  #isAsking = false;
+  #isPolling = false;
   /** Failed requests that are queued for a retry. */
   readonly #repeats: (() => void)[] = [];
   #repeatTimer: Timer | undefined;
@@ -69,7 +69,7 @@ export class LocalLeases {
     this.#core = core;
     this.#clock = clock;
     core.requests.onLeaseUpdates = (body) => this.hear(body);
-    core.requests.onLeaderChange = () => void this.#ask();
+    core.requests.onLeaderChange = () => void this.#poll();
   }
 
   /** Returns a new local lease id. */
@@ -196,31 +196,31 @@ export class LocalLeases {
     this.#isTimerForWaiting = this.#isWaiting;
     if (this.#positions.size === 0 || this.#core.isStopped) return;
     const keepsAlive = this.#isWaiting;
-    const delayMs = keepsAlive ? askMs.waiting : askMs.holding;
-    const ask = (): void => {
+    const delayMs = keepsAlive ? pollMs.waiting : pollMs.holding;
+    const poll = (): void => {
       this.#timer = undefined;
-      void this.#ask();
+      void this.#poll();
     };
-    this.#timer = this.#clock.setTimer(delayMs, ask, { keepsAlive, isPoll: true });
+    this.#timer = this.#clock.setTimer(delayMs, poll, { keepsAlive, isPoll: true });
   }
 
   /** Polls a node for the state of all lock requests, in chunks of `queriedLeasesMax`. */
-  async #ask(): Promise<void> {
-    if (this.#positions.size === 0 || this.#core.isStopped || this.#isAsking) return;
-    this.#isAsking = true;
+  async #poll(): Promise<void> {
+    if (this.#positions.size === 0 || this.#core.isStopped || this.#isPolling) return;
+    this.#isPolling = true;
     try {
       const localLeases: number[] = [];
       let differs = true;
       for (const localLeaseId of this.#positions.keys()) {
         if (localLeases.push(localLeaseId) < this.#core.requests.bounds.askedTicketsMax) continue;
-        differs = await this.#askAbout(localLeases.splice(0));
+        differs = await this.#queryStates(localLeases.splice(0));
         if (!differs) break;
       }
-      if (differs && localLeases.length > 0) await this.#askAbout(localLeases);
+      if (differs && localLeases.length > 0) await this.#queryStates(localLeases);
     } catch {
       // The next poll tries again.
     }
-    this.#isAsking = false;
+    this.#isPolling = false;
     this.#plan();
   }
 
@@ -228,7 +228,7 @@ export class LocalLeases {
    * Queries a node for the state of these lock requests. Returns false if the node counts as many
    * requests and held locks as this client does, in which case no other request has changed either.
    */
-  async #askAbout(localLeases: readonly number[]): Promise<boolean> {
+  async #queryStates(localLeases: readonly number[]): Promise<boolean> {
     const { reads, owner } = this.#core;
     const options = { ...reads.ownOptions, consistency: 'stale' } as const;
     const numbers = [this.#positions.size, this.#held, ...localLeases];

@@ -67,7 +67,7 @@ export class MessageReads {
     const numbers = call.revision === 0 ? undefined : [call.revision];
     const encode = (writer: BatchWriter): boolean =>
       list.every((key) => writer.add(op.get, key, undefined, numbers));
-    const read = await this.#ask(call, call.revision, (batchOptions) =>
+    const read = await this.#request(call, call.revision, (batchOptions) =>
       this.#core.reads.addWhole<WholeRead>(batchOptions, encode),
     );
     const isWhole = read.answers.length === list.length;
@@ -110,7 +110,7 @@ export class MessageReads {
       }
       const encode = (writer: BatchWriter): boolean =>
         writer.addSpan(op.page, { start, end }, numbers, flags);
-      const response = await this.#askForPart(call, revision, (batchOptions) =>
+      const response = await this.#requestPart(call, revision, (batchOptions) =>
         this.#core.reads.addBy<DecodedResponse>(batchOptions, op.page, encode),
       );
       throwIfRevisionUnavailable(response, revision);
@@ -148,7 +148,7 @@ export class MessageReads {
       // Encode as many keys as fit. Encoding fails only if not even the first one does.
       const encode = (writer: BatchWriter): boolean =>
         keys.findIndex((key) => !writer.add(op.get, key, undefined, numbers)) !== 0;
-      const read = await this.#askForPart(call, revision, (batchOptions) =>
+      const read = await this.#requestPart(call, revision, (batchOptions) =>
         this.#core.reads.addWhole<WholeRead>(batchOptions, encode),
       );
       if (call.revision === 0 && read.answers[0]?.outcome === outcome.compacted) return undefined;
@@ -181,7 +181,7 @@ export class MessageReads {
    * is recent enough. If the response turns out to be older, it is discarded and the read is sent
    * again as linearizable.
    */
-  async #ask<Read extends WholeRead | DecodedResponse>(
+  async #request<Read extends WholeRead | DecodedResponse>(
     call: ReadCall & Begun,
     revision: number,
     send: (batchOptions: BatchOptions) => Promise<Read>,
@@ -200,21 +200,21 @@ export class MessageReads {
    * it lags behind, the read is repeated as linearizable, which makes it catch up first. If it
    * skipped the revision by installing a snapshot, the read is sent to the leader instead.
    */
-  async #askForPart<Read extends WholeRead | DecodedResponse>(
+  async #requestPart<Read extends WholeRead | DecodedResponse>(
     call: ReadCall & Begun,
     revision: number,
     send: (batchOptions: BatchOptions) => Promise<Read>,
   ): Promise<Read> {
     const { requests } = this.#core;
-    const ask = (other?: Partial<ReadCall>): Promise<Read> =>
+    const resend = (other?: Partial<ReadCall>): Promise<Read> =>
       send(this.#optionsOf({ ...call, ...other }));
-    const read = await this.#ask(call, revision, send);
+    const read = await this.#request(call, revision, send);
     const code = read instanceof DecodedResponse ? read.outcome : read.answers[0]?.outcome;
     if (call.node !== undefined) return read;
     if (code === outcome.future && revision <= requests.newestRevision) {
-      return await ask({ consistency: 'linearizable' });
+      return await resend({ consistency: 'linearizable' });
     }
     if (code !== outcome.compacted) return read;
-    return await ask({ node: requests.routing.leaderId }).catch(() => read);
+    return await resend({ node: requests.routing.leaderId }).catch(() => read);
   }
 }

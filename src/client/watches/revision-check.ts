@@ -30,19 +30,19 @@ const againMs = 250;
  * client's later writes, whereas a read might already include them. A node with a full disk rejects
  * writes, so the retries are reads.
  */
-export function askForRevision(parts: CheckParts, question: RevisionRequest): void {
+export function requestRevision(parts: CheckParts, request: RevisionRequest): void {
   const { writes, reads, requests } = parts;
   const { clock } = requests;
-  const ask = async (send: () => Promise<DecodedResponse | WholeRead>): Promise<void> => {
+  const attempt = async (send: () => Promise<DecodedResponse | WholeRead>): Promise<void> => {
     try {
-      question.onResponse((await send()).revision);
+      request.onResponse((await send()).revision);
     } catch {
-      if (question.isWanted()) clock.setTimer(againMs, read, { keepsAlive: false });
+      if (request.isWanted()) clock.setTimer(againMs, read, { keepsAlive: false });
     }
   };
   const read = (): void => {
-    if (question.isWanted())
-      void ask(() => reads.addWhole<WholeRead>(reads.ownOptions, () => true));
+    if (request.isWanted())
+      void attempt(() => reads.addWhole<WholeRead>(reads.ownOptions, () => true));
   };
-  void ask(() => writes.add<DecodedResponse>(writes.ownOptions, op.check, ''));
+  void attempt(() => writes.add<DecodedResponse>(writes.ownOptions, op.check, ''));
 }

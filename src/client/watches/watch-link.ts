@@ -67,7 +67,7 @@ export class WatchLink {
    * When the client started waiting for a response from the node, or `undefined` if it is not
    * waiting.
    */
-  askedAtMs: number | undefined;
+  requestedAtMs: number | undefined;
   readonly #parts: LinkParts;
   readonly #owner: LinkOwner;
   readonly #actor: number;
@@ -105,8 +105,8 @@ export class WatchLink {
   }
 
   get isSilent(): boolean {
-    if (this.askedAtMs === undefined) return false;
-    return this.#parts.clock.nowMs() - this.askedAtMs >= 2 * repeatMs;
+    if (this.requestedAtMs === undefined) return false;
+    return this.#parts.clock.nowMs() - this.requestedAtMs >= 2 * repeatMs;
   }
 
   /** Whether `flush` would send something. */
@@ -116,7 +116,7 @@ export class WatchLink {
 
   /** Whether a frame may have been lost. */
   get isInDoubt(): boolean {
-    const isAwaited = this.askedAtMs !== undefined || this.#channel.unconfirmedBytes > 0;
+    const isAwaited = this.requestedAtMs !== undefined || this.#channel.unconfirmedBytes > 0;
     return isAwaited || (this.#isDetoured && this.#expectsReports);
   }
 
@@ -136,13 +136,13 @@ export class WatchLink {
     this.#isFloorDue = true;
   }
 
-  askForReport(): void {
-    if (this.askedAtMs === undefined) this.#wantsReport = true;
+  requestReport(): void {
+    if (this.requestedAtMs === undefined) this.#wantsReport = true;
   }
 
   /** Handles a frame from the node, and returns the report that it completes, if any. */
   receive(frame: Frame): Buffer | undefined {
-    this.askedAtMs = undefined;
+    this.requestedAtMs = undefined;
     this.#activeAtMs = this.#parts.clock.nowMs();
     return this.#channel.receive(frame);
   }
@@ -156,7 +156,7 @@ export class WatchLink {
     const quietMs = this.#parts.clock.nowMs() - this.#activeAtMs;
     if (quietMs < (this.isInDoubt ? repeatMs : calmMs)) return;
     this.#channel.probe();
-    this.#asked();
+    this.#recordRequest();
   }
 
   flush(): void {
@@ -198,12 +198,12 @@ export class WatchLink {
     this.#channel.post(encodeRequest({ ...request, closed, opened }), { wantsAnswer: true });
     this.#isFloorDue = false;
     this.#wantsReport = false;
-    this.#asked();
+    this.#recordRequest();
   }
 
-  #asked(): void {
+  #recordRequest(): void {
     this.#activeAtMs = this.#parts.clock.nowMs();
-    this.askedAtMs ??= this.#activeAtMs;
+    this.requestedAtMs ??= this.#activeAtMs;
   }
 
   readonly #send = (frame: Buffer): boolean => {

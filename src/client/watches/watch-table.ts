@@ -137,8 +137,8 @@ export class WatchTable implements WatchOwner, LinkOwner {
     return this.#waiting > 0 && (this.#new.size > 0 || this.#covered < revision || !this.#serving);
   }
 
-  askForReport(): void {
-    this.#serving?.askForReport();
+  requestReport(): void {
+    this.#serving?.requestReport();
     this.#serving?.flush();
     this.#setTimer();
   }
@@ -270,11 +270,11 @@ export class WatchTable implements WatchOwner, LinkOwner {
     const link = trusted ?? responsive[0] ?? old ?? all[0];
     // Only a report can make the leader's link trusted, and a partitioned serving node has no
     // reason to send one, so request it.
-    if (link === old && link !== leader && leader?.isSilent === false) link?.askForReport();
+    if (link === old && link !== leader && leader?.isSilent === false) link?.requestReport();
     if (link === old || link === undefined) return;
     if (old !== undefined) {
       this.#drop(old);
-      this.#open(old.nodeId).askedAtMs = old.askedAtMs;
+      this.#open(old.nodeId).requestedAtMs = old.requestedAtMs;
     }
     this.#serving = link;
     link.isServing = true;

@@ -31,7 +31,7 @@ import { majorityLost, nodeDown } from '../failure.js';
 import type { ClientSetup, PeerSetup } from '../setup.js';
 import { Backlog, type BacklogMemory } from './backlog.js';
 import { Holds } from './history-holds.js';
-import { askForRevision, type CheckParts } from './revision-check.js';
+import { type CheckParts, requestRevision } from './revision-check.js';
 import { ClientWatch } from './watch.js';
 import { type TableParts, WatchTable } from './watch-table.js';
 
@@ -60,7 +60,7 @@ export interface WatchesParts extends CheckParts {
 }
 
 /** The minimum interval between report requests to a node that is behind. */
-const askAgainMs = 20;
+const reportRequestMs = 20;
 
 export class ClientWatches implements Background {
   readonly holds: Holds;
@@ -80,7 +80,7 @@ export class ClientWatches implements Background {
   #lastLinkId = 0;
   /** The newest revision of the store when a `next` call last had to wait. */
   #awaitedRevision = 0;
-  #askedAtMs = Number.NEGATIVE_INFINITY;
+  #requestedAtMs = Number.NEGATIVE_INFINITY;
   #isCheckingStore = false;
 
   constructor(parts: WatchesParts) {
@@ -156,7 +156,7 @@ export class ClientWatches implements Background {
    * any that this client has seen.
    */
   #checkStart(watch: ClientWatch, since: number): void {
-    askForRevision(this.#parts, {
+    requestRevision(this.#parts, {
       isWanted: () => !watch.isOver,
       onResponse: (present) => {
         if (since > present && !watch.isOver) watch.abort(notYet(since, present, 'since'));
@@ -174,7 +174,7 @@ export class ClientWatches implements Background {
     if (setup.peer === undefined || this.#isCheckingStore) return;
     this.#isCheckingStore = true;
     const known = requests.newestRevision;
-    askForRevision(this.#parts, {
+    requestRevision(this.#parts, {
       isWanted: () => {
         this.#isCheckingStore = this.#watches.size > 0;
         return this.#isCheckingStore;
@@ -231,9 +231,9 @@ export class ClientWatches implements Background {
   pursue(nowMs: number): boolean {
     const revision = Math.max(this.#awaitedRevision, this.#parts.requests.newestRevision);
     const behind = [...this.#tables.values()].filter((table) => table.isBehind(revision));
-    if (behind.length > 0 && nowMs - this.#askedAtMs >= askAgainMs) {
-      this.#askedAtMs = nowMs;
-      for (const table of behind) table.askForReport();
+    if (behind.length > 0 && nowMs - this.#requestedAtMs >= reportRequestMs) {
+      this.#requestedAtMs = nowMs;
+      for (const table of behind) table.requestReport();
     }
     return behind.length > 0;
   }

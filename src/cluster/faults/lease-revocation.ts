@@ -15,7 +15,7 @@ import type { LeaderWaitParts } from './leader-wait.js';
 
 type Parts = Pick<LeaderWaitParts, 'assembly' | 'observer'>;
 
-const askEveryMs = 2;
+const pollIntervalMs = 2;
 /** The timeout for one query. A leader that takes longer may be paused or deposed. */
 const responseMsMax = 500;
 const clientOption = text('a client, or its id');
@@ -31,14 +31,14 @@ export async function endLeases(parts: Parts, who: unknown, options: WaitOptions
   if (actor === undefined) throw unknownNode(id, members.clients.keys());
   const silence = supervisor.space.silences.of(actor);
   silence.revoke();
-  const question = [networkFaults.ownerOf(id), silence.revokedLocalLeaseId];
+  const queryArgs = [networkFaults.ownerOf(id), silence.revokedLocalLeaseId];
   for (const woken of [...members.table.actors, actor]) supervisor.space.remind(woken);
 
   const endMs = clock.nowMs() + timeoutMs;
   const logEnds = new Map<number, number>();
-  while (!(await haveEnded(parts, question, logEnds))) {
+  while (!(await haveEnded(parts, queryArgs, logEnds))) {
     if (clock.nowMs() >= endMs) throw timedOut(`the leases of ${id} to end`, timeoutMs);
-    await sleep(clock, askEveryMs);
+    await sleep(clock, pollIntervalMs);
     signal?.throwIfAborted();
     closing.throwIfAborted();
   }
@@ -53,7 +53,7 @@ export async function endLeases(parts: Parts, who: unknown, options: WaitOptions
  */
 async function haveEnded(
   { assembly, observer }: Parts,
-  question: readonly unknown[],
+  queryArgs: readonly unknown[],
   logEnds: Map<number, number>,
 ): Promise<boolean> {
   const { leaderId, nodes } = observer.status();
@@ -66,7 +66,7 @@ async function haveEnded(
   if (leader.lastApplied < logEnd) return false;
   try {
     const child = assembly.supervisor.child(leader.id);
-    return (await child.call('hasLeases', question, { timeoutMs: responseMsMax })) === false;
+    return (await child.call('hasLeases', queryArgs, { timeoutMs: responseMsMax })) === false;
   } catch (error) {
     if (isRaftError(error, 'RAFT_NODE_DOWN') || isRaftError(error, 'RAFT_TIMEOUT')) return false;
     throw error;

@@ -26,7 +26,7 @@ export class CopyCheck {
   awaited: readonly NodeId[] = [];
   readonly #host: ChangeHost;
   readonly #found = new Map<NodeId, RaftError | 'sound'>();
-  readonly #asking = new Map<NodeId, Promise<void>>();
+  readonly #pendingChecks = new Map<NodeId, Promise<void>>();
 
   constructor(host: ChangeHost) {
     this.#host = host;
@@ -53,7 +53,9 @@ export class CopyCheck {
         .map(({ id }) => id)
         .filter((id) => ids.includes(id) && !this.#found.has(id));
       if (this.awaited.length === 0) return;
-      const responses = this.awaited.map((id) => this.#asking.get(id) ?? this.#ask(id, signal));
+      const responses = this.awaited.map(
+        (id) => this.#pendingChecks.get(id) ?? this.#requestCheck(id, signal),
+      );
       await sleep(host.clock, lookMs, { signal, until: Promise.all(responses) });
     }
   }
@@ -80,9 +82,9 @@ export class CopyCheck {
     return isEnough;
   }
 
-  #ask(id: NodeId, signal: AbortSignal): Promise<void> {
+  #requestCheck(id: NodeId, signal: AbortSignal): Promise<void> {
     const host = this.#host;
-    const asking = host
+    const pendingCheck = host
       .call(id, ['checkStorage'], { signal })
       .then(
         () => void this.#found.set(id, 'sound'),
@@ -92,9 +94,9 @@ export class CopyCheck {
           else await sleep(host.clock, lookMs, { signal });
         },
       )
-      .finally(() => this.#asking.delete(id));
-    this.#asking.set(id, asking);
-    return asking;
+      .finally(() => this.#pendingChecks.delete(id));
+    this.#pendingChecks.set(id, pendingCheck);
+    return pendingCheck;
   }
 }
 

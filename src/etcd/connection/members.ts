@@ -123,10 +123,10 @@ export class Members {
   }
 
   async #look(): Promise<void> {
-    const asked = this.#all.map((member) => this.#ask(member));
+    const probes = this.#all.map((member) => this.#probe(member));
     // The leader's response is enough. Other members may be slow, or never respond.
-    const leading = asked.map(async (asking) => {
-      const { member, isBest } = await asking;
+    const leading = probes.map(async (probe) => {
+      const { member, isBest } = await probe;
       if (!isBest) throw new Error('it does not lead');
       return member;
     });
@@ -135,7 +135,7 @@ export class Members {
       this.#words = [];
       this.#lostLeaderAtMs = undefined;
     } catch {
-      this.#words = await Promise.all(asked);
+      this.#words = await Promise.all(probes);
       this.#chosen = this.#substitute();
       if (this.#chosen === undefined) await sleep(this.#clock, pauseMs);
     }
@@ -158,7 +158,7 @@ export class Members {
   }
 
   /** Probes one member. Never rejects. */
-  async #ask(member: EtcdMember): Promise<Word> {
+  async #probe(member: EtcdMember): Promise<Word> {
     const word = await this.#wordOf(member).catch((failure): Word => {
       const { error, isFinal } = member.explain(failure);
       return { member, problem: error, isPermanent: isFinal };

@@ -98,14 +98,14 @@ export class WatchPool {
 
   #check(client: GrpcChannel, streams: readonly WatchStream[]): void {
     for (const stream of streams) stream.tick();
-    const asking = streams.filter(({ isAsking }) => isAsking);
-    if (asking.some((stream) => stream.silentTicks >= patienceOf(stream))) {
+    const awaiting = streams.filter(({ isAwaitingResponse }) => isAwaitingResponse);
+    if (awaiting.some((stream) => stream.silentTicks >= patienceOf(stream))) {
       // The other waiting streams are most likely stuck too, so they need not time out one by one.
-      for (const stream of asking) stream.hasStalled = true;
+      for (const stream of awaiting) stream.hasStalled = true;
       this.#drop(client);
       return;
     }
-    const silent = streams.filter(({ isAsking }) => !isAsking);
+    const silent = streams.filter(({ isAwaitingResponse }) => !isAwaitingResponse);
     silent.sort((a, b) => b.silentTicks - a.silentTicks);
     for (const stream of silent.slice(0, this.#limits.pingsMax)) stream.ping();
   }

@@ -29,7 +29,7 @@ export class WatchStream implements Disposable {
   #queue: Response[] = [];
   #queuedBytes = 0;
   #isCreated = false;
-  #isAsking = true;
+  #isAwaitingResponse = true;
   #silentTicks = 0;
   #end: { readonly failure: unknown } | undefined;
   #wake: (() => void) | undefined;
@@ -64,8 +64,8 @@ export class WatchStream implements Disposable {
   }
 
   /** Whether the create request or a ping is awaiting a response. */
-  get isAsking(): boolean {
-    return this.#isAsking;
+  get isAwaitingResponse(): boolean {
+    return this.#isAwaitingResponse;
   }
 
   /** Ticks since the last request or response. */
@@ -78,7 +78,7 @@ export class WatchStream implements Disposable {
   }
 
   ping(): void {
-    this.#isAsking = true;
+    this.#isAwaitingResponse = true;
     this.#silentTicks = 0;
     this.#stream.write(this.#ping);
   }
@@ -115,7 +115,7 @@ export class WatchStream implements Disposable {
 
   #receive(bytes: Buffer): void {
     if (this.#end) return;
-    this.#isAsking = false;
+    this.#isAwaitingResponse = false;
     this.#silentTicks = 0;
     let response: Response;
     try {

@@ -105,7 +105,7 @@ export class KeyvStore extends EventEmitter {
   #places = placesOfKeyv5('');
   #isKeyv6 = false;
   /** Whether `capabilities` was just read. Reset in a microtask. */
-  #isAsked = false;
+  #wereCapabilitiesRead = false;
   /**
    * The number of `error` listeners when `namespace` was last set. Each Keyv adds a listener and
    * then sets its namespace, so a higher count reveals that another Keyv shares the adapter.
@@ -140,9 +140,9 @@ export class KeyvStore extends EventEmitter {
 
   /** Tells Keyv 6 to use the adapter directly, with absolute expiry times. */
   get capabilities(): KeyvCapabilities {
-    this.#isAsked = true;
+    this.#wereCapabilitiesRead = true;
     queueMicrotask(() => {
-      this.#isAsked = false;
+      this.#wereCapabilitiesRead = false;
     });
     return capabilities;
   }
@@ -152,8 +152,8 @@ export class KeyvStore extends EventEmitter {
    * listener. This works even if other Keyv versions are installed too.
    */
   override on(...[event, listener]: Parameters<EventEmitter['on']>): this {
-    if (event === 'error' && this.#isAsked) {
-      this.#isAsked = false;
+    if (event === 'error' && this.#wereCapabilitiesRead) {
+      this.#wereCapabilitiesRead = false;
       // Keyv 6 keys do not include their namespace, so two instances cannot share an adapter.
       if (this.#isKeyv6) throw sharedAdapter();
       this.#isKeyv6 = true;

@@ -45,7 +45,7 @@ async function act(run: Run, name: string, command: Command, text: string): Prom
   const { printer } = run;
   const options = parseOptions(command.options, text);
   const usage = usageLines(name, command.options);
-  for (let asked = 0; asked < options.helpAsked; asked += 1) printer.lines(usage);
+  for (let asked = 0; asked < options.helpCount; asked += 1) printer.lines(usage);
   const [stray] = options.words;
   if (options.refused !== undefined) {
     printer.rejection(options.refused);
@@ -54,7 +54,7 @@ async function act(run: Run, name: string, command: Command, text: string): Prom
     // balsa's own commands reject stray words, so that `drop a` does not drop the messages of all
     // nodes.
     printer.error(`${name} has the word ${stray}, which belongs to no option; it was not run`);
-  } else if (options.helpAsked === 0) {
+  } else if (options.helpCount === 0) {
     reportLookalikes(run, text, stray);
     if (faultCommands.includes(name)) recordStrayNode(run, options.words);
     await command.act(run, options);

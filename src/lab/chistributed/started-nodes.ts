@@ -47,7 +47,7 @@ export async function nodesStarted(script: Script): Promise<string[]> {
 
 function addNode(names: Set<string>, argumentText: string): void {
   const startOptions = commands.get('start')?.options ?? [];
-  const { texts, refused, helpAsked } = parseOptions(startOptions, argumentText);
+  const { texts, refused, helpCount } = parseOptions(startOptions, argumentText);
   const id = texts.get('node_id');
-  if (id !== undefined && refused === undefined && helpAsked === 0) names.add(id);
+  if (id !== undefined && refused === undefined && helpCount === 0) names.add(id);
 }

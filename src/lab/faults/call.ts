@@ -68,7 +68,7 @@ export class Caller {
    * Executes one request and resolves to its completion. Store errors and the errors injected by
    * `earlyEnd` become part of the result; the promise rejects only with other, unexpected errors.
    */
-  async ask(request: Request, options: ReadOptions, earlyEnd?: EarlyEnd): Promise<Ended> {
+  async execute(request: Request, options: ReadOptions, earlyEnd?: EarlyEnd): Promise<Ended> {
     const { onceKey, revision } = request;
     let isRepeat = false;
     const guards = this.#guardsOf(request, () => {
@@ -78,7 +78,7 @@ export class Caller {
     using _timer = earlyEnd && this.#interrupt(call, earlyEnd);
     const run: Run = { error: earlyEnd?.kind === 'throw' ? errorFor(earlyEnd.reason) : undefined };
     try {
-      const done = await this.#ask(request, call, run);
+      const done = await this.#execute(request, call, run);
       return onceKey === undefined ? done : keyed(request, { ...done.answer, isRepeat });
     } catch (error) {
       return failureOf(request, error, run);
@@ -113,7 +113,7 @@ export class Caller {
     return this.#clock.setTimer(afterMs, () => controller.abort(errorFor(reason)));
   }
 
-  async #ask(request: Request, options: ReadOptions & WriteOptions, run: Run): Promise<Done> {
+  async #execute(request: Request, options: ReadOptions & WriteOptions, run: Run): Promise<Done> {
     const { op, key, value = null, expected, range = {}, limit, reverse } = request;
     const store = this.#store;
     switch (op) {

@@ -133,7 +133,11 @@ export class HistoryRecorder {
     let since = 1;
     while (!signal.aborted) {
       const request = { op: 'watch', key: '', range: { lt: keysEnd }, since } as const;
-      const { revision = since, entries = [], error } = await this.#ask(caller, who, request);
+      const {
+        revision = since,
+        entries = [],
+        error,
+      } = await this.#recordCall(caller, who, request);
       since = revision;
       if (error === 'RAFT_STOPPED' || entries.some(({ key }) => key === lastKey)) return;
     }
@@ -150,14 +154,14 @@ export class HistoryRecorder {
       const caller = new Caller(store, clock);
       const who = { process: this.#nextProcess(), client: `c${position + 1}` };
       for (const key of keys) {
-        if (!signal.aborted) await this.#ask(caller, who, { op: 'get', key });
+        if (!signal.aborted) await this.#recordCall(caller, who, { op: 'get', key });
       }
     };
     await Promise.all(stores.map(read));
     const caller = new Caller(stores[0] as Store, clock);
     const request = { op: 'set', key: lastKey, value: 0 } as const;
     while (!signal.aborted) {
-      const { type, error } = await this.#ask(
+      const { type, error } = await this.#recordCall(
         caller,
         { process: this.#nextProcess(), client: 'c1' },
         request,
@@ -182,7 +186,7 @@ export class HistoryRecorder {
     let unlock: WorkloadCall | undefined;
     while (clock.nowMs() < this.#options.endMs && !signal.aborted) {
       const { value: request } = doing.next(response);
-      response = await this.#ask(caller, { process, client }, request);
+      response = await this.#recordCall(caller, { process, client }, request);
       if (request.op === 'unlock' && !request.isForced) unlock = undefined;
       if (request.op === 'lock' && response.type === 'ok') {
         unlock = { op: 'unlock', key: request.key, value: response.value ?? null };
@@ -192,10 +196,10 @@ export class HistoryRecorder {
       await sleep(clock, prng.next() * thinkMsMax);
     }
     // Release the lock if the client still holds one when the time is up.
-    if (unlock && !signal.aborted) await this.#ask(caller, { process, client }, unlock);
+    if (unlock && !signal.aborted) await this.#recordCall(caller, { process, client }, unlock);
   }
 
-  async #ask(
+  async #recordCall(
     caller: Caller,
     { process, client }: Who,
     call: WorkloadCall,
@@ -207,7 +211,7 @@ export class HistoryRecorder {
     }
     onEvent({ process, client, type: 'invoke', ...request, time: this.#time(Math.floor) });
     const { op, key } = request;
-    const { answer: response, outcome } = await caller.ask(
+    const { answer: response, outcome } = await caller.execute(
       request,
       isPatient ? {} : { timeoutMs },
       earlyEnd,

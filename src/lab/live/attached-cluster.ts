@@ -122,7 +122,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
 
   readonly reports: LiveCluster['reports'] = {
     report: async (node, [name, query], limit) =>
-      (await this.#askNewHost(['report', node, name, query], limit)) as Reports[typeof name],
+      (await this.#callNewerHost(['report', node, name, query], limit)) as Reports[typeof name],
   };
 
   get client(): BalsaStore {
@@ -130,7 +130,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   }
 
   async presence(): Promise<Presence> {
-    const { hosts, clients } = (await this.#askNewHost(['presence'], {})) as Presence;
+    const { hosts, clients } = (await this.#callNewerHost(['presence'], {})) as Presence;
     this.#hosts = mergeHosts(hosts, this.#hosts);
     return { hosts: this.#hosts, clients };
   }
@@ -254,7 +254,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   }
 
   /** Calls a method that hosts running 0.3.0 or earlier do not support. */
-  async #askNewHost(
+  async #callNewerHost(
     call: ['presence'] | ['report', ...Parameters<OperatorMethods['report']>],
     { timeoutMs = lookMsMax }: WaitOptions,
   ): Promise<unknown> {
@@ -273,8 +273,8 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
    */
   async #measure(): Promise<void> {
     const { leaderId = '' } = clusterStatusOf(this.#seen.nodes, this.#seen.configuration);
-    const asking = this.reports.report(leaderId, ['latency', {}], { timeoutMs: latencyMsMax });
-    this.latency = await asking.catch(() => undefined);
+    const request = this.reports.report(leaderId, ['latency', {}], { timeoutMs: latencyMsMax });
+    this.latency = await request.catch(() => undefined);
     await sleep(systemClock, latencyEveryMs, { signal: this.#ending.signal });
     this.#measuring = undefined;
   }
@@ -299,11 +299,11 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   }
 
   async #look(): Promise<void> {
-    const askedAtMs = systemClock.nowMs();
+    const requestedAtMs = systemClock.nowMs();
     const limit = { timeoutMs: lookMsMax, signal: this.#ending.signal };
     const { nowMs, news: updates, ...members } = await callGateway(this.#attached, ['look'], limit);
     this.absence = undefined;
-    this.#see(members, askedAtMs);
+    this.#see(members, requestedAtMs);
     if (updates !== undefined) this.#hear(updates, systemClock.nowMs() - nowMs);
   }
 
@@ -311,9 +311,9 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
    * Stores the membership and node status, unless a newer request has already supplied them. The
    * response to a poll can be overtaken by the refresh that follows a command.
    */
-  #see(members: MembersView, askedAtMs: number): void {
-    if (askedAtMs < this.#seenAtMs) return;
-    this.#seenAtMs = askedAtMs;
+  #see(members: MembersView, requestedAtMs: number): void {
+    if (requestedAtMs < this.#seenAtMs) return;
+    this.#seenAtMs = requestedAtMs;
     this.#seen = members;
   }
 
@@ -373,9 +373,9 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
 
   /** Refreshes the node status, so that a command's effect is visible as soon as it resolves. */
   async #lookAtMembers(attachment: Attachment): Promise<void> {
-    const askedAtMs = systemClock.nowMs();
+    const requestedAtMs = systemClock.nowMs();
     const limit = { timeoutMs: orderMsMax, signal: this.#ending.signal };
-    this.#see(await callGateway(attachment, ['members'], limit), askedAtMs);
+    this.#see(await callGateway(attachment, ['members'], limit), requestedAtMs);
   }
 
   async #install(order: FaultOrder): Promise<LiveFault> {

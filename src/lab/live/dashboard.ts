@@ -158,7 +158,7 @@ export async function servePage(cluster: LiveCluster, options: PageOptions): Pro
       return viewing;
     },
     carryOut: (order) => controls.carryOut(order),
-    answer: (question) => store.query(question),
+    answer: (query) => store.query(query),
   });
   if (isAlwaysRecording) broadcaster.start();
   const end = async (): Promise<void> => {

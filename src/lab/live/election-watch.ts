@@ -29,7 +29,7 @@ interface Recorder {
 /** The polling state for one incarnation of a node, that is, one run between restarts. */
 interface Watched {
   readonly incarnation: number;
-  isAsked: boolean;
+  isRequestPending: boolean;
   /**
    * The sequence number (`count`) of the last denied vote that was recorded. `undefined` before the
    * first report of a node whose existing denials predate the recording.
@@ -61,25 +61,25 @@ export class ElectionWatch {
     for (const { id, state, incarnation } of nodes) {
       let node = this.#nodes.get(id);
       if (node?.incarnation !== incarnation) {
-        node = { incarnation, isAsked: false, told, span: node?.span ?? null };
+        node = { incarnation, isRequestPending: false, told, span: node?.span ?? null };
       }
       next.set(id, node);
       if (!isWanted || state !== 'running') this.#tellTimer(id, node, undefined);
-      else if (!node.isAsked) void this.#ask(id, node);
+      else if (!node.isRequestPending) void this.#requestReport(id, node);
     }
     this.#nodes = next;
   }
 
-  async #ask(id: string, node: Watched): Promise<void> {
+  async #requestReport(id: string, node: Watched): Promise<void> {
     const { nowMs, add, signal } = this.#recorder;
-    node.isAsked = true;
+    node.isRequestPending = true;
     const { hopMs } = this.#cluster;
     const report = await this.#cluster.reports
       .report(id, ['election', {}], { timeoutMs: patienceMs, signal })
       .catch((error: unknown) => {
         if (!isRaftError(error) && !signal.aborted) throw error;
       });
-    node.isAsked = false;
+    node.isRequestPending = false;
     // Hosts before 0.6.0 do not support this report.
     if (!report || this.#nodes.get(id) !== node) return;
     const events = voteRejectionEvents(id, report.refusals, node.told ?? Infinity);

@@ -72,7 +72,7 @@ class Recorder implements Disposable {
   readonly #told = new Map<string, string>();
   #faults: ReadonlyMap<string, FaultInForce> = new Map();
   /** For each node, the log position for which its log tail was last requested. */
-  readonly #asked = new Map<string, string>();
+  readonly #requestedLogEnds = new Map<string, string>();
   /** Election steps that were reported but that the node status does not reflect yet. */
   readonly #steps: ElectionEvent[] = [];
   #nodes: readonly string[] = [];
@@ -113,7 +113,7 @@ class Recorder implements Disposable {
   readonly #look = (): void => {
     this.#see();
     const { nodes } = this.#cluster.status();
-    for (const node of nodes) this.#askForLog(node);
+    for (const node of nodes) this.#requestLog(node);
     this.#elections.look(nodes);
     this.#looks += 1;
     this.#messages = 0;
@@ -195,7 +195,7 @@ class Recorder implements Disposable {
     for (const id of this.#nodes.filter((before) => !ids.includes(before))) {
       this.#told.delete(`node ${id}`);
       this.#told.delete(`log ${id}`);
-      this.#asked.delete(id);
+      this.#requestedLogEnds.delete(id);
     }
     this.#nodes = ids;
     this.#tellIfNew('members', at, membersEvent(ids, configuration));
@@ -218,14 +218,14 @@ class Recorder implements Disposable {
   }
 
   /** Requests the log tail of a running node if it may have changed since the last request. */
-  #askForLog({ id, state, ...gauges }: NodeStatus): void {
+  #requestLog({ id, state, ...gauges }: NodeStatus): void {
     const { incarnation, firstLogIndex, lastLogIndex, lastLogTerm } = gauges;
     const end = `${incarnation} ${firstLogIndex} ${lastLogIndex} ${lastLogTerm}`;
     // Forget the position, because the next process that runs the cluster restarts incarnation
     // numbers.
-    if (state === 'down') this.#asked.delete(id);
-    if (state !== 'running' || this.#asked.get(id) === end) return;
-    this.#asked.set(id, end);
+    if (state === 'down') this.#requestedLogEnds.delete(id);
+    if (state !== 'running' || this.#requestedLogEnds.get(id) === end) return;
+    this.#requestedLogEnds.set(id, end);
     const limit = { timeoutMs: patienceMs, signal: this.#ending.signal };
     this.#cluster.log(id, limit).then(
       (tail) => {
@@ -233,7 +233,7 @@ class Recorder implements Disposable {
         this.#tellIfNew(`log ${id}`, this.#now, { kind: 'log', id, ...tail });
       },
       (error: unknown) => {
-        this.#asked.delete(id);
+        this.#requestedLogEnds.delete(id);
         if (!isRaftError(error) && !this.#ending.signal.aborted) throw error;
       },
     );

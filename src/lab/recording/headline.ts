@@ -22,9 +22,9 @@ export function headline({ nodes, members }: Scene): string {
     if (count >= majorityOf(group.length)) continue;
     return `Nobody leads: only ${count} of ${group.length} ${what} run.`;
   }
-  const asking = running.filter(({ role }) => role !== 'follower').map(({ id }) => id);
-  if (asking.length === 0) return 'Nobody leads.';
-  return `Nobody leads. ${listed(asking)} ${asking.length === 1 ? 'asks' : 'ask'} for votes.`;
+  const candidates = running.filter(({ role }) => role !== 'follower').map(({ id }) => id);
+  if (candidates.length === 0) return 'Nobody leads.';
+  return `Nobody leads. ${listed(candidates)} ${candidates.length === 1 ? 'asks' : 'ask'} for votes.`;
 }
 
 /**

@@ -222,7 +222,7 @@ export class Process {
       this.#caller = new Caller(this.#store, this.#client.clock);
     }
     writer.add({ ...who, type: 'invoke', ...request });
-    this.#caller.ask(request, options, earlyEnd).then(
+    this.#caller.execute(request, options, earlyEnd).then(
       ({ answer, index, outcome }) => {
         if (answer.type === 'ok' && index !== undefined) writer.acknowledged(index);
         end(answer, outcome);

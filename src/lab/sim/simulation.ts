@@ -306,8 +306,8 @@ class Simulation {
     // A call that waits for a lock or a watch event has no pending request at the nodes, so it may
     // still be in progress after convergence.
     const isBusy = (): boolean => processes.some((process) => process.isBusy);
-    await this.#waitWhile(() => unsettled.isAsking || isBusy());
-    if (isBusy() || unsettled.isAsking) world.report('every call ends', 'one has no answer');
+    await this.#waitWhile(() => unsettled.isSettling || isBusy());
+    if (isBusy() || unsettled.isSettling) world.report('every call ends', 'one has no answer');
     // Settle one call at a time. In a burst they would queue behind each other, and some would time
     // out.
     for (const call of unsettled.open) await this.#settle(call);
@@ -331,9 +331,9 @@ class Simulation {
     const { unsettled } = this.#writer;
     const deadlineMs = world.time.nowMs() + this.#scenario.livenessMs;
     do {
-      if (unsettled.isAsking || world.violation !== undefined) return;
-      unsettled.ask(call);
-      await this.#waitWhile(() => unsettled.isAsking);
+      if (unsettled.isSettling || world.violation !== undefined) return;
+      unsettled.trySettle(call);
+      await this.#waitWhile(() => unsettled.isSettling);
     } while (
       unsettled.open.includes(call) &&
       call.outcome.problem?.code === 'RAFT_TIMEOUT' &&

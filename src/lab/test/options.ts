@@ -142,12 +142,12 @@ export function settingsOf(options: SimulateOptions = {}): SimulateSettings {
   const settings = checkOptions(simulateOptions, options);
   const left = faultsNamedBy(settings.faultsExcept);
   const drawn = faultsNamedBy(settings.faults).filter((name) => !left.includes(name));
-  const asked = faultsNamedBy(settings.faults.filter((name) => name !== 'all'));
+  const requested = faultsNamedBy(settings.faults.filter((name) => name !== 'all'));
   const seed = settings.seed ?? seedOfEnvironment();
   return {
     ...settings,
     faults: drawn,
-    faultsIfOnEtcd: drawn.filter((name) => isOfProgram(name) && !asked.includes(name)),
+    faultsIfOnEtcd: drawn.filter((name) => isOfProgram(name) && !requested.includes(name)),
     seed,
     checkRepeat: settings.checkRepeat ?? seed === undefined,
   };

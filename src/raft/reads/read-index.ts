@@ -28,8 +28,8 @@ import type { ReadIndexResult } from '../ready.js';
 import { sendHeartbeat } from '../replication.js';
 import { advanceCommitTo, type RaftState } from '../state.js';
 
-/** Queues a read for a local client and returns its id. `askForReads` sends the request later. */
-export function askReadIndex(state: RaftState): ReadIndexResult {
+/** Queues a read for a local client and returns its id. `sendReadRequest` sends the request later. */
+export function queueRead(state: RaftState): ReadIndexResult {
   const { reads, options, leaderId } = state;
   if (leaderId === undefined) return { accepted: false, reason: 'no-leader' };
   if (reads.waiting.length >= options.readsMax) return { accepted: false, reason: 'reads-limit' };
@@ -57,7 +57,7 @@ export function handleReadIndex(state: RaftState, { from, readId }: MessageOf<'r
 }
 
 /** Rejects another node's ReadIndex request. */
-export function rejectRead(state: RaftState, read: Asked): void {
+export function rejectRead(state: RaftState, read: FollowerRead): void {
   respond(state, read, undefined);
 }
 
@@ -73,11 +73,11 @@ export function isReadRequestDue({ reads, leadership, leaderId, commitIndex }: R
  * Sends one request on behalf of all waiting reads, if one is due. A leader sends heartbeats to the
  * voters, and any other node sends a `read-index` message to the leader.
  */
-export function askForReads(state: RaftState): void {
+export function sendReadRequest(state: RaftState): void {
   if (!isReadRequestDue(state)) return;
   const { reads, leadership, leaderId, timers, configuration } = state;
   reads.pendingReadId = drawReadId(state);
-  reads.askedAt = timers.now;
+  reads.requestedAt = timers.now;
   reads.index = state.commitIndex;
   if (leadership !== undefined) {
     for (const voter of votersOf(configuration)) {
@@ -120,7 +120,7 @@ export function handleReadIndexResponse(
 
 /** Follower: gives up on a request after one heartbeat interval, so that a new one is sent. */
 export function repeatOverdue({ reads, timers, options }: RaftState): void {
-  if (timers.now - reads.askedAt >= options.heartbeatTicks) reads.pendingReadId = 0;
+  if (timers.now - reads.requestedAt >= options.heartbeatTicks) reads.pendingReadId = 0;
 }
 
 /** Aborts all waiting reads, because this node has stepped down or lost its leader. */
@@ -144,13 +144,17 @@ function endReads(state: RaftState, pendingReadId: number, index: number | undef
   }
 }
 
-interface Asked {
+interface FollowerRead {
   readonly readId: number;
   readonly from: NodeId;
 }
 
 /** Responds to a follower's ReadIndex request. An undefined `index` rejects it. */
-function respond(state: RaftState, { readId, from }: Asked, index: number | undefined): void {
+function respond(
+  state: RaftState,
+  { readId, from }: FollowerRead,
+  index: number | undefined,
+): void {
   const refused = index === undefined;
   const matchIndex = state.leadership?.progress.get(from)?.matchIndex ?? 0;
   const leaderCommit = refused ? 0 : Math.min(matchIndex, state.commitIndex);

@@ -28,7 +28,7 @@ export class WriteLatency {
   readonly #samples: { readonly endedMs: number; readonly tookMs: number }[] = [];
   #count = 0;
   #before: Gauges | undefined;
-  #askedMs = Number.NEGATIVE_INFINITY;
+  #requestedMs = Number.NEGATIVE_INFINITY;
 
   /** Whether measuring is active, in which case the node must call `recordTurn` after each iteration. */
   isOn = false;
@@ -36,7 +36,7 @@ export class WriteLatency {
   /** Returns the recent percentiles. The first call starts the measurement. */
   take(nowMs: number): Latency {
     this.isOn = true;
-    this.#askedMs = nowMs;
+    this.#requestedMs = nowMs;
     const recent = this.#samples.filter(({ endedMs }) => endedMs > nowMs - windowMs);
     const sorted = recent.map(({ tookMs }) => tookMs).sort((a, b) => a - b);
     const at = (share: number): number | null => sorted[Math.floor(share * sorted.length)] ?? null;
@@ -46,7 +46,7 @@ export class WriteLatency {
   /** Records a finished loop iteration, given the node's gauges at its end. */
   recordTurn(gauges: Gauges, { beganMs, endedMs }: Record<'beganMs' | 'endedMs', number>): void {
     const before = this.#before;
-    this.isOn = endedMs - this.#askedMs < idleMsMax;
+    this.isOn = endedMs - this.#requestedMs < idleMsMax;
     this.#before = this.isOn && gauges.role === 'leader' ? gauges : undefined;
     if (this.#before === undefined) this.#open = [];
     if (this.#before === undefined || before === undefined) return;

@@ -43,7 +43,7 @@ const snapshotHeadBytes = 2 ** 14;
  * Between ticks, the policy is consulted each time this fraction of `checkpointBytes` has been
  * applied.
  */
-const askShare = 1 / 256;
+const policyCheckFraction = 1 / 256;
 
 export class Checkpoint {
   /** Set while the disk is full. A checkpoint is then taken whenever it would free disk space. */
@@ -58,7 +58,7 @@ export class Checkpoint {
   readonly #partials: PartialCheckpoints;
   /** The entries, commands and bytes that were applied since the last snapshot. */
   readonly #unsaved = { entries: 0, commands: 0, bytes: 0 };
-  #askAtBytes = 0;
+  #nextCheckBytes = 0;
   #writer: SnapshotWriter | undefined;
   /**
    * The writer is keeping up with the writes as long as `Pace.earnedBytes` does not exceed this.
@@ -149,7 +149,7 @@ export class Checkpoint {
     this.#unsaved.commands += commands;
     this.#unsaved.entries += 1;
     this.#unsaved.bytes += byteLength;
-    if (this.#unsaved.bytes >= this.#askAtBytes) this.hasWork = true;
+    if (this.#unsaved.bytes >= this.#nextCheckBytes) this.hasWork = true;
   }
 
   /**
@@ -200,7 +200,7 @@ export class Checkpoint {
     if (this.#writer === undefined) {
       this.#isCatchingUp = lastApplied < raft.commitIndex;
       pace.resize(this.snapshotBytes + changesBytes, space.capacity);
-      this.#askAtBytes = this.#unsaved.bytes + askShare * limits.checkpointBytes;
+      this.#nextCheckBytes = this.#unsaved.bytes + policyCheckFraction * limits.checkpointBytes;
       if (this.#isWanted(isCheckpointDue)) this.#begin(lastApplied, 'checkpoint');
       else if (this.#isExportDue(lastApplied)) this.#begin(lastApplied, 'export');
     }
@@ -334,7 +334,7 @@ export class Checkpoint {
     this.#unsaved.commands -= covered.commands;
     this.#unsaved.bytes -= covered.bytes;
     this.#triedEntries = 0;
-    this.#askAtBytes = 0;
+    this.#nextCheckBytes = 0;
   }
 
   #write(writer: SnapshotWriter, byteLength: number): void {

@@ -65,12 +65,12 @@ interface Group {
  * The interval at which a restarted node repeats its request for a client's holds. It does so at
  * most `asksMax` times.
  */
-const askEveryTicks = 10;
+const holdRequestIntervalTicks = 10;
 const asksMax = 500;
 
 export class Watches {
-  #askAtTick = askEveryTicks;
-  #asksLeft = 0;
+  #nextRequestTick = holdRequestIntervalTicks;
+  #requestsLeft = 0;
   readonly #parts: NodeWatchParts;
   readonly #replies: Pick<Replies, 'send'>;
   readonly #holds = new HistoryHolds();
@@ -126,25 +126,25 @@ export class Watches {
    * Requests a client's holds after this node has joined or restarted. The node keeps its whole
    * history until the client responds.
    */
-  askForHolds(actor: ActorId): void {
+  requestHolds(actor: ActorId): void {
     this.#holds.expect(actor, this.#presentHistory());
-    this.#asksLeft = asksMax;
-    this.#ask(actor);
+    this.#requestsLeft = asksMax;
+    this.#sendHoldRequest(actor);
   }
 
   /**
    * Repeats unanswered requests for holds, which may have been lost. The number of retries is
    * limited, because the client may just be busy.
    */
-  askAgain(ticks: number): void {
-    if (this.#asksLeft === 0 || ticks < this.#askAtTick) return;
+  retryHoldRequests(ticks: number): void {
+    if (this.#requestsLeft === 0 || ticks < this.#nextRequestTick) return;
     const { unreported } = this.#holds;
-    this.#asksLeft = unreported.length === 0 ? 0 : this.#asksLeft - 1;
-    this.#askAtTick = ticks + askEveryTicks;
-    for (const actor of unreported) this.#ask(actor);
+    this.#requestsLeft = unreported.length === 0 ? 0 : this.#requestsLeft - 1;
+    this.#nextRequestTick = ticks + holdRequestIntervalTicks;
+    for (const actor of unreported) this.#sendHoldRequest(actor);
   }
 
-  #ask(actor: ActorId): void {
+  #sendHoldRequest(actor: ActorId): void {
     const origin = { actor, incarnation: 0, requestId: 0 };
     this.#replies.send(origin, 'control', clientFrame.hold, new Uint8Array(0));
   }

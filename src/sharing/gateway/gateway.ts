@@ -381,7 +381,8 @@ class Gateway implements Behavior, ConnectionOwner {
     if (kind === clientFrame.watch) this.#relay.report(frame, this.#connections);
     else if (kind === clientFrame.hold) this.#holds.handleHoldRequest(frame.source);
     else if (kind === clientFrame.leaderHint) this.#hinted(frame);
-    else if (kind === gatewayFrame.owner) this.#owners.ask(bytes.toString('latin1', start, end));
+    else if (kind === gatewayFrame.owner)
+      this.#owners.handleQuery(bytes.toString('latin1', start, end));
     else if (kind === gatewayFrame.ownerUpdates) {
       const at = start + peerOwnerBytes;
       const head = { ...headOf(frame, 0), kind: clientFrame.lockNews };

@@ -83,7 +83,7 @@ const supervisor = actorRef<OperatorHandlers>(supervisorId);
  * The timeout for requests to other actors. The operator has its own timeouts, so this one only
  * cleans up abandoned requests.
  */
-const askMsMax = 86_400_000;
+const requestMsMax = 86_400_000;
 /** How long `look` waits for the application's thread before it responds without updates. */
 const updatesWaitMsMax = 250;
 /** A fault order is dropped if the application's thread has not started it within this time. */
@@ -104,7 +104,7 @@ const key: Option<string> = {
   accept: (given) => (typeof given === 'string' ? given : undefined),
 };
 const reportQuery: OptionTable<Required<ReportQuery>> = { prefix: key, from: key, deeper: key };
-const duration = whole({ min: 1, max: askMsMax });
+const duration = whole({ min: 1, max: requestMsMax });
 
 export class OperatorCalls {
   readonly #context: ActorContext<GatewayRecord>;
@@ -142,14 +142,18 @@ export class OperatorCalls {
     nodes: () => this.#nodes(),
     members: () => this.#view(),
     metrics: (_args, { signal }) =>
-      this.#context.ask(supervisor, { kind: 'operator-metrics' }, { timeoutMs: askMsMax, signal }),
+      this.#context.ask(
+        supervisor,
+        { kind: 'operator-metrics' },
+        { timeoutMs: requestMsMax, signal },
+      ),
     ping: async ([node, timeoutMs], { signal }) => {
       const limit = { timeoutMs: checkOption(duration, 'timeoutMs', timeoutMs), signal };
-      await this.#ask(this.#node(node), ['ping'], limit);
+      await this.#callNode(this.#node(node), ['ping'], limit);
     },
     log: ([node, timeoutMs], { signal }) => {
       const limit = { timeoutMs: checkOption(duration, 'timeoutMs', timeoutMs), signal };
-      return this.#ask(this.#node(node), ['logTail', logLength], limit);
+      return this.#callNode(this.#node(node), ['logTail', logLength], limit);
     },
     report: ([node, name, query], { signal }) => {
       const call = [
@@ -157,7 +161,7 @@ export class OperatorCalls {
         checkOption(reportName, 'name', name),
         checkOptions(reportQuery, query, 'query'),
       ] as const;
-      return this.#ask(this.#node(node), call, { timeoutMs: askMsMax, signal });
+      return this.#callNode(this.#node(node), call, { timeoutMs: requestMsMax, signal });
     },
     presence: () => this.#presence(),
     beginExport: ([node, given], { signal, closed }) => {
@@ -166,7 +170,7 @@ export class OperatorCalls {
       this.#endExport(caller);
       caller.exporter = this.#node(node);
       const call = ['beginExport', { id: caller.id, minIndex }] as const;
-      return this.#ask(caller.exporter, call, { timeoutMs: askMsMax, signal });
+      return this.#callNode(caller.exporter, call, { timeoutMs: requestMsMax, signal });
     },
     readExport: (_args, { signal, closed }) => this.#readExport(this.#caller(closed), signal),
     look: (_args, { closed }) => this.#look(this.#caller(closed), closed),
@@ -175,14 +179,14 @@ export class OperatorCalls {
       caller.hasSession = true;
       const untilMs = systemClock.nowMs() + orderMsMax;
       const message = { id: caller.id, order: order as FaultOrder, untilMs };
-      const limit = { timeoutMs: askMsMax, signal };
+      const limit = { timeoutMs: requestMsMax, signal };
       return this.#context.ask(supervisor, { kind: 'operator-order', ...message }, limit);
     },
     change: ([order, given], { signal }) => {
       const timeoutMs = checkOption(duration, 'timeoutMs', given);
       const untilMs = systemClock.nowMs() + timeoutMs;
       const message = { order: order as ChangeOrder, timeoutMs, untilMs };
-      const limit = { timeoutMs: timeoutMs + askMsMax, signal };
+      const limit = { timeoutMs: timeoutMs + requestMsMax, signal };
       return this.#context.ask(supervisor, { kind: 'operator-change', ...message }, limit);
     },
   };
@@ -224,7 +228,7 @@ export class OperatorCalls {
     return actorRef<NodeHandlers>(member.actor);
   }
 
-  #ask<Name extends keyof NodeCalls>(
+  #callNode<Name extends keyof NodeCalls>(
     node: ActorRef<NodeHandlers>,
     call: NodeCall<Name>,
     limit: { readonly timeoutMs: number; readonly signal: AbortSignal },
@@ -239,8 +243,8 @@ export class OperatorCalls {
     const { id, exporter } = caller;
     // The operator may have started the export on a previous host, which has since exited.
     if (exporter === undefined) throw new RaftError('RAFT_NODE_DOWN', 'this export has ended');
-    const limit = { timeoutMs: askMsMax, signal };
-    const part = await this.#ask(exporter, ['readExport', id], limit);
+    const limit = { timeoutMs: requestMsMax, signal };
+    const part = await this.#callNode(exporter, ['readExport', id], limit);
     const { name, bytes, isLast } = part;
     if (isLast) this.#endExport(caller);
     const base64 = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64');
@@ -272,7 +276,7 @@ export class OperatorCalls {
    */
   async #requestUpdates(caller: Caller, signal: AbortSignal): Promise<void> {
     caller.hasSession = true;
-    const limit = { timeoutMs: askMsMax, signal };
+    const limit = { timeoutMs: requestMsMax, signal };
     const asking = this.#context.ask(supervisor, { kind: 'operator-look', id: caller.id }, limit);
     caller.news = await asking.catch(() => undefined);
     caller.asking = undefined;

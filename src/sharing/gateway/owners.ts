@@ -41,7 +41,7 @@ export class Owners {
   readonly #probes = new Map<string, Probe>();
   readonly #ends = new Map<string, OwnerState>();
   /** Owners that a node has asked about, and whose death or loss must therefore be reported. */
-  readonly #asked = new Set<string>();
+  readonly #queried = new Set<string>();
   /** Owners that have been reported to the nodes as lost. */
   readonly #givenUp = new Set<string>();
 
@@ -53,13 +53,13 @@ export class Owners {
    * Handles a node's query about an owner. The nodes are notified as soon as the state is known,
    * and again when the owner dies or is lost.
    */
-  ask(owner: string): void {
+  handleQuery(owner: string): void {
     const end = this.#ends.get(owner);
     if (end !== undefined) {
       this.#tell(owner, end);
       return;
     }
-    this.#asked.add(owner);
+    this.#queried.add(owner);
     const probe = this.#probes.get(owner);
     if (this.#connected.has(owner) || probe?.socket) this.#tell(owner, ownerState.alive);
     else if (probe === undefined) this.probe(owner);
@@ -75,8 +75,8 @@ export class Owners {
     this.#probes.delete(owner);
     this.#ends.delete(owner);
     const wasGivenUp = this.#givenUp.delete(owner);
-    if (wasGivenUp) this.#asked.add(owner);
-    if (this.#asked.has(owner)) this.#tell(owner, ownerState.alive);
+    if (wasGivenUp) this.#queried.add(owner);
+    if (this.#queried.has(owner)) this.#tell(owner, ownerState.alive);
     return wasGivenUp;
   }
 
@@ -97,7 +97,7 @@ export class Owners {
       (socket) => {
         probe.socket = socket.once('close', again).resume();
         if (!isCurrent()) socket.destroy();
-        else if (this.#asked.has(owner)) this.#tell(owner, ownerState.alive);
+        else if (this.#queried.has(owner)) this.#tell(owner, ownerState.alive);
       },
       ({ code }: NodeJS.ErrnoException) => {
         if (!isCurrent()) return;
@@ -116,7 +116,7 @@ export class Owners {
       this.#ends.delete(oldest);
       this.#givenUp.delete(oldest);
     }
-    if (this.#asked.delete(owner)) this.#tell(owner, state);
+    if (this.#queried.delete(owner)) this.#tell(owner, state);
     if (state === ownerState.dead) this.#parts.folder.remove(owner);
     this.#parts.onEnd(owner);
   }

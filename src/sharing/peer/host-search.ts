@@ -24,8 +24,8 @@ import { storageFailure } from '../../storage/storage-error.js';
 import { type Hello, storeReplaced, type Welcome } from '../socket/notices.js';
 import { isSecret, type PipeKey, readPipeKey, strangeHost } from '../socket/pipe-key.js';
 import {
-  askToYield,
   handleHostRequest,
+  requestYield,
   type SocketFolder,
   yieldName,
 } from '../socket/socket-folder.js';
@@ -79,7 +79,7 @@ export class HostSearch {
    * Called whenever an application asks for the directory that this process has opened as an
    * operator.
    */
-  onAsked: () => void = () => {};
+  onYieldRequest: () => void = () => {};
   readonly #plan: SearchPlan;
   readonly #folder: SocketFolder;
   readonly #clock: Clock;
@@ -181,7 +181,7 @@ export class HostSearch {
       // The pipe key has changed, so the gateway had not written it yet when it was read.
       if (readPipeKey(folder)?.ofClient !== key?.ofClient) return 'later';
       if (!isRaftError(error) || error.details['isCommand'] !== true) throw error;
-      await askToYield(folder);
+      await requestYield(folder);
       return 'later';
     }
   }
@@ -242,7 +242,7 @@ export class HostSearch {
         throw storageFailure(error, 'taking it', dirname(folder.path));
       }
       this.#locked = undefined;
-      if (!isOperator) await askToYield(folder);
+      if (!isOperator) await requestYield(folder);
       return false;
     }
     try {
@@ -266,7 +266,7 @@ export class HostSearch {
   }
 
   readonly #handleProgramConnection = (socket: Connection): void => {
-    handleHostRequest(this.#folder, socket, () => this.onAsked());
+    handleHostRequest(this.#folder, socket, () => this.onYieldRequest());
   };
 
   /**

@@ -69,8 +69,8 @@ async function sweepPlace(system: System, place: string): Promise<void> {
     if (ending === undefined || !isPeerOwner(owner)) continue;
     // This is the draft of a liveness socket. If its peer is alive but not listening yet, it
     // creates another.
-    const isDead = (await ask(system, join(place, name))) === 'dead';
-    if (isDead && (await ask(system, join(place, owner))) === 'dead') folder.remove(name);
+    const isDead = (await probe(system, join(place, name))) === 'dead';
+    if (isDead && (await probe(system, join(place, owner))) === 'dead') folder.remove(name);
   }
   // Taking the lock removes dead ownership claims. If another process holds the lock, the remaining
   // sockets belong to that process.
@@ -85,7 +85,7 @@ async function sweepPlace(system: System, place: string): Promise<void> {
 type SocketState = 'alive' | 'dead' | 'closed';
 type SocketStates = ReadonlyMap<string, SocketState>;
 
-async function ask(system: System, path: string): Promise<SocketState> {
+async function probe(system: System, path: string): Promise<SocketState> {
   try {
     (await system.connect(path)).destroy();
     return 'alive';
@@ -99,7 +99,7 @@ async function ask(system: System, path: string): Promise<SocketState> {
 async function probeAll(system: System, folder: string): Promise<SocketStates> {
   const states = new Map<string, SocketState>();
   for (const name of namesIn(system, folder)) {
-    states.set(name, await ask(system, join(folder, name)));
+    states.set(name, await probe(system, join(folder, name)));
   }
   return states;
 }

@@ -158,7 +158,7 @@ export class Peer<Store extends EmbeddedClient> {
     this.#hostFormat = formatOfHost(welcome);
     this.#sign = sign;
     this.#search = search;
-    search.onAsked = () => this.#yield();
+    search.onYieldRequest = () => this.#yield();
     this.#hello = {
       ...helloOf(plan, sign),
       clusterId,

@@ -99,7 +99,7 @@ export class RoamingActor implements ClientActor {
 
   readonly mailbox: ClientActor['mailbox'] = {
     drain: (handler) => {
-      if (this.#areHoldsDue) this.#askForHolds(handler);
+      if (this.#areHoldsDue) this.#requestHolds(handler);
       const onFrame = (frame: FrameReader): void => {
         // If the nodes are local, only lock notifications are taken from the socket.
         if (!this.#local || frame.kind === clientFrame.lockNews) handler(this.#frameOf(frame));
@@ -174,10 +174,10 @@ export class RoamingActor implements ClientActor {
   }
 
   /** Fakes a `hold` request from each node, which makes the client resend its history holds. */
-  #askForHolds(handler: (frame: Frame) => void): void {
+  #requestHolds(handler: (frame: Frame) => void): void {
     this.#areHoldsDue = false;
-    const question = { ...this.#frame, kind: clientFrame.hold, bytes: empty, start: 0, end: 0 };
-    for (const source of this.members.actors) handler({ ...question, source });
+    const request = { ...this.#frame, kind: clientFrame.hold, bytes: empty, start: 0, end: 0 };
+    for (const source of this.members.actors) handler({ ...request, source });
   }
 
   #frameOf({ actor, kind, correlationId, bytes, start, end }: FrameReader): Frame {

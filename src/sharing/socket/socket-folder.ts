@@ -231,7 +231,7 @@ export class SocketFolder {
  * Asks the CLI command that holds the data directory to give it up. Resolves to false if no command
  * holds it.
  */
-export async function askToYield(folder: SocketFolder): Promise<boolean> {
+export async function requestYield(folder: SocketFolder): Promise<boolean> {
   const socket = await folder.connect(yieldName).catch(() => undefined);
   if (socket === undefined) return false;
   const { files, hasSocketFiles } = folder.system;
@@ -243,23 +243,23 @@ export async function askToYield(folder: SocketFolder): Promise<boolean> {
 }
 
 /**
- * Handles a connection to the `yield` socket in the CLI command. Calls `onAsked` if the connection
- * came from `askToYield`.
+ * Handles a connection to the `yield` socket in the CLI command. Calls `onYieldRequest` if the connection
+ * came from `requestYield`.
  */
 export function handleHostRequest(
   folder: SocketFolder,
   socket: Connection,
-  onAsked: () => void,
+  onYieldRequest: () => void,
 ): void {
   const { files, hasSocketFiles } = folder.system;
   if (hasSocketFiles) {
     socket.destroy();
-    onAsked();
+    onYieldRequest();
     return;
   }
   socket.on('error', () => {}).resume();
   socket.unref?.();
   socket.once('close', () => {
-    if (folder.places.some((place) => files.exists(join(place, askedName)))) onAsked();
+    if (folder.places.some((place) => files.exists(join(place, askedName)))) onYieldRequest();
   });
 }

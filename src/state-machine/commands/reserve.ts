@@ -44,7 +44,7 @@ const small = { bytes: 1_024, bytesPerWrite: 64 } as const;
  * A call with a higher `reserveBytes` never gets the last part of the reserve. The job queue of
  * every release stores failed jobs with such calls.
  */
-const askedBytesMax = 2 ** 19;
+const requestedBytesMax = 2 ** 19;
 const leaseGrowth: Growth = { bytes: leaseBytes, keys: 0, writes: 0 };
 
 /** Updates `reserveStart`. Called before each batch. */
@@ -72,12 +72,12 @@ export function admitCommit(state: State, growth: Growth, reserveBytes: number):
   return bytes <= reserveBytes && hasBytes && hasKeys && takeReserve(state, growth, reserveBytes);
 }
 
-function takeReserve(state: State, { bytes, writes }: Growth, askedBytes: number): boolean {
+function takeReserve(state: State, { bytes, writes }: Growth, requestedBytes: number): boolean {
   const { contents } = state;
   if (!isShared(state) || bytes <= capacityOf(contents)) return true;
   const start = startOf(contents);
   const { commonBytes, smallBytes, totalBytes } = reserveOf(start);
-  const mostBytes = askedBytes > askedBytesMax ? smallBytes : totalBytes;
+  const mostBytes = requestedBytes > requestedBytesMax ? smallBytes : totalBytes;
   const isSmall = bytes <= Math.max(small.bytes, small.bytesPerWrite * writes);
   if (sizeOf(contents) + bytes > start + (isSmall ? mostBytes : commonBytes)) return false;
   contents.reserveStart = start;

@@ -16,33 +16,33 @@ import type { State } from '../state.js';
 /**
  * Returns the store time at which a read began: the read must not return a key that had expired by
  * then. For a read in a transaction, this is when the transaction began. Returns -Infinity for a
- * read of the past, which ignores expiry. `askedMs` is the time at which the node received the
+ * read of the past, which ignores expiry. `receivedMs` is the time at which the node received the
  * read.
  */
-export function beginOf(question: BatchReader, askedMs: number): number {
-  if (question.op === op.get && question.argument(0) === 0) return askedMs;
-  const isPresent = question.argument(1) === 0 || question.argument(2) !== 0;
-  return question.op === op.page && isPresent ? askedMs - question.argument(3) : -Infinity;
+export function beginOf(query: BatchReader, receivedMs: number): number {
+  if (query.op === op.get && query.argument(0) === 0) return receivedMs;
+  const isPresent = query.argument(1) === 0 || query.argument(2) !== 0;
+  return query.op === op.page && isPresent ? receivedMs - query.argument(3) : -Infinity;
 }
 
 /** Returns whether a read's key or range includes a key that had expired when the read began. */
 export function touchesDueKey(
   { contents, bounds }: State,
-  question: BatchReader,
-  askedMs: number,
+  query: BatchReader,
+  receivedMs: number,
 ): boolean {
   const { records } = contents;
-  const beganMs = beginOf(question, askedMs);
+  const beganMs = beginOf(query, receivedMs);
   if (records.leased.nextDeadlineMs > beganMs) return false;
-  if (question.op === op.get || isOfOneKey(question)) {
-    const version = records.newest(contents.keyOf(question));
+  if (query.op === op.get || isOfOneKey(query)) {
+    const version = records.newest(contents.keyOf(query));
     return version !== 0 && isDueLease(records.leaseOf(version), beganMs);
   }
   // Check the whole range, not just one page, because later pages are read at this page's revision.
   let looks = 0;
   for (const key of records.leased.dueAt(beganMs)) {
     looks += 1;
-    if (looks > bounds.dueKeysMax || isInSpan(records, key, question)) return true;
+    if (looks > bounds.dueKeysMax || isInSpan(records, key, query)) return true;
   }
   return false;
 }

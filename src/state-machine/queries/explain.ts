@@ -37,9 +37,11 @@ export function explain(
     // Replicas keep different amounts of history but must give the same response to a command, so
     // only the response to a read may depend on the history.
     const { history } = records;
-    const asked = command.argument(command.op === op.page ? 1 : 0);
+    const requested = command.argument(command.op === op.page ? 1 : 0);
     const oldest =
-      command.op === op.compact ? firstRevision : history.pastGap(Math.max(asked, history.oldest));
+      command.op === op.compact
+        ? firstRevision
+        : history.pastGap(Math.max(requested, history.oldest));
     response.push(problem, numbersAsBytes(Math.max(compacted, oldest)));
   } else if (problem === outcome.future) {
     response.push(problem, numbersAsBytes(records.revision));

@@ -15,14 +15,11 @@ import type { StoreTime } from '../store-time.js';
 /** Responds to `op.locks` with a `LockPage` as JSON. */
 export function readLocks(
   { locks }: LeaseTable,
-  question: BatchReader,
+  query: BatchReader,
   response: ResponseWriter,
   rowsWanted: number,
 ): void {
-  response.push(
-    outcome.ok,
-    Buffer.from(JSON.stringify(locks.page(question.argument(0), rowsWanted))),
-  );
+  response.push(outcome.ok, Buffer.from(JSON.stringify(locks.page(query.argument(0), rowsWanted))));
 }
 
 /**
@@ -32,18 +29,18 @@ export function readLocks(
  */
 export function readLocalLeases(
   leases: LeaseTable,
-  question: BatchReader,
+  query: BatchReader,
   response: ResponseWriter,
 ): void {
-  const owner = question.key();
+  const owner = query.key();
   const { localLeaseIds, held } = leases.countsOf(owner);
-  if (localLeaseIds === question.argument(0) && held === question.argument(1)) {
+  if (localLeaseIds === query.argument(0) && held === query.argument(1)) {
     response.push(outcome.done);
     return;
   }
   const updates: LeaseUpdate[] = [];
-  for (let at = 2; question.argument(at) !== 0; at += 1) {
-    const row = leases.byLocalId(owner, question.argument(at));
+  for (let at = 2; query.argument(at) !== 0; at += 1) {
+    const row = leases.byLocalId(owner, query.argument(at));
     if (row !== undefined && isLocalLeaseId(row)) updates.push(leases.locks.updateOf(row));
   }
   response.push(outcome.ok, writeLeaseUpdates(updates));
@@ -56,10 +53,10 @@ export function readLocalLeases(
 export function readTimeLeft(
   leases: LeaseTable,
   nowMs: number,
-  question: BatchReader,
+  query: BatchReader,
   response: ResponseWriter,
 ): void {
-  const id = question.argument(0);
+  const id = query.argument(0);
   const lease = id < firstDeadlineId ? leases.get(id) : undefined;
   const endsAtMs = id < firstDeadlineId ? (lease?.endsAtMs ?? 0) : deadlineOf(id);
   const leftMs = Math.min(lease?.ttlMs ?? Number.POSITIVE_INFINITY, endsAtMs - nowMs);

@@ -28,7 +28,7 @@ const readBytesMax = 2 ** 28;
 export interface ReadTime {
   readonly nowMs: number;
   /** When the node received the read. If absent, the read may return expired keys. */
-  readonly askedMs?: number | undefined;
+  readonly receivedMs?: number | undefined;
 }
 
 export class Queries {
@@ -43,14 +43,14 @@ export class Queries {
   /** See `StateMachine.mustWait`. */
   mustWait(request: ByteRange, clockMs: number): boolean {
     const { contents, time } = this.#state;
-    const askedMs = clockMs + time.shiftMs;
-    if (contents.records.leased.nextDeadlineMs > askedMs) return false;
+    const receivedMs = clockMs + time.shiftMs;
+    if (contents.records.leased.nextDeadlineMs > receivedMs) return false;
     // Leave a malformed request for `serve` to reject.
     if (!isOneBatch(viewOf(request.bytes), request.start, request.end)) return false;
     const reader = this.#queries;
     reader.reset(request);
     reader.nextBatch();
-    while (reader.nextCommand()) if (touchesDueKey(this.#state, reader, askedMs)) return true;
+    while (reader.nextCommand()) if (touchesDueKey(this.#state, reader, receivedMs)) return true;
     return false;
   }
 
@@ -81,32 +81,32 @@ export class Queries {
 
 function read(
   state: State,
-  question: BatchReader,
+  query: BatchReader,
   serve: ResponseWriter,
   clock: ReadTime | undefined,
 ): void {
   const { contents, machines, time, bounds } = state;
   const { leases } = contents;
-  if (question.op === op.query) {
-    const machine = machines.get(question.key());
+  if (query.op === op.query) {
+    const machine = machines.get(query.key());
     if (machine === undefined) serve.push(outcome.refused);
-    else machine.read(question, serve);
+    else machine.read(query, serve);
     return;
   }
-  if (question.op === op.timeLeft) {
-    readTimeLeft(leases, clock ? time.at(clock.nowMs) : time.nowMs, question, serve);
+  if (query.op === op.timeLeft) {
+    readTimeLeft(leases, clock ? time.at(clock.nowMs) : time.nowMs, query, serve);
     return;
   }
-  if (question.op === op.locks || question.op === op.tickets) {
-    if (question.op === op.locks) readLocks(leases, question, serve, bounds.leaseRowsWanted);
-    else readLocalLeases(leases, question, serve);
+  if (query.op === op.locks || query.op === op.tickets) {
+    if (query.op === op.locks) readLocks(leases, query, serve, bounds.leaseRowsWanted);
+    else readLocalLeases(leases, query, serve);
     return;
   }
-  const problem = problemWithRevision(contents, question);
-  const askedMs = (clock?.askedMs ?? -Infinity) + time.shiftMs;
-  if (problem !== undefined) explain(contents, problem, question, serve);
-  else if (question.op === op.page) page(state, question, serve, askedMs);
-  else if (question.op === op.get) get(contents, question, serve);
+  const problem = problemWithRevision(contents, query);
+  const receivedMs = (clock?.receivedMs ?? -Infinity) + time.shiftMs;
+  if (problem !== undefined) explain(contents, problem, query, serve);
+  else if (query.op === op.page) page(state, query, serve, receivedMs);
+  else if (query.op === op.get) get(contents, query, serve);
   else serve.push(outcome.refused);
 }
 
@@ -116,20 +116,20 @@ function read(
  */
 function page(
   { contents, bounds }: State,
-  question: BatchReader,
+  query: BatchReader,
   serve: ResponseWriter,
-  askedMs: number,
+  receivedMs: number,
 ): void {
-  const beganMs = question.argument(1) === 0 ? -Infinity : beginOf(question, askedMs);
-  if (readPage(question, contents.records, serve, beganMs, bounds)) return;
-  explain(contents, outcome.compacted, question, serve);
+  const beganMs = query.argument(1) === 0 ? -Infinity : beginOf(query, receivedMs);
+  if (readPage(query, contents.records, serve, beganMs, bounds)) return;
+  explain(contents, outcome.compacted, query, serve);
 }
 
-function get(contents: Contents, question: BatchReader, serve: ResponseWriter): void {
+function get(contents: Contents, query: BatchReader, serve: ResponseWriter): void {
   const { records } = contents;
   const { memory } = records;
-  const revision = question.argument(0) || records.revision;
-  const version = records.at(contents.keyOf(question), revision);
+  const revision = query.argument(0) || records.revision;
+  const version = records.at(contents.keyOf(query), revision);
   const start = valueStartOf(version);
   if (version === 0) serve.push(outcome.absent);
   else serve.push(outcome.ok, memory.bytes, start, start + valueBytesOf(memory, version));
@@ -139,9 +139,9 @@ function get(contents: Contents, question: BatchReader, serve: ResponseWriter): 
  * Returns `compacted` if a read's revision is no longer available, `future` if it does not exist
  * yet, and otherwise `undefined`.
  */
-function problemWithRevision(contents: Contents, question: BatchReader): Outcome | undefined {
+function problemWithRevision(contents: Contents, query: BatchReader): Outcome | undefined {
   const { records, compacted } = contents;
-  const revision = question.argument(question.op === op.page ? 1 : 0);
+  const revision = query.argument(query.op === op.page ? 1 : 0);
   if (revision === 0) return undefined;
   // Nothing happened before the first revision, so an earlier one is equivalent to it.
   if (Math.max(revision, firstRevision) < Math.max(compacted, records.history.oldest))

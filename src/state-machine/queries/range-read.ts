@@ -78,25 +78,25 @@ export function addEntry(
  * starts. Returns false, without responding, if the page has a key that had expired by `beganMs`.
  */
 export function readPage(
-  question: BatchReader,
+  query: BatchReader,
   records: Records,
   response: ResponseWriter,
   beganMs: number,
   { pageLooksMax, pageBytesMax }: StoreBounds,
 ): boolean {
-  const limit = question.argument(0);
-  const revision = question.argument(1) || records.revision;
-  const isReverse = question.has(commandFlag.isReverse);
-  const isCount = question.has(commandFlag.isCount);
-  const hasValues = !question.has(commandFlag.isKeysOnly);
-  const ranges = records.rangesOf(question);
+  const limit = query.argument(0);
+  const revision = query.argument(1) || records.revision;
+  const isReverse = query.has(commandFlag.isReverse);
+  const isCount = query.has(commandFlag.isCount);
+  const hasValues = !query.has(commandFlag.isKeysOnly);
+  const ranges = records.rangesOf(query);
   if (isReverse) ranges.reverse();
   const [range, rest] = ranges as [KeyCursor, KeyCursor?];
   const page = emptyPiece();
   let found = 0;
   let last = 0;
-  const lastLook = looksSoFar + pageLooksMax / question.count;
-  const bytesMax = Math.min(pageBytesMax, (4 * pageBytesMax) / question.count);
+  const lastLook = looksSoFar + pageLooksMax / query.count;
+  const bytesMax = Math.min(pageBytesMax, (4 * pageBytesMax) / query.count);
   for (; looksSoFar < lastLook && found < limit && page.at < bytesMax; looksSoFar += 1) {
     let key = isReverse ? records.previous(range) : records.next(range);
     if (key === 0 && rest) key = isReverse ? records.previous(rest) : records.next(rest);

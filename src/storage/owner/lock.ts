@@ -15,7 +15,7 @@ import type { System } from '../../base/system/system.js';
 import { type Format1Lock, readFormat1Lock, takeFormat1Lock } from '../../legacy/format-1-lock.js';
 import { type Claim, claimsIn, type Place, placeOf, removeClaim, straysIn } from './claim.js';
 import { type OwnClaim, showClaim } from './own-claim.js';
-import { ask, evaluateClaim } from './verdict.js';
+import { evaluateClaim, probeSocket } from './verdict.js';
 
 export interface DirectoryLock extends Disposable {
   /** The process owns the directory for as long as this file exists (`fence.ts`). */
@@ -119,7 +119,7 @@ async function removeStrays(place: Place): Promise<void> {
   const { disk, scopeId } = place;
   for (const name of straysIn(place)) {
     const isInScope = name.startsWith('owner') ? name.startsWith(`owner~${scopeId}`) : disk.isUsual;
-    if (isInScope && (await ask(place, name)) === 'refused') removeLoneSocket(place, name);
+    if (isInScope && (await probeSocket(place, name)) === 'refused') removeLoneSocket(place, name);
   }
 }
 

@@ -20,7 +20,7 @@ import type { Claim, Place } from './claim.js';
 export async function evaluateClaim(place: Place, claim: Claim): Promise<Verdict> {
   const { system, directory, disk, scopeId, placeId } = place;
   const { kind, id, mark } = claim;
-  const probeResult = await ask(place, claim.socket);
+  const probeResult = await probeSocket(place, claim.socket);
   if (probeResult === 'accepted') return 'alive';
   const path = join(directory, claim.name);
   if (!system.files.exists(path)) return 'dead';
@@ -46,7 +46,7 @@ export async function evaluateClaim(place: Place, claim: Claim): Promise<Verdict
  * Probes a socket in the directory by connecting to it. `silent` means that the probe was
  * inconclusive. Rejects if this process is out of file descriptors or memory.
  */
-export async function ask(
+export async function probeSocket(
   { system, disk }: Place,
   name: string | undefined,
 ): Promise<'accepted' | 'refused' | 'silent'> {

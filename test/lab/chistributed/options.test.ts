@@ -120,9 +120,9 @@ test('words are split at white space, quotes are kept, and an unclosed quote is 
 });
 
 test('-h and --help are counted, and reading goes on behind them', (t) => {
-  t.is(parseOptions(get, '-h --help').helpAsked, 2);
+  t.is(parseOptions(get, '-h --help').helpCount, 2);
   const options = parseOptions(get, '-h --nope');
-  t.is(options.helpAsked, 1);
+  t.is(options.helpCount, 1);
   t.is(options.refused, 'no such option: --nope');
 });
 

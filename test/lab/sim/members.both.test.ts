@@ -58,7 +58,7 @@ test.serial('members and sessions survive two compactions and a restart', async 
   const [{ store, clock }] = world.clients;
   const pay = { op: 'increment', key: 'sum', value: 5, writeName: 'payment' } as const;
   await change({ voters: [world.addNode().id], learners: [world.addNode().id], gone: ['n3'] });
-  const first = await answer(new Caller(store, clock).ask(pay, {}));
+  const first = await answer(new Caller(store, clock).execute(pay, {}));
   const { log } = world.slots.withId('n2').storage;
   for (let round = 0; round < 2; round += 1) {
     const { lastIndex } = log;
@@ -76,7 +76,7 @@ test.serial('members and sessions survive two compactions and a restart', async 
   await agree();
   world.transferLeadership('n2');
   await until(() => world.status().leaderId === 'n2');
-  const again = await answer(new Caller(store, clock).ask(pay, {}));
+  const again = await answer(new Caller(store, clock).execute(pay, {}));
   t.is(first.answer.type, 'ok');
   t.deepEqual(again.answer, first.answer);
   t.is(await answer(world.get('sum', {})), 5);

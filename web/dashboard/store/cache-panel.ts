@@ -9,7 +9,7 @@ import { bytesText, countText, visible } from './figures.js';
 import { Panel, type StoreContext } from './panel.js';
 import { type Cell, Table } from './table.js';
 
-export function cachePanel({ ask, change, isShown }: StoreContext): Panel<'caches'> {
+export function cachePanel({ sendQuery, change, isShown }: StoreContext): Panel<'caches'> {
   const clearOf = ({ name }: CacheRow): Cell => {
     const label = `Clear the cache ${visible(name)}`;
     const question = `${label}? Your program has to load each value anew.`;
@@ -25,7 +25,7 @@ export function cachePanel({ ask, change, isShown }: StoreContext): Panel<'cache
     { head: 'Evictions', kind: 'number', of: ({ evictions }) => countText(evictions) },
     { head: 'Change', kind: 'for-changes', of: clearOf },
   ]);
-  return new Panel(ask, {
+  return new Panel(sendQuery, {
     part: 'caches',
     question: () => (isShown() ? {} : undefined),
     show: ({ rows }, { isFirst }) => {

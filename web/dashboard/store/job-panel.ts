@@ -57,7 +57,7 @@ export class JobPanel {
 
   constructor(context: StoreContext) {
     this.#context = context;
-    this.panel = new Panel(context.ask, {
+    this.panel = new Panel(context.sendQuery, {
       part: 'jobs',
       question: () => {
         const choice = context.isShown() ? this.#choice : undefined;

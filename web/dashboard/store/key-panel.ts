@@ -36,8 +36,16 @@ export class KeyPanel {
     this.#context = context;
     const question = () => (context.isShown() ? { prefix: this.#prefix } : undefined);
     this.panels = [
-      new Panel(context.ask, { part: 'prefixes', question, show: ({ rows }) => this.#sum(rows) }),
-      new Panel(context.ask, { part: 'keys', question, show: ({ rows }) => this.#list(rows) }),
+      new Panel(context.sendQuery, {
+        part: 'prefixes',
+        question,
+        show: ({ rows }) => this.#sum(rows),
+      }),
+      new Panel(context.sendQuery, {
+        part: 'keys',
+        question,
+        show: ({ rows }) => this.#list(rows),
+      }),
     ];
     element('key-search').addEventListener('submit', (event) => {
       event.preventDefault();
@@ -85,9 +93,9 @@ export class KeyPanel {
 
   #valueOf({ key, kind, label, preview }: KeyRow): Cell {
     if (kind === 'once') return 'the result of a write';
-    const { ask, showText } = this.#context;
+    const { sendQuery, showText } = this.#context;
     const act = async (): Promise<void> => {
-      const reply = await ask('value', { key });
+      const reply = await sendQuery('value', { key });
       showText(visible(label), reply.isDone ? reply.answer : reply.text);
     };
     return { text: visible(preview ?? 'Show the value'), act };

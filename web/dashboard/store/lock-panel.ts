@@ -9,7 +9,7 @@ import { countText, visible } from './figures.js';
 import { Panel, type StoreContext } from './panel.js';
 import { type Cell, Table } from './table.js';
 
-export function lockPanel({ ask, change, isShown }: StoreContext): Panel<'locks'> {
+export function lockPanel({ sendQuery, change, isShown }: StoreContext): Panel<'locks'> {
   const input = element<HTMLInputElement>('lock-prefix');
   const breakOf = ({ name, token, holder }: LockRow): Cell => {
     const label = `Break the lock ${visible(name)}`;
@@ -32,7 +32,7 @@ export function lockPanel({ ask, change, isShown }: StoreContext): Panel<'locks'
     return count > rows.length ? cut : '';
   };
   const question = () => (isShown() ? { prefix: input.value } : undefined);
-  const panel = new Panel(ask, { part: 'locks', question, show });
+  const panel = new Panel(sendQuery, { part: 'locks', question, show });
   input.addEventListener('change', () => panel.reset());
   return panel;
 }

@@ -16,14 +16,14 @@ import type {
 import { element, make, makeButton, put } from '../elements.js';
 
 /** Sends the query for one part of the store view to the server. */
-export type Ask = <Name extends Part>(
+export type SendQuery = <Name extends Part>(
   part: Name,
   question: StoreQueries[Name],
 ) => Promise<Reply<Name>>;
 
 /** The services that the page provides to its panels. */
 export interface StoreContext {
-  readonly ask: Ask;
+  readonly sendQuery: SendQuery;
   readonly isShown: () => boolean;
   /**
    * Sends a command that changes the store. If `question` is given, the user must confirm it first.
@@ -51,7 +51,7 @@ const restFactor = 10;
 const restMsMax = 15_000;
 
 export class Panel<Name extends Part> {
-  readonly #ask: Ask;
+  readonly #sendQuery: SendQuery;
   readonly #plan: PanelPlan<Name>;
   readonly #section: HTMLElement;
   readonly #remark = make('span', '', 'note');
@@ -61,10 +61,10 @@ export class Panel<Name extends Part> {
   #starts: readonly (string | undefined)[] = [];
   #next: string | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #asked = 0;
+  #requestId = 0;
 
-  constructor(ask: Ask, plan: PanelPlan<Name>) {
-    this.#ask = ask;
+  constructor(sendQuery: SendQuery, plan: PanelPlan<Name>) {
+    this.#sendQuery = sendQuery;
     this.#plan = plan;
     this.#section = element(`store-${plan.part}`);
     const foot = make('p', '', 'buttons');
@@ -82,14 +82,17 @@ export class Panel<Name extends Part> {
   /** Polls immediately and schedules the next poll. A response still in flight is discarded. */
   async refresh(): Promise<void> {
     clearTimeout(this.#timer);
-    this.#asked += 1;
-    const [asked, beganMs] = [this.#asked, performance.now()];
+    this.#requestId += 1;
+    const [requestId, beganMs] = [this.#requestId, performance.now()];
     const question = document.hidden ? undefined : this.#plan.question();
     const from = this.#starts.at(-1);
     const reply =
       question &&
-      (await this.#ask(this.#plan.part, { ...question, ...(from !== undefined && { from }) }));
-    if (asked !== this.#asked) return;
+      (await this.#sendQuery(this.#plan.part, {
+        ...question,
+        ...(from !== undefined && { from }),
+      }));
+    if (requestId !== this.#requestId) return;
     if (reply) this.#show(reply);
     const restMs = reply?.isDone ? restFactor * (performance.now() - beganMs) : 0;
     this.#timer = setTimeout(

@@ -45,7 +45,7 @@ export class QueuePanel {
     this.#context = context;
     this.#jobs = new JobPanel(context);
     this.#schedules = new SchedulePanel(context);
-    const queues = new Panel(context.ask, {
+    const queues = new Panel(context.sendQuery, {
       part: 'queues',
       question: () => (context.isShown() ? {} : undefined),
       show: ({ rows }) => this.#show(rows),
@@ -69,7 +69,7 @@ export class QueuePanel {
   #workersOf({ name: queue, workers, oldestDueMs }: QueueRow): Cell {
     if (workers === 0) return oldestDueMs > 0 ? { warning: 'none' } : '0';
     const act = async (): Promise<void> => {
-      const reply = await this.#context.ask('workers', { queue });
+      const reply = await this.#context.sendQuery('workers', { queue });
       const lines = (reply.isDone ? reply.answer.rows : []).map(({ pid, startedAt, active }) => {
         return `process ${pid}, since ${clockText(startedAt)}, runs ${counted(active, 'job')}`;
       });

@@ -27,8 +27,8 @@ export class SchedulePanel {
     { head: 'Due', kind: 'number', of: dueOf },
   ]);
 
-  constructor({ ask, isShown }: StoreContext) {
-    this.panel = new Panel(ask, {
+  constructor({ sendQuery, isShown }: StoreContext) {
+    this.panel = new Panel(sendQuery, {
       part: 'schedules',
       question: () => (isShown() ? { queues: this.#queues } : undefined),
       show: ({ rows }, { isFirst }) => {

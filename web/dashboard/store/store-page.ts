@@ -17,11 +17,11 @@ import { cachePanel } from './cache-panel.js';
 import { HostPanel } from './host-panel.js';
 import { KeyPanel } from './key-panel.js';
 import { lockPanel } from './lock-panel.js';
-import { type Ask, Panel, type Refreshable, type StoreContext } from './panel.js';
+import { Panel, type Refreshable, type SendQuery, type StoreContext } from './panel.js';
 import { QueuePanel } from './queue-panel.js';
 
 export interface StoreParts {
-  readonly ask: Ask;
+  readonly sendQuery: SendQuery;
   readonly order: (order: StoreOrder) => Promise<OrderResult>;
   /**
    * Receives the page's current permissions, which change when an application takes over the data
@@ -44,13 +44,13 @@ export class StorePage {
   constructor(parts: StoreParts) {
     this.#parts = parts;
     const context: StoreContext = {
-      ask: parts.ask,
+      sendQuery: parts.sendQuery,
       isShown: () => this.#isShown,
       change: (order, question) => void this.#change(order, question),
       showText,
     };
     const hosts = new HostPanel();
-    const overview = new Panel(parts.ask, {
+    const overview = new Panel(parts.sendQuery, {
       part: 'overview',
       question: () => (this.#isLive ? {} : undefined),
       show: (answer) => {

@@ -174,8 +174,8 @@ function forwarderTo(
       job.signal('SIGSTOP');
       process.kill(process.pid, 'SIGSTOP');
     } else if (name === 'SIGCONT' && stop !== undefined) {
-      const asked = stop;
-      if (!(await mayResume()) || stop !== asked) return;
+      const currentStop = stop;
+      if (!(await mayResume()) || stop !== currentStop) return;
       stop = undefined;
       job.signal(name);
     } else {

@@ -73,11 +73,11 @@ function ofEnd(all: readonly Series[]): Sentences {
 function ofPreVote(all: readonly Series[]): Sentences {
   const narrow = (variant: Variant): Series => seriesOf(all, variant, median.range);
   const wide = (variant: Variant): string => downtimeText(seriesOf(all, variant, '150–300').median);
-  const [plain, asking] = [narrow('without PreVote'), narrow('with PreVote')];
+  const [plain, withPreVote] = [narrow('without PreVote'), narrow('with PreVote')];
   const equal = narrow('with PreVote, equal logs');
   return [
     `PreVote adds a network round trip but no disk write. At balsa's default of 150–300 ms, the median is ${wide('with PreVote')} with it and ${wide('without PreVote')} without.`,
-    `At ${median.range} ms a trial has ${splits(asking)} split votes with it and ${splits(plain)} without.`,
+    `At ${median.range} ms a trial has ${splits(withPreVote)} split votes with it and ${splits(plain)} without.`,
     `With equal logs, PreVote has ${splits(equal)} split votes per trial.`,
   ];
 }

@@ -112,7 +112,7 @@ export class StoreAdapter extends ClusterAdapter {
     const onComplete = (): void => onClientCount(sum);
     const { serverCount } = this.#member;
     if (!opts.flags?.local) {
-      this.#member.ask(
+      this.#member.sendRequest(
         this.#headOf(MessageType.BROADCAST),
         { packet, opts: listed(opts) },
         // Failures are ignored here, because socket.io reports them through its own timer.
@@ -130,7 +130,11 @@ export class StoreAdapter extends ClusterAdapter {
       await new Promise<void>((onComplete, onFailure) => {
         const onResponse = ({ sockets }: Fields): void => void lists.push(sockets);
         const head = this.#headOf(MessageType.FETCH_SOCKETS);
-        this.#member.ask(head, { opts: listed(opts) }, { onResponse, onComplete, onFailure });
+        this.#member.sendRequest(
+          head,
+          { opts: listed(opts) },
+          { onResponse, onComplete, onFailure },
+        );
       });
     }
     return (await Promise.all(lists)).flat();
@@ -144,7 +148,7 @@ export class StoreAdapter extends ClusterAdapter {
       return Promise.resolve();
     }
     const responses: unknown[] = [];
-    this.#member.ask(
+    this.#member.sendRequest(
       head,
       { packet: packet.slice(0, -1) },
       {

@@ -163,7 +163,7 @@ export class Member {
    * Sends a request to all other servers and passes their responses to `handler`, which is never
    * called synchronously. Throws if the request cannot be encoded.
    */
-  ask(head: Head, fields: Fields, handler: RequestHandler): void {
+  sendRequest(head: Head, fields: Fields, handler: RequestHandler): void {
     this.#requestCount += 1;
     const requestId = String(this.#requestCount);
     const error = this.send({ ...head, requestId }, fields);

@@ -119,7 +119,7 @@ export class Loader {
 
   /** Looks up a key. Resolves to `undefined` if the store fails or does not respond in time. */
   find(key: string, tags?: readonly string[]): Promise<Found | undefined> {
-    return this.#storeWaits.ask(() => this.#parts.reader.find(key, this.#parts.space.store, tags));
+    return this.#storeWaits.run(() => this.#parts.reader.find(key, this.#parts.space.store, tags));
   }
 
   /**
@@ -221,7 +221,7 @@ export class Loader {
   async #claim(request: Request, miss: Miss): Promise<ClaimResult | undefined> {
     let failure: 'none' | undefined;
     let taking: Promise<ClaimResult> | undefined;
-    const claim = await this.#storeWaits.ask((check) => {
+    const claim = await this.#storeWaits.run((check) => {
       taking = this.#claims.take(request, miss, check);
       taking.catch(() => {
         failure = 'none';
@@ -245,7 +245,7 @@ export class Loader {
         loaded = await this.#call(request);
         return loaded;
       } finally {
-        await this.#storeWaits.ask(() => this.#claims.fill(request, claim, loaded?.packed));
+        await this.#storeWaits.run(() => this.#claims.fill(request, claim, loaded?.packed));
         if (this.#runs.get(claim.token) === run) this.#runs.delete(claim.token);
       }
     };
@@ -272,7 +272,7 @@ export class Loader {
   #poll(key: string, { token }: Claim): Promise<ClaimEnd> {
     const poll = async (): Promise<ClaimEnd> => {
       const [claims, waits] = [this.#claims, this.#storeWaits];
-      const lease = this.#runs.has(token) ? undefined : waits.ask(() => claims.leaseAt(key));
+      const lease = this.#runs.has(token) ? undefined : waits.run(() => claims.leaseAt(key));
       let ms: number = pollMs.min;
       for (let waitedMs = 0; waitedMs < this.#parts.options.loadWaitMs; waitedMs += ms) {
         await pause(ms);
@@ -280,7 +280,7 @@ export class Loader {
         if (found?.kind === 'hit') return 'filled';
         if (found?.kind !== 'claim' || found.claim.token !== token) {
           const id = found && (await lease);
-          return id && (await waits.ask(() => claims.hasEnded(id))) ? 'died' : 'no value';
+          return id && (await waits.run(() => claims.hasEnded(id))) ? 'died' : 'no value';
         }
         ms = Math.min(pollMs.max, pollMs.growth * ms);
       }

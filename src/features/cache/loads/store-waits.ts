@@ -35,7 +35,7 @@ export class StoreWaits {
    * `undefined`. The request receives a function, `check`, that throws once nobody is waiting for
    * it.
    */
-  ask<T>(request: (check: () => void) => Promise<T>): Promise<T | undefined> {
+  run<T>(request: (check: () => void) => Promise<T>): Promise<T | undefined> {
     return new Promise((resolve) => {
       const timeouts = this.#timeouts;
       let [periods, completed] = [1, this.#writer.completed];

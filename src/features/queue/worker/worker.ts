@@ -155,10 +155,10 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
       const written = claims.abandon(reason).catch(() => {});
       // Closing the store also ends the lease. To tell the two apart, make a call, which a closed
       // store rejects immediately.
-      const asked = await jobStore.store
+      const probeResult = await jobStore.store
         .has(presence.key, { timeoutMs: 50 })
         .catch((error) => error);
-      this.#storeFailed(isRaftError(asked, 'RAFT_STOPPED') ? asked : reason);
+      this.#storeFailed(isRaftError(probeResult, 'RAFT_STOPPED') ? probeResult : reason);
       await briefly(written);
     } else if (this.#hurry.signal.aborted) await this.#interrupt(drained);
   }

@@ -98,7 +98,7 @@ export class BrokerNode implements Disposable {
       incarnation,
       replica: () => this.#replica,
       clock,
-      onAsked: () => this.turn(),
+      onRequest: () => this.turn(),
     });
     const way = { source: this.#self.actor, sourceIncarnation: incarnation };
     const deliver = (frame: SentFrame): void => this.#deliver(frame);
@@ -236,7 +236,7 @@ export class BrokerNode implements Disposable {
   async #respond(request: RecordFields): Promise<void> {
     const { type = null, id } = request;
     if (typeof id !== 'number' || !Number.isSafeInteger(id)) return;
-    const message = { type: `${type}Response`, id, ...(await this.#client.ask(request)) };
+    const message = { type: `${type}Response`, id, ...(await this.#client.execute(request)) };
     this.#options.log(`answers ${JSON.stringify(message)}`);
     if (this.#replica !== undefined) this.#options.send(message);
     else if (this.#early.length < earlyMax) this.#early.push(message);

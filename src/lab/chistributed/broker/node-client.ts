@@ -27,7 +27,7 @@ export interface NodeClientOptions {
    * Called after requests were passed to the replica, which then needs a loop iteration to process
    * them.
    */
-  readonly onAsked: () => void;
+  readonly onRequest: () => void;
 }
 
 /** Scripts check for a response after 2.5 s at the earliest, and it needs time to reach them. */
@@ -45,7 +45,7 @@ export class NodeClient {
   /** Frames from the replica that have not been read yet. */
   #frames: Frame[] = [];
 
-  constructor({ actor, node, incarnation, replica, clock, onAsked }: NodeClientOptions) {
+  constructor({ actor, node, incarnation, replica, clock, onRequest }: NodeClientOptions) {
     const way = { source: actor, sourceIncarnation: incarnation, destination: node.actor };
     const link: ClientLink = {
       destinationIncarnation: incarnation,
@@ -75,7 +75,7 @@ export class NodeClient {
       whenTickEnds: (send) =>
         process.nextTick(() => {
           send();
-          onAsked();
+          onRequest();
         }),
       leave: () => {},
     });
@@ -95,7 +95,7 @@ export class NodeClient {
    * Executes a `get` or `set`. Resolves to the fields of its response: a key and value, or an
    * error.
    */
-  async ask({ type, key = null, value = null }: RecordFields): Promise<RecordFields> {
+  async execute({ type, key = null, value = null }: RecordFields): Promise<RecordFields> {
     // The client itself rejects a key that is not a string.
     const name = key as string;
     try {

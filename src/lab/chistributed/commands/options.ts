@@ -28,7 +28,7 @@ export interface ParsedOptions {
   /** The positional words, with their outer quotes removed. */
   readonly words: readonly string[];
   /** How many times `-h` or `--help` was given. The usage is printed once for each. */
-  readonly helpAsked: number;
+  readonly helpCount: number;
   /** The first parse error, if any. The command is not run in that case. */
   readonly refused?: string;
 }
@@ -41,7 +41,7 @@ export function parseOptions(specs: readonly OptionSpec[], argumentText: string)
   const all = [help, ...specs];
   const args = splitWords(argumentText);
   const { tokens } = parseArgs({ args, options: formsOf(all), strict: false, tokens: true });
-  const read: Read = { texts: new Map(), numbers: new Map(), flags: new Set(), helpAsked: 0 };
+  const read: Read = { texts: new Map(), numbers: new Map(), flags: new Set(), helpCount: 0 };
   const words: string[] = [];
   for (const token of tokens) {
     if (token.kind === 'positional') words.push(withoutQuotes(token.value));
@@ -56,7 +56,7 @@ interface Read {
   readonly texts: Map<string, string>;
   readonly numbers: Map<string, number>;
   readonly flags: Set<string>;
-  helpAsked: number;
+  helpCount: number;
 }
 
 /** Records one option in `read`, or returns an error message if it is invalid. */
@@ -74,7 +74,7 @@ function take(
   const written = rawName === spec.short ? rawName : spec.long;
   if (spec.takes === 'nothing') {
     if (value !== undefined) return `${written} option does not take a value`;
-    if (spec === help) read.helpAsked += 1;
+    if (spec === help) read.helpCount += 1;
     else read.flags.add(name);
     return undefined;
   }

@@ -21,7 +21,7 @@ interface RequestHost {
 }
 
 /** The node that a request goes to. */
-interface AskedNode {
+interface TargetNode {
   readonly id: string;
   readonly starting?: Promise<void> | undefined;
 }
@@ -74,7 +74,7 @@ export class ScriptRequests {
 
   /** Sends a request with the next id. Its response is printed when it arrives. */
   async send(
-    node: AskedNode,
+    node: TargetNode,
     request: ScriptRequest,
     options: { readonly wait: boolean },
   ): Promise<void> {
@@ -177,7 +177,7 @@ export class ScriptRequests {
  */
 export async function executeRequest(
   run: RequestHost,
-  node: AskedNode,
+  node: TargetNode,
   { kind, key, value }: ScriptRequest,
 ): Promise<NodeResponse | undefined> {
   // A request to a node that is still starting waits until the node is up, instead of being lost.

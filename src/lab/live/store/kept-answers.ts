@@ -14,19 +14,19 @@ const keptMax = 32;
 export class QueryCache<Result> {
   readonly #kept = new Map<string, { readonly answer: Promise<Result>; untilMs: number }>();
 
-  /** Returns the memoized result for the key `question`, or computes it with `ask`. */
-  get(question: string, ask: () => Promise<Result>): Promise<Result> {
+  /** Returns the memoized result for the key `key`, or computes it with `compute`. */
+  get(key: string, compute: () => Promise<Result>): Promise<Result> {
     const beganMs = systemClock.nowMs();
-    const known = this.#kept.get(question);
+    const known = this.#kept.get(key);
     if (known !== undefined && known.untilMs > beganMs) return known.answer;
-    const kept = { answer: ask(), untilMs: Number.POSITIVE_INFINITY };
+    const kept = { answer: compute(), untilMs: Number.POSITIVE_INFINITY };
     if (this.#kept.size === keptMax) this.#kept.clear();
-    this.#kept.set(question, kept);
+    this.#kept.set(key, kept);
     kept.answer.then(
       () => {
         kept.untilMs = beganMs + keptFactor * (systemClock.nowMs() - beganMs);
       },
-      () => this.#kept.delete(question),
+      () => this.#kept.delete(key),
     );
     return kept.answer;
   }

@@ -33,10 +33,10 @@ export class NodeReports {
   /** Returns the space usage of each running node that responds. */
   async usages(): Promise<(Reports['usage'] & { readonly node: string })[]> {
     const limit = { timeoutMs: timeoutsMs.quick };
-    const asked = this.#running.map(async ({ id }) => {
+    const requests = this.#running.map(async ({ id }) => {
       return { node: id, ...(await this.#cluster.reports.report(id, ['usage', {}], limit)) };
     });
-    const results = await allSettled(asked);
+    const results = await allSettled(requests);
     return results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
   }
 

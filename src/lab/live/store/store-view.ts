@@ -53,7 +53,7 @@ const tables: { readonly [Name in Part]: OptionTable<Required<StoreQueries[Name]
 };
 
 type Readers = {
-  readonly [Name in Part]: (question: StoreQueries[Name]) => Promise<StoreResponses[Name]>;
+  readonly [Name in Part]: (request: StoreQueries[Name]) => Promise<StoreResponses[Name]>;
 };
 
 export class StoreView {
@@ -68,15 +68,15 @@ export class StoreView {
         const [overview, rights] = [await overviewOf(nodes), rightsOf()];
         return { ...overview, ...rights, isReadOnly: rights.access === 'read' };
       },
-      prefixes: (question) => keys.prefixes(question.prefix),
-      keys: (question) => keys.page(question),
+      prefixes: (request) => keys.prefixes(request.prefix),
+      keys: (request) => keys.page(request),
       value: ({ key }) => keys.value(key),
-      locks: (question) => locksOf(nodes, question.prefix),
-      queues: (question) => queuesOf({ store: cluster.client, growth }, question),
-      jobs: (question) => jobsOf(cluster.client, question),
+      locks: (request) => locksOf(nodes, request.prefix),
+      queues: (request) => queuesOf({ store: cluster.client, growth }, request),
+      jobs: (request) => jobsOf(cluster.client, request),
       workers: async ({ queue }) => ({ rows: await workersOf(cluster.client, queue) }),
-      schedules: (question) => schedulePageOf(cluster.client, question),
-      caches: (question) => caches.page(cluster.client, question),
+      schedules: (request) => schedulePageOf(cluster.client, request),
+      caches: (request) => caches.page(cluster.client, request),
     };
   }
 
@@ -86,8 +86,8 @@ export class StoreView {
     try {
       const { part, ...rest } = Object(given) as { readonly part?: unknown };
       const name = checkOption(oneOf(Object.keys(tables) as Part[]), 'part', part);
-      const question = checkOptions(tables[name] as OptionTable<object>, rest, name);
-      return { isDone: true, answer: await this.#readers[name](question as never) };
+      const request = checkOptions(tables[name] as OptionTable<object>, rest, name);
+      return { isDone: true, answer: await this.#readers[name](request as never) };
     } catch (error) {
       return { isDone: false, text: error instanceof Error ? error.message : String(error) };
     }

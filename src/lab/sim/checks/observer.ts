@@ -37,7 +37,7 @@ export class KeyObserver {
       this.#writer.add({ ...base, client: 'observer', type: 'invoke', ...request });
       // A network fault may drop the response. The watch then times out and restarts at the same
       // revision.
-      this.#caller.ask(request, { timeoutMs: patienceMs }).then(
+      this.#caller.execute(request, { timeoutMs: patienceMs }).then(
         ({ answer }) => this.#end({ ...base, ...answer }),
         (error: unknown) => this.#end({ ...base, type: 'info', error: String(error) }),
       );

@@ -33,7 +33,7 @@ export class UnsettledCalls {
   readonly #world: World;
   readonly #times: SettleTimes;
   readonly #open = new Set<OpenCall>();
-  #asking = 0;
+  #settlingCount = 0;
 
   constructor(world: World, times: SettleTimes) {
     this.#world = world;
@@ -41,8 +41,8 @@ export class UnsettledCalls {
   }
 
   /** Whether any `settle()` is in progress. */
-  get isAsking(): boolean {
-    return this.#asking > 0;
+  get isSettling(): boolean {
+    return this.#settlingCount > 0;
   }
 
   /** The calls that are not settled yet. */
@@ -58,17 +58,17 @@ export class UnsettledCalls {
     }
     this.#open.add(call);
     call.client.clock.setTimer(afterMs, () => {
-      if (this.#world.time.nowMs() < untilMs) this.ask(call);
+      if (this.#world.time.nowMs() < untilMs) this.trySettle(call);
     });
   }
 
   /** Calls `settle()` once. The call stays open if a later attempt could find out more. */
-  ask(call: OpenCall): void {
+  trySettle(call: OpenCall): void {
     const ended = (answer: OperationResponse | undefined): void => {
-      this.#asking -= 1;
+      this.#settlingCount -= 1;
       if (answer !== undefined) this.#end(call, answer);
     };
-    this.#asking += 1;
+    this.#settlingCount += 1;
     call.outcome.settle().then(ended, (error) => ended({ type: 'info', error: String(error) }));
   }
 

@@ -102,7 +102,7 @@ export class Orderer {
     if (isOpen())
       world.report('every change is settled', JSON.stringify(run?.list.membershipRecord));
     if (run === undefined || !canGoOn()) return;
-    this.#askOutcomes();
+    this.#settleOutcomes();
     await wait(() => this.#unknown.length > 0);
     if (this.#unknown.length > 0) world.report('every change is settled', '`settle` has no answer');
     for (const order of this.#repairs(run)) {
@@ -176,7 +176,7 @@ export class Orderer {
       if (isRaftError(error, 'RAFT_STORAGE_CORRUPT')) this.#world.reach('damaged copy noticed');
     } else {
       this.#unknown.push({ record, error: error as RaftError });
-      this.#askOutcomes();
+      this.#settleOutcomes();
     }
     return String(outcome);
   }
@@ -185,7 +185,7 @@ export class Orderer {
    * Calls `settle` for every unknown outcome. Failures are ignored, as it may time out during
    * faults.
    */
-  #askOutcomes(): void {
+  #settleOutcomes(): void {
     this.#world.stir();
     for (const open of this.#unknown) {
       open.error.settle?.().then(

@@ -90,12 +90,12 @@ export class MachineHistory {
           this.#add(`${index} ${last.place}`, command);
         }
       },
-      query: (question: Value) => {
-        const bytes = valueToBytes(question);
+      query: (queryValue: Value) => {
+        const bytes = valueToBytes(queryValue);
         this.queries.set(crc32(bytes), bytes);
         // A query may return a random result to the test, so it uses the seed's reproducible
         // numbers instead of `this.random`.
-        return machine.query(question);
+        return machine.query(queryValue);
       },
       snapshot: () => run(() => machine.snapshot()),
       restore: (bytes, writer) => {

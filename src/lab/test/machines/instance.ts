@@ -57,12 +57,12 @@ export class Instance {
     return this.#reply('apply', () => this.#machine.apply(decode(bytes), index, context), nowMs);
   }
 
-  query(question: Buffer): Reply {
+  query(encodedQuery: Buffer): Reply {
     // A state machine may open its database on first use, under a random name. Queries get the same
     // random numbers on all instances, so take a snapshot to trigger that first use outside a
     // query.
     if (this.#isUnused && this.#maker.usedInputs.has('random')) this.snapshot();
-    return this.#reply('query', () => this.#machine.query(decode(question)));
+    return this.#reply('query', () => this.#machine.query(decode(encodedQuery)));
   }
 
   snapshot(): Buffer {

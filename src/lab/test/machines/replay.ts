@@ -88,8 +88,8 @@ export class Replay {
     this.#expectReply(() => repeat + applyText(command), this.subject.apply(command), expected);
   }
 
-  expectQueryResult(question: Buffer, expected: Reply): void {
-    this.#expectReply(() => queryText(question), this.subject.query(question), expected);
+  expectQueryResult(encodedQuery: Buffer, expected: Reply): void {
+    this.#expectReply(() => queryText(encodedQuery), this.subject.query(encodedQuery), expected);
   }
 
   expectSnapshot(expected: Buffer, found: Buffer = this.subject.snapshot()): void {
@@ -125,8 +125,8 @@ export function applyText({ bytes }: Command): string {
   return `apply(${argumentText(bytes)})`;
 }
 
-export function queryText(question: Buffer): string {
-  return `query(${argumentText(question)})`;
+export function queryText(encodedQuery: Buffer): string {
+  return `query(${argumentText(encodedQuery)})`;
 }
 
 function argumentText(bytes: Buffer): string {

@@ -34,14 +34,14 @@ export function scriptOf(history: MachineHistory, stateBytes: number, prng: Prng
     .filter(({ reply }) => reply !== 'throws')
     .slice(-repeatsMax)
     .map((command, at) => ({ ...command, index: index + 1 + at, nowMs, draws: [] }));
-  const asked = [...history.queries.values()];
-  const queries = sample(asked, Math.min(queriesMax, affordable), prng, kindOf);
+  const recordedQueries = [...history.queries.values()];
+  const queries = sample(recordedQueries, Math.min(queriesMax, affordable), prng, kindOf);
   // If the test made no queries, use `query(undefined)`. Many state machines ignore the argument,
   // and the others throw on both instances alike.
   return {
     rounds,
     repeats,
-    queries: asked.length > 0 ? queries : [valueToBytes(undefined)],
+    queries: recordedQueries.length > 0 ? queries : [valueToBytes(undefined)],
     jitter: prng.next(),
   };
 }
@@ -63,7 +63,8 @@ export function withComparableQueries(script: Script, maker: Maker): Script {
       other.apply(command);
     }
     queries = queries.filter(
-      (question) => compareReplies(one.query(question), other.query(question)) === 'equal',
+      (encodedQuery) =>
+        compareReplies(one.query(encodedQuery), other.query(encodedQuery)) === 'equal',
     );
   }
   return { ...script, queries };

@@ -128,7 +128,9 @@ export const trials: readonly Trial[] = [
  */
 export function stayIdle(replay: Replay): boolean {
   const { subject, script } = replay;
-  const results = script.queries.map((question) => [question, subject.query(question)] as const);
+  const results = script.queries.map(
+    (encodedQuery) => [encodedQuery, subject.query(encodedQuery)] as const,
+  );
   const blank = subject.snapshot();
   // A query that changes the state is diagnosed by another trial.
   const isSteady =
@@ -138,7 +140,7 @@ export function stayIdle(replay: Replay): boolean {
   for (const round of script.rounds.slice(1)) {
     for (const command of round) replay.advance(command);
     replay.event = `An instance gets no command. Another one is ${replay.place}.`;
-    for (const [question, result] of results) replay.expectQueryResult(question, result);
+    for (const [encodedQuery, result] of results) replay.expectQueryResult(encodedQuery, result);
     replay.expectSnapshot(blank);
   }
   return true;
@@ -200,11 +202,11 @@ function runQueries(replay: Replay): void {
   for (const round of script.rounds) {
     replay.apply(round);
     const state = control.snapshot();
-    for (const question of script.queries) {
-      replay.event = `An instance answers ${queryText(question)} ${replay.place}.`;
-      const result = subject.query(question);
+    for (const encodedQuery of script.queries) {
+      replay.event = `An instance answers ${queryText(encodedQuery)} ${replay.place}.`;
+      const result = subject.query(encodedQuery);
       replay.expectSnapshot(state);
-      replay.expectQueryResult(question, result);
+      replay.expectQueryResult(encodedQuery, result);
     }
     replay.event = `An instance answers ${script.queries.map(queryText).join(', ')} between its commands.`;
   }

@@ -79,7 +79,7 @@ export class Application implements Member {
     const process = writer.nextProcess();
     writer.add({ process, client: `process ${this.process.pid}`, type: 'invoke', ...request });
     const caller = new Caller(this.store as EmbeddedClient, this.process.clock);
-    const { answer, index } = await caller.ask(request, timeoutMs ? { timeoutMs } : {});
+    const { answer, index } = await caller.execute(request, timeoutMs ? { timeoutMs } : {});
     if (answer.type === 'ok' && index !== undefined) writer.acknowledged(index);
     const { op, key } = request;
     if (this.process.isAlive) writer.add({ process, op, key, ...answer }, this.#refusal);
