@@ -56,7 +56,7 @@ export const backup: Benchmark = benchmark({
     await using cluster = await subject.open({ size, snapshotBytesMax });
     const { signal } = subject;
     const file = join(directory.path, 'backup');
-    context.tell(0, 'writing the keys');
+    context.reportProgress(0, 'writing the keys');
     const { writeRecord } = await writeKeys({
       store: cluster,
       keys,
@@ -68,7 +68,7 @@ export const backup: Benchmark = benchmark({
     const tookMs = { alone: [] as number[], exporting: [] as number[], importing: [] as number[] };
     using load = new SteadyLoad({ store: cluster, ...meanwhile, signal });
     const measure = async (stage: keyof typeof tookMs, work: () => Promise<unknown>) => {
-      context.tell(tookMs.importing.length / rounds, stage);
+      context.reportProgress(tookMs.importing.length / rounds, stage);
       load.begin(stage);
       const elapsed = stopwatch();
       await work();

@@ -89,9 +89,9 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
   const wanted = only === undefined ? parts : [only];
   const ratios: CacheRow[] = [];
   for (const [at, part] of wanted.entries()) {
-    const tell = (done: number, what: string): void =>
-      context.tell((at + done) / wanted.length, what);
-    const run = { ...size, ...context, dataDir: subject.path, hasRedis, tell };
+    const reportProgress = (done: number, what: string): void =>
+      context.reportProgress((at + done) / wanted.length, what);
+    const run = { ...size, ...context, dataDir: subject.path, hasRedis, reportProgress };
     ratios.push(...(await measures[part](run)));
   }
   return { ratios, disk: subject.disk };

@@ -58,18 +58,19 @@ export const catchUp: Benchmark = benchmark({
     const written = await writeKeys({
       ...target,
       calls: writes,
-      onProgress: (done) => context.tell((0.6 * done) / writes, `writing without ${away}`),
+      onProgress: (done) =>
+        context.reportProgress((0.6 * done) / writes, `writing without ${away}`),
     });
     using load = new SteadyLoad({ ...target, rate, outstanding: 16_384, loadId: 2 });
     const pass = (): Promise<void> => pause(1_000 * seconds, signal);
     await load.nextAcknowledged();
-    context.tell(0.6, `serving without ${away}`);
+    context.reportProgress(0.6, `serving without ${away}`);
     load.begin('before');
     await pass();
     const { elections: electionsBefore } = await cluster.metrics();
     const lacks = statusOf(cluster, away);
     const leads = statusOf(cluster, await cluster.waitForLeader({ signal }));
-    context.tell(0.8, `${away} catches up`);
+    context.reportProgress(0.8, `${away} catches up`);
     load.begin('during');
     const elapsed = stopwatch();
     await cluster.restart(away);

@@ -25,7 +25,7 @@ export const changes: Benchmark = benchmark({
   options: { seeds: setting('how many', whole({ min: 1, max: 10_000_000, default: 10_000 })) },
   examples: { 'all cores': '' },
   tiny: '--seeds 1',
-  run: async ({ seeds }, { signal, tell }) => {
+  run: async ({ seeds }, { signal, reportProgress }) => {
     const threads = Math.min(seeds, availableParallelism());
     const sums = { seeds: 0, begun: 0, committed: 0, takenBack: 0 };
     const failedSeeds: number[] = [];
@@ -35,7 +35,7 @@ export const changes: Benchmark = benchmark({
       sums.committed += counts.reached['change committed'] ?? 0;
       sums.takenBack += counts.reached['change taken back'] ?? 0;
       if (violation !== undefined || verdict !== 'linearizable') failedSeeds.push(seed);
-      tell(sums.seeds / seeds, `${sums.seeds} seeds, ${failedSeeds.length} failures`);
+      reportProgress(sums.seeds / seeds, `${sums.seeds} seeds, ${failedSeeds.length} failures`);
     };
     const range = { first: 1, last: seeds };
     await runSeeds(range, { threads, changes: true, signal, onReport }).finally(() =>

@@ -175,10 +175,10 @@ function atMost(count: number): (call: () => unknown) => unknown {
   };
 }
 
-async function run({ calls }: ValuesOf<typeof options>, { signal, tell }: Context) {
+async function run({ calls }: ValuesOf<typeof options>, { signal, reportProgress }: Context) {
   const stores: Compared[] = [];
   for (const [name, open] of Object.entries(peers)) {
-    tell(stores.length / Object.keys(peers).length, name);
+    reportProgress(stores.length / Object.keys(peers).length, name);
     using directory = new ScratchDirectory();
     const peer = await open(directory.path, signal);
     if (peer === undefined) {

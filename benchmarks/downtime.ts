@@ -74,7 +74,10 @@ export const downtime: Benchmark = benchmark({
   examples: { '3 nodes on disk': '' },
   tiny: '--trials 1',
   readsBack: true,
-  run: async ({ nodes: size, trials, rate, dataDir }, { seed, signal, tell }: Context) => {
+  run: async (
+    { nodes: size, trials, rate, dataDir },
+    { seed, signal, reportProgress }: Context,
+  ) => {
     using directory = new ScratchDirectory(dataDir);
     await using cluster = await createCluster({ size, seed, dataDir: directory.path });
     await cluster.waitForLeader({ signal });
@@ -85,7 +88,7 @@ export const downtime: Benchmark = benchmark({
       const silenceMs: number[] = [];
       while (silenceMs.length < trials) {
         const before = cases.length + silenceMs.length / trials;
-        tell(before / Object.keys(faults).length, fault);
+        reportProgress(before / Object.keys(faults).length, fault);
         silenceMs.push(await silenceOf(begin, { cluster, load, signal }));
       }
       cases.push({ fault, silenceMs, spread: spreadOf(silenceMs) });

@@ -122,9 +122,9 @@ async function run(
   const writeRecords: Record<'balsa' | 'etcd', WriteRecord[]> = { balsa: [], etcd: [] };
   const measured: Case[] = [];
   for (const outstanding of cases) {
-    const tell = (round: number, what: string): void => {
+    const reportProgress = (round: number, what: string): void => {
       const done = (measured.length + round / rounds) / cases.length;
-      context.tell(done, `${what}, ${outstanding} outstanding`);
+      context.reportProgress(done, `${what}, ${outstanding} outstanding`);
     };
     const { keys, valueBytes } = load;
     const writes = { keys, valueBytes, outstanding };
@@ -132,12 +132,12 @@ async function run(
       balsa: new Windows(clientHere(cluster, writes, party, writeRecords.balsa.length + 1)),
       etcd: new Windows(theirs.clients(writes, writeRecords.etcd.length + 1)),
     };
-    tell(0, 'warming up');
+    reportProgress(0, 'warming up');
     for (const windows of Object.values(turns)) await windows.warmUp(settings.warmupOf(load));
     let memberSeconds = 0;
     for (let round = 0; round < rounds; round += 1) {
       for (const [name, windows] of Object.entries(turns)) {
-        tell(round, `measuring ${name}`);
+        reportProgress(round, `measuring ${name}`);
         await pause(restMs, signal);
         const before = cpuSecondsOf(members);
         await windows.measure(load.seconds / rounds);
@@ -157,7 +157,7 @@ async function run(
       ...alias,
     });
   }
-  context.tell(1, 'counting the writes');
+  context.reportProgress(1, 'counting the writes');
   const ours = await verifyRun(cluster, writeRecords.balsa, signal);
   const found = await theirs.verifyRun(writeRecords.etcd);
   const { acknowledged, done, problem } = found;

@@ -52,7 +52,7 @@ export const failover: Benchmark = benchmark({
       { cluster, load, signal },
       { kills, announce },
       (done) => {
-        context.tell(done / kills, `kill ${done + 1}`);
+        context.reportProgress(done / kills, `kill ${done + 1}`);
       },
     );
     const { writeRecord, errors } = await load.end();

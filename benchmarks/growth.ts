@@ -60,7 +60,7 @@ export const growth: Benchmark = benchmark({
     const counts = [...new Set(given)].sort((one, other) => one - other);
     const sizes: SizeFigures[] = [];
     for (const keys of counts) {
-      context.tell(sizes.length / counts.length, `${count(keys)} keys`);
+      context.reportProgress(sizes.length / counts.length, `${count(keys)} keys`);
       sizes.push(await measureSize({ ...input, keys }, context));
     }
     const compared = sizes.map((size, at) => {

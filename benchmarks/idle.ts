@@ -86,7 +86,7 @@ async function atRest({ nodes: size, seconds, ...data }: Setup, context: Context
 }
 
 /** Measures each store at each write rate. Stores that are not available get no row. */
-async function underLoads(setup: Setup, { signal, tell }: Context): Promise<Row[]> {
+async function underLoads(setup: Setup, { signal, reportProgress }: Context): Promise<Row[]> {
   const { syncPolicy } = setup;
   const ofBalsa = (load: LightLoad, { size, directory: dataDir }: Place): Promise<number> =>
     runJob('lightLoad', { ...load, size, dataDir, ...(syncPolicy && { syncPolicy }) }, { signal });
@@ -98,7 +98,7 @@ async function underLoads(setup: Setup, { signal, tell }: Context): Promise<Row[
   const cases = rates.flatMap((rate) => stores.map((store) => ({ ...store, rate })));
   const rows: Row[] = [];
   for (const [at, { run, ...row }] of cases.entries()) {
-    tell(at / cases.length, `${row.store}, ${row.rate} writes a second`);
+    reportProgress(at / cases.length, `${row.store}, ${row.rate} writes a second`);
     using directory = new ScratchDirectory(setup.dataDir);
     const load = { rate: row.rate, seconds: Math.min(setup.seconds, loadSecondsMax) };
     const cores = await run(load, { size: row.nodes, directory: directory.path, signal });

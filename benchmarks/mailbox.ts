@@ -39,10 +39,10 @@ export const mailbox: Benchmark = benchmark({
   options: { seconds: { ...settings.seconds, default: 2 } },
   examples: { 'messages of 16 bytes': '' },
   tiny: '--seconds 0.1',
-  run: async ({ seconds }, { signal, tell }) => {
-    tell(0, 'messages there and back');
+  run: async ({ seconds }, { signal, reportProgress }) => {
+    reportProgress(0, 'messages there and back');
     const latencyMicros = await measureRoundTrip(seconds / 2, signal);
-    tell(0.5, 'a flood of messages');
+    reportProgress(0.5, 'a flood of messages');
     return { latencyMicros, messagesPerSecond: await measureRing(seconds / 2, signal) };
   },
   columns: [

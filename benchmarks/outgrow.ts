@@ -134,7 +134,7 @@ async function measure(members: EtcdMembers, load: Load, context: Context): Prom
         context,
       )),
     ];
-    context.tell(0.9, 'watching');
+    context.reportProgress(0.9, 'watching');
     return [...figures, await watch(store, load.events, context.signal)];
   } finally {
     bare.close();
@@ -157,7 +157,7 @@ async function compare(
   puts: Readonly<Record<string, Put>>,
   outstanding: number,
   seconds: number,
-  { signal, tell }: Context,
+  { signal, reportProgress }: Context,
 ): Promise<Figure[]> {
   const scores = Object.entries(puts).map(([client, put]) => {
     return { client, put, latencies: [] as LatencyCounts[], speeds: [] as number[] };
@@ -166,7 +166,7 @@ async function compare(
   for (const { put } of scores) await window({ put, ...warmUp }, outstanding, seconds / 2, signal);
   for (let round = 0; round < rounds; round += 1) {
     const part = round / rounds / 2;
-    tell(outstanding === 1 ? part : 0.45 + part, `${outstanding} sets at a time`);
+    reportProgress(outstanding === 1 ? part : 0.45 + part, `${outstanding} sets at a time`);
     for (const score of scores) await window(score, outstanding, seconds / rounds, signal);
   }
   const figures = scores.map(({ client, latencies, speeds }) => {

@@ -33,7 +33,7 @@ export const pauses: Benchmark = benchmark({
   },
   examples: { '1,000,000 keys': '' },
   tiny: '--keys 10000 --rounds 1',
-  run: async ({ keys, rounds }, { seed, signal, tell }) => {
+  run: async ({ keys, rounds }, { seed, signal, reportProgress }) => {
     const store = new FilledStore();
     const times = new Times();
     const prng = new Prng(seed);
@@ -46,7 +46,7 @@ export const pauses: Benchmark = benchmark({
       await breathe();
     }
     for (; times.round < rounds; times.round += 1) {
-      tell(times.round / rounds, 'taking and restoring a snapshot');
+      reportProgress(times.round / rounds, 'taking and restoring a snapshot');
       const copy = new StateMachine();
       const reader = copy.restore();
       const snapshot = times.measure('a snapshot begins', () => store.machine.snapshot());

@@ -147,7 +147,7 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
   const { served, safe } = await serve(run);
   if (run.only === 'redis') return { ratios: [...served, ...safe], disk: subject.disk };
   await using idlers = new ParticipantGroup(run.signal);
-  run.tell(0, 'opening the idle stores');
+  run.reportProgress(0, 'opening the idle stores');
   const idle = await openIdle(idlers, run);
   const { joined, alone } = await calls(run);
   // By now V8 has finished its one-time memory cleanup in the idle processes.
@@ -197,7 +197,7 @@ async function serve(run: Run): Promise<Record<'served' | 'safe', ProcessRow[]>>
   const redis = server && (await group.start());
   await redis?.call('connectRedis', { path, enableAutoPipelining: false });
   const kinds = ['set', 'increment', 'get'] as const;
-  run.tell(0, 'warming up');
+  run.reportProgress(0, 'warming up');
   for (const one of [joiner, redis])
     await one?.call('serve', { kind: 'set', outstanding: serverKeys }, 0);
   for (const kind of kinds) {
@@ -209,7 +209,7 @@ async function serve(run: Run): Promise<Record<'served' | 'safe', ProcessRow[]>>
     serverLoads.map((outstanding) => ({ kind, outstanding })),
   )) {
     const what = `${load.kind}s a second, ${count(load.outstanding)} in flight`;
-    run.tell(0, what);
+    run.reportProgress(0, what);
     const speeds = await medians({ joiner, redis }, Math.ceil(5 * seconds), (one) =>
       one.call('serve', load, sliceMs.server),
     );
@@ -232,7 +232,7 @@ type Pair = Readonly<{ joiner: ParticipantProcess; redis: ParticipantProcess | u
 async function transactions(pair: Pair, socket: string, run: Run): Promise<ProcessRow> {
   const [{ joiner, redis }, { keys, outstanding }] = [pair, counterLoad];
   const what = `transactions a second, ${outstanding} in flight`;
-  run.tell(0, what);
+  run.reportProgress(0, what);
   await joiner.call('useCounters', { keys });
   await redis?.call('useCounters', { keys, other: { kind: 'redis', socket } });
   await joiner.call('transactions', counterLoad, 1_500 * run.seconds);
@@ -245,7 +245,10 @@ async function transactions(pair: Pair, socket: string, run: Run): Promise<Proce
 }
 
 /** Compares each of the `safeKinds` of writes with Redis, on many keys and on a single key. */
-async function safeCalls(contestants: Pair, { seconds, tell }: Run): Promise<ProcessRow[]> {
+async function safeCalls(
+  contestants: Pair,
+  { seconds, reportProgress }: Run,
+): Promise<ProcessRow[]> {
   const { joiner, redis } = contestants;
   for (const one of [joiner, redis]) {
     await one?.call('safe', { kind: 'prepare', outstanding: serverKeys, keys: serverKeys }, 0);
@@ -257,7 +260,7 @@ async function safeCalls(contestants: Pair, { seconds, tell }: Run): Promise<Pro
     await redis?.call('safe', load, 300 * seconds);
     for (const keys of [serverKeys, 1]) {
       const what = `${name} a second, ${keys === 1 ? 'one key' : `${keys} keys`}`;
-      tell(0, what);
+      reportProgress(0, what);
       const speeds = await medians(contestants, Math.ceil(5 * seconds), (one) =>
         one.call('safe', { ...load, keys }, Math.min(sliceMs.server, 200 * seconds)),
       );
@@ -275,7 +278,7 @@ async function safeCalls(contestants: Pair, { seconds, tell }: Run): Promise<Pro
 async function onOneKey(
   crowd: readonly ParticipantProcess[],
   single: ParticipantProcess,
-  { seconds, tell }: Run,
+  { seconds, reportProgress }: Run,
 ): Promise<ProcessRow[]> {
   // A round must be long enough for each process to complete several transactions.
   const roundMs = 500 * seconds;
@@ -292,7 +295,7 @@ async function onOneKey(
     ['transaction', 'transactions', 'one process, one at a time', serial],
   ] as const) {
     const what = `${name} a second, ${crowd.length} processes on one key`;
-    tell(0, what);
+    reportProgress(0, what);
     await reference();
     await together(kind, 1_500 * seconds);
     const [rounds, references] = [[] as number[][], [] as number[]];
@@ -325,7 +328,7 @@ function sumOf(figures: readonly number[]): number {
  * `joined` compares a joiner with the host, pipelined Redis and a bare socket round trip.
  */
 async function calls(run: Run): Promise<Record<'joined' | 'alone', ProcessRow[]>> {
-  const { dataDir, signal, tell } = run;
+  const { dataDir, signal, reportProgress } = run;
   // Socket paths must be short, so they cannot be placed under `--data-dir`.
   using sockets = new ScratchDirectory();
   const [redisPath, echoPath] = [join(sockets.path, 'redis'), join(sockets.path, 'echo')];
@@ -335,7 +338,7 @@ async function calls(run: Run): Promise<Record<'joined' | 'alone', ProcessRow[]>
   await using group = new ParticipantGroup(signal);
   const shared = { dataDir: join(dataDir, 'shared'), shared: true, size: run.nodes };
 
-  tell(0.05, 'a store that nobody joins');
+  reportProgress(0.05, 'a store that nobody joins');
   const host = await opened(group, shared);
   const plain = await opened(group, {
     dataDir: join(dataDir, 'plain'),
@@ -353,7 +356,7 @@ async function calls(run: Run): Promise<Record<'joined' | 'alone', ProcessRow[]>
   await plain.call('verify');
   await plain.kill();
 
-  tell(0.2, 'calls from another process');
+  reportProgress(0.2, 'calls from another process');
   const joiner = await opened(group, shared);
   const pipelined = server && (await group.start());
   await pipelined?.call('connectRedis', { path: redisPath, enableAutoPipelining: true });
@@ -400,12 +403,12 @@ async function inTurns<All extends Contestants>(
 async function handOvers(run: Run): Promise<Record<'takeovers' | 'openings', ProcessRow[]>> {
   const [takeovers, openings] = [[] as ProcessRow[], [] as ProcessRow[]];
   for (const keys of new Set([smallKeys, run.keys])) {
-    run.tell(keys === smallKeys ? 0.5 : 0.7, `takeovers with ${count(keys)} keys`);
+    run.reportProgress(keys === smallKeys ? 0.5 : 0.7, `takeovers with ${count(keys)} keys`);
     const { takeover, opening } = await handOver({ ...run, keys });
     takeovers.push(takeover);
     openings.push(opening);
   }
-  run.tell(0.9, `takeovers with ${run.waiters} waiting processes`);
+  run.reportProgress(0.9, `takeovers with ${run.waiters} waiting processes`);
   return { takeovers: [...takeovers, await handOverInCrowd(run)], openings };
 }
 

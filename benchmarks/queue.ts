@@ -114,7 +114,7 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
   const host = await open();
   const workers = await Promise.all(Array.from({ length: processCount }, open));
   const run = { ...size, ...context, host, workers, redis: server && socket };
-  run.tell(0, 'warming up');
+  run.reportProgress(0, 'warming up');
   for (const redis of [undefined, run.redis, undefined]) await freshRound(run, 4, { redis });
   const ratios: RatioRow[] = [];
   if (size.only !== 'backlog') ratios.push(...(await speeds(run)), ...(await waits(run)));
@@ -137,7 +137,7 @@ async function speeds(run: Run): Promise<RatioRow[]> {
   const rows: RatioRow[] = [];
   for (const [at, concurrency] of concurrencies.entries()) {
     const workers = `${processCount} × ${concurrency}`;
-    run.tell(0.1 + 0.2 * at, `${workers} workers`);
+    run.reportProgress(0.1 + 0.2 * at, `${workers} workers`);
     const [ours, theirs] = [[] as Round[], [] as Round[]];
     while (ours.length < run.rounds) {
       ours.push(await freshRound(run, concurrency));
@@ -160,7 +160,7 @@ async function speeds(run: Run): Promise<RatioRow[]> {
  */
 async function waits(run: Run): Promise<RatioRow[]> {
   const { host, samples } = run;
-  run.tell(0.5, 'from add to the handler');
+  run.reportProgress(0.5, 'from add to the handler');
   const spreadIn = async (redis?: string) => {
     await useQueue(run, redis);
     await startWorkers(run, concurrencies[0]);
@@ -186,7 +186,7 @@ async function waits(run: Run): Promise<RatioRow[]> {
  * limits that are never reached.
  */
 async function features(run: Run): Promise<RatioRow[]> {
-  run.tell(0.55, 'results and groups');
+  run.reportProgress(0.55, 'results and groups');
   const groups = Math.min(groupsMax, run.jobs);
   const entry = (name: string, kind: JobKind) => ({ name, kind, rounds: [] as Round[] });
   const plain = entry('plain jobs', {});
@@ -233,7 +233,7 @@ async function longQueues(run: Run): Promise<RatioRow[]> {
     await host.callQueue('clear');
     return rounds;
   };
-  run.tell(0.65, 'short queues');
+  run.reportProgress(0.65, 'short queues');
   const [short, reference] = [await roundsWith(jobs), `${count(jobs)} waiting`];
   const backlogs = [
     ['waiting', Math.max(jobs, backlog), undefined],
@@ -243,7 +243,7 @@ async function longQueues(run: Run): Promise<RatioRow[]> {
   const rows: RatioRow[] = [];
   for (const [at, [state, left, behind]] of backlogs.entries()) {
     const name = `${count(backlog)} ${state}`;
-    run.tell(0.7 + 0.1 * at, name);
+    run.reportProgress(0.7 + 0.1 * at, name);
     const long = await roundsWith(left, behind);
     const [what, figure] = [`counts(), ${name}`, medianOf(long, 'countingMs')];
     rows.push(

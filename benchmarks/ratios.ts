@@ -90,10 +90,10 @@ async function measureParts(
   const chosen = Object.entries(parts).filter(([part]) => part === (only ?? part));
   const found: PartRow[] = [];
   for (const [at, [part, measure]] of chosen.entries()) {
-    const tell = (done: number, what: string): void => {
-      context.tell((at + done) / chosen.length, `${part}: ${what}`);
+    const reportProgress = (done: number, what: string): void => {
+      context.reportProgress((at + done) / chosen.length, `${part}: ${what}`);
     };
-    for (const row of await measure({ ...size, ...context, tell, other })) {
+    for (const row of await measure({ ...size, ...context, reportProgress, other })) {
       found.push({ part, ...row, ratio: row.reference && row.figure / row.reference.figure });
     }
   }

@@ -57,12 +57,12 @@ export const recovery: Benchmark = benchmark({
     using subject = new Subject({ dataDir, syncPolicy: 'none' }, context);
     const { path } = subject;
     assertSpace(path, bytes);
-    const written = await writeLog(subject, { ...size, bytes, tell: context.tell });
+    const written = await writeLog(subject, { ...size, bytes, tell: context.reportProgress });
     const logBytes = logBytesIn(path);
     const caches: readonly CacheState[] = (await forget(path)) ? ['cold', 'warm'] : ['warm'];
     const cases = [];
     for (const [at, cache] of caches.entries()) {
-      context.tell(0.5 + (0.5 * at) / caches.length, `recovering, ${cache} cache`);
+      context.reportProgress(0.5 + (0.5 * at) / caches.length, `recovering, ${cache} cache`);
       const served: Elapsed[] = [];
       while (served.length < recoveries) {
         if (cache === 'cold') await forget(path);
@@ -145,12 +145,12 @@ interface LogSize {
   readonly bytes: number;
   readonly keys: number;
   readonly valueBytes: number;
-  readonly tell: Context['tell'];
+  readonly tell: Context['reportProgress'];
 }
 
 /** Writes until the log is long enough, and then kills the node before it can take a snapshot. */
 async function writeLog(subject: Subject, options: LogSize) {
-  const { bytes, keys, valueBytes, tell } = options;
+  const { bytes, keys, valueBytes, tell: reportProgress } = options;
   const { path, signal } = subject;
   await using cluster = await subject.open(longest);
   const fitting = Math.floor(callBytes / (valueBytes + commandBytes));
@@ -160,7 +160,7 @@ async function writeLog(subject: Subject, options: LogSize) {
   const write = async (): Promise<void> => {
     for (let done = 0; done < Math.min(bytes, unsavedBytesMax); done = logBytesIn(path)) {
       signal.throwIfAborted();
-      tell((0.5 * done) / bytes, 'writing the log');
+      reportProgress((0.5 * done) / bytes, 'writing the log');
       const first = writes;
       writes += together;
       const names = Array.from({ length: together }, (_, at) => `key${(first + at) % keys}`);

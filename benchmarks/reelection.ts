@@ -78,7 +78,7 @@ export const reelection: Benchmark = benchmark({
       const elected = [];
       for (let trial = 0; trial < trials; trial += 1) {
         const done = (cases.length + trial / trials) / failed.length;
-        context.tell(done, `${count} of ${size} fail, trial ${trial + 1}`);
+        context.reportProgress(done, `${count} of ${size} fail, trial ${trial + 1}`);
         elected.push(await fail(cluster, { count, fault, prng, signal: subject.signal }));
       }
       const terms = elected.map((one) => one.terms);

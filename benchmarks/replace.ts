@@ -52,17 +52,17 @@ export const replace: Benchmark = benchmark({
     const written = await writeKeys({
       ...target,
       calls: keys,
-      onProgress: (done) => context.tell((0.4 * done) / keys, 'writing the keys'),
+      onProgress: (done) => context.reportProgress((0.4 * done) / keys, 'writing the keys'),
     });
     using load = new SteadyLoad({ ...target, rate, outstanding: 16_384, loadId: 2 });
-    context.tell(0.4, 'serving');
+    context.reportProgress(0.4, 'serving');
     await load.nextAcknowledged();
     await pause(1_000 * warmUpShare * seconds, signal);
     load.begin('before');
     await pause(1_000 * seconds, signal);
     load.begin();
     const { elections: electionsBefore } = await cluster.metrics();
-    context.tell(0.7, 'replacing a follower');
+    context.reportProgress(0.7, 'replacing a follower');
     load.begin('during');
     const elapsed = stopwatch();
     await cluster.replaceNode('random follower', { signal, timeoutMs: 600_000 });

@@ -50,7 +50,7 @@ export const restart: Benchmark = benchmark({
     const calls = Math.max(writes, size.keys);
     let directoryBytesMost = 0;
     const onProgress = (done: number): void => {
-      context.tell((0.8 * done) / calls, 'writing');
+      context.reportProgress((0.8 * done) / calls, 'writing');
       directoryBytesMost = Math.max(directoryBytesMost, bytesOfFullest(subject));
     };
     const written = await writeKeys({ ...size, store: first, calls, signal, onProgress });
@@ -62,7 +62,7 @@ export const restart: Benchmark = benchmark({
     const closed: Elapsed[] = [];
     let verified: LoadVerdict | undefined;
     while (served.length < restarts && verified?.problem === undefined) {
-      context.tell(0.8 + (0.2 * served.length) / restarts, 'opening the cluster again');
+      context.reportProgress(0.8 + (0.2 * served.length) / restarts, 'opening the cluster again');
       const opening = stopwatch();
       const { store, elapsed } = await timeOpening(() =>
         subject.open(patience, () => openedMs.push(opening().ms)),

@@ -25,12 +25,12 @@ export const simulate: Benchmark = benchmark({
   options: { seeds: setting('runs of each', whole({ min: 1, max: 1_000_000, default: 1_000 })) },
   examples: { 'one thread': '' },
   tiny: '--seeds 1',
-  run: async ({ seeds }, { signal, tell }) => {
+  run: async ({ seeds }, { signal, reportProgress }) => {
     // Imported lazily, because this module changes what other commands would import from Node.js.
     const entry = await import('../src/lab/test/index.js');
     const rows = [];
     for (const faults of kinds) {
-      tell(rows.length / kinds.length, `faults: ${faults}`);
+      reportProgress(rows.length / kinds.length, `faults: ${faults}`);
       const elapsed = stopwatch();
       const options = { seeds, faults, retry: true, shrink: false, signal };
       const report = await entry.simulate(options, countTwice);

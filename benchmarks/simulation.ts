@@ -28,13 +28,13 @@ export const simulation: Benchmark = benchmark({
   options: { seeds: setting('runs of each', whole({ min: 1, max: 100_000, default: 200 })) },
   examples: { 'one thread': '' },
   tiny: '--seeds 1',
-  run: async ({ seeds }, { signal, tell }) => {
+  run: async ({ seeds }, { signal, reportProgress }) => {
     const kinds = [];
     for (const [name, scenarioOf] of Object.entries(scenarios)) {
       const sums = { simulatedMs: 0, events: 0, deliveries: 0 };
       const elapsed = stopwatch();
       for (let seed = 1; seed <= seeds; seed += 1) {
-        tell((kinds.length + (seed - 1) / seeds) / 2, name);
+        reportProgress((kinds.length + (seed - 1) / seeds) / 2, name);
         const { counts, violation } = await runScenario(scenarioOf(seed));
         if (violation !== undefined) {
           throw new RaftError('RAFT_BROKEN_INVARIANT', `${name}, seed ${seed}: ${violation.text}`);

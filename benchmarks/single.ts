@@ -56,7 +56,10 @@ export const single: Benchmark = benchmark({
     const rows: Single[] = [];
     for (const place of places) {
       for (const threads of threadCounts) {
-        context.tell(rows.length / (places.length * threadCounts.length), `threads: ${threads}`);
+        context.reportProgress(
+          rows.length / (places.length * threadCounts.length),
+          `threads: ${threads}`,
+        );
         using subject = new Subject(place, context);
         const row = await measure(subject, { threads, seconds });
         rows.push(threads < 3 ? row : { ...row, floorMicros: await floorOf(subject, seconds) });

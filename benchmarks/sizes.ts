@@ -47,10 +47,10 @@ export const sizes: Benchmark = benchmark({
   run: async ({ sizes: counts, ...load }, context) => {
     const measured: Size[] = [];
     for (const [at, nodes] of counts.entries()) {
-      const tell = (done: number, what: string): void =>
-        context.tell((at + done) / counts.length, what);
+      const reportProgress = (done: number, what: string): void =>
+        context.reportProgress((at + done) / counts.length, what);
       const options = { ...load, baseline: false, nodes };
-      const one = await measurePoint(options, { ...context, tell });
+      const one = await measurePoint(options, { ...context, reportProgress });
       const speed = Math.max(1, one.opsPerSecond);
       measured.push({
         ...{ nodes, ...one, seed: context.seed },

@@ -96,10 +96,10 @@ async function run(
   await using cluster = await subject.open({ size, ...limits });
   const { signal, disk } = subject;
   const target = { store: cluster, keys, valueBytes, signal };
-  context.tell(0, 'writing the keys');
+  context.reportProgress(0, 'writing the keys');
   const written = await writeKeys({ ...target, calls: keys });
   const steady = { ...target, rate, outstanding: 16_384, prng: new Prng(context.seed) };
-  context.tell(0.2, 'warming up');
+  context.reportProgress(0.2, 'warming up');
   const warm = await runLoad({
     ...steady,
     loadId: 2,
@@ -114,7 +114,7 @@ async function run(
     onDone: (startMs, endMs) => calls.push(startMs, endMs),
     onProgress: () => {
       const done = (systemClock.nowMs() - beganMs) / (1_000 * seconds);
-      context.tell(0.3 + 0.6 * Math.min(1, done), 'saving states under load');
+      context.reportProgress(0.3 + 0.6 * Math.min(1, done), 'saving states under load');
     },
   });
   signal.throwIfAborted();

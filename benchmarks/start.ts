@@ -47,11 +47,11 @@ export const start: Benchmark = benchmark({
   options: { rounds: setting('how often each', whole({ min: 1, max: 1_000, default: 9 })) },
   examples: { 'in a fresh process': '' },
   tiny: '--rounds 1',
-  run: async ({ rounds }, { signal, tell }) => {
+  run: async ({ rounds }, { signal, reportProgress }) => {
     const runs = cases.map((one) => ({ ...one, timesMs: [] as number[] }));
     // The cases are interleaved, so that a temporary slowdown of the machine affects all of them.
     for (let round = 0; round < rounds; round += 1) {
-      tell(round / rounds, `round ${round + 1}`);
+      reportProgress(round / rounds, `round ${round + 1}`);
       for (const { program, timesMs } of runs) timesMs.push(await measure(program, signal));
     }
     const starts = runs.map(({ program: _, ...one }) => ({

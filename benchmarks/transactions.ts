@@ -116,7 +116,7 @@ interface Run extends ValuesOf<typeof options>, Context {
 }
 
 async function measure(size: ValuesOf<typeof options>, context: Context) {
-  const { signal, tell } = context;
+  const { signal, reportProgress } = context;
   using subject = new Subject(size, context);
   // Socket paths must be short, so they cannot be placed under `--data-dir`.
   using sockets = new ScratchDirectory();
@@ -131,10 +131,10 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
   const run = { ...size, ...context, dataDir: directory, group, redis };
   const ready: Record<string, ParticipantProcess | undefined> = {};
   for (const [at, contestant] of contestants.entries()) {
-    tell(at / (2 * contestants.length), `warming up ${contestant.name}`);
+    reportProgress(at / (2 * contestants.length), `warming up ${contestant.name}`);
     ready[contestant.name] = await warmedUp(contestant, run);
   }
-  tell(0.5, 'taking turns');
+  reportProgress(0.5, 'taking turns');
   const slices = Math.ceil((1_000 * size.seconds) / sliceMs);
   const speeds = await medians(ready, slices, (one) =>
     one.call('transactions', size, Math.min(sliceMs, 1_000 * size.seconds)),

@@ -67,7 +67,7 @@ export const verbs: Benchmark = benchmark({
   run: async ({ seconds, keys }, context) => {
     const figures: Figure[] = [];
     for (const [at, measure] of [reads, transactions, ranges, watches].entries()) {
-      context.tell(at / 4, measure.name);
+      context.reportProgress(at / 4, measure.name);
       using subject = new Subject({}, context);
       await using cluster = await subject.open({ name: `verbs ${at}` });
       const own = { seconds, keys, context: { ...context, signal: subject.signal } };

@@ -24,7 +24,7 @@ export async function hitRatios(run: Run, traces: readonly Trace[]): Promise<Cac
   const rows = [];
   for (const [at, { name, keys }] of traces.entries()) {
     const what = `hit ratio, ${name}`;
-    run.tell(at / traces.length, what);
+    run.reportProgress(at / traces.length, what);
     const bytesMax = Math.max(boundBytesMin, Math.round(new Set(keys).size / 10) * textBytes);
     await renew([one], bytesMax);
     const hits = await one.callCaches('replay', 'cache', keys);

@@ -44,7 +44,7 @@ export async function hits(run: Run): Promise<CacheRow[]> {
   for (const [at, [place, one, outstanding, kinds]] of places.entries()) {
     for (const [name, kind] of Object.entries(kinds)) {
       const what = `a hit, ${name}, ${place}`;
-      run.tell(at / places.length, what);
+      run.reportProgress(at / places.length, what);
       const load: HitLoad = { ...kind, outstanding };
       const hasRedis = run.hasRedis && !load.isTagged;
       await one.callCaches('prepare', load);

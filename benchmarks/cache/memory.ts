@@ -30,7 +30,10 @@ export async function memory(run: Run): Promise<CacheRow[]> {
   const samplesOf = async (side: 'cache' | 'redis', directory: string): Promise<Sample[]> => {
     const samples: Sample[] = [];
     while (samples.length < floods) {
-      run.tell(((side === 'cache' ? 0 : 1) + samples.length / floods) / 2, `flooding ${side}`);
+      run.reportProgress(
+        ((side === 'cache' ? 0 : 1) + samples.length / floods) / 2,
+        `flooding ${side}`,
+      );
       await host.callCaches('flood', side);
       samples.push({ ...(await host.callCaches('sizes', side)), diskBytes: bytesBelow(directory) });
     }

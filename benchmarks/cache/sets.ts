@@ -25,8 +25,8 @@ export async function sets(run: Run): Promise<CacheRow[]> {
 async function inMemory(run: Run): Promise<CacheRow[]> {
   await using stage = new Stage(run, 'in memory');
   const host = await stage.join();
-  const tell = (done: number, what: string): void => run.tell(0.2 * done, what);
-  return await measure({ ...run, tell }, [host], casesOf('in memory', host));
+  const reportProgress = (done: number, what: string): void => run.reportProgress(0.2 * done, what);
+  return await measure({ ...run, reportProgress }, [host], casesOf('in memory', host));
 }
 
 async function onDisk(run: Run): Promise<CacheRow[]> {
@@ -34,8 +34,9 @@ async function onDisk(run: Run): Promise<CacheRow[]> {
   const [host, guest] = [await stage.join(), await stage.join()];
   const all = [host, guest];
   while (all.length < processCount) all.push(await stage.join());
-  const tell = (done: number, what: string): void => run.tell(0.2 + 0.8 * done, what);
-  return await measure({ ...run, tell }, all, [
+  const reportProgress = (done: number, what: string): void =>
+    run.reportProgress(0.2 + 0.8 * done, what);
+  return await measure({ ...run, reportProgress }, all, [
     ...casesOf('on disk, host', host),
     ...casesOf('on disk, guest', guest),
     [`on disk, ${processCount} × 1`, all, { outstanding: 1 }],
@@ -63,7 +64,7 @@ async function measure(run: Run, all: Writers, cases: readonly Case[]): Promise<
   const rows: CacheRow[] = [];
   for (const [at, [name, writers, load]] of cases.entries()) {
     const what = `sets a second, ${name}`;
-    run.tell(at / cases.length, what);
+    run.reportProgress(at / cases.length, what);
     const speeds = await inTurns(run, async (side) => {
       const each = writers.map((one) => one.callCaches('sets', side, load, setSliceMs));
       return (await Promise.all(each)).reduce((sum, speed) => sum + speed);

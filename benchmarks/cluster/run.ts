@@ -121,7 +121,7 @@ export async function runPoint(
     alternate({ testbed, measured, without }, point, context),
     signal,
   );
-  context.tell(0.9, 'reading everything back');
+  context.reportProgress(0.9, 'reading everything back');
   if (solo) await assertKept(solo.client, without?.writeRecords ?? [], signal);
   const verified = await verify(testbed, point, measured, context);
   const elections = 1 + (await cluster.metrics()).elections - before.elections;
@@ -161,7 +161,7 @@ interface Contest {
 async function alternate(
   { testbed, measured, without }: Contest,
   point: Point,
-  { tell, signal, seed }: Context,
+  { reportProgress, signal, seed }: Context,
 ): Promise<Pick<Throughput, 'leaders' | 'stepDowns' | 'traffic' | 'cpu' | 'timeline'>> {
   const { seconds, fault, workload } = point;
   const { cluster } = testbed;
@@ -180,7 +180,7 @@ async function alternate(
   }
   for (const link of linksOf(point)) cluster.link(link);
   if (point.syncMs) await testbed.setSyncMs(point.syncMs);
-  tell(0.1, 'warming up');
+  reportProgress(0.1, 'warming up');
   // Warm up the cluster last. If it had been idle just before, its timeline would begin with a
   // spike.
   await without?.warmUp(warmupOf(point) * baselineShare);
@@ -196,10 +196,10 @@ async function alternate(
   let timeline: Timeline | undefined;
   for (let at = 0; at < windows; at += 1) {
     const done = 0.3 + (0.6 * at) / windows;
-    tell(done, 'measuring the cluster');
+    reportProgress(done, 'measuring the cluster');
     if (fault === undefined) await measure();
     else timeline = await underFaults(testbed, point, seed, measure);
-    if (without !== undefined) tell(done, 'measuring without consensus');
+    if (without !== undefined) reportProgress(done, 'measuring without consensus');
     await without?.measure((seconds / windows) * baselineShare);
   }
   const traffic = meter.traffic(writes);

@@ -112,10 +112,15 @@ export class Sweep {
         context.signal.throwIfAborted();
         onRun?.({ point, run: at + 1, secondsLeft });
         // The progress bar needs real timers, even while those of a workload are simulated.
-        const tell: Context['tell'] = (done, what) =>
-          unsimulated(() => context.tell((at + done) / plan.length, what));
+        const reportProgress: Context['reportProgress'] = (done, what) =>
+          unsimulated(() => context.reportProgress((at + done) / plan.length, what));
         const loadId = point.virtualTime ? 0 : at * loadsPerRun;
-        await this.#runOne(planned, { ...shared, seed: seedOf(planned, context), tell, loadId });
+        await this.#runOne(planned, {
+          ...shared,
+          seed: seedOf(planned, context),
+          reportProgress,
+          loadId,
+        });
         const meanSeconds = (systemClock.nowMs() - startMs) / 1_000 / (at + 1);
         secondsLeft = point.virtualTime
           ? meanSeconds * (plan.length - at - 1)
@@ -143,7 +148,7 @@ export class Sweep {
   }
 
   async #open({ point, primeSeconds }: PlannedRun, context: RunContext): Promise<Testbed> {
-    const { urls, seed, tell } = context;
+    const { urls, seed, reportProgress } = context;
     const key = testbedKey(point);
     const open = point.virtualTime ? openSimulatedTestbed : openThreadedTestbed;
     const testbed = await open(point, context);
@@ -160,7 +165,7 @@ export class Sweep {
       };
       await testbed.run(() => untilAborted(tryWorkload(workload, trial), signal));
     }
-    tell(0.05, 'warming up');
+    reportProgress(0.05, 'warming up');
     const sharers = [...this.#runs.keys()].filter((one) => testbedKey(one) === key);
     await testbed.prime?.(sharers, primeSeconds);
     return testbed;
@@ -192,10 +197,10 @@ export async function measurePoint(
  */
 async function measureMachine(
   point: Point,
-  { tell, signal }: Context,
+  { reportProgress, signal }: Context,
 ): Promise<Throughput['machine']> {
   if (point.virtualTime) return { roundTripMicros: 0, ringMessagesPerSecond: 0 };
-  tell(0, 'what threads and rings can do');
+  reportProgress(0, 'what threads and rings can do');
   const seconds = Math.min(0.5, point.seconds / 4);
   return {
     roundTripMicros: (await measureRoundTrip(seconds, signal)).p50,

@@ -42,7 +42,7 @@ export interface Context {
   /**
    * Reports progress: the completed fraction from 0 to 1, and a description of the current step.
    */
-  readonly tell: (done: number, what: string) => void;
+  readonly reportProgress: (done: number, what: string) => void;
 }
 
 /**

@@ -29,9 +29,9 @@ export class ParticipantProcess {
       stdio: ['pipe', 'ignore', 'pipe', 'ipc'],
       detached: true,
     });
-    let said = '';
+    let errorOutput = '';
     const collectOutput = (text: unknown): void => {
-      said += String(text);
+      errorOutput += String(text);
     };
     this.#child.stderr?.on('data', collectOutput);
     this.#child
@@ -39,7 +39,7 @@ export class ParticipantProcess {
       .on('message', (reply) => this.#onReply(reply as ParticipantReply));
     this.#closed = new Promise((resolve) => {
       this.#child.once('close', (code, signalName) => {
-        this.#failure = said.trim() || `its process ended with ${signalName ?? code}`;
+        this.#failure = errorOutput.trim() || `its process ended with ${signalName ?? code}`;
         this.#onReply({ failure: this.#failure });
         resolve();
       });

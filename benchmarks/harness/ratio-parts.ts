@@ -52,13 +52,13 @@ export const parts: Readonly<Record<string, (run: Run) => Promise<Ratio[]>>> = {
   opening,
 };
 
-async function memory({ nodes, keys, dataDir, signal, tell }: Run): Promise<Ratio[]> {
+async function memory({ nodes, keys, dataDir, signal, reportProgress }: Run): Promise<Ratio[]> {
   using directory = new ScratchDirectory(dataDir);
   const places = { 'in memory': {}, 'on disk': { dataDir: directory.path } };
   const reference = { what: 'the data', figure: dataBytesOf(keys) };
   const rows: Ratio[] = [];
   for (const [where, place] of Object.entries(places)) {
-    tell(rows.length / 2, where);
+    reportProgress(rows.length / 2, where);
     const figure = await runJob('write', { nodes, keys, passes, ...place }, { signal });
     const what = `peak memory, ${count(keys)} keys ${where}`;
     rows.push({ what, unit: 'bytes', figure, reference });
@@ -66,7 +66,7 @@ async function memory({ nodes, keys, dataDir, signal, tell }: Run): Promise<Rati
   return rows;
 }
 
-async function disk({ nodes, keys, dataDir, signal, tell }: Run): Promise<Ratio[]> {
+async function disk({ nodes, keys, dataDir, signal, reportProgress }: Run): Promise<Ratio[]> {
   using one = new ScratchDirectory(dataDir);
   using many = new ScratchDirectory(dataDir);
   const rowOf = (
@@ -77,16 +77,16 @@ async function disk({ nodes, keys, dataDir, signal, tell }: Run): Promise<Ratio[
     return { what: `disk, closed: ${what}`, unit: 'bytes', figure: bytesBelow(path), reference };
   };
   const [writes, valueBytes] = [Math.ceil(keys / 50), 1_000];
-  tell(0, 'one key');
+  reportProgress(0, 'one key');
   await runJob('churn', { nodes, writes, valueBytes, dataDir: one.path }, { signal });
   const written = { what: 'what was written', figure: writes * valueBytes };
   const rows = [rowOf(`one key after ${count(writes)} writes of 1 kB`, one, written)];
-  tell(0.2, `${count(keys)} keys`);
+  reportProgress(0.2, `${count(keys)} keys`);
   const input = { nodes, keys, dataDir: many.path };
   await runJob('write', { ...input, passes: 1 }, { signal });
   const copies = { what: 'the data on each node', figure: nodes * dataBytesOf(keys) };
   rows.push(rowOf(`${count(keys)} keys`, many, copies));
-  tell(0.7, 'deleting them');
+  reportProgress(0.7, 'deleting them');
   await runJob('empty', input, { signal });
   return [...rows, rowOf('the same store, emptied', many, copies)];
 }
@@ -108,7 +108,7 @@ async function youngSpeeds(
 async function warmup(run: Run): Promise<Ratio[]> {
   const rows: Ratio[] = [];
   for (const outstanding of [1, 64]) {
-    run.tell(rows.length / 2, `${outstanding} outstanding`);
+    run.reportProgress(rows.length / 2, `${outstanding} outstanding`);
     const speedFrom = await youngSpeeds(run, { outstanding, slices: 8 });
     rows.push({
       what: `sets a second in seconds 1 and 2, ${outstanding} outstanding`,
@@ -149,8 +149,8 @@ const callPairs: readonly (readonly [CallName, CallName])[] = [
   ['keyedSubmits', 'keyedSets'],
 ];
 
-async function calls({ nodes, seconds, seed, signal, tell }: Run): Promise<Ratio[]> {
-  tell(0, 'in turn');
+async function calls({ nodes, seconds, seed, signal, reportProgress }: Run): Promise<Ratio[]> {
+  reportProgress(0, 'in turn');
   const all = Object.keys(callTexts) as CallName[];
   const times = {} as Record<CallName, number>;
   // The idempotency records that `once` leaves would slow down other calls, so each pair that uses
@@ -166,8 +166,8 @@ async function calls({ nodes, seconds, seed, signal, tell }: Run): Promise<Ratio
   }));
 }
 
-async function machine({ nodes, seconds, signal, tell }: Run): Promise<Ratio[]> {
-  tell(0, 'in turn');
+async function machine({ nodes, seconds, signal, reportProgress }: Run): Promise<Ratio[]> {
+  reportProgress(0, 'in turn');
   const input = { nodes, keys: smallKeys, seconds };
   const { submits, sets } = await runJob('emptyMachine', input, { signal });
   const what = 'submits a second to an empty machine, 1,024 outstanding';
@@ -176,9 +176,9 @@ async function machine({ nodes, seconds, signal, tell }: Run): Promise<Ratio[]> 
 }
 
 async function tail(run: Run): Promise<Ratio[]> {
-  const { nodes, keys: many, rate, seconds, seed, signal, tell } = run;
+  const { nodes, keys: many, rate, seconds, seed, signal, reportProgress } = run;
   const measure = (done: number, keys: number, more: { corruptionCheckMs?: number } = {}) => {
-    tell(done / 4, `${count(keys)} keys`);
+    reportProgress(done / 4, `${count(keys)} keys`);
     return runJob('tail', { nodes, keys, rate, seconds, seed, ...more }, { signal });
   };
   const row = (what: string, { p99 }: LatencyMicros, of: string, other: LatencyMicros): Ratio => ({
@@ -228,12 +228,12 @@ async function failover(run: Run): Promise<Ratio[]> {
 }
 
 async function opening(run: Run): Promise<Ratio[]> {
-  const { nodes, keys, dataDir, other, signal, tell } = run;
+  const { nodes, keys, dataDir, other, signal, reportProgress } = run;
   // Each build opens a directory that it wrote itself, so that no format upgrade is measured.
   using own = new ScratchDirectory(dataDir);
   using others = new ScratchDirectory(dataDir);
   const inputOf = (build?: OtherBuild) => ({ nodes, keys, dataDir: (build ? others : own).path });
-  tell(0, 'writing the keys');
+  reportProgress(0, 'writing the keys');
   for (const build of new Set([undefined, other])) {
     await runJob('write', { ...inputOf(build), passes: 1 }, { signal, entry: build?.entry });
   }
@@ -255,12 +255,12 @@ interface Comparison {
  */
 async function inTurns(
   { whats, unit, measure }: Comparison,
-  { other, rounds, tell }: Run,
+  { other, rounds, reportProgress }: Run,
 ): Promise<Ratio[]> {
   const builds = [...new Set([undefined, other])];
   const found: { build: OtherBuild | undefined; figures: readonly number[] }[] = [];
   for (let round = 0; round < rounds; round += 1) {
-    tell(round / rounds, `round ${round + 1}`);
+    reportProgress(round / rounds, `round ${round + 1}`);
     for (const build of builds) found.push({ build, figures: await measure(build) });
     builds.reverse();
   }

@@ -43,9 +43,9 @@ export async function startRedis(
     stdio: ['pipe', 'pipe', 'ignore'],
     detached: true,
   });
-  let said = '';
+  let output = '';
   shell.on('error', ({ message }) => {
-    said += message;
+    output += message;
   });
   const closed = new Promise((resolve) => shell.once('close', resolve));
   const stop = async (): Promise<void> => {
@@ -57,12 +57,12 @@ export async function startRedis(
   const isReady = await new Promise<boolean>((resolve) => {
     shell.stdout.on('close', () => resolve(false));
     shell.stdout.on('data', (chunk) => {
-      said = `${said}${chunk}`.slice(-4_096);
-      if (/ready to accept connections/i.test(said)) resolve(true);
+      output = `${output}${chunk}`.slice(-4_096);
+      if (/ready to accept connections/i.test(output)) resolve(true);
     });
   });
   if (isReady) return { [Symbol.asyncDispose]: stop };
   await stop();
   signal.throwIfAborted();
-  throw new PeerFailure(`redis-server did not start: ${said.trim().split('\n').at(-1)}`);
+  throw new PeerFailure(`redis-server did not start: ${output.trim().split('\n').at(-1)}`);
 }

@@ -24,7 +24,7 @@ export interface CallBudget {
 
 export interface OtherThreads {
   /** Publishes the number of bytes that this client has in flight. */
-  tell(kind: CallKind, bytes: number): void;
+  publish(kind: CallKind, bytes: number): void;
   /** Returns the total that clients in other threads have published. */
   sum(kind: CallKind): number;
 }
@@ -111,7 +111,7 @@ export class BudgetShare {
     const steps = Math.floor((this.#bytes + this.#heapBytes) / stepBytes);
     if (steps === this.#steps) return;
     this.#steps = steps;
-    this.#threads?.tell(this.#kind, this.#bytes - (this.#bytes % stepBytes));
+    this.#threads?.publish(this.#kind, this.#bytes - (this.#bytes % stepBytes));
     if (change > 0) this.#look();
   }
 

@@ -90,7 +90,7 @@ export class KeyLocker {
    * The observations that this transaction has published. They are copied into `#observations` of
    * each waiter that it wakes.
    */
-  readonly #told = new Map<string, Observation>();
+  readonly #published = new Map<string, Observation>();
   #observations: Map<string, Observation> | undefined;
   /** The keys that this transaction has requested in order to write them. */
   #wanted: Set<string> | undefined;
@@ -158,8 +158,8 @@ export class KeyLocker {
   }
 
   /** Publishes an observation to the transactions that are waiting for the key or lock it next. */
-  tell(key: string, observation: Observation): void {
-    this.#told.set(key, observation);
+  publish(key: string, observation: Observation): void {
+    this.#published.set(key, observation);
     const lock = this.#locks.byKey.get(key);
     if (lock) lock.observation = newest(lock.observation, observation);
   }
@@ -212,7 +212,7 @@ export class KeyLocker {
   #letGo({ locker, go }: Waiting): void {
     locker.#waitsFor = undefined;
     locker.#observations ??= new Map();
-    for (const [key, observation] of this.#told) locker.#observations.set(key, observation);
+    for (const [key, observation] of this.#published) locker.#observations.set(key, observation);
     go();
   }
 

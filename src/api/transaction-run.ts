@@ -421,12 +421,12 @@ export class TransactionRun implements BalsaTransaction {
    * fits the run's interval, or else reads from the store.
    */
   async #look(name: string): Promise<Observation> {
-    const told = await this.#locker.take(name);
+    const inherited = await this.#locker.take(name);
     const known = this.#known.observations.get(name);
-    if (known && known.seenAt >= (told?.seenAt ?? 0) && this.#agrees(known)) return known;
-    if (told && !this.#known.isAlone && this.#agrees(told)) {
+    if (known && known.seenAt >= (inherited?.seenAt ?? 0) && this.#agrees(known)) return known;
+    if (inherited && !this.#known.isAlone && this.#agrees(inherited)) {
       this.isProven = false;
-      return told;
+      return inherited;
     }
     for (;;) {
       const revision = this.#revision;

@@ -40,7 +40,7 @@ import {
 } from './transaction-run.js';
 import { Progress } from './transaction-timeout.js';
 import { keyOfWrite, valueAfter } from './transaction-writes.js';
-import { failureOf, isRejectedForSize, outcomeSaidBy, settledBy } from './write-outcome.js';
+import { failureOf, isRejectedForSize, outcomeClaimedBy, settledBy } from './write-outcome.js';
 import { OnceUse } from './writes/once.js';
 
 /** What a transaction needs from its store. */
@@ -198,7 +198,7 @@ class Runs<T> implements RunOwner {
     if (write === undefined) {
       // Pass on the callback's own error unchanged, unless it claims that a write may have
       // happened.
-      return outcomeSaidBy(reason) === undefined ? reason : failureOf(reason, 'rejected');
+      return outcomeClaimedBy(reason) === undefined ? reason : failureOf(reason, 'rejected');
     }
     if (reason === this.#writeError) return reason;
     return failureOf(reason, 'unknown', () => settledBy(write));
@@ -292,7 +292,7 @@ class Runs<T> implements RunOwner {
       return seen.revision;
     };
     if (!(await this.#contender.wait(key, revision, look))) return undefined;
-    this.locker.tell(key, seen);
+    this.locker.publish(key, seen);
     return { observations: new Map([[key, seen]]), from: seen.since, isAlone: false };
   }
 
@@ -303,7 +303,7 @@ class Runs<T> implements RunOwner {
   #lackingLocks({ reads, ranges, writes }: TransactionRun): string[] {
     const locker = this.locker;
     for (const [key, observation] of reads) {
-      locker.tell(key, observation);
+      locker.publish(key, observation);
       if (!writes.has(key)) locker.share(key);
     }
     const lacking: string[] = [];
@@ -406,7 +406,7 @@ class Runs<T> implements RunOwner {
       // The key was not read, so only the store knows the result of the increment.
       else if (write.kind === 'increment') continue;
       const value = valueAfter(write, read?.value, this.engine.codec);
-      this.locker.tell(key, observationOf(value, value ? revision : 0, revision));
+      this.locker.publish(key, observationOf(value, value ? revision : 0, revision));
     }
     this.#contender.won(changed);
   }
@@ -436,7 +436,7 @@ class Runs<T> implements RunOwner {
         revision,
       );
       observations.set(key, observation);
-      this.locker.tell(key, observation);
+      this.locker.publish(key, observation);
     }
     // A read-only run whose validation fails could lose to the next queued writer again and again,
     // so its next run reads from the store, which needs no validation.

@@ -39,7 +39,7 @@ const highest: SizeLimits = { valueBytesMax: 2 ** 24, writeBytesMax: 2 ** 24 };
  * Returns the `info()` of a store, an atomic write or a transaction, or `undefined` if it has no
  * valid one. A wrapper may lack `info`, or use that name for something else.
  */
-export function toldBy(source: unknown): StoreInfo | undefined {
+export function reportedInfoOf(source: unknown): StoreInfo | undefined {
   const info = orNothing(() => (source as BalsaStore).info?.());
   // A proxy may make every method asynchronous.
   if (isThenable(info)) info.then(undefined, () => undefined);
@@ -51,7 +51,7 @@ export function toldBy(source: unknown): StoreInfo | undefined {
  * through even if they do not forward `info`.
  */
 export function infoOf(store: Store): StoreInfo | undefined {
-  return toldBy(store) ?? toldBy(store.atomic());
+  return reportedInfoOf(store) ?? reportedInfoOf(store.atomic());
 }
 
 function isInfo(info: StoreInfo | undefined): boolean {

@@ -58,21 +58,21 @@ export function failureOf(
   settle?: Settle,
   what: 'write' | 'change' = 'write',
 ): unknown {
-  const said = outcomeSaidBy(reason);
-  if (outcome === 'rejected' && said === 'rejected') return reason;
+  const claimed = outcomeClaimedBy(reason);
+  if (outcome === 'rejected' && claimed === 'rejected') return reason;
   const known = outcome === 'unknown' ? 'may have been done' : 'was not done';
   if (!isRaftError(reason)) {
-    if (said === undefined) return reason;
+    if (claimed === undefined) return reason;
     const options = { cause: reason, details: { outcome }, settle };
     return new RaftError('RAFT_STOPPED', `the call was ended; this ${what} ${known}`, options);
   }
   const details = { ...reason.details, outcome };
-  if (said === outcome) {
+  if (claimed === outcome) {
     const { code, message, cause } = reason;
     return new RaftError(code, message, { ...(cause !== undefined && { cause }), details, settle });
   }
   const message =
-    said === 'unknown'
+    claimed === 'unknown'
       ? `this call ${known}, because another request failed: ${reason.message}`
       : `${reason.message}; this ${what} ${known}`;
   return new RaftError(reason.code, message, { cause: reason, details, settle });
@@ -81,7 +81,7 @@ export function failureOf(
 /**
  * Returns the outcome that a thrown value claims, if any. The claim may be about a different write.
  */
-export function outcomeSaidBy(reason: unknown): unknown {
+export function outcomeClaimedBy(reason: unknown): unknown {
   return (reason as Partial<RaftError> | null | undefined)?.details?.outcome;
 }
 
@@ -100,7 +100,7 @@ export async function settledBy(
 
 /** Whether a commit was rejected because it had too many bytes or too many operations. */
 export function isRejectedForSize(error: unknown): boolean {
-  if (outcomeSaidBy(error) !== 'rejected') return false;
+  if (outcomeClaimedBy(error) !== 'rejected') return false;
   if (!isRaftError(error, 'RAFT_INVALID_OPTION')) return isRaftError(error, 'RAFT_VALUE_TOO_LARGE');
   const { option } = error.details;
   // The error from the etcd server itself does not name an option.

@@ -19,7 +19,7 @@ export class LeaderWatch implements Disposable {
     for (const { id: leader, role, currentTerm: term } of cluster.status().nodes) {
       if (role === 'leader') this.#reigns.lead(leader, term, atMs);
     }
-    this.#listener = cluster.onAny((event) => this.#hear(event));
+    this.#listener = cluster.onAny((event) => this.#handleEvent(event));
   }
 
   /**
@@ -40,7 +40,7 @@ export class LeaderWatch implements Disposable {
     this.#listener[Symbol.dispose]();
   }
 
-  #hear(event: ClusterEvent): void {
+  #handleEvent(event: ClusterEvent): void {
     if (event.kind === 'leader-elected') {
       this.#reigns.lead(event.nodeId, event.term, event.at);
     } else if (

@@ -160,7 +160,8 @@ class OpenClusters {
   join(): BroadcastChannel {
     if (this.#channel === undefined) {
       this.#channel = openBroadcastChannel(key);
-      this.#channel.onmessage = (event) => this.#hear((event as { data: OpenCluster[] }).data);
+      this.#channel.onmessage = (event) =>
+        this.#handleAnnouncement((event as { data: OpenCluster[] }).data);
       // An empty list asks the other threads to announce their clusters.
       this.#channel.postMessage([]);
     }
@@ -174,7 +175,7 @@ class OpenClusters {
   announce(cluster: OpenCluster & { readonly client: EmbeddedClient }): void {
     this.join();
     this.#known.set(keyOf(cluster), { ...cluster });
-    this.#tell();
+    this.#broadcast();
     this.#changed();
   }
 
@@ -208,12 +209,12 @@ class OpenClusters {
     }
   }
 
-  #hear(news: readonly OpenCluster[]): void {
+  #handleAnnouncement(news: readonly OpenCluster[]): void {
     for (const cluster of news) {
       if (!this.#known.has(keyOf(cluster))) this.#known.set(keyOf(cluster), { ...cluster });
     }
     const isOurs = ({ port }: OpenCluster): boolean => port.guest.threadId === threadId;
-    if (news.length === 0 && [...this.#known.values()].some(isOurs)) this.#tell();
+    if (news.length === 0 && [...this.#known.values()].some(isOurs)) this.#broadcast();
     this.forget();
     this.#changed();
   }
@@ -222,7 +223,7 @@ class OpenClusters {
     for (const { wake } of this.#waits) wake();
   }
 
-  #tell(): void {
+  #broadcast(): void {
     const news = [...this.#known.values()].map(
       ({ name, port, isListed }): OpenCluster => ({ name, port, isListed }),
     );

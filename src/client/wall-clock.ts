@@ -35,17 +35,17 @@ export class WallClockWatch {
    * The offset that the store has, as far as this client knows. Infinite after a failed report, so
    * that the next check reports again.
    */
-  #toldMs: number;
+  #reportedOffsetMs: number;
   /** The wall-clock time at the last check before a command. */
   #checkedAtMs = Number.NaN;
-  #telling: Promise<void> | undefined;
+  #reporting: Promise<void> | undefined;
   #timer: Timer | undefined;
 
   constructor(core: ClientCore, clock: Clock, wallClock: () => number) {
     this.#core = core;
     this.#clock = clock;
     this.#wallClock = wallClock;
-    this.#toldMs = wallClockOffset(wallClock, clock);
+    this.#reportedOffsetMs = wallClockOffset(wallClock, clock);
   }
 
   /**
@@ -54,7 +54,8 @@ export class WallClockWatch {
    */
   check(): void {
     const offsetMs = wallClockOffset(this.#wallClock, this.#clock);
-    if (Math.abs(offsetMs - this.#toldMs) >= jumpMsMin) this.#telling = this.#tell(offsetMs);
+    if (Math.abs(offsetMs - this.#reportedOffsetMs) >= jumpMsMin)
+      this.#reporting = this.#report(offsetMs);
   }
 
   /**
@@ -84,16 +85,16 @@ export class WallClockWatch {
     if (this.#timer === undefined || this.#core.isStopped) return;
     this.#timer[Symbol.dispose]();
     this.check();
-    await this.#telling;
+    await this.#reporting;
   }
 
-  async #tell(offsetMs: number): Promise<void> {
+  async #report(offsetMs: number): Promise<void> {
     const { writes } = this.#core;
-    this.#toldMs = offsetMs;
+    this.#reportedOffsetMs = offsetMs;
     try {
       await writes.add(writes.ownOptions, op.calendar, '', undefined, [offsetMs]);
     } catch {
-      this.#toldMs = Number.POSITIVE_INFINITY;
+      this.#reportedOffsetMs = Number.POSITIVE_INFINITY;
     }
   }
 }

@@ -163,9 +163,9 @@ export class Assembly implements AsyncDisposable {
       // Ignore a notice that a removed node sent just before it stopped.
       if ('nodeId' in notice && !this.members.table.withId(notice.nodeId)) return;
       if (notice.kind.startsWith('operator-')) this.onOperator?.(delivered);
-      else if (notice.kind === 'leadership') this.elections.hear(notice);
+      else if (notice.kind === 'leadership') this.elections.handleRoleChange(notice);
       else if (notice.kind === 'membership') this.recordConfiguration(notice);
-      else if (notice.kind === 'digest') this.corruption.hear(notice);
+      else if (notice.kind === 'digest') this.corruption.handleDigest(notice);
       else if (notice.kind === 'unversioned') this.#warnUnversioned(notice.slot);
       else if (notice.kind === 'storage') this.#onStorageFailure(notice);
       else if (notice.kind === 'once-records') onceWarning.report(notice);
@@ -382,9 +382,9 @@ export class Assembly implements AsyncDisposable {
       if (hadFailed || !hasFailed()) throw error;
     }
     const { seed: _, ...kinds } = faults;
-    const told = Object.entries(kinds).filter(([, value]) => value !== undefined);
-    if (told.length === 0) this.diskFaults.delete(nodeId);
-    else this.diskFaults.set(nodeId, Object.fromEntries(told));
+    const activeFaults = Object.entries(kinds).filter(([, value]) => value !== undefined);
+    if (activeFaults.length === 0) this.diskFaults.delete(nodeId);
+    else this.diskFaults.set(nodeId, Object.fromEntries(activeFaults));
     return true;
   }
 

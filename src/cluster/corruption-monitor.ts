@@ -64,7 +64,7 @@ export class CorruptionMonitor {
   }
 
   /** Handles a digest that a node reported, and acts on the comparison at its index. */
-  hear(notice: DigestNotice): void {
+  handleDigest(notice: DigestNotice): void {
     const { members, closing } = this.#cluster;
     if (closing.aborted) return;
     const { index, nodeId } = notice;

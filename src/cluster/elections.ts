@@ -48,7 +48,7 @@ export class Elections {
   }
 
   /** Handles a node's report of a role change, and emits the matching events. */
-  hear({ nodeId, role, currentTerm: term }: LeadershipNotice): void {
+  handleRoleChange({ nodeId, role, currentTerm: term }: LeadershipNotice): void {
     const assembly = this.#assembly;
     const at = systemClock.nowMs();
     const wasLeader = this.#leading.has(nodeId);

@@ -44,7 +44,7 @@ import {
   type SnapshotPosition,
   savedSnapshot,
 } from './state.js';
-import { electionOf, heardPeers, statusOf } from './status.js';
+import { electionOf, recentlyActivePeers, statusOf } from './status.js';
 import { step } from './step.js';
 
 /** What the caller knows about the cluster's activity at a tick. */
@@ -319,7 +319,7 @@ export class Raft {
 
   /** The peers that this leader has heard from recently. Empty if this node is not the leader. */
   get heardPeers(): NodeId[] {
-    return heardPeers(this.#state);
+    return recentlyActivePeers(this.#state);
   }
 
   /**

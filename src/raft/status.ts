@@ -1,6 +1,6 @@
 /**
  * Builds the Raft core's monitoring reports: `Raft.status()`, `Raft.election` and
- * `Raft.heardPeers`. These functions copy parts of a node's internal state into plain data, and
+ * `Raft.recentlyActivePeers`. These functions copy parts of a node's internal state into plain data, and
  * never modify it.
  */
 
@@ -50,7 +50,7 @@ export function electionOf(state: RaftState): ElectionStatus {
  * "Recently" means within `electionTicksMax` of the latest response from any peer. It is not
  * measured from the current time, because an idle (quiescent) cluster exchanges no messages.
  */
-export function heardPeers({ leadership, options }: RaftState): NodeId[] {
+export function recentlyActivePeers({ leadership, options }: RaftState): NodeId[] {
   const peers = [...(leadership?.progress.values() ?? [])];
   const since =
     Math.max(...peers.map(({ lastContactAt }) => lastContactAt)) - options.electionTicksMax;

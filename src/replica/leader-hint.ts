@@ -20,7 +20,7 @@ export class LeaderHints {
   readonly #replies: Replies;
   readonly #leadership: () => Leadership;
   /** The connected clients, each with the tick at which it was last sent a hint. */
-  readonly #toldAt = new Map<ActorId, number>();
+  readonly #notifiedAt = new Map<ActorId, number>();
 
   constructor(replies: Replies, leadership: () => Leadership) {
     this.#replies = replies;
@@ -28,18 +28,18 @@ export class LeaderHints {
   }
 
   /** Sends the client a hint, and subscribes it to future leader changes. */
-  tell(client: ActorId): void {
+  notify(client: ActorId): void {
     const { leader, term, ticks } = this.#leadership();
     const body = Buffer.alloc(leaderHintBytes);
     body.writeUInt32LE(leader ?? noActor, 0);
     body.writeDoubleLE(term, 8);
     const origin = { actor: client, incarnation: 0, requestId: 0 };
     this.#replies.send(origin, 'control', clientFrame.leaderHint, body);
-    this.#toldAt.set(client, ticks);
+    this.#notifiedAt.set(client, ticks);
   }
 
-  tellAll(): void {
-    for (const client of this.#toldAt.keys()) this.tell(client);
+  notifyAll(): void {
+    for (const client of this.#notifiedAt.keys()) this.notify(client);
   }
 
   /**
@@ -50,11 +50,11 @@ export class LeaderHints {
    * therefore remind the clients that have watches.
    */
   remind(client: ActorId): void {
-    const toldAt = this.#toldAt.get(client) ?? Number.POSITIVE_INFINITY;
-    if (this.#leadership().ticks - toldAt >= reminderTicks) this.tell(client);
+    const notifiedAt = this.#notifiedAt.get(client) ?? Number.POSITIVE_INFINITY;
+    if (this.#leadership().ticks - notifiedAt >= reminderTicks) this.notify(client);
   }
 
   forget(client: ActorId): void {
-    this.#toldAt.delete(client);
+    this.#notifiedAt.delete(client);
   }
 }

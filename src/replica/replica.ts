@@ -202,7 +202,7 @@ export class Replica {
   attachClient(actor: ActorId, incarnation: number): void {
     if (this.#members.withActor(actor) !== undefined) return;
     this.#leases.clientCame(actor, incarnation);
-    this.#hints.tell(actor);
+    this.#hints.notify(actor);
   }
 
   /**
@@ -498,11 +498,11 @@ export class Replica {
   #receiveFromGateway(frame: Frame): void {
     const { kind, source, correlationId } = frame;
     if (kind === gatewayFrame.watchesEnded) this.watches.endChannels(source, correlationId);
-    if (kind === gatewayFrame.owner) this.#peers?.hear(frame);
+    if (kind === gatewayFrame.owner) this.#peers?.handleOwnerFrame(frame);
     if (kind === gatewayFrame.started) {
       this.watches.endChannels(source);
       this.#peers?.forget();
-      this.#hints.tell(source);
+      this.#hints.notify(source);
     }
     this.#leases.peersChanged();
   }
@@ -583,7 +583,7 @@ export class Replica {
     if (leaderId !== this.#leaderId) {
       this.#leaderId = leaderId;
       this.#forwards.giveUpOthers(this.#leaderActor);
-      this.#hints.tellAll();
+      this.#hints.notifyAll();
     }
     this.#options.onLeadership(leadership);
   }

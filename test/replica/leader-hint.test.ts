@@ -6,7 +6,7 @@ test('a node reminds a client of the leader at most every 50 ticks, and only its
   let ticks = 0;
   const replies = { send: () => sent.push(ticks) };
   const hints = new LeaderHints(replies, () => ({ leader: 1, term: 1, ticks }));
-  hints.tell(7);
+  hints.notify(7);
 
   for (; ticks <= 120; ticks += 1) for (const client of [7, 8]) hints.remind(client);
 

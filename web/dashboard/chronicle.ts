@@ -123,7 +123,7 @@ export class Chronicle {
   }
 
   #recordMembers(members: MembersEvent, at: number): void {
-    for (const text of this.#narrator.tell(members)) {
+    for (const text of this.#narrator.describe(members)) {
       this.happenings.push({ at, text, kind: 'members' });
     }
     const lasts = ({ to }: Span): boolean => to === Number.POSITIVE_INFINITY;

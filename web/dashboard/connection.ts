@@ -15,7 +15,7 @@ export interface ConnectionListeners {
    */
   readonly onEvents: (events: readonly RecordedEvent[], isNew: boolean) => void;
   /** Called when the connection opens or is lost. */
-  readonly tell: (isConnected: boolean) => void;
+  readonly onConnectionChange: (isConnected: boolean) => void;
 }
 
 const retryMs = 1_000;
@@ -48,14 +48,14 @@ export class ServerConnection {
     let isNew = true;
     source.addEventListener('open', () => {
       isNew = true;
-      this.#listeners.tell(true);
+      this.#listeners.onConnectionChange(true);
     });
     source.addEventListener('message', ({ data }: MessageEvent<string>) => {
       this.#listeners.onEvents(JSON.parse(data) as readonly RecordedEvent[], isNew);
       isNew = false;
     });
     source.addEventListener('error', () => {
-      this.#listeners.tell(false);
+      this.#listeners.onConnectionChange(false);
       // The browser reconnects automatically after a lost connection, but not after an error
       // response.
       if (source.readyState !== EventSource.CLOSED || source !== this.#source) return;

@@ -26,7 +26,7 @@ export class Dial {
 
   constructor({ pace, slow }: DialListeners) {
     this.#input.max = String(hops.length - 1);
-    this.#input.addEventListener('input', () => this.#tell());
+    this.#input.addEventListener('input', () => this.#showLabel());
     this.#input.addEventListener('change', () => {
       const position = Number(this.#input.value);
       if (this.#isLive) pace(hops[position] ?? 0);
@@ -45,10 +45,10 @@ export class Dial {
       ? hops.findLastIndex((each) => each <= hopMs)
       : slownesses.findLastIndex((each) => each <= slowness);
     this.#input.value = String(Math.max(0, position));
-    this.#tell();
+    this.#showLabel();
   }
 
-  #tell(): void {
+  #showLabel(): void {
     const position = Number(this.#input.value);
     const text = this.#isLive
       ? hopText(hops[position] ?? 0)

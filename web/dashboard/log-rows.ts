@@ -37,11 +37,11 @@ export class LogRows {
     this.#view.addEventListener('pointermove', ({ clientX, clientY }) => {
       const { left, top } = this.#view.getBoundingClientRect();
       this.#spot = { x: clientX - left, y: clientY - top };
-      this.#tellEntry();
+      this.#showHoveredEntry();
     });
     this.#view.addEventListener('pointerleave', () => {
       this.#spot = undefined;
-      this.#tellEntry();
+      this.#showHoveredEntry();
     });
   }
 
@@ -78,15 +78,15 @@ export class LogRows {
     this.#painter.draw(names, isBelow);
     for (const { name, cells } of this.#rows) {
       const node = nodes.get(name);
-      if (node) tellNode(cells, node, { members, log: this.#painter.textOf(name) });
+      if (node) showNode(cells, node, { members, log: this.#painter.textOf(name) });
     }
     const newest = Math.max(0, ...[...nodes.values()].map(({ term }) => term));
     element('log-legend').dataset['term'] = String(newest % 6);
-    this.#tellEntry();
+    this.#showHoveredEntry();
   }
 
   /** Describes the log entry under the pointer. */
-  #tellEntry(): void {
+  #showHoveredEntry(): void {
     const { x, y } = this.#spot ?? { x: -1, y: -1 };
     const name = this.#rows[Math.floor((y - headHeight) / rowHeight)]?.name;
     const entry = name === undefined ? undefined : this.#painter?.entryAt(name, x);
@@ -95,7 +95,7 @@ export class LogRows {
   }
 }
 
-function tellNode(
+function showNode(
   cells: readonly HTMLElement[],
   node: NodeEvent,
   { members, log }: { readonly members: MembersEvent; readonly log: string },

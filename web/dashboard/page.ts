@@ -63,10 +63,10 @@ let { access = 'control', isAttached = false } = given;
 /** The membership that the widgets are currently laid out for. */
 let shown: MembersEvent | undefined;
 let chosen: Choice = [''];
-let toldAt = Number.NEGATIVE_INFINITY;
+let panelsUpdatedAt = Number.NEGATIVE_INFINITY;
 
 const connection = given.isLive
-  ? new ServerConnection({ onEvents, tell: tellConnection })
+  ? new ServerConnection({ onEvents, onConnectionChange: showConnection })
   : undefined;
 const cut = (links: readonly (readonly [string, string])[]): void => {
   order(...links.map((between): Order => ({ order: 'link', between, fault: 'cut' })));
@@ -94,8 +94,8 @@ const store =
     onRights: (rights) => {
       if (rights.access === access && rights.isAttached === isAttached) return;
       ({ access, isAttached } = rights);
-      tellRights();
-      if (isConnected) tellConnection(true);
+      showAccess();
+      if (isConnected) showConnection(true);
     },
     isFirst: given.isStoreFirst === true,
   });
@@ -112,7 +112,7 @@ function open(next: PageData): void {
   document.body.classList.toggle('live', isLive);
   element('back').hidden = isLive || connection === undefined;
   if (!isLive) put(element('connection'), recording.leftOut ?? 'recorded');
-  tellRights();
+  showAccess();
   panel.hasDisks = next.hasDisks ?? false;
   prompt.open();
   lanes.open(recording.events);
@@ -124,7 +124,7 @@ function open(next: PageData): void {
 }
 
 /** Shows or hides controls according to what the server allows. */
-function tellRights(): void {
+function showAccess(): void {
   document.body.classList.toggle('read-only', isLive && access === 'read');
   document.body.classList.toggle('no-control', isLive && access !== 'control');
   ring.canCut = isLive && access === 'control';
@@ -167,7 +167,7 @@ function onEvents(events: readonly RecordedEvent[], isNew: boolean): void {
   if (begin() < tooOld - spareMs) remember(projector.eventsFrom(tooOld));
 }
 
-function tellConnection(isThere: boolean): void {
+function showConnection(isThere: boolean): void {
   isConnected = isThere;
   document.body.classList.toggle('lost', !isThere);
   const live = { read: 'live, only looking', write: 'live, may change data', control: 'live' }[
@@ -204,7 +204,7 @@ function choose(choice: Choice): void {
 
 function seek(at: number): void {
   playhead.seek(at);
-  toldAt = Number.NEGATIVE_INFINITY;
+  panelsUpdatedAt = Number.NEGATIVE_INFINITY;
 }
 
 function play(): void {
@@ -227,8 +227,8 @@ function seekEvent(step: -1 | 1): void {
 function show(screenMs: number): void {
   requestAnimationFrame(show);
   if (document.body.classList.contains('on-store')) {
-    if (screenMs - toldAt < textMs) return;
-    toldAt = screenMs;
+    if (screenMs - panelsUpdatedAt < textMs) return;
+    panelsUpdatedAt = screenMs;
     store?.showLoad(projector.sceneAt(projector.endsAt).load);
     return;
   }
@@ -238,13 +238,13 @@ function show(screenMs: number): void {
   const scene = projector.sceneAt(playhead.at);
   arrange(scene.members);
   ring.draw(scene, { rate: playhead.isFollowing ? 1 : playhead.rate, screenMs });
-  if (screenMs - toldAt < textMs) return;
-  toldAt = screenMs;
-  tell(scene, end);
+  if (screenMs - panelsUpdatedAt < textMs) return;
+  panelsUpdatedAt = screenMs;
+  updatePanels(scene, end);
 }
 
 /** Updates everything except the ring. Runs at most once per `textMs`. */
-function tell(scene: Scene, end: number): void {
+function updatePanels(scene: Scene, end: number): void {
   const span = { from: begin(), to: end };
   put(element('headline'), headline(scene));
   // Omit active faults from this line, because they have their own list.
@@ -254,11 +254,11 @@ function tell(scene: Scene, end: number): void {
   story.show(chronicle, scene.at);
   strip.draw(chronicle, span);
   charts.show(chronicle, scene, span);
-  tellTime(scene, end);
-  tellVerdict(scene);
+  showTime(scene, end);
+  showVerdict(scene);
 }
 
-function tellTime({ at, hopMs, lastCall }: Scene, end: number): void {
+function showTime({ at, hopMs, lastCall }: Scene, end: number): void {
   const { isFollowing, rate } = playhead;
   const isPlaying = isFollowing || (playhead.isPlaying && at < end);
   scrub.min = String(begin());
@@ -282,7 +282,7 @@ function tellTime({ at, hopMs, lastCall }: Scene, end: number): void {
   dial.show(isFollowing, { hopMs, slowness: 1 / rate });
 }
 
-function tellVerdict({ verdict }: Scene): void {
+function showVerdict({ verdict }: Scene): void {
   if (verdict === verdictBefore) return;
   verdictBefore = 'none';
   put(element('verdict'), verdict === undefined ? '' : verdictText(verdict));

@@ -96,7 +96,7 @@ export class Ring {
     if (this.#version !== this.#surface.version) this.#layOut();
     if (scene.members !== this.#members) this.#shown.clear();
     this.#members = scene.members;
-    for (const name of this.#nodes) this.#tell(name, scene);
+    for (const name of this.#nodes) this.#updateButton(name, scene);
     const brush = this.#surface.clear();
     if (brush === undefined) return;
     const isStill = this.#isStill.matches;
@@ -123,7 +123,7 @@ export class Ring {
   }
 
   /** Updates the text and style of a node's button, if the node's state has changed. */
-  #tell(name: string, { nodes, members }: Scene): void {
+  #updateButton(name: string, { nodes, members }: Scene): void {
     const node = nodes.get(name);
     const button = this.#buttons.get(name);
     if (button === undefined || node === undefined || this.#shown.get(name) === node) return;

@@ -66,13 +66,13 @@ function show(next: PageKey): void {
   element('wrong').hidden = stuck.length === 0;
   element('wrong').textContent = isOpen ? 'What was not placed' : 'Where it goes wrong';
   element('stuck').textContent = isOpen ? 'not placed' : 'no place for it';
-  tellStory();
+  showClusterEvents();
   chart.whole();
   if (verdict === 'illegal' && operations.length > 60) showWrong();
 }
 
 /** Lists the leaders and faults as text, for small screens and screen readers. */
-function tellStory(): void {
+function showClusterEvents(): void {
   const story = storyOf(chart.timeline);
   const { bands, reigns } = chart.timeline;
   const counts = [counted(bands.length, 'fault'), counted(reigns.length, 'leader')];
@@ -107,17 +107,17 @@ function respace(): void {
 }
 
 /** Shows a tooltip next to the pointer, or hides it if there is nothing to show. */
-function tell(told: Detail | undefined, { clientX: x, clientY: y }: MouseEvent): void {
-  detail.hidden = told === undefined;
-  if (told === undefined) return;
+function showTooltip(tooltip: Detail | undefined, { clientX: x, clientY: y }: MouseEvent): void {
+  detail.hidden = tooltip === undefined;
+  if (tooltip === undefined) return;
   detail.textContent = '';
   const title = document.createElement('b');
-  title.textContent = told.title;
+  title.textContent = tooltip.title;
   detail.append(title);
-  for (const line of told.lines) {
+  for (const line of tooltip.lines) {
     const part = document.createElement('div');
     part.textContent = line;
-    if (line === told.wrong) part.className = 'bad';
+    if (line === tooltip.wrong) part.className = 'bad';
     detail.append(part);
   }
   const { offsetWidth: width, offsetHeight: height } = detail;
@@ -127,12 +127,12 @@ function tell(told: Detail | undefined, { clientX: x, clientY: y }: MouseEvent):
 }
 
 /** Shows the tooltip for the operation under the pointer, or else for the cluster at that time. */
-function tellUnder(event: MouseEvent): void {
+function showTooltipAt(event: MouseEvent): void {
   const spot = spotOf(event);
   const bar = chart.barAt(spot);
   const position = chart.positionAt(spot.x);
   const cluster = position === undefined ? undefined : clusterDetail(position, chart.timeline);
-  tell(bar ? operationDetail(bar, key, chart.timeline) : cluster, event);
+  showTooltip(bar ? operationDetail(bar, key, chart.timeline) : cluster, event);
 }
 
 function spotOf({ clientX, clientY }: MouseEvent): { x: number; y: number } {
@@ -188,7 +188,7 @@ view.addEventListener('pointermove', (event) => {
     chart.drag(drag, by);
     return;
   }
-  if (chart.kept === undefined) tellUnder(event);
+  if (chart.kept === undefined) showTooltipAt(event);
   const bar = chart.barAt({ x, y });
   if (bar === chart.pointed) return;
   chart.pointed = bar;
@@ -197,7 +197,7 @@ view.addEventListener('pointermove', (event) => {
 view.addEventListener('pointerup', (event) => {
   if (isClick) {
     chart.kept = chart.barAt(spotOf(event));
-    tellUnder(event);
+    showTooltipAt(event);
     chart.draw();
   }
   drag = undefined;

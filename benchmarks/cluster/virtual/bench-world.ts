@@ -76,7 +76,7 @@ export class BenchWorld extends SimulatedCluster {
     const id =
       candidate ?? failoverCandidate(running.flatMap(({ booted }) => booted?.raft.status() ?? []));
     for (const node of running) {
-      node.tell(({ raft }) => raft.leaderEnded(endedTerm, { campaigns: node.id === id }));
+      node.notify(({ raft }) => raft.leaderEnded(endedTerm, { campaigns: node.id === id }));
     }
   }
 
@@ -84,8 +84,8 @@ export class BenchWorld extends SimulatedCluster {
    * Announces a node's death promptly, as a real supervisor does. The base class delays or drops
    * some announcements in order to find bugs.
    */
-  override tellDeath(endedTerm: number | undefined): void {
-    super.tellDeath(undefined);
+  override announceDeath(endedTerm: number | undefined): void {
+    super.announceDeath(undefined);
     for (const node of this.#leaders) if (!node.isUp) this.#leaders.delete(node);
     if (endedTerm !== undefined) this.time.setTimer(wakeMs, () => this.callElection(endedTerm));
   }

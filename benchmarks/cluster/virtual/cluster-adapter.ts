@@ -54,7 +54,7 @@ export function adaptCluster(world: BenchWorld, clock: Clock): TestedCluster {
         if (leaderId() === to || options?.signal?.aborted) return true;
         if (leaderId() === undefined || clock.nowMs() < retryAtMs) return false;
         retryAtMs = clock.nowMs() + 2 * electionTicksMax * tickMs;
-        leaderOf(nodes)?.tell(({ raft }) => raft.transferLeadership(to));
+        leaderOf(nodes)?.notify(({ raft }) => raft.transferLeadership(to));
         return false;
       };
       await waitFor(`${to} to become the leader`, request, options?.timeoutMs);

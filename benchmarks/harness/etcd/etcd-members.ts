@@ -327,17 +327,17 @@ async function postToGateway(
   return (await response.json()) as GatewayResponse;
 }
 
-type Told = { readonly port: number; readonly id?: string; readonly leaderId?: string };
+type MemberStatus = { readonly port: number; readonly id?: string; readonly leaderId?: string };
 
 /** Queries a member for its id and its leader's id. Both are absent if it does not respond. */
-async function statusAt({ port }: Member): Promise<Told> {
+async function statusAt({ port }: Member): Promise<MemberStatus> {
   const { header, leader } = await postToGateway(port, 'maintenance/status', {}).catch(
     (): GatewayResponse => ({}),
   );
   return { port, ...(header && { id: header.member_id }), ...(leader && { leaderId: leader }) };
 }
 
-function agreed(all: readonly Told[]): EtcdLeader | undefined {
+function agreed(all: readonly MemberStatus[]): EtcdLeader | undefined {
   const leaderId = all[0]?.leaderId;
   if (leaderId === undefined || all.some((one) => one.leaderId !== leaderId)) return undefined;
   return all.find(({ id }) => id === leaderId);

@@ -8,7 +8,7 @@
  */
 import { isRaftError } from '../../base/errors.js';
 import type { CallOptions, Store } from '../store.js';
-import { failureOf, outcomeSaidBy } from '../write-outcome.js';
+import { failureOf, outcomeClaimedBy } from '../write-outcome.js';
 import { boundedStore } from './bounded-store.js';
 
 export interface Call {
@@ -63,7 +63,7 @@ export class BoundedCall implements Call {
       if (Object(result).succeeded !== false) this.#done += 1;
       return result;
     } catch (error) {
-      if (outcomeSaidBy(error) !== 'rejected') this.#inDoubt += 1;
+      if (outcomeClaimedBy(error) !== 'rejected') this.#inDoubt += 1;
       throw error;
     } finally {
       this.#open -= 1;
@@ -80,7 +80,8 @@ export class BoundedCall implements Call {
     if (writes === 0) return failureOf(error, 'rejected');
     // An error's `settle` covers one write, so it is valid for the call only if that was its only
     // write.
-    const isOfOnlyWrite = writes === 1 && this.#inDoubt === 1 && outcomeSaidBy(error) === 'unknown';
+    const isOfOnlyWrite =
+      writes === 1 && this.#inDoubt === 1 && outcomeClaimedBy(error) === 'unknown';
     return isOfOnlyWrite ? error : failureOf(error, 'unknown');
   }
 }

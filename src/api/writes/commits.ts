@@ -36,7 +36,7 @@ import { oneEntry, type ReadPage } from '../pages.js';
 import { lockNotHeld } from '../refusal.js';
 import type { StoreEntry } from '../store.js';
 import type { WriteLimits } from '../write-limits.js';
-import { failureOf, outcomeSaidBy } from '../write-outcome.js';
+import { failureOf, outcomeClaimedBy } from '../write-outcome.js';
 import type { OnceUse } from './once.js';
 import { type Plan, planOf, type Step } from './plans.js';
 import {
@@ -254,7 +254,7 @@ class Commits {
     try {
       return await this.#engine.commit([...fences, ...operations], call);
     } catch (error) {
-      if (effect.succeeded || outcomeSaidBy(error) !== 'unknown') throw error;
+      if (effect.succeeded || outcomeClaimedBy(error) !== 'unknown') throw error;
       if (!isRaftError(error) || !operations.some(({ kind }) => kind === 'set')) {
         throw failureOf(error, 'rejected');
       }

@@ -156,8 +156,8 @@ export class EventHub<E extends TaggedEvent> implements EventSource<E> {
    * `close`.
    */
   emit(event: E): void {
-    this.#tell(this.#subscribers.get(event.kind), event);
-    this.#tell(this.#subscribers.get(anyKind), event);
+    this.#notify(this.#subscribers.get(event.kind), event);
+    this.#notify(this.#subscribers.get(anyKind), event);
   }
 
   /** Removes all listeners and rejects pending `once` calls with `reason`. Idempotent. */
@@ -181,7 +181,7 @@ export class EventHub<E extends TaggedEvent> implements EventSource<E> {
     };
   }
 
-  #tell(subscribers: ReadonlySet<Subscriber<E>> | undefined, event: E): void {
+  #notify(subscribers: ReadonlySet<Subscriber<E>> | undefined, event: E): void {
     if (subscribers === undefined || subscribers.size === 0) return;
     // Iterate over a copy, because a listener may add or remove others. Added listeners start with
     // the next event, and removed ones are skipped immediately.

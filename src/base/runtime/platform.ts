@@ -24,7 +24,7 @@ export interface Platform {
    * Whether `stat` and `fstat` report the same device for a file. On Windows 11 with libuv 1.49 and
    * 1.50, they do not.
    */
-  readonly statTellsDevice: boolean;
+  readonly statReportsDevice: boolean;
   /** Whether the usual file systems are case-insensitive. */
   readonly ignoresCase: boolean;
   /**
@@ -32,7 +32,7 @@ export interface Platform {
    * systems, a type can only be compared with that of `/`. Windows has no types, but network paths
    * are recognizable.
    */
-  readonly tellsDisksBy: 'fixed-type' | 'type-of-root' | 'path';
+  readonly detectsLocalDisksBy: 'fixed-type' | 'type-of-root' | 'path';
   /** Whether `open` can acquire a file lock, as on macOS and the BSDs. */
   readonly locksAtOpen: boolean;
   /** Whether the temporary file cleaner (systemd-tmpfiles) skips files that have the sticky bit. */
@@ -73,9 +73,9 @@ export function platformOf(name: NodeJS.Platform): Platform {
     name,
     openFilesHoldNames: isWindows,
     folderSyncMode: isWindows ? 'r+' : 'r',
-    statTellsDevice: !isWindows,
+    statReportsDevice: !isWindows,
     ignoresCase: isWindows || isMac,
-    tellsDisksBy: isLinux ? 'fixed-type' : isWindows ? 'path' : 'type-of-root',
+    detectsLocalDisksBy: isLinux ? 'fixed-type' : isWindows ? 'path' : 'type-of-root',
     locksAtOpen: isMac || name.endsWith('bsd'),
     sparesStickyFiles: isLinux,
     watches: isLinux ? 'file' : isWindows ? 'nothing' : 'folder',

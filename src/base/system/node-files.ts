@@ -30,7 +30,7 @@ export const nodeFiles: Files = {
     const { dev, ino } = fs.statSync(path, { bigint: true });
     // Inode numbers are unique only per disk, so use the real path where the device number is
     // unreliable.
-    return `${platform.statTellsDevice ? dev : fs.realpathSync.native(path)}:${ino}`;
+    return `${platform.statReportsDevice ? dev : fs.realpathSync.native(path)}:${ino}`;
   },
   isOfOtherUser,
   read: (path) => whenFreeSync(() => fs.readFileSync(path, 'utf8'), isHeldExclusively),

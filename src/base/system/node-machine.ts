@@ -67,16 +67,16 @@ const otherLocalTypes: readonly number[] = [
  * Classifies the file system that contains a directory. See `Disk` for the meaning of the result.
  */
 export function diskOf(directory: string): Disk {
-  const { name, tellsDisksBy } = platform;
+  const { name, detectsLocalDisksBy } = platform;
   const path = fs.realpathSync.native(directory);
-  if (tellsDisksBy === 'path') {
+  if (detectsLocalDisksBy === 'path') {
     // The real path of a network drive is `\\server\share`. The scope includes the host name
     // because a container has its own named pipes.
     const isLocal = !path.startsWith('\\\\');
     return { path, isLocal, isUsual: false, scope: isLocal ? `${name} ${hostname()}` : undefined };
   }
   const { type } = fs.statfsSync(path);
-  if (tellsDisksBy === 'type-of-root') {
+  if (detectsLocalDisksBy === 'type-of-root') {
     // Type numbers are not fixed on these systems, so compare with the root file system.
     const isLocal = type === fs.statfsSync('/').type;
     return { path, isLocal, isUsual: false, scope: isLocal ? name : undefined };

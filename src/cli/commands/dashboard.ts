@@ -141,12 +141,12 @@ async function showDirectory(
     copy: `This command cannot run ${dataDir} as it is. The page only looks, at a copy.`,
   };
   stdout.write(`${printable(beginnings[source])}\n`);
-  const tell = (): void => {
+  const reportHandover = (): void => {
     if (source === 'other' || signal.aborted) return;
     stdout.write(`From now on the page follows the process that runs this cluster. It ${may}.\n`);
   };
-  if (left.aborted) tell();
-  else left.addEventListener('abort', tell);
+  if (left.aborted) reportHandover();
+  else left.addEventListener('abort', reportHandover);
   await untilEnded(terminal);
 }
 

@@ -39,7 +39,7 @@ export interface Laboratory {
   /**
    * Reports progress: the fraction of the experiment that is done, 0 to 1, and the current step.
    */
-  readonly tell: (done: number, what: string) => void;
+  readonly reportProgress: (done: number, what: string) => void;
   /** A description of the machine and commit, for figure captions. */
   readonly origin: string;
 }

@@ -62,14 +62,14 @@ interface Run {
 }
 
 export async function correctness(laboratory: Laboratory): Promise<Chapter> {
-  const { effort, seed, signal, tell, origin } = laboratory;
+  const { effort, seed, signal, reportProgress, origin } = laboratory;
   using directory = new ScratchDirectory();
   const names = Object.keys(faults);
   const waiting = [...names];
   const runs: Run[] = [];
   const lane = async (): Promise<void> => {
     for (let name = waiting.shift(); name !== undefined; name = waiting.shift()) {
-      tell(runs.length / names.length, `faults: ${name}`);
+      reportProgress(runs.length / names.length, `faults: ${name}`);
       runs.push(await hurt(name, { directory: directory.path, words: wordsOf(name), signal }));
     }
   };
@@ -135,16 +135,16 @@ async function hurt(
 ): Promise<Run> {
   const history = join(directory, `${name}.jsonl`);
   const ended = await runBalsa([...words, '--history', history], signal);
-  const said = `${ended.stdout}${ended.stderr}`.replaceAll(history, name).trim();
+  const output = `${ended.stdout}${ended.stderr}`.replaceAll(history, name).trim();
   const verdict = verdicts[ended.exitCode];
   // Any other exit code means that the run produced no verdict, for example because the disk is
   // full.
-  if (verdict === undefined) throw new Error(`balsa ${words.join(' ')}: ${said}`);
+  if (verdict === undefined) throw new Error(`balsa ${words.join(' ')}: ${output}`);
   const operations = await readHistory(createReadStream(history));
   return {
     ...{ name, verdict, operations: operations.length },
     answered: operations.filter(({ outcome }) => outcome !== 'info').length,
     faults: (await storyOf(history)).bands.length,
-    problem: verdict === 'good' ? undefined : said,
+    problem: verdict === 'good' ? undefined : output,
   };
 }

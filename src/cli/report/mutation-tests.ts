@@ -26,8 +26,8 @@ import {
 import { isCaught, methodOf, readScore, type ScoredBug } from './mutation-score.js';
 
 export async function mutationTests(laboratory: Laboratory): Promise<Chapter> {
-  const { effort, seed, signal, tell, origin } = laboratory;
-  tell(0, `${effort.seeds} simulated clusters`);
+  const { effort, seed, signal, reportProgress, origin } = laboratory;
+  reportProgress(0, `${effort.seeds} simulated clusters`);
   const range = { first: seed, last: seed + effort.seeds - 1 };
   const parallel = Math.min(64, availableParallelism());
   const limits = { parallel, minutes: undefined };

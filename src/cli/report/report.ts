@@ -164,7 +164,7 @@ async function originOfFigures(): Promise<string> {
  */
 async function write(
   names: readonly string[],
-  given: Omit<Laboratory, 'signal' | 'tell'>,
+  given: Omit<Laboratory, 'signal' | 'reportProgress'>,
   { stderr, signal }: Terminal,
 ): Promise<Chapter[]> {
   using progress = createProgress(stderr);
@@ -174,9 +174,9 @@ async function write(
   let before = 0;
   for (const { run: experiment, share } of chosen) {
     const began = before;
-    const tell = (done: number, what: string): void =>
+    const reportProgress = (done: number, what: string): void =>
       progress.update((began + share * done) / total, what);
-    chapters.push(await experiment({ ...given, signal, tell }));
+    chapters.push(await experiment({ ...given, signal, reportProgress }));
     signal.throwIfAborted();
     before += share;
   }

@@ -25,17 +25,17 @@ const parallel = 4;
 const limitSeconds = 300;
 
 export async function scripts(laboratory: Laboratory): Promise<Chapter> {
-  const { effort, seed, signal, tell, origin } = laboratory;
+  const { effort, seed, signal, reportProgress, origin } = laboratory;
   const { findScripts, runBatch } = await import('../chi/batch-run.js');
   const folder = fileURLToPath(builtFile('../examples/chistributed'));
   const found = await findScripts(folder);
   const virtualTime = !effort.hasLiveScripts;
   const flags = { repeat: 1, parallel, timeout: limitSeconds, transcripts: undefined };
   let done = 0;
-  tell(0, 'scripts');
+  reportProgress(0, 'scripts');
   const runs = await runBatch(found, { ...flags, seed, virtualTime }, signal, ({ script }) => {
     done += 1;
-    tell(done / found.length, `scripts: ${script.name}`);
+    reportProgress(done / found.length, `scripts: ${script.name}`);
   });
   signal.throwIfAborted();
   runs.sort((one, other) => (one.script.name < other.script.name ? -1 : 1));

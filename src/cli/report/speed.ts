@@ -128,12 +128,12 @@ interface MeasurementPlan {
 async function measure(
   benchmark: Benchmark,
   { about, examples, runs, hidden = [] }: MeasurementPlan,
-  { signal, tell, origin }: Laboratory,
+  { signal, reportProgress, origin }: Laboratory,
 ): Promise<{ readonly plots: readonly Plot[]; readonly body: Markup }> {
   const total = runs * Object.keys(examples).length;
   let begun = 0;
   const onRun = (command: string): void => {
-    tell(begun / total, command);
+    reportProgress(begun / total, command);
     begun += 1;
   };
   const measured = await measureExamples(benchmark, { examples, words: '', runs, signal, onRun });

@@ -135,9 +135,9 @@ function checkNoneMissing(inputLogs: readonly ReadLog[]): void {
   const begins = records.filter((record) => record.kind === 'begin');
   const logged = new Set(begins.map(({ record }) => record.self.actor));
   const frames = records.flatMap((record) => (record.kind === 'turn' ? record.frames : []));
-  const heard = new Set(frames.map(({ source }) => source));
+  const senders = new Set(frames.map(({ source }) => source));
   const lost = begins[0]?.record.members.find(
-    ({ actor }) => heard.has(actor) && !logged.has(actor),
+    ({ actor }) => senders.has(actor) && !logged.has(actor),
   );
   if (lost !== undefined) throw unusable(lost.id, 'has sent messages, but has no input log');
 }

@@ -78,15 +78,15 @@ async function run(
   if (flags.history) for (const event of history) write(JSON.stringify(event));
   // Keep standard output clean when it carries data for another program.
   const isForPrograms = flags.history || flags.scenario;
-  const say = (line: string): void => (isForPrograms ? stderr : stdout).write(`${line}\n`);
+  const print = (line: string): void => (isForPrograms ? stderr : stdout).write(`${line}\n`);
   if (flags.json) {
     write(JSON.stringify({ seed, digest, verdict, counts, violation: violation ?? null }));
   } else if (violation === undefined) {
-    say(`seed ${seed} broke nothing; its history is ${verdict}; trace ${digest}`);
+    print(`seed ${seed} broke nothing; its history is ${verdict}; trace ${digest}`);
   } else {
-    say(`seed ${seed} broke '${violation.invariant}' at ${violation.atMs.toFixed(3)} ms`);
-    say(`  ${violation.text}`);
-    say(`  trace ${digest}`);
+    print(`seed ${seed} broke '${violation.invariant}' at ${violation.atMs.toFixed(3)} ms`);
+    print(`  ${violation.text}`);
+    print(`  trace ${digest}`);
   }
   if (violation !== undefined) return exitCode.failed;
   return verdict === 'unknown' ? exitCode.unknown : exitCode.ok;

@@ -47,14 +47,14 @@ class CallBoard implements OtherThreads {
     this.#actor = actor;
     this.#incarnation = actor.space.incarnation(actor.id);
     // An earlier client with this actor id may have left its counts in the row.
-    this.tell('writes', 0);
-    this.tell('reads', 0);
+    this.publish('writes', 0);
+    this.publish('reads', 0);
     Atomics.store(this.#words, actor.id * rowWords + column.thread, threadId);
     Atomics.store(this.#words, actor.id * rowWords + column.incarnation, this.#incarnation);
   }
 
   /** Publishes how many bytes this client has in flight. */
-  tell(kind: CallKind, bytes: number): void {
+  publish(kind: CallKind, bytes: number): void {
     const { id, space } = this.#actor;
     if (space.incarnation(id) !== this.#incarnation) return;
     Atomics.store(this.#words, id * rowWords + column[kind], bytes / unitBytes);

@@ -18,7 +18,7 @@ import { BudgetShare, type CallKind } from '../../api/call-budget.js';
 import { OutstandingBytes } from '../../api/client-limits.js';
 import { type Codec, codecs } from '../../api/codec.js';
 import { stopped } from '../../api/refusal.js';
-import { failureOf, outcomeSaidBy, type Settle } from '../../api/write-outcome.js';
+import { failureOf, outcomeClaimedBy, type Settle } from '../../api/write-outcome.js';
 import type { FailedOutcome } from '../../base/errors.js';
 import { Prng } from '../../base/prng.js';
 import { type Clock, systemClock, type Timer } from '../../base/time/clock.js';
@@ -534,7 +534,7 @@ export class Requests {
     if (batch.delivery.attempts > 0) this.#wait.giveUp();
     this.#retire(batch);
     // Only balsa's own errors have `settle()`, so the response is worth keeping only for those.
-    if (outcome === 'unknown' && outcomeSaidBy(reason) !== undefined)
+    if (outcome === 'unknown' && outcomeClaimedBy(reason) !== undefined)
       this.#sender.keepResponse(batch);
     for (const [at, reject] of batch.rejects.entries()) {
       const settle: Settle = () => settleCall(this.#claims, batch, at);

@@ -32,7 +32,7 @@ export class WaitSignal {
    */
   begin(nowMs: number): void {
     this.#countedMs ??= nowMs;
-    if (this.#isOverdue) this.#tell(true);
+    if (this.#isOverdue) this.#setWaiting(true);
   }
 
   /**
@@ -44,7 +44,7 @@ export class WaitSignal {
     this.#countedMs = nowMs;
     this.#openMs = oldest === this.#oldest ? this.#openMs + passMs : passMs;
     this.#oldest = oldest;
-    this.#tell(this.#isOverdue);
+    this.#setWaiting(this.#isOverdue);
   }
 
   /**
@@ -52,8 +52,8 @@ export class WaitSignal {
    * short timeouts cannot hide a stalled leader.
    */
   giveUp(): void {
-    this.#tell(true);
-    this.#tell(this.#isOverdue);
+    this.#setWaiting(true);
+    this.#setWaiting(this.#isOverdue);
   }
 
   /** Called when no work is pending. Clears the flag. */
@@ -61,14 +61,14 @@ export class WaitSignal {
     this.#oldest = undefined;
     this.#openMs = 0;
     this.#countedMs = undefined;
-    this.#tell(false);
+    this.#setWaiting(false);
   }
 
   get #isOverdue(): boolean {
     return this.#openMs >= (this.#actor.space.quietMs?.() ?? 0);
   }
 
-  #tell(isWaiting: boolean): void {
+  #setWaiting(isWaiting: boolean): void {
     this.#actor.space.setWaiting(this.#actor.id, isWaiting);
   }
 }

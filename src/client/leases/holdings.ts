@@ -155,7 +155,7 @@ export class Holdings {
       this.#opened(holding, send, isPatient).then(
         ({ bytes }) => {
           if (!mayGoOn()) return;
-          localLeases.hear({ bytes, start: 0, end: bytes.length });
+          localLeases.handleUpdates({ bytes, start: 0, end: bytes.length });
           if (!isPatient) failAfter(Math.max(0, endMs - clock.nowMs()), late);
         },
         (error) => fail(!isPatient && isRaftError(error, 'RAFT_TIMEOUT') ? late() : error),

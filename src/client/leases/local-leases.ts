@@ -15,7 +15,7 @@
  * alive. Every release is therefore retried until it gets a response.
  */
 
-import { failureOf, outcomeSaidBy } from '../../api/write-outcome.js';
+import { failureOf, outcomeClaimedBy } from '../../api/write-outcome.js';
 import { isRaftError, type Settled } from '../../base/errors.js';
 import type { Clock, Timer } from '../../base/time/clock.js';
 import type { ByteRange } from '../../protocol/bytes.js';
@@ -68,7 +68,7 @@ export class LocalLeases {
   constructor(core: ClientCore, clock: Clock) {
     this.#core = core;
     this.#clock = clock;
-    core.requests.onLeaseUpdates = (body) => this.hear(body);
+    core.requests.onLeaseUpdates = (body) => this.handleUpdates(body);
     core.requests.onLeaderChange = () => void this.#poll();
   }
 
@@ -95,7 +95,7 @@ export class LocalLeases {
   }
 
   /** Applies lock state updates from a node. They may be duplicated, late or out of order. */
-  hear(body: ByteRange): void {
+  handleUpdates(body: ByteRange): void {
     for (const update of readLeaseUpdates(body)) this.#applyUpdate(update);
     if (this.#timer === undefined || this.#isTimerForWaiting !== this.#isWaiting) this.#plan();
   }
@@ -137,7 +137,7 @@ export class LocalLeases {
    * to true if it was, or may have been, applied.
    */
   async settle(error: unknown): Promise<boolean> {
-    if (outcomeSaidBy(error) !== 'unknown' || !isRaftError(error)) return false;
+    if (outcomeClaimedBy(error) !== 'unknown' || !isRaftError(error)) return false;
     while (!this.#core.isStopped) {
       try {
         const { done } = await error.settle();

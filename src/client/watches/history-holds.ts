@@ -81,7 +81,7 @@ export class Holds {
   /**
    * For each node that is certain to have received `#body`, the incarnation (run) that received it.
    */
-  readonly #told = new Map<NodeId, number>();
+  readonly #deliveredTo = new Map<NodeId, number>();
   #timer: { readonly timer: Timer; readonly delayMs: number } | undefined;
   #isClosed = false;
 
@@ -119,14 +119,15 @@ export class Holds {
    * its history until it gets this response.
    */
   handleHoldRequest(nodeId: NodeId): void {
-    this.#told.delete(nodeId);
-    this.#tell();
+    this.#deliveredTo.delete(nodeId);
+    this.#broadcast();
   }
 
   /** Sends the holds to nodes that have joined, and forgets nodes that were removed. */
   nodesChanged(): void {
-    for (const id of this.#told.keys()) if (!this.#parts.routing.has(id)) this.#told.delete(id);
-    if (this.#serial > 0) this.#tell();
+    for (const id of this.#deliveredTo.keys())
+      if (!this.#parts.routing.has(id)) this.#deliveredTo.delete(id);
+    if (this.#serial > 0) this.#broadcast();
   }
 
   close(): void {
@@ -175,22 +176,23 @@ export class Holds {
   #send(body: Buffer): void {
     if (!body.subarray(8).equals(this.#body.subarray(8))) {
       this.#body = body;
-      this.#told.clear();
+      this.#deliveredTo.clear();
     }
-    this.#tell();
+    this.#broadcast();
   }
 
   /** Sends `#body` to every live node that is not certain to have it. */
-  #tell(): void {
+  #broadcast(): void {
     const { actor, routing } = this.#parts;
     if (this.#isClosed) return;
     this.#serial += 1;
     this.#body.writeDoubleLE(this.#serial, 0);
     for (const id of routing.ids) {
-      if (!routing.isAlive(id) || this.#told.get(id) === routing.incarnation(id)) continue;
+      if (!routing.isAlive(id) || this.#deliveredTo.get(id) === routing.incarnation(id)) continue;
       const link = actor.link(routing.actorOf(id));
       const isSent = link?.send('control', clientFrame.hold, this.#body, 0);
-      if (isSent && link?.isDetoured === false) this.#told.set(id, link.destinationIncarnation);
+      if (isSent && link?.isDetoured === false)
+        this.#deliveredTo.set(id, link.destinationIncarnation);
       else this.#updateIn(repeatMs);
     }
   }

@@ -132,7 +132,7 @@ export class WatchLink {
    * Schedules a request that tells the node up to which revision the watches have received their
    * changes.
    */
-  tellFloor(): void {
+  scheduleFloorUpdate(): void {
     this.#isFloorDue = true;
   }
 

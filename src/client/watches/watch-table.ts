@@ -248,7 +248,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
   /** Lets the nodes discard the history that all watches have received. */
   #letGo(): void {
     this.#parts.holds.release();
-    for (const link of this.#links.values()) if (!link.isServing) link.tellFloor();
+    for (const link of this.#links.values()) if (!link.isServing) link.scheduleFloorUpdate();
     this.#setTimer();
   }
 
@@ -287,7 +287,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
     for (const watch of this.#watches.values()) link.open(watch);
     // The node must learn of the new link even if the watches close first, or it would keep the
     // previous link.
-    link.tellFloor();
+    link.scheduleFloorUpdate();
     this.#links.set(nodeId, link);
     return link;
   }

@@ -63,7 +63,7 @@ export class ClientWatch implements Disposable {
   #isOver = false;
   #isDropped = false;
   /** The error that finished the watch, until a `next` call has rejected with it. */
-  #untold: { readonly reason: unknown } | undefined;
+  #pendingError: { readonly reason: unknown } | undefined;
 
   constructor({ id, since, start, end, codec, backlog, owner }: WatchParts) {
     this.id = id;
@@ -111,20 +111,20 @@ export class ClientWatch implements Disposable {
    */
   fail(reason: unknown): void {
     if (this.#isOver) return;
-    this.#untold = { reason };
+    this.#pendingError = { reason };
     this.#stop();
     this.serve();
   }
 
   /** Finishes the watch immediately with an error, discarding the backlog. */
   abort(reason: unknown): void {
-    this.#untold = { reason };
+    this.#pendingError = { reason };
     this.#clear();
   }
 
   /** Finishes the watch immediately without an error, discarding the backlog. */
   close(): void {
-    this.#untold = undefined;
+    this.#pendingError = undefined;
     this.#clear();
   }
 
@@ -165,9 +165,9 @@ export class ClientWatch implements Disposable {
       }
       return;
     }
-    if (this.#untold === undefined) resolve({ done: true, value: undefined });
-    else reject(this.#untold.reason);
-    this.#untold = undefined;
+    if (this.#pendingError === undefined) resolve({ done: true, value: undefined });
+    else reject(this.#pendingError.reason);
+    this.#pendingError = undefined;
   }
 }
 
@@ -180,7 +180,7 @@ export class ClientWatch implements Disposable {
 export class WatchIterator implements AsyncIterableIterator<RevisionChanges, undefined> {
   readonly #watch: ClientWatch | undefined;
   /** The error that prevented the watch from opening, until a `next` call has rejected with it. */
-  #untold: { readonly reason: unknown } | undefined;
+  #pendingError: { readonly reason: unknown } | undefined;
 
   /**
    * `open` throws if the caller's arguments are invalid. The first `next` call rejects with that
@@ -190,7 +190,7 @@ export class WatchIterator implements AsyncIterableIterator<RevisionChanges, und
     try {
       this.#watch = open(this);
     } catch (reason) {
-      this.#untold = { reason };
+      this.#pendingError = { reason };
     }
   }
 
@@ -200,11 +200,13 @@ export class WatchIterator implements AsyncIterableIterator<RevisionChanges, und
 
   next(): Promise<Result> {
     if (this.#watch !== undefined) return this.#watch.next();
-    return this.#untold === undefined ? this.return() : this.#reject(this.#untold.reason);
+    return this.#pendingError === undefined
+      ? this.return()
+      : this.#reject(this.#pendingError.reason);
   }
 
   async return(): Promise<Result> {
-    this.#untold = undefined;
+    this.#pendingError = undefined;
     this.#watch?.close();
     return { done: true, value: undefined };
   }
@@ -214,7 +216,7 @@ export class WatchIterator implements AsyncIterableIterator<RevisionChanges, und
   }
 
   #reject(reason: unknown): Promise<Result> {
-    this.#untold = undefined;
+    this.#pendingError = undefined;
     return Promise.reject(reason);
   }
 }

@@ -18,13 +18,13 @@ export async function serveChannels(): Promise<void> {
 
 class ChannelServer {
   readonly #grpc: GrpcPackage;
-  readonly #tell: (news: ChannelEvent) => void;
+  readonly #post: (news: ChannelEvent) => void;
   readonly #channels = new Map<number, LocalChannel>();
   readonly #requests = new Map<number, Partial<GrpcStream>>();
 
-  constructor(grpc: GrpcPackage, tell: (news: ChannelEvent) => void) {
+  constructor(grpc: GrpcPackage, post: (news: ChannelEvent) => void) {
     this.#grpc = grpc;
-    this.#tell = tell;
+    this.#post = post;
   }
 
   obey(order: ChannelOrder): void {
@@ -51,14 +51,14 @@ class ChannelServer {
   }
 
   #watchState(id: number): void {
-    const channel = this.#tellState(id)?.client.getChannel();
+    const channel = this.#reportState(id)?.client.getChannel();
     const state = channel?.getConnectivityState(false) ?? 0;
     channel?.watchConnectivityState(state, Number.POSITIVE_INFINITY, () => this.#watchState(id));
   }
 
-  #tellState(id: number): LocalChannel | undefined {
+  #reportState(id: number): LocalChannel | undefined {
     const channel = this.#channels.get(id);
-    if (channel !== undefined) this.#tell({ kind: 'state', id, isConnected: channel.isConnected });
+    if (channel !== undefined) this.#post({ kind: 'state', id, isConnected: channel.isConnected });
     return channel;
   }
 
@@ -70,11 +70,11 @@ class ChannelServer {
     const request = { path, metadata, ...(timeoutMs !== undefined && { timeoutMs }) };
     // Copy the bytes, because posting a view would clone its entire underlying buffer.
     const data = (view: Buffer): void =>
-      this.#tell({ kind: 'data', id, bytes: new Uint8Array(view) });
+      this.#post({ kind: 'data', id, bytes: new Uint8Array(view) });
     const over = (error?: unknown): void => {
       if (!this.#requests.delete(id)) return;
-      this.#tellState(order.channel);
-      this.#tell({ kind: 'over', id, failure: error ? failureOf(error) : undefined });
+      this.#reportState(order.channel);
+      this.#post({ kind: 'over', id, failure: error ? failureOf(error) : undefined });
     };
     if (bytes === undefined) {
       const stream = channel.stream(request);

@@ -28,7 +28,7 @@ class ChannelThread {
     const preloads = Preloads.ofThisThread();
     const inheritance = preloads.only(preloads.essential);
     this.#worker = newThread(entryFor(builtFile(threadFile), inheritance), inheritance);
-    this.#worker.on('message', (news: ChannelEvent) => this.#hear(news));
+    this.#worker.on('message', (news: ChannelEvent) => this.#handleEvent(news));
     this.#worker.on('error', (error) => this.#fail(error));
     this.#worker.unref();
   }
@@ -38,7 +38,7 @@ class ChannelThread {
     this.#adjust();
   }
 
-  #hear(news: ChannelEvent): void {
+  #handleEvent(news: ChannelEvent): void {
     const request = this.requests.get(news.id);
     if (news.kind === 'data') request?.emit('data', bufferOf(news.bytes));
     else if (news.kind === 'state') {

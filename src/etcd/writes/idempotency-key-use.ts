@@ -84,7 +84,7 @@ export class IdempotencyKeyUse {
     const { key, session, revision } = this.#idempotencyKey;
     // Read first, because a full etcd would reject the fencing write.
     const [found] = (await this.#connection.call('range', { key }, remaining())).kvs;
-    if ((found?.modRevision ?? 0) !== revision) return this.#toldBy(found);
+    if ((found?.modRevision ?? 0) !== revision) return this.#outcomeFrom(found);
     if (!this.#attempts.mayLand) {
       // A key that expired with its lease looks the same as one that was never set.
       if (found === undefined && !(await this.isAlive(remaining()))) throw forgotten();
@@ -101,13 +101,13 @@ export class IdempotencyKeyUse {
       request,
       remaining(),
     );
-    if (!succeeded) return this.#toldBy(responses[0]?.range?.kvs[0]);
+    if (!succeeded) return this.#outcomeFrom(responses[0]?.range?.kvs[0]);
     this.free(header?.revision ?? 0);
     return notDone;
   }
 
   /** Derives the outcome from a key that has changed since its last use. */
-  #toldBy(found: Received<'KeyValue'> | undefined): Settled {
+  #outcomeFrom(found: Received<'KeyValue'> | undefined): Settled {
     if (found === undefined || found.modRevision <= this.#idempotencyKey.revision)
       throw forgotten();
     this.free(found.modRevision);

@@ -8,7 +8,7 @@
  * attempt.
  */
 
-import { outcomeSaidBy } from '../../api/write-outcome.js';
+import { outcomeClaimedBy } from '../../api/write-outcome.js';
 import { orNothing } from '../../base/errors.js';
 import { type FeatureObserver, simulatedObserver } from '../../base/runtime/simulated.js';
 import type { JobStore, StoredJob } from './job-store.js';
@@ -119,7 +119,7 @@ export function observedCommit<Result extends { readonly succeeded: boolean }>(
   commit.then(
     ({ succeeded }) => end(succeeded),
     // A write whose response was lost has usually been applied.
-    (error: unknown) => end(outcomeSaidBy(error) === 'unknown'),
+    (error: unknown) => end(outcomeClaimedBy(error) === 'unknown'),
   );
   return commit;
 }

@@ -249,8 +249,8 @@ function checkPattern(pattern: Pattern): void {
   try {
     nextAfter(pattern, nowMs());
   } catch (cause) {
-    const said = `${Object(cause).message}`.replace(/^Cron\w*: /, '');
-    const why = said.includes('seven') ? 'another number of fields' : said;
+    const reason = `${Object(cause).message}`.replace(/^Cron\w*: /, '');
+    const why = reason.includes('seven') ? 'another number of fields' : reason;
     throw invalidOption('cron', `is ${describe(cron)} (${why})`, cronOption.expected, cause);
   }
 }

@@ -236,7 +236,7 @@ export class JobWriter {
       if (hasProgress) this.#writes.delete(this.#jobStore.besideOf(job, 'progress'));
       if (mayBeSpared(job.record) && !keepsMark)
         this.#writes.delete(this.#jobStore.besideOf(job, 'alone'));
-      if (isCancelled) this.#tellWorker(job);
+      if (isCancelled) this.#notifyWorker(job);
     }
     if (isSuccessor(job)) this.#erase(nextPath + job.id);
     const group = groupIn(job.rank);
@@ -260,7 +260,7 @@ export class JobWriter {
    * Notifies a worker that its job is cancelled. The write to the fence key makes the worker
    * re-read its jobs, and the `cancelled/…` key tells it why this one is gone.
    */
-  #tellWorker(job: StoredJob): void {
+  #notifyWorker(job: StoredJob): void {
     const jobStore = this.#jobStore;
     const path = jobStore.pathOf(jobStore.besideOf(job, 'cancelled'));
     this.#shared.set(fencePath, { value: '' });

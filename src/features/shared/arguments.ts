@@ -5,7 +5,7 @@
  */
 import type { BalsaStore, BalsaTransaction } from '../../api/balsa-store.js';
 import { type Bounds, callTimeout } from '../../api/bounds/call-limit.js';
-import { toldBy } from '../../api/write-limits.js';
+import { reportedInfoOf } from '../../api/write-limits.js';
 import {
   abortSignal,
   checkOption,
@@ -98,7 +98,7 @@ export function checkStore(store: BalsaStore): StoreTraits {
  * `openQueue`.
  */
 export function checkOwn(traits: StoreTraits, tx: BalsaTransaction, opener: string): void {
-  const client = toldBy(tx)?.client;
+  const client = reportedInfoOf(tx)?.client;
   // If a wrapper hides `info`, `traits.client` is the wrapper itself, and the stores cannot be
   // compared.
   if (client === undefined || client === traits.client || 'atomic' in traits.client) return;

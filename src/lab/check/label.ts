@@ -60,14 +60,14 @@ function callText(operation: Operation, key: string): string {
       const entries = completion?.entries ?? [];
       const list = entries.map((entry) => `${entry.key}: ${shown(entry.value)}`).join(', ');
       const at = op === 'watch' ? ` at revision ${completion?.revision}` : '';
-      const told = outcome === 'ok' ? ` = {${list}}${at}` : ended;
-      return `${op} ${shown({ ...invocation.range })}${told}`;
+      const entriesText = outcome === 'ok' ? ` = {${list}}${at}` : ended;
+      return `${op} ${shown({ ...invocation.range })}${entriesText}`;
     }
     case 'transaction': {
       const results = completion?.results ?? [];
       const steps = (invocation.steps ?? []).map((step, at) => {
-        const isTold = isRead(step) && results[at] !== undefined;
-        return `${stepText(step)}${isTold ? ` = ${shown(results[at])}` : ''}`;
+        const hasResult = isRead(step) && results[at] !== undefined;
+        return `${stepText(step)}${hasResult ? ` = ${shown(results[at])}` : ''}`;
       });
       return `transaction (${steps.join(', ')})${ended}`;
     }

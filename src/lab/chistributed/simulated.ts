@@ -29,7 +29,7 @@ export class Simulated implements Runtime {
    * Whether a timer has fired or a response has arrived, so that the runner must get a chance to
    * react.
    */
-  #hasTold = false;
+  #mustYield = false;
 
   get elections(): number {
     return this.#cluster?.invariants.clusterHistory.elections ?? 0;
@@ -45,7 +45,7 @@ export class Simulated implements Runtime {
       const cluster = new ObservedCluster({ seed, nodes, clients: 1, options, time: this.#time });
       cluster.onEvent = (event) => logEvent(event, printer);
       cluster.onResponse = () => {
-        this.#hasTold = true;
+        this.#mustYield = true;
       };
       this.#cluster = cluster;
       return cluster;
@@ -55,7 +55,7 @@ export class Simulated implements Runtime {
   #wait(delayMs: number, callback: () => void): Timer {
     const timer = this.#time.setTimer(delayMs, () => {
       this.#waits.delete(timer);
-      this.#hasTold = true;
+      this.#mustYield = true;
       callback();
     });
     this.#waits.add(timer);
@@ -76,8 +76,8 @@ export class Simulated implements Runtime {
 
   /** Advances the simulation until the runner has something to react to. */
   async #pump(): Promise<void> {
-    this.#hasTold = false;
-    while (this.#waits.size > 0 && !this.#hasTold) {
+    this.#mustYield = false;
+    while (this.#waits.size > 0 && !this.#mustYield) {
       const isDone = (await this.#cluster?.step()) === true;
       // The cluster stops after an invariant violation, but the script's timers must still fire.
       if (!isDone && !this.#time.runNext()) break;

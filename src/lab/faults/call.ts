@@ -268,8 +268,11 @@ function failureOf(request: Request, error: unknown, { throws, results }: Run): 
   if (error.details.outcome !== 'rejected') {
     // A duplicate request gets the result of the first one, regardless of what its own callback
     // read.
-    const told = onceKey ? undefined : results;
-    return { answer: response, outcome: new UnknownOutcome(request, error, response, told) };
+    const knownResults = onceKey ? undefined : results;
+    return {
+      answer: response,
+      outcome: new UnknownOutcome(request, error, response, knownResults),
+    };
   }
   // After a failed revoke or unlock, the client keeps trying until the lease is gone, so the
   // operation may still take effect.

@@ -107,10 +107,10 @@ function list(names: readonly string[]): string {
 function cutText(links: readonly Link[], named: Named): string {
   const cut = new Set(links.map(({ source, destination }) => `${source} ${destination}`));
   const isMutual = ({ source, destination }: Link): boolean => cut.has(`${destination} ${source}`);
-  const told = new Set<string>();
+  const described = new Set<string>();
   const apart = groupsOf(links.filter(isMutual)).flatMap(({ ends, others }, position) => {
-    const news = others.filter((other) => ends.some((end) => !told.has(`${other} ${end}`)));
-    for (const end of ends) for (const other of others) told.add(`${end} ${other}`);
+    const news = others.filter((other) => ends.some((end) => !described.has(`${other} ${end}`)));
+    for (const end of ends) for (const other of others) described.add(`${end} ${other}`);
     const verb = position > 0 ? 'from' : `${ends.length === 1 ? 'is' : 'are'} cut off from`;
     return news.length === 0 ? [] : `${named(ends)} ${verb} ${named(news)}`;
   });

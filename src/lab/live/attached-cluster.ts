@@ -304,7 +304,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     const { nowMs, news: updates, ...members } = await callGateway(this.#attached, ['look'], limit);
     this.absence = undefined;
     this.#see(members, requestedAtMs);
-    if (updates !== undefined) this.#hear(updates, systemClock.nowMs() - nowMs);
+    if (updates !== undefined) this.#applyUpdates(updates, systemClock.nowMs() - nowMs);
   }
 
   /**
@@ -320,7 +320,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   /**
    * Applies the updates from a poll. `shiftMs` converts the host's clock to this process's clock.
    */
-  #hear({ condition, traffic, events, messages }: ClusterUpdates, shiftMs: number): void {
+  #applyUpdates({ condition, traffic, events, messages }: ClusterUpdates, shiftMs: number): void {
     this.#adopt(condition);
     this.#traffic = traffic.map(([source, destination, count]) => {
       return { source, destination, messages: count };

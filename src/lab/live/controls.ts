@@ -158,18 +158,18 @@ export class Controls implements AsyncDisposable {
     switch (order) {
       case 'pause':
         await cluster.pause([node]);
-        return this.#tell(`pause ${node}`);
+        return this.#recordFault(`pause ${node}`);
       case 'resume':
         await cluster.resume([node]);
         return `${node} goes on.`;
       case 'crash':
         await cluster.crash([node], { restart: false, announce: !this.#isDemonstration });
-        return this.#tell(`crash ${node}`);
+        return this.#recordFault(`crash ${node}`);
       case 'restart':
         await this.#restart(node);
         return `${node} runs again.`;
       case 'isolate':
-        return this.#tell(nameOfFault(await cluster.isolate([node])));
+        return this.#recordFault(nameOfFault(await cluster.isolate([node])));
       case 'lead': {
         const { signal } = this.#ending;
         await cluster.transferLeadership(node, { timeoutMs: patienceMs, signal });
@@ -190,7 +190,7 @@ export class Controls implements AsyncDisposable {
   }
 
   async #change({ between, fault }: OrderOf<'link'>): Promise<string> {
-    return this.#tell(nameOfFault(await this.#installOn(between, fault)));
+    return this.#recordFault(nameOfFault(await this.#installOn(between, fault)));
   }
 
   async #installOn(
@@ -216,11 +216,11 @@ export class Controls implements AsyncDisposable {
     }
     if (fault === 'sound') return this.#heal(`disk ${node}`);
     await this.#cluster.disk([node], disks[fault]);
-    return this.#tell(`disk ${node}`);
+    return this.#recordFault(`disk ${node}`);
   }
 
   /** Records a fault as injected by this dashboard, and returns a sentence that describes it. */
-  #tell(fault: string): string {
+  #recordFault(fault: string): string {
     this.#own.add(fault);
     const { text = 'done' } = this.#faults.get(fault) ?? {};
     return `${text}.`;

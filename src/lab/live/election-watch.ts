@@ -34,7 +34,7 @@ interface Watched {
    * The sequence number (`count`) of the last denied vote that was recorded. `undefined` before the
    * first report of a node whose existing denials predate the recording.
    */
-  told: number | undefined;
+  recordedCount: number | undefined;
   span: TimerEvent['span'];
 }
 
@@ -53,7 +53,7 @@ export class ElectionWatch {
   /** Called on each poll of the recorder. Requests reports from the running nodes if needed. */
   look(nodes: readonly NodeStatus[]): void {
     const nowMs = this.#recorder.nowMs();
-    const told = this.#campaigns === undefined ? undefined : 0;
+    const recordedCount = this.#campaigns === undefined ? undefined : 0;
     const campaigns = nodes.map((node) => node.campaigns).join();
     if (campaigns !== this.#campaigns) [this.#campaigns, this.#campaignedAt] = [campaigns, nowMs];
     const isWanted = this.#cluster.hopMs > 0 || nowMs - this.#campaignedAt < patienceMs;
@@ -61,10 +61,10 @@ export class ElectionWatch {
     for (const { id, state, incarnation } of nodes) {
       let node = this.#nodes.get(id);
       if (node?.incarnation !== incarnation) {
-        node = { incarnation, isRequestPending: false, told, span: node?.span ?? null };
+        node = { incarnation, isRequestPending: false, recordedCount, span: node?.span ?? null };
       }
       next.set(id, node);
-      if (!isWanted || state !== 'running') this.#tellTimer(id, node, undefined);
+      if (!isWanted || state !== 'running') this.#recordTimer(id, node, undefined);
       else if (!node.isRequestPending) void this.#requestReport(id, node);
     }
     this.#nodes = next;
@@ -82,16 +82,16 @@ export class ElectionWatch {
     node.isRequestPending = false;
     // Hosts before 0.6.0 do not support this report.
     if (!report || this.#nodes.get(id) !== node) return;
-    const events = voteRejectionEvents(id, report.refusals, node.told ?? Infinity);
+    const events = voteRejectionEvents(id, report.refusals, node.recordedCount ?? Infinity);
     for (const event of events) add({ at: nowMs(), ...event });
-    node.told = report.refusals.at(-1)?.count ?? 0;
+    node.recordedCount = report.refusals.at(-1)?.count ?? 0;
     // If the slow-motion speed changed meanwhile, the reported times may be for the old speed.
     if (hopMs !== this.#cluster.hopMs) return;
-    this.#tellTimer(id, node, hopMs > 0 ? report.timer : undefined);
+    this.#recordTimer(id, node, hopMs > 0 ? report.timer : undefined);
   }
 
   /** Records a timer event, unless the node's election deadline is essentially unchanged. */
-  #tellTimer(id: string, node: Watched, timer: Reports['election']['timer']): void {
+  #recordTimer(id: string, node: Watched, timer: Reports['election']['timer']): void {
     const at = this.#recorder.nowMs();
     const to = Math.round(at + (timer?.leftMs ?? 0));
     const span = timer ? { from: to - Math.round(timer.timeoutMs), to } : null;

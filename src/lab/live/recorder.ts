@@ -69,7 +69,7 @@ class Recorder implements Disposable {
   /**
    * The last state emitted for each subject (a node, a log, the members), to suppress duplicates.
    */
-  readonly #told = new Map<string, string>();
+  readonly #lastEmitted = new Map<string, string>();
   #faults: ReadonlyMap<string, FaultInForce> = new Map();
   /** For each node, the log position for which its log tail was last requested. */
   readonly #requestedLogEnds = new Map<string, string>();
@@ -77,7 +77,7 @@ class Recorder implements Disposable {
   readonly #steps: ElectionEvent[] = [];
   #nodes: readonly string[] = [];
   #fresh: RecordedEvent[] = [];
-  #toldAt = 0;
+  #lastEmittedAt = 0;
   #looks = 0;
   /** The number of messages seen since the last poll. */
   #messages = 0;
@@ -92,7 +92,7 @@ class Recorder implements Disposable {
     this.#measured = measure(cluster);
     this.#listeners = [
       cluster.onMessage((message) => this.#follow(message)),
-      cluster.onAny((event) => this.#hear(event)),
+      cluster.onAny((event) => this.#handleEvent(event)),
     ];
     this.#calls = new CallWatch();
     this.#elections = new ElectionWatch(cluster, {
@@ -119,20 +119,20 @@ class Recorder implements Disposable {
     this.#messages = 0;
     if (this.#looks % looksPerMeasure === 0) this.#measure();
     this.#fresh.push(...this.#calls.take(this.#startedMs));
-    this.#tell();
+    this.#flush();
     if (this.#ending.signal.aborted) return;
     this.#timer = systemClock.setTimer(lookEveryMs, this.#look, { keepsAlive: false });
   };
 
   /** Emits the buffered events in time order. Times never go backwards between batches. */
-  #tell(): void {
+  #flush(): void {
     if (this.#fresh.length === 0) return;
     const events = this.#fresh.map((event) => {
-      return { ...event, at: Math.max(inMicros(event.at), this.#toldAt) };
+      return { ...event, at: Math.max(inMicros(event.at), this.#lastEmittedAt) };
     });
     this.#fresh = [];
     events.sort((a, b) => a.at - b.at);
-    this.#toldAt = events.at(-1)?.at ?? this.#toldAt;
+    this.#lastEmittedAt = events.at(-1)?.at ?? this.#lastEmittedAt;
     this.#onEvents(events);
   }
 
@@ -140,7 +140,7 @@ class Recorder implements Disposable {
    * Handles a cluster event by sampling the status immediately, because a fault or a term can begin
    * and end between two polls.
    */
-  #hear(event: ClusterEvent): void {
+  #handleEvent(event: ClusterEvent): void {
     if (event.kind === 'closed') {
       this[Symbol.dispose]();
       return;
@@ -169,8 +169,8 @@ class Recorder implements Disposable {
     const status = this.#cluster.status();
     this.#seeMembers(at, status);
     const { hopMs } = this.#cluster;
-    this.#tellIfNew('pace', at, { kind: 'pace', hopMs });
-    for (const node of status.nodes) this.#tellIfNew(`node ${node.id}`, at, eventOf(node));
+    this.#emitIfChanged('pace', at, { kind: 'pace', hopMs });
+    for (const node of status.nodes) this.#emitIfChanged(`node ${node.id}`, at, eventOf(node));
     this.#seeSteps(at, status);
     const { absence } = this.#cluster;
     const faults = absence ? absenceOf(absence) : faultsOf(this.#cluster.faults, status);
@@ -193,12 +193,12 @@ class Recorder implements Disposable {
   #seeMembers(at: number, { nodes, configuration }: SeenStatus): void {
     const ids = nodes.map(({ id }) => id);
     for (const id of this.#nodes.filter((before) => !ids.includes(before))) {
-      this.#told.delete(`node ${id}`);
-      this.#told.delete(`log ${id}`);
+      this.#lastEmitted.delete(`node ${id}`);
+      this.#lastEmitted.delete(`log ${id}`);
       this.#requestedLogEnds.delete(id);
     }
     this.#nodes = ids;
-    this.#tellIfNew('members', at, membersEvent(ids, configuration));
+    this.#emitIfChanged('members', at, membersEvent(ids, configuration));
   }
 
   #follow(message: SeenMessage): void {
@@ -210,10 +210,10 @@ class Recorder implements Disposable {
     this.#fresh.push({ kind: 'message', at: at - this.#startedMs, from, to, ...words, until });
   }
 
-  #tellIfNew(name: string, at: number, updates: Update): void {
+  #emitIfChanged(name: string, at: number, updates: Update): void {
     const text = JSON.stringify(updates);
-    if (this.#told.get(name) === text) return;
-    this.#told.set(name, text);
+    if (this.#lastEmitted.get(name) === text) return;
+    this.#lastEmitted.set(name, text);
     this.#fresh.push({ at, ...updates });
   }
 
@@ -230,7 +230,7 @@ class Recorder implements Disposable {
     this.#cluster.log(id, limit).then(
       (tail) => {
         if (!this.#nodes.includes(id)) return;
-        this.#tellIfNew(`log ${id}`, this.#now, { kind: 'log', id, ...tail });
+        this.#emitIfChanged(`log ${id}`, this.#now, { kind: 'log', id, ...tail });
       },
       (error: unknown) => {
         this.#requestedLogEnds.delete(id);
@@ -252,20 +252,20 @@ class Recorder implements Disposable {
       const sent = messages - (link?.messages ?? messages);
       return sent > 0 ? { from, to, perSecond: Math.round(sent / seconds) } : [];
     });
-    this.#tellUnlessIdle('traffic', links.length > 0, { kind: 'traffic', at, links });
+    this.#emitUnlessIdle('traffic', links.length > 0, { kind: 'traffic', at, links });
     const writesPerSecond = Math.round(writesOf(before, now) / seconds);
     const callsPerSecond =
       writesPerSecond + Math.round(growth('readsServed', before, now) / seconds);
     const [own, ofLeader] = [this.#calls.takeLatency(), this.#cluster.latency];
     const latency = ofLeader === undefined ? own : { ...ofLeader, isOfLeader: true as const };
     const load: RecordedEvent = { kind: 'load', at, callsPerSecond, writesPerSecond, ...latency };
-    this.#tellUnlessIdle('load', callsPerSecond > 0 || latency.p50Ms !== null, load);
+    this.#emitUnlessIdle('load', callsPerSecond > 0 || latency.p50Ms !== null, load);
   }
 
   /** Buffers an event, except that only the first of consecutive idle events is kept. */
-  #tellUnlessIdle(name: string, isBusy: boolean, event: RecordedEvent): void {
-    const before = this.#told.get(name);
-    this.#told.set(name, isBusy ? 'busy' : 'idle');
+  #emitUnlessIdle(name: string, isBusy: boolean, event: RecordedEvent): void {
+    const before = this.#lastEmitted.get(name);
+    this.#lastEmitted.set(name, isBusy ? 'busy' : 'idle');
     if (isBusy || before !== 'idle') this.#fresh.push(event);
   }
 

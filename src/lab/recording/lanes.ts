@@ -122,8 +122,11 @@ function wordsOf(
   const note = [isEnd ? undefined : line, lengthText(event.at - begunAt)]
     .filter(Boolean)
     .join(', ');
-  const said = text.slice(asked.length).replace(/^: /, '') || 'done';
-  const result = outcome === 'info' && said !== 'no answer' ? `${said}, outcome unknown` : said;
+  const resultText = text.slice(asked.length).replace(/^: /, '') || 'done';
+  const result =
+    outcome === 'info' && resultText !== 'no answer'
+      ? `${resultText}, outcome unknown`
+      : resultText;
   return { kind, text: asked, result, outcome, note, ...(isRepeat && { isRepeat }) };
 }
 

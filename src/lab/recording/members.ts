@@ -53,7 +53,7 @@ export const jointExplained = 'Elections and commits need most old voters and mo
 export class MemberNarrator {
   #before: MembersEvent | undefined;
 
-  tell(after: MembersEvent): readonly string[] {
+  describe(after: MembersEvent): readonly string[] {
     const before = this.#before;
     this.#before = after;
     if (before === undefined) return [];

@@ -16,15 +16,15 @@ const reasons: Readonly<
 
 /**
  * Returns events for the rejections by node `id` that have not been reported yet. Rejections are
- * numbered by their `count`, and `told` is the last count already reported.
+ * numbered by their `count`, and `reportedCount` is the last count already reported.
  */
 export function voteRejectionEvents(
   id: string,
   rejections: readonly VoteRefusal[],
-  told: number,
+  reportedCount: number,
 ): VoteRejectionEvent[] {
   return rejections
-    .filter(({ count }) => count > told)
+    .filter(({ count }) => count > reportedCount)
     .map(({ candidate, term, kind, reason }) => {
       const vote = kind === 'pre-vote' ? kind : 'vote';
       const text = `${id} refuses ${candidate} a ${vote} in term ${term}: ${reasons[reason](id, candidate)}`;

@@ -113,7 +113,7 @@ export class SimClient {
     this.#inbox.clear();
     this.#world.stir();
     for (const node of this.#world.nodes)
-      node.tell(({ replica }) => replica.detachClient(this.actor));
+      node.notify(({ replica }) => replica.detachClient(this.actor));
   }
 
   /**
@@ -127,7 +127,7 @@ export class SimClient {
     this.#world.wiring.space.setIncarnation(this.actor, incarnation);
     this.store = this.#connect();
     for (const node of this.#world.nodes) {
-      node.tell(({ replica }) => replica.attachClient(this.actor, incarnation));
+      node.notify(({ replica }) => replica.attachClient(this.actor, incarnation));
     }
   }
 

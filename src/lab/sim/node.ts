@@ -68,7 +68,7 @@ export interface NodeWorld extends SimEnvironment {
    * Announces that a node has died. `endedTerm` is its term, if it was the leader and the other
    * nodes are to be notified too.
    */
-  tellDeath(endedTerm: number | undefined): void;
+  announceDeath(endedTerm: number | undefined): void;
   /** Counts a rare event, so that tests can verify that some runs cover it. */
   reach(what: string): void;
 }
@@ -280,7 +280,7 @@ export class SimNode {
     new Int32Array(this.#world.slots.shortages)[this.row.slot] = 0;
     this.#inbox.clear();
     this.disk.crash();
-    this.#world.tellDeath(announce && role === 'leader' ? currentTerm : undefined);
+    this.#world.announceDeath(announce && role === 'leader' ? currentTerm : undefined);
   }
 
   pause(): void {
@@ -312,14 +312,14 @@ export class SimNode {
    * its disk. An error thrown by `action` is handled as a failure of the node.
    */
   act(action: (booted: BootedReplica) => void): void {
-    if (!this.isStalled) this.tell(action);
+    if (!this.isStalled) this.notify(action);
   }
 
   /**
    * Like `act`, but also runs `action` while the node is blocked on its disk. Use it for
    * notifications that the node must not miss.
    */
-  tell(action: (booted: BootedReplica) => void): void {
+  notify(action: (booted: BootedReplica) => void): void {
     const booted = this.#booted;
     if (booted === undefined) return;
     this.#guard(() => action(booted));

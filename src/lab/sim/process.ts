@@ -79,11 +79,11 @@ export class HistoryWriter {
   add(untimed: Omit<HistoryEvent, 'time'>, expectedError?: string): void {
     const { world } = this;
     const { revision, entries, ...others } = untimed;
-    const told = this.#isObserved ? untimed : others;
+    const recorded = this.#isObserved ? untimed : others;
     // The checker treats events with equal timestamps as concurrent. Their order is known here, so
     // timestamps increase strictly.
     this.#time = Math.max(this.#time + 1, Math.round(world.time.nowMs() * 1e6));
-    const event = { ...told, time: this.#time };
+    const event = { ...recorded, time: this.#time };
     this.history.push(event);
     if (event.type !== 'invoke') this.ended[event.type] += 1;
     world.traceEvent(JSON.stringify(event));

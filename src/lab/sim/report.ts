@@ -61,8 +61,8 @@ export async function timelineOf(seed: number, scenario: Scenario): Promise<stri
  * Whether a trace line is always kept: a fault, a call, an event of a node or an election message.
  */
 function isLandmark(line: string): boolean {
-  const told = /^\s*[\d.]+ {2}(?:fault|\{"process"|n\d+ [a-z]|n\d+ > n\d+ {2}(\S+))/;
-  const found = told.exec(line);
+  const pattern = /^\s*[\d.]+ {2}(?:fault|\{"process"|n\d+ [a-z]|n\d+ > n\d+ {2}(\S+))/;
+  const found = pattern.exec(line);
   if (found === null) return false;
   return found[1] === undefined || /^(?:request-vote|timeout-now)/.test(found[1]);
 }

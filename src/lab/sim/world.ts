@@ -178,7 +178,8 @@ export class World implements NodeWorld, ClientWorld {
     this.ends.clients.push(self);
     const client = make(self);
     this.clients.push(client);
-    for (const node of this.nodes) node.tell(({ replica }) => replica.attachClient(self.actor, 1));
+    for (const node of this.nodes)
+      node.notify(({ replica }) => replica.attachClient(self.actor, 1));
     return client;
   }
 
@@ -220,7 +221,7 @@ export class World implements NodeWorld, ClientWorld {
     this.slots.vacate(node);
     this.wiring.network.removeEnd(node.id);
     for (const other of [...this.nodes, ...this.clients]) other.forget(node.actor);
-    this.tellDeath(undefined);
+    this.announceDeath(undefined);
   }
 
   /** Reports an invariant violation. The first one ends the run, and later ones are ignored. */
@@ -256,7 +257,7 @@ export class World implements NodeWorld, ClientWorld {
    * they can hold an election early. Some nodes get the notification late, as if the application
    * were busy, and some never get it.
    */
-  tellDeath(endedTerm: number | undefined): void {
+  announceDeath(endedTerm: number | undefined): void {
     const { run } = this.host;
     this.time.setTimer(1, () => {
       if (this.host.run !== run) return;

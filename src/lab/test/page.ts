@@ -33,7 +33,7 @@ export function recordingOf(bed: TestBed, failure: string): Recording | undefine
   const open = threads
     .flatMap(({ calls, featureCalls }) => [...calls, ...featureCalls])
     .map((call) =>
-      endedCall(call, { at, asked: callText(call), told: ': no answer', outcome: 'info' }),
+      endedCall(call, { at, asked: callText(call), outcomeText: ': no answer', outcome: 'info' }),
     );
   const calls = [...bed.calls, ...open]
     .filter(({ isHidden }) => !isHidden)

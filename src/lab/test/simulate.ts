@@ -199,9 +199,9 @@ async function explain(
   } catch (error) {
     notes.push(`The page could not be written: ${(error as Error).message}`);
   }
-  const told = last.failure === undefined ? smallest : last;
-  const { failure, call, sentences, outside } = told;
-  notes.push(...told.warnings);
+  const reported = last.failure === undefined ? smallest : last;
+  const { failure, call, sentences, outside } = reported;
+  notes.push(...reported.warnings);
   const isStuck = isRaftError(failure?.error, 'RAFT_SIMULATION_STUCK');
   if (outside.length > 0 && !isStuck) {
     notes.push(`Virtual time has not waited for what is outside: ${outside.join(', ')}`);

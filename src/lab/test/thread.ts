@@ -124,7 +124,7 @@ export class SimThread extends SimClient implements SimulationContext {
   #cuts = new Set<{ speak: () => void }>();
   #pauses = 0;
   #silences = 0;
-  #hasToldOfCalls = false;
+  #hasReportedSend = false;
 
   constructor(host: ThreadHost, self: End, options: SimClientOptions, settings: StoreSettings) {
     super(host.world, self, options);
@@ -325,8 +325,8 @@ export class SimThread extends SimClient implements SimulationContext {
    * thread is paused.
    */
   sends(send: () => boolean): boolean {
-    if (!this.#hasToldOfCalls) this.#host.faults.moment(this, 'sends');
-    this.#hasToldOfCalls = this.isPaused;
+    if (!this.#hasReportedSend) this.#host.faults.moment(this, 'sends');
+    this.#hasReportedSend = this.isPaused;
     return !this.isPaused && inside(this, send);
   }
 

@@ -44,13 +44,13 @@ export class LockNotifier {
     if (this.#byOwner.size === 0) return;
     for (const [owner, updates] of this.#byOwner) {
       for (let at = 0; at < updates.length; at += this.#updatesMax) {
-        this.#tell(owner, writeLeaseUpdates(updates.slice(at, at + this.#updatesMax)));
+        this.#notify(owner, writeLeaseUpdates(updates.slice(at, at + this.#updatesMax)));
       }
     }
     this.#byOwner.clear();
   }
 
-  #tell(owner: string, body: Uint8Array): void {
+  #notify(owner: string, body: Uint8Array): void {
     const { ownersRun, actor, incarnation } = ownerOf(owner);
     if (ownersRun === this.#run) {
       const origin = { actor, incarnation, requestId: 0 };

@@ -41,7 +41,7 @@ export class PeerOwners {
   /**
    * Updates the cache from the gateway's `owner` frame, whose correlation id is the owner's state.
    */
-  hear({ bytes, start, end, correlationId }: Frame): void {
+  handleOwnerFrame({ bytes, start, end, correlationId }: Frame): void {
     const owner = bytes.toString('latin1', start, end);
     if (this.#known.size >= this.#knownMax) {
       for (const [name, state] of this.#known)

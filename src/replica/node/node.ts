@@ -491,11 +491,12 @@ class Node implements Behavior {
       storage,
       exchange,
       clients,
-      onLeadership: (leadership) => this.#tell({ kind: 'leadership', nodeId, ...leadership }),
+      onLeadership: (leadership) =>
+        this.#notifySupervisor({ kind: 'leadership', nodeId, ...leadership }),
       onMembership: (membership) => this.#report(membership),
-      onWarning: (notice) => this.#tell(notice),
-      onDigest: (report) => this.#tell({ kind: 'digest', nodeId, ...report }),
-      onUnversioned: (slot) => this.#tell({ kind: 'unversioned', slot }),
+      onWarning: (notice) => this.#notifySupervisor(notice),
+      onDigest: (report) => this.#notifySupervisor({ kind: 'digest', nodeId, ...report }),
+      onUnversioned: (slot) => this.#notifySupervisor({ kind: 'unversioned', slot }),
       onDurable: () => this.#context.wake(),
       onSpaceFreed: () => void this.#publishGauges(),
       machines: new Map(hosts),
@@ -507,10 +508,10 @@ class Node implements Behavior {
 
   #report(membership: RaftMembership): void {
     const { currentTerm: term } = this.#booted.raft;
-    this.#tell({ kind: 'membership', term, ...membership });
+    this.#notifySupervisor({ kind: 'membership', term, ...membership });
   }
 
-  #tell(notice: NodeNotice): void {
+  #notifySupervisor(notice: NodeNotice): void {
     this.#context.tell(actorRef<ClusterHandlers>(supervisorId), notice);
   }
 }

@@ -102,7 +102,7 @@ export class ClientConnection {
     this.#gateway.onOutput(this);
   }
 
-  tell(notice: GatewayNotice): void {
+  sendNotice(notice: GatewayNotice): void {
     if (this.isClosed) return;
     addNotice(this.#writer, notice);
     this.#gateway.onOutput(this);
@@ -115,7 +115,7 @@ export class ClientConnection {
   /** Sends the client an error, on a best-effort basis, and closes the connection. */
   reject(error: unknown): void {
     const { stack: _, ...record } = packError(error);
-    this.tell({ kind: 'refused', error: record });
+    this.sendNotice({ kind: 'refused', error: record });
     this.flush();
     this.close();
   }

@@ -127,7 +127,7 @@ class Gateway implements Behavior, ConnectionOwner {
    * The actor ids of all nodes ever announced to clients. Removed nodes stay, because a client may
    * not know of the removal yet.
    */
-  readonly #toldActors = new Set<ActorId>();
+  readonly #announcedActors = new Set<ActorId>();
   #lastNumber = 0;
   #sinceSum = 0;
   /** When to next check the in-flight requests, or 0 if there are none. */
@@ -153,7 +153,7 @@ class Gateway implements Behavior, ConnectionOwner {
     const onEnd = (owner: string): void => this.#holds.forget(owner);
     this.#owners = new Owners({ folder, links: this.#links, onEnd, endsMax: bounds.ownerEndsMax });
     this.#state = this.#stateOfNodes();
-    this.#links.tellAll('started', { lane: 'control', kind: gatewayFrame.started });
+    this.#links.broadcast('started', { lane: 'control', kind: gatewayFrame.started });
     const { signs } = folder;
     this.#holds.expect(signs);
     for (const owner of signs) this.#owners.probe(owner);
@@ -169,7 +169,7 @@ class Gateway implements Behavior, ConnectionOwner {
       this.#context.wake();
     },
     publish: (event: ClusterEvent) => {
-      for (const client of this.#clients.values()) client.tell({ kind: 'event', event });
+      for (const client of this.#clients.values()) client.sendNotice({ kind: 'event', event });
       this.#context.wake();
     },
   };
@@ -192,7 +192,7 @@ class Gateway implements Behavior, ConnectionOwner {
 
   turn(): boolean {
     const { mailbox, messenger, space } = this.#context;
-    this.#tellChanges();
+    this.#broadcastNodeChanges();
     mailbox.drain(this.#receive);
     mailbox.release();
     messenger.flush();
@@ -219,7 +219,9 @@ class Gateway implements Behavior, ConnectionOwner {
 
   onFrame(connection: ClientConnection, frame: FrameReader): boolean {
     const isDone =
-      frame.kind === noticeKind ? this.#hear(connection, frame) : this.#pass(connection, frame);
+      frame.kind === noticeKind
+        ? this.#handleNotice(connection, frame)
+        : this.#pass(connection, frame);
     if (!isDone) this.#blocked.add(connection);
     return isDone;
   }
@@ -240,7 +242,7 @@ class Gateway implements Behavior, ConnectionOwner {
     this.#blocked.delete(connection);
     const ended = { kind: gatewayFrame.watchesEnded, correlationId: number * topicsOfClient };
     // Use the same lane as the watch frames, so that none of them can arrive after this one.
-    if (hasWatches) this.#links.tellAll(`watches ${number}`, { lane: 'bulk', ...ended });
+    if (hasWatches) this.#links.broadcast(`watches ${number}`, { lane: 'bulk', ...ended });
     if (owner === undefined || this.#clients.get(owner) !== connection) return;
     this.#clients.delete(owner);
     this.#owners.probe(owner);
@@ -255,7 +257,7 @@ class Gateway implements Behavior, ConnectionOwner {
       this.#holds.receive(owner, frame);
       return true;
     }
-    if (!this.#toldActors.has(actor)) throw notUnderstood('a frame for no node');
+    if (!this.#announcedActors.has(actor)) throw notUnderstood('a frame for no node');
     if (kind !== clientFrame.write && kind !== clientFrame.read && kind !== clientFrame.watch) {
       throw notUnderstood(`a frame of kind ${kind}`);
     }
@@ -267,7 +269,7 @@ class Gateway implements Behavior, ConnectionOwner {
       );
       return true;
     }
-    this.#tellChanges();
+    this.#broadcastNodeChanges();
     this.#awaitNodes();
     return this.#relay.forward(connection, frame);
   }
@@ -304,7 +306,7 @@ class Gateway implements Behavior, ConnectionOwner {
   }
 
   /** Handles a notice from a client. Returns false if it must wait. */
-  #hear(connection: ClientConnection, frame: FrameReader): boolean {
+  #handleNotice(connection: ClientConnection, frame: FrameReader): boolean {
     if (frame.end - frame.start > noticeBytesMax) throw notUnderstood('a notice that is too long');
     const notice = readNotice<ClientNotice>(frame);
     const { owner } = connection;
@@ -328,7 +330,7 @@ class Gateway implements Behavior, ConnectionOwner {
     const { clusterId, settings, pid, machineVersions } = this.#context.data;
     const { owner } = hello;
     this.#clients.get(owner)?.close();
-    this.#tellChanges();
+    this.#broadcastNodeChanges();
     this.#clients.set(owner, connection);
     connection.owner = owner;
     reception.register(connection, hello);
@@ -336,7 +338,7 @@ class Gateway implements Behavior, ConnectionOwner {
     connection.reader.bodyBytesMax = noticeBytesMax + batchBytesMax;
     const wasGivenUp = this.#owners.connected(owner);
     const state = this.#state;
-    connection.tell({
+    connection.sendNotice({
       kind: 'welcome',
       protocol: protocolFor(hello),
       clusterId,
@@ -392,7 +394,7 @@ class Gateway implements Behavior, ConnectionOwner {
   };
 
   #hinted(frame: Frame): void {
-    this.#tellChanges();
+    this.#broadcastNodeChanges();
     this.#relay.recordHint(frame);
     for (const client of this.#clients.values()) client.send(headOf(frame, 0), bytesIn(frame));
   }
@@ -400,7 +402,7 @@ class Gateway implements Behavior, ConnectionOwner {
   /**
    * Notifies all clients if a node has started, died or failed, or if the membership has changed.
    */
-  #tellChanges(): void {
+  #broadcastNodeChanges(): void {
     const { space } = this.#context;
     const { nodes, failures } = this.#state;
     const isSame =
@@ -408,7 +410,7 @@ class Gateway implements Behavior, ConnectionOwner {
       nodes.every(({ actor, incarnation }) => space.incarnation(actor) === incarnation);
     if (isSame && failures.length === (this.#failures.lostMajority()?.length ?? 0)) return;
     this.#state = this.#stateOfNodes();
-    for (const client of this.#clients.values()) client.tell(this.#state);
+    for (const client of this.#clients.values()) client.sendNotice(this.#state);
   }
 
   #stateOfNodes(): NodesNotice {
@@ -418,7 +420,7 @@ class Gateway implements Behavior, ConnectionOwner {
     const { version, all, configuration } = this.#members;
     this.#membersVersion = version;
     const nodes = all.map(({ id, actor, slot }) => {
-      this.#toldActors.add(actor);
+      this.#announcedActors.add(actor);
       return { id, actor, slot, incarnation: space.incarnation(actor) };
     });
     return { kind: 'nodes', nodes, configuration, failures: this.#failures.lostMajority() ?? [] };

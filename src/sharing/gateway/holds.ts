@@ -79,7 +79,7 @@ export class GatewayHolds {
    * history until it receives this.
    */
   handleHoldRequest(node: ActorId): void {
-    this.#links.tell(node, 'hold', this.#frame());
+    this.#links.send(node, 'hold', this.#frame());
   }
 
   #update(): void {
@@ -94,7 +94,7 @@ export class GatewayHolds {
     const body = holdBody(keptFrom, revisions.slice(0, this.#revisionsMax));
     if (body.equals(this.#body)) return;
     this.#body = body;
-    this.#links.tellAll('hold', this.#frame());
+    this.#links.broadcast('hold', this.#frame());
   }
 
   #frame(): NodeFrame {

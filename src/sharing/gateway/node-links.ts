@@ -30,11 +30,11 @@ export class NodeLinks {
   }
 
   /** Sends a frame to all nodes. It replaces any queued frame with the same subject. */
-  tellAll(subject: string, frame: NodeFrame): void {
-    for (const actor of this.#members.actors) this.tell(actor, subject, frame);
+  broadcast(subject: string, frame: NodeFrame): void {
+    for (const actor of this.#members.actors) this.send(actor, subject, frame);
   }
 
-  tell(actor: ActorId, subject: string, frame: NodeFrame): void {
+  send(actor: ActorId, subject: string, frame: NodeFrame): void {
     const waiting = this.#waiting.get(actor);
     if (waiting !== undefined) waiting.set(subject, frame);
     else if (!this.#send(actor, frame)) this.#waiting.set(actor, new Map([[subject, frame]]));

@@ -255,7 +255,7 @@ export class OperatorCalls {
     const { id, exporter } = caller;
     caller.exporter = undefined;
     const message = { kind: 'call', call: ['endExport', id] } as const;
-    if (exporter) this.#tell(() => this.#context.tell(exporter, message));
+    if (exporter) this.#sendBestEffort(() => this.#context.tell(exporter, message));
   }
 
   async #look(caller: Caller, signal: AbortSignal): Promise<ReturnType<OperatorMethods['look']>> {
@@ -298,7 +298,7 @@ export class OperatorCalls {
     closed.addEventListener('abort', () => {
       this.#endExport(caller);
       if (!caller.hasSession) return;
-      this.#tell(() => this.#context.tell(supervisor, { kind: 'operator-leave', id }));
+      this.#sendBestEffort(() => this.#context.tell(supervisor, { kind: 'operator-leave', id }));
     });
     return caller;
   }
@@ -307,7 +307,7 @@ export class OperatorCalls {
    * Sends a cleanup message on a best-effort basis. If it is lost, the export or session expires
    * after its idle timeout.
    */
-  #tell(send: () => unknown): void {
+  #sendBestEffort(send: () => unknown): void {
     try {
       send();
     } catch (error) {

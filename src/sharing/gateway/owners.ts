@@ -20,7 +20,7 @@ import type { NodeLinks } from './node-links.js';
 
 export interface OwnersParts {
   readonly folder: Pick<SocketFolder, 'connect' | 'remove' | 'system'>;
-  readonly links: Pick<NodeLinks, 'tellAll'>;
+  readonly links: Pick<NodeLinks, 'broadcast'>;
   /** Called when an owner is found to be dead or lost. */
   readonly onEnd: (owner: string) => void;
   /** See `GatewayBounds.ownerEndsMax`. */
@@ -56,12 +56,12 @@ export class Owners {
   handleQuery(owner: string): void {
     const end = this.#ends.get(owner);
     if (end !== undefined) {
-      this.#tell(owner, end);
+      this.#report(owner, end);
       return;
     }
     this.#queried.add(owner);
     const probe = this.#probes.get(owner);
-    if (this.#connected.has(owner) || probe?.socket) this.#tell(owner, ownerState.alive);
+    if (this.#connected.has(owner) || probe?.socket) this.#report(owner, ownerState.alive);
     else if (probe === undefined) this.probe(owner);
   }
 
@@ -76,7 +76,7 @@ export class Owners {
     this.#ends.delete(owner);
     const wasGivenUp = this.#givenUp.delete(owner);
     if (wasGivenUp) this.#queried.add(owner);
-    if (this.#queried.has(owner)) this.#tell(owner, ownerState.alive);
+    if (this.#queried.has(owner)) this.#report(owner, ownerState.alive);
     return wasGivenUp;
   }
 
@@ -97,7 +97,7 @@ export class Owners {
       (socket) => {
         probe.socket = socket.once('close', again).resume();
         if (!isCurrent()) socket.destroy();
-        else if (this.#queried.has(owner)) this.#tell(owner, ownerState.alive);
+        else if (this.#queried.has(owner)) this.#report(owner, ownerState.alive);
       },
       ({ code }: NodeJS.ErrnoException) => {
         if (!isCurrent()) return;
@@ -116,14 +116,14 @@ export class Owners {
       this.#ends.delete(oldest);
       this.#givenUp.delete(oldest);
     }
-    if (this.#queried.delete(owner)) this.#tell(owner, state);
+    if (this.#queried.delete(owner)) this.#report(owner, state);
     if (state === ownerState.dead) this.#parts.folder.remove(owner);
     this.#parts.onEnd(owner);
   }
 
-  #tell(owner: string, state: OwnerState): void {
+  #report(owner: string, state: OwnerState): void {
     if (state === ownerState.lost) this.#givenUp.add(owner);
     const frame = { kind: gatewayFrame.owner, body: Buffer.from(owner), correlationId: state };
-    this.#parts.links.tellAll(owner, { lane: 'control', ...frame });
+    this.#parts.links.broadcast(owner, { lane: 'control', ...frame });
   }
 }

@@ -103,7 +103,7 @@ export class GatewayReception {
   #changeHosts(hosts: HostRun[]): void {
     if (JSON.stringify(hosts) === JSON.stringify(this.hosts)) return;
     this.hosts = hosts;
-    for (const connection of this.#clients.keys()) connection.tell({ kind: 'hosts', hosts });
+    for (const connection of this.#clients.keys()) connection.sendNotice({ kind: 'hosts', hosts });
   }
 
   /**
@@ -123,8 +123,10 @@ export class GatewayReception {
         ? this.#finder.revisionAt(timeOf(args))
         : this.#operators.call(method, args, { signal: ending.signal, closed: connection.closed });
     void result
-      .then((value) => connection.tell({ kind: 'result', id, value }))
-      .catch((error: unknown) => connection.tell({ kind: 'result', id, error: packError(error) }))
+      .then((value) => connection.sendNotice({ kind: 'result', id, value }))
+      .catch((error: unknown) =>
+        connection.sendNotice({ kind: 'result', id, error: packError(error) }),
+      )
       .finally(() => {
         calls.delete(id);
         this.#onResult();

@@ -68,7 +68,7 @@ export class GatewayCalls {
     });
     const giveUp = (reason: unknown): void => {
       this.#take(id)?.reject(reason);
-      this.#connection?.tell({ kind: 'cancel', id });
+      this.#connection?.sendNotice({ kind: 'cancel', id });
     };
     const message = `the process that runs the store did not answer within ${timeoutMs} ms`;
     using _deadline = new CallDeadline({
@@ -95,7 +95,7 @@ export class GatewayCalls {
   connect(connection: HostConnection | undefined): void {
     this.#connection = connection;
     for (const [id, { notice, isRepeated }] of this.#open) {
-      if (connection !== undefined) connection.tell(notice);
+      if (connection !== undefined) connection.sendNotice(notice);
       else if (!isRepeated) this.#take(id)?.reject(hostEnded());
     }
   }
@@ -109,7 +109,7 @@ export class GatewayCalls {
     this.#lastId += 1;
     const notice = { kind: 'call', id: this.#lastId, method, args } as const;
     this.#open.set(notice.id, { ...call, notice });
-    this.#connection?.tell(notice);
+    this.#connection?.sendNotice(notice);
     return notice.id;
   }
 

@@ -93,7 +93,7 @@ export class HostConnection {
           resolve(notice);
         });
     });
-    this.tell(hello);
+    this.sendNotice(hello);
     const response = await Promise.race([welcomed, this.closed]);
     if (response instanceof Error) throw response;
     return response;
@@ -122,7 +122,7 @@ export class HostConnection {
     this.#writer.flush();
   }
 
-  tell(notice: ClientNotice): void {
+  sendNotice(notice: ClientNotice): void {
     addNotice(this.#writer, notice);
     this.#writer.flush();
   }

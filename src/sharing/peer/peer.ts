@@ -170,7 +170,7 @@ export class Peer<Store extends EmbeddedClient> {
       state.nodes,
       plan.bounds,
     );
-    actor.onNotice = (notice) => this.#hear(notice);
+    actor.onNotice = (notice) => this.#handleNotice(notice);
     this.#actor = actor;
     const { members } = actor;
     const failures = new FailureBoard(allocateFailures(slotsMax), members);
@@ -291,7 +291,7 @@ export class Peer<Store extends EmbeddedClient> {
         // If this host cannot reach its own gateway, no other process can reach its nodes, so step
         // down.
         if (this.#search.hosted) this.#yielding ??= this.#moveOut().catch(() => undefined);
-        this.#tellOf('takeover-failed', packError(error));
+        this.#emitFailure('takeover-failed', packError(error));
         // Another process may still succeed. If none does in time, make calls fail with this error.
         if (this.#clock.nowMs() - beganMs >= silenceMsMax) this.#report(error);
         const isAway = !host && !delegate && isRaftError(error, 'RAFT_NODE_DOWN');
@@ -320,7 +320,7 @@ export class Peer<Store extends EmbeddedClient> {
     connection.onActivity = this.#turn;
     this.#haveNodesChanged = true;
     this.#turn();
-    connection.tell({ kind: 'ready' });
+    connection.sendNotice({ kind: 'ready' });
     if (welcome.wasGivenUp) void this.store.endHoldings();
   }
 
@@ -348,7 +348,7 @@ export class Peer<Store extends EmbeddedClient> {
     this.#keptForNodes = hosted.keepAlive && this.#sign.keepAlive.add(hosted.keepAlive);
     if (this.#plan.isOperator) return;
     this.#healer = new Healer(hosted, this.#clock, (reason) => {
-      this.#tellOf('host-stepped-down', reason);
+      this.#emitFailure('host-stepped-down', reason);
       this.#recordHostFacts({ hasSteppedDown: true });
       this.#yield();
     });
@@ -375,7 +375,7 @@ export class Peer<Store extends EmbeddedClient> {
     if (this.#hello.hosts) this.#hello = { ...this.#hello, hosts: amendHosts(this.hosts, facts) };
   }
 
-  #tellOf(
+  #emitFailure(
     kind: 'takeover-failed' | 'host-stepped-down',
     { code = 'RAFT_WORKER_FAILED', message }: { readonly code?: string; readonly message: string },
   ): void {
@@ -394,7 +394,7 @@ export class Peer<Store extends EmbeddedClient> {
     }
   };
 
-  #hear(notice: GatewayNotice): void {
+  #handleNotice(notice: GatewayNotice): void {
     if (notice.kind === 'result') this.calls.settle(notice);
     if (notice.kind === 'hosts') this.#hello = { ...this.#hello, hosts: notice.hosts };
     if (notice.kind === 'event') this.#passOn(notice.event);
@@ -433,7 +433,7 @@ export class Peer<Store extends EmbeddedClient> {
   async #leave(): Promise<void> {
     this.#closing.abort(stopped('rejected'));
     this.calls.close();
-    this.#connection?.tell({ kind: 'bye' });
+    this.#connection?.sendNotice({ kind: 'bye' });
     this.#connection?.close();
     await this.#following;
     await this.#yielding;

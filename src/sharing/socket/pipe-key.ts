@@ -78,8 +78,8 @@ export class PipeGuard {
   }
 }
 
-export function isSecret(said: unknown, secret: string): boolean {
-  const [one, other] = [Buffer.from(typeof said === 'string' ? said : ''), Buffer.from(secret)];
+export function isSecret(given: unknown, secret: string): boolean {
+  const [one, other] = [Buffer.from(typeof given === 'string' ? given : ''), Buffer.from(secret)];
   return one.length === other.length && nodeCrypto().timingSafeEqual(one, other);
 }
 

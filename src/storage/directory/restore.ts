@@ -72,7 +72,7 @@ function* found(
   const nodes = Object.keys(directories);
   const storages: Storage[] = [];
   let isBootstrapped = false;
-  const say = (state: Identity['state'], nodeId: string, directory: string): void =>
+  const writeState = (state: Identity['state'], nodeId: string, directory: string): void =>
     writeIdentity(fs, directory, {
       format: dataFormat,
       clusterId,
@@ -85,7 +85,7 @@ function* found(
   try {
     for (const [nodeId, directory] of Object.entries(directories)) {
       removeFiles(fs, directory);
-      say('restoring', nodeId, directory);
+      writeState('restoring', nodeId, directory);
       yield;
       const target = { directory, directoryId: directoryIdOf(clusterId, nodeId) };
       const limits = { logBytesMax: 2 ** 22, ...options, snapshotBytesMax: backup.byteLength };
@@ -94,7 +94,7 @@ function* found(
     yield* fillStorages(backup, storages);
     for (const storage of storages) storage.close();
     for (const [nodeId, directory] of Object.entries(directories)) {
-      say('founded', nodeId, directory);
+      writeState('founded', nodeId, directory);
     }
     yield;
     isBootstrapped = true;

@@ -322,7 +322,7 @@ class NodeFile implements OpenFile {
   assertInPlace(others: readonly string[]): void {
     // While this file is open, no other file can reuse its inode number.
     const named = fs.statSync(this.path, { bigint: true, throwIfNoEntry: false });
-    const isOnOtherDisk = platform.statTellsDevice && named?.dev !== this.#stats.dev;
+    const isOnOtherDisk = platform.statReportsDevice && named?.dev !== this.#stats.dev;
     if (named?.ino !== this.#stats.ino || isOnOtherDisk) throw removed(this.path);
     for (const path of others) if (!fs.existsSync(path)) throw removed(path);
   }

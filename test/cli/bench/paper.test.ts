@@ -9,7 +9,14 @@ import { planSeries } from '../../../src/lab/sim/elections/figure-16.js';
 
 function laboratory(signal = new AbortController().signal): Laboratory {
   const effort = { virtualTrials: 8 } as Laboratory['effort'];
-  return { effort, length: 'quick', seed: 1, origin: 'a machine', signal, tell: () => {} };
+  return {
+    effort,
+    length: 'quick',
+    seed: 1,
+    origin: 'a machine',
+    signal,
+    reportProgress: () => {},
+  };
 }
 
 test('the chapter on the paper has its figures and four plots, and repeats @slow', async (t) => {

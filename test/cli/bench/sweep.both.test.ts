@@ -261,7 +261,7 @@ soak('the thread of a link fault starts before the measured time', async (t) => 
   };
 
   const point = { fault: 'delay-1ms@0s', seconds: 0.5, rate: 10, threads: 1, baseline: false };
-  await measurePoint(point, { seed: 1, signal: AbortSignal.timeout(hangMs), tell });
+  await measurePoint(point, { seed: 1, signal: AbortSignal.timeout(hangMs), reportProgress: tell });
 
   t.false(starts.includes('measuring the cluster'));
 });

@@ -9,7 +9,7 @@ import {
 import { type Cluster, createCluster, onceRange } from '../../../src/index.js';
 import { soak, test } from '../../support/soak.js';
 
-const quiet = { signal: new AbortController().signal, tell: () => undefined };
+const quiet = { signal: new AbortController().signal, reportProgress: () => undefined };
 
 const opened: Cluster[] = [];
 test.afterEach.always(async () => {
@@ -122,7 +122,10 @@ test.serial('an interrupted copy goes on @slow', async (t) => {
     if (done > 0.6) stop.abort(reason);
   };
 
-  t.is(await t.throwsAsync(copy(source, target, { signal: stop.signal, tell })), reason);
+  t.is(
+    await t.throwsAsync(copy(source, target, { signal: stop.signal, reportProgress: tell })),
+    reason,
+  );
   const some = await target.count();
   const { same } = await copy(source, target);
 
@@ -165,7 +168,7 @@ test.serial('without --replace, a key that comes to the target meanwhile stays',
   const tell = () => void late.set('a', Buffer.from('theirs'));
 
   await t.throwsAsync(copy(source, early, { mayReplace: false }), refusal);
-  await t.throwsAsync(copy(source, late, { mayReplace: false, tell }), refusal);
+  await t.throwsAsync(copy(source, late, { mayReplace: false, reportProgress: tell }), refusal);
 
   t.like([await textsIn(early), await textsIn(late)], [{ b: 'theirs' }, { a: 'theirs' }]);
 });

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { tell } from '../../../src/cli/commands/queue/change.js';
+import { reportResult } from '../../../src/cli/commands/queue/change.js';
 import { ageText } from '../../../src/cli/commands/queue/job-text.js';
 import { createOutput } from '../../../src/cli/terminal/terminal.js';
 import { changeJobs } from '../../../src/features/queue/bulk.js';
@@ -250,7 +250,7 @@ test('a change that is cut short says how far it has come, and begins no more', 
 
     const result = await changeJobs(ids, async (id) => id !== 'b' || atB(stop), stop.signal);
 
-    t.throws(() => tell({ verb: 'remove' }, result, { stderr }), { is: timeout });
+    t.throws(() => reportResult({ verb: 'remove' }, result, { stderr }), { is: timeout });
     t.deepEqual(said, [expected]);
   }
 });

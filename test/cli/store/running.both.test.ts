@@ -1,6 +1,6 @@
 /** The commands for keys on a cluster that a program runs. */
 import { join } from 'node:path';
-import { sayOutcome } from '../../../src/cli/commands/store/write-outcome.js';
+import { warnIfOutcomeUnknown } from '../../../src/cli/commands/store/write-outcome.js';
 import { createOutput } from '../../../src/cli/terminal/terminal.js';
 import { createCluster, onceRange, RaftError } from '../../../src/index.js';
 import { directoryOf } from '../../support/directory.js';
@@ -60,7 +60,9 @@ test.serial('a write that fails says so if it may have been done', async (t) => 
 
   for (const outcome of ['rejected', 'unknown'] as const) {
     const error = new RaftError('RAFT_TIMEOUT', 'no answer', { details: { outcome } });
-    await t.throwsAsync(sayOutcome(Promise.reject(error), { stderr, signal }), { is: error });
+    await t.throwsAsync(warnIfOutcomeUnknown(Promise.reject(error), { stderr, signal }), {
+      is: error,
+    });
 
     t.is(/may have been done/.test(said.join('')), outcome === 'unknown');
   }

@@ -37,7 +37,9 @@ test('a joint phase has old voters, new voters, and voters that are both', (t) =
 test('each step of a membership change is reported once', (t) => {
   const narrator = new MemberNarrator();
 
-  const texts = replacement().flatMap((one) => (one.kind === 'members' ? narrator.tell(one) : []));
+  const texts = replacement().flatMap((one) =>
+    one.kind === 'members' ? narrator.describe(one) : [],
+  );
 
   t.deepEqual(texts, [
     'n4 is a new node, and no member yet',
@@ -51,13 +53,13 @@ test('each step of a membership change is reported once', (t) => {
 test('a joint phase that is rolled back is reported, and so is one that was not observed', (t) => {
   const narrator = new MemberNarrator();
   const nodes = [...founders, 'n4'];
-  narrator.tell(membersAt(0, nodes, joint));
+  narrator.describe(membersAt(0, nodes, joint));
 
-  t.deepEqual(narrator.tell(membersAt(1, nodes, { voters: founders, learners: ['n4'] })), [
+  t.deepEqual(narrator.describe(membersAt(1, nodes, { voters: founders, learners: ['n4'] })), [
     'n4 is a learner',
     'The joint phase is taken back: n1, n2 and n3 are the voters',
   ]);
-  t.deepEqual(narrator.tell(membersAt(2, nodes, { voters: ['n1'], learners: ['n4'] })), [
+  t.deepEqual(narrator.describe(membersAt(2, nodes, { voters: ['n1'], learners: ['n4'] })), [
     'n1 is the only voter',
   ]);
 });

@@ -52,7 +52,7 @@ soak('the recording of a seed with changes has the members of each moment', asyn
 
   const narrator = new MemberNarrator();
   const texts = recording.events.flatMap((one) =>
-    one.kind === 'members' ? narrator.tell(one) : [],
+    one.kind === 'members' ? narrator.describe(one) : [],
   );
   const projector = new Projector(recording.events, recording.nodes);
 

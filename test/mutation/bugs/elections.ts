@@ -258,9 +258,8 @@ export const elections: readonly Mutant[] = [
         file: 'lab/sim/cluster.js',
         find: 'for (const node of this.#those(ids))\n            node.crash();',
         replace:
-          'for (const node of this.#those(ids)) { ' +
-          'const { role, currentTerm } = node.booted?.raft ?? {}; ' +
-          'if (role === "leader") this.tellDeath(currentTerm); ' +
+          'for (const node of this.#those(ids)) { const { role, currentTerm } = ' +
+          'node.booted?.raft ?? {}; if (role === "leader") this.announceDeath(currentTerm); ' +
           'this.time.setTimer(100, () => node.crash()); }',
       },
     ],

@@ -76,7 +76,7 @@ export const outcomes: readonly Mutant[] = [
     edits: [
       {
         file: 'api/transaction.js',
-        find: "outcomeSaidBy(reason) === undefined ? reason : failureOf(reason, 'rejected')",
+        find: "outcomeClaimedBy(reason) === undefined ? reason : failureOf(reason, 'rejected')",
         replace: 'reason',
       },
     ],
@@ -89,8 +89,8 @@ export const outcomes: readonly Mutant[] = [
     edits: [
       {
         file: 'api/write-outcome.js',
-        find: "outcome === 'rejected' && said === 'rejected'",
-        replace: "said === 'rejected'",
+        find: "outcome === 'rejected' && claimed === 'rejected'",
+        replace: "claimed === 'rejected'",
       },
     ],
   },

@@ -98,8 +98,8 @@ async function run(benchmark: Benchmark, given: Options, terminal: Terminal): Pr
   let result: Result;
   try {
     using progress = createProgress(stderr);
-    const tell = (done: number, what: string): void => progress.update(done, what);
-    result = await benchmark.run(options, { seed, signal, tell });
+    const reportProgress = (done: number, what: string): void => progress.update(done, what);
+    result = await benchmark.run(options, { seed, signal, reportProgress });
   } catch (error) {
     if (!(error instanceof PeerFailure)) throw error;
     stderr.write(`${stderr.colours.red(`balsa: ${error.message}`)}\n`);

@@ -121,7 +121,7 @@ async function copyAndVerify(
   { stderr, signal }: Terminal,
 ): Promise<{ readonly copied: CopyResult; readonly found: Totals | undefined }> {
   using progress = createProgress(stderr);
-  const environment = { signal, tell: progress.update };
+  const environment = { signal, reportProgress: progress.update };
   const copied = await copyStore({ ...stores, ...environment });
   const { target, isDryRun } = stores;
   if (target === undefined || isDryRun) return { copied, found: undefined };

@@ -44,7 +44,7 @@ export interface CopyOptions {
   readonly mayReplace: boolean;
   readonly signal: AbortSignal;
   /** Reports progress. `done` is the completed fraction, from 0 to 1. */
-  readonly tell: (done: number, what: string) => void;
+  readonly reportProgress: (done: number, what: string) => void;
 }
 
 export interface CopyResult {
@@ -112,7 +112,7 @@ export class Totals {
  * or with the signal's reason. No write is in flight once the promise has settled.
  */
 export async function copyStore(options: CopyOptions): Promise<CopyResult> {
-  const { source, target, isDryRun, mayReplace, signal, tell } = options;
+  const { source, target, isDryRun, mayReplace, signal, reportProgress } = options;
   // A scan pins its own revision, but only after it has started. The hold covers the time before.
   using _history = source.holdHistory?.();
   const { revision } = await source.store.atomic().commit(copyCall);
@@ -130,7 +130,7 @@ export async function copyStore(options: CopyOptions): Promise<CopyResult> {
       const change = changeOf(pair);
       numbers[change] += 1;
       if (change !== 'same') await writes?.add(pair);
-      tell(totals.keys / count, `${totals.keys} of ${count} keys`);
+      reportProgress(totals.keys / count, `${totals.keys} of ${count} keys`);
     }
     // Copy the idempotency records of the `once` option, which ordinary range scans skip. Without
     // them, the target would apply a retried write a second time.
@@ -154,14 +154,14 @@ export async function copyStore(options: CopyOptions): Promise<CopyResult> {
 /** Scans a whole store and computes its totals, to verify a copy. */
 export async function totalsOf(
   store: Store,
-  { signal, tell }: Pick<CopyOptions, 'signal' | 'tell'>,
+  { signal, reportProgress }: Pick<CopyOptions, 'signal' | 'reportProgress'>,
 ): Promise<Totals> {
   const totals = new Totals();
   const count = await store.count({}, copyCall);
   for await (const entry of store.entries<Uint8Array>({}, copyCall)) {
     signal.throwIfAborted();
     totals.add(entry);
-    tell(totals.keys / count, `verified ${totals.keys} of ${count} keys`);
+    reportProgress(totals.keys / count, `verified ${totals.keys} of ${count} keys`);
   }
   return totals;
 }

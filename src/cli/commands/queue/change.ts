@@ -109,7 +109,7 @@ async function changeChosen(work: Choice, idWords: string[], terminal: Terminal)
       ? changeFailedJobs({ store, name }, verb, terminal.signal)
       : removeCompletedJobs({ store, name }, terminal.signal));
     // A job that was changed concurrently by someone else does not count as a failure.
-    return tell(work, { ...result, skipped: [] }, terminal);
+    return reportResult(work, { ...result, skipped: [] }, terminal);
   });
 }
 
@@ -130,7 +130,7 @@ function changeNamed(work: Work, ids: readonly string[], terminal: Terminal): Pr
     const result = await changeJobs(ids, (id) => queue[verb](id), terminal.signal);
     const refused = result.failure ? [] : result.skipped.toSorted();
     for (const id of refused) terminal.stderr.write(`balsa: ${await whyNot(queue, verb, id)}\n`);
-    return tell(work, { ...result, skipped: refused }, terminal);
+    return reportResult(work, { ...result, skipped: refused }, terminal);
   });
 }
 
@@ -138,7 +138,7 @@ function changeNamed(work: Work, ids: readonly string[], terminal: Terminal): Pr
  * Prints the result of a bulk change and returns the exit code. If an error interrupted the change,
  * prints how many jobs were changed so far and rethrows the error.
  */
-export function tell(
+export function reportResult(
   { verb, flags }: Omit<Work, 'word'>,
   { changed, skipped, failure }: BulkResult<string>,
   { stdout, stderr }: Terminal,

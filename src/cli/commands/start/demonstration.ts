@@ -65,21 +65,21 @@ const ghostKey = 'ghost';
 export async function demonstrate(options: DemonstrationOptions): Promise<boolean> {
   const { size, seed, open, json, terminal } = options;
   const { signal } = terminal;
-  const say = new Narrator(terminal.stdout, { json });
+  const narrator = new Narrator(terminal.stdout, { json });
   // With `--json`, standard output must contain only events, so other text goes to standard error.
   const forPeople = json ? { ...terminal, stdout: terminal.stderr } : terminal;
-  const { bold, dim, green, red } = say.colours;
+  const { bold, dim, green, red } = narrator.colours;
   const elapsed = stopwatch();
   await using cluster = await createCluster({ size, ...(seed === undefined ? {} : { seed }) });
   signal.throwIfAborted();
   const startedMs = systemClock.nowMs();
   const started = { nodes: cluster.nodes, seed: cluster.options.seed, tookMs: elapsed().ms };
-  say.event('cluster-started', started);
+  narrator.event('cluster-started', started);
   const how = dim(`(started in ${ms(started.tookMs)}, seed ${started.seed})`);
-  say.line(`${bold(`${size} nodes`)} in one process, each in a thread of its own ${how}`);
+  narrator.line(`${bold(`${size} nodes`)} in one process, each in a thread of its own ${how}`);
 
   await using _page = open ? await showLivePage(cluster, { port: 0, open }, forPeople) : undefined;
-  const story = new Story(cluster, say, signal);
+  const story = new Story(cluster, narrator, signal);
   await story.elect(startedMs);
   await story.serve();
   const steady = { rate: writesPerSecond, keys: storyKeys, keyPrefix: 'story:' };
@@ -97,9 +97,9 @@ export async function demonstrate(options: DemonstrationOptions): Promise<boolea
   const acknowledged = checked.acknowledged + measured.acknowledged;
   const { elections } = await cluster.metrics();
   const tookMs = elapsed().ms;
-  say.event('summary', { acknowledged, lost, undead, elections, tookMs });
+  narrator.event('summary', { acknowledged, lost, undead, elections, tookMs });
   const sums = `${count(acknowledged)} acknowledged writes, ${counted(elections, 'election')}`;
-  say.line(`\n${checkResult}: ${sums}, ${seconds(tookMs / 1_000)}.`);
+  narrator.line(`\n${checkResult}: ${sums}, ${seconds(tookMs / 1_000)}.`);
   if (open) await untilEnded(forPeople);
   return isWell;
 }
@@ -112,23 +112,23 @@ const nothing = { acknowledged: 0, lost: 0 };
 class Story {
   readonly #cluster: Cluster;
   readonly #signal: AbortSignal;
-  readonly #say: Narrator;
+  readonly #narrator: Narrator;
   /** The example keys and values that `serve` wrote. `check` expects to find them at the end. */
   readonly #written: Map<string, string> = new Map();
   /** The reported outcome of the write to the isolated leader. */
   #ghost: FailedOutcome | undefined;
   #chapter = 0;
 
-  constructor(cluster: Cluster, say: Narrator, signal: AbortSignal) {
+  constructor(cluster: Cluster, narrator: Narrator, signal: AbortSignal) {
     this.#cluster = cluster;
     this.#signal = signal;
-    this.#say = say;
+    this.#narrator = narrator;
   }
 
   async elect(startedMs: number): Promise<void> {
     this.#open('An election');
     const leaderId = await this.#cluster.waitForLeader({ signal: this.#signal });
-    this.#tellLeader(leaderId, startedMs);
+    this.#reportLeader(leaderId, startedMs);
   }
 
   async serve(): Promise<void> {
@@ -143,23 +143,23 @@ class Story {
 
   async loseLeader(load: SteadyLoad): Promise<void> {
     this.#open('The leader dies under load');
-    this.#say.event('load-started', { writesPerSecond });
-    this.#say.row('load', `${count(writesPerSecond)} writes a second from here on`);
+    this.#narrator.event('load-started', { writesPerSecond });
+    this.#narrator.row('load', `${count(writesPerSecond)} writes a second from here on`);
     await pause(loadMs, undefined, { signal: this.#signal });
     const ended = await endLeader(this.#cluster, load, {
       signal: this.#signal,
       onDown: (nodeId) => {
-        this.#say.event('leader-killed', { nodeId, acknowledged: load.acknowledged });
-        this.#say.row('killed', `the thread of ${nodeId}`, soFar(load));
-        this.#say.row('told', 'the others, at once', 'no election timeout');
+        this.#narrator.event('leader-killed', { nodeId, acknowledged: load.acknowledged });
+        this.#narrator.row('killed', `the thread of ${nodeId}`, soFar(load));
+        this.#narrator.row('told', 'the others, at once', 'no election timeout');
       },
       onRestarted: (nodeId, afterMs) => {
-        this.#say.event('node-restarted', { nodeId, afterMs });
-        this.#say.row('back', `${nodeId} runs again`, `after ${ms(afterMs)}`);
+        this.#narrator.event('node-restarted', { nodeId, afterMs });
+        this.#narrator.row('back', `${nodeId} runs again`, `after ${ms(afterMs)}`);
       },
     });
-    this.#tellElected(ended.successor);
-    this.#tellResumed(ended.resumedAfterMs);
+    this.#reportElected(ended.successor);
+    this.#reportResumed(ended.resumedAfterMs);
     await pause(loadMs, undefined, { signal: this.#signal });
   }
 
@@ -170,18 +170,18 @@ class Story {
     const cutMs = systemClock.nowMs();
     {
       using _cut = this.#cluster.isolate([nodeId]);
-      this.#say.event('leader-isolated', { nodeId, acknowledged: load.acknowledged });
-      this.#say.row('cut off', `${nodeId} from all others`, soFar(load));
+      this.#narrator.event('leader-isolated', { nodeId, acknowledged: load.acknowledged });
+      this.#narrator.row('cut off', `${nodeId} from all others`, soFar(load));
       const succeeded = Promise.all([
         load.nextAcknowledged(),
         this.#cluster.waitForLeader({ signal, afterTerm }).then((leaderId) => {
-          this.#tellLeader(leaderId, cutMs);
+          this.#reportLeader(leaderId, cutMs);
         }),
-      ]).then(([atMs]) => this.#tellResumed(atMs - cutMs));
+      ]).then(([atMs]) => this.#reportResumed(atMs - cutMs));
       await Promise.all([this.#setWithoutQuorum(nodeId), succeeded]);
     }
-    this.#say.event('healed');
-    this.#say.row('healed', 'all nodes hear each other');
+    this.#narrator.event('healed');
+    this.#narrator.row('healed', 'all nodes hear each other');
     await pause(loadMs, undefined, { signal });
   }
 
@@ -190,10 +190,10 @@ class Story {
     const elapsed = stopwatch();
     const { lastApplied, digest } = await this.#cluster.waitForConverged({ signal: this.#signal });
     const { nodes } = this.#cluster;
-    this.#say.event('converged', { nodes, lastApplied, digest, tookMs: elapsed().ms });
+    this.#narrator.event('converged', { nodes, lastApplied, digest, tookMs: elapsed().ms });
     // The first few digits are enough for a human reader.
     const same = `hold the same, digest ${digest.slice(0, 8)}`;
-    this.#say.row('agreed', `${nodes.join(', ')} ${same}`, ms(elapsed().ms));
+    this.#narrator.row('agreed', `${nodes.join(', ')} ${same}`, ms(elapsed().ms));
   }
 
   /** Reads back every write, and counts the acknowledged, lost and undead ones. */
@@ -210,14 +210,14 @@ class Story {
     const undead = load.ghosts + Number(isGhostThere && isRejected);
     const unknown = load.unknown + Number(!isRejected);
     const unknownDone = load.unknownDone + Number(isGhostThere && !isRejected);
-    this.#say.event('checked', { acknowledged, lost, rejected, undead, unknown, unknownDone });
-    const { red, yellow } = this.#say.colours;
+    this.#narrator.event('checked', { acknowledged, lost, rejected, undead, unknown, unknownDone });
+    const { red, yellow } = this.#narrator.colours;
     const verdict = lost === 0 ? 'all are there' : red(`${count(lost)} LOST`);
-    this.#say.row('read', `${count(acknowledged)} acknowledged writes`, verdict);
+    this.#narrator.row('read', `${count(acknowledged)} acknowledged writes`, verdict);
     const refused = `${counted(rejected, 'rejected write')}, ${count(undead)} of them done`;
-    if (rejected > 0) this.#say.row('', undead === 0 ? refused : red(refused));
+    if (rejected > 0) this.#narrator.row('', undead === 0 ? refused : red(refused));
     const open = `${counted(unknown, 'unanswered write')}, ${count(unknownDone)} of them done`;
-    if (unknown > 0) this.#say.row('', yellow(open));
+    if (unknown > 0) this.#narrator.row('', yellow(open));
     return { acknowledged, lost, undead };
   }
 
@@ -233,49 +233,53 @@ class Story {
     const verified = await verifyRun(this.#cluster, windows.writeRecords, this.#signal);
     const { opsPerSecond, latencyMicros } = windows.summary();
     const late = { p50Micros: latencyMicros.p50, p99Micros: latencyMicros.p99 };
-    this.#say.event('benchmark', { opsPerSecond, seconds, outstanding, valueBytes, ...late });
-    const sets = `${this.#say.colours.bold(count(opsPerSecond))} committed sets a second`;
-    this.#say.row('measured', sets, `${count(outstanding)} outstanding, ${valueBytes}-byte values`);
-    this.#say.row('', `p50 ${micros(latencyMicros.p50)}, p99 ${micros(latencyMicros.p99)}`);
+    this.#narrator.event('benchmark', { opsPerSecond, seconds, outstanding, valueBytes, ...late });
+    const sets = `${this.#narrator.colours.bold(count(opsPerSecond))} committed sets a second`;
+    this.#narrator.row(
+      'measured',
+      sets,
+      `${count(outstanding)} outstanding, ${valueBytes}-byte values`,
+    );
+    this.#narrator.row('', `p50 ${micros(latencyMicros.p50)}, p99 ${micros(latencyMicros.p99)}`);
     return verified;
   }
 
   #open(title: string): void {
     this.#signal.throwIfAborted();
     this.#chapter += 1;
-    this.#say.event('chapter', { number: this.#chapter, title });
-    this.#say.line(`\n${this.#say.colours.bold(`${this.#chapter}  ${title}`)}`);
+    this.#narrator.event('chapter', { number: this.#chapter, title });
+    this.#narrator.line(`\n${this.#narrator.colours.bold(`${this.#chapter}  ${title}`)}`);
   }
 
-  #tellLeader(nodeId: NodeId, sinceMs: number): void {
+  #reportLeader(nodeId: NodeId, sinceMs: number): void {
     const term = statusOf(this.#cluster, nodeId).currentTerm;
-    this.#tellElected({ nodeId, term, afterMs: systemClock.nowMs() - sinceMs });
+    this.#reportElected({ nodeId, term, afterMs: systemClock.nowMs() - sinceMs });
   }
 
-  #tellElected({ nodeId, term, afterMs }: EndedLeader['successor']): void {
-    this.#say.event('leader-elected', { nodeId, term, afterMs });
-    this.#say.row('elected', `${nodeId} leads term ${term}`, `after ${ms(afterMs)}`);
+  #reportElected({ nodeId, term, afterMs }: EndedLeader['successor']): void {
+    this.#narrator.event('leader-elected', { nodeId, term, afterMs });
+    this.#narrator.row('elected', `${nodeId} leads term ${term}`, `after ${ms(afterMs)}`);
   }
 
-  #tellResumed(afterMs: number): void {
-    this.#say.event('writes-resumed', { afterMs });
-    this.#say.row('writes', 'flow again', `after ${ms(afterMs)}`);
+  #reportResumed(afterMs: number): void {
+    this.#narrator.event('writes-resumed', { afterMs });
+    this.#narrator.row('writes', 'flow again', `after ${ms(afterMs)}`);
   }
 
   async #set(nodeId: NodeId, key: string, value: string): Promise<void> {
     const elapsed = stopwatch();
     await this.#cluster.set(key, value, { node: nodeId, signal: this.#signal });
     this.#written.set(key, value);
-    this.#say.event('written', { nodeId, key, value, tookMs: elapsed().ms });
-    this.#say.row('set', `at ${nodeId}  ${key} = ${JSON.stringify(value)}`, ms(elapsed().ms));
+    this.#narrator.event('written', { nodeId, key, value, tookMs: elapsed().ms });
+    this.#narrator.row('set', `at ${nodeId}  ${key} = ${JSON.stringify(value)}`, ms(elapsed().ms));
   }
 
   async #get(nodeId: NodeId, key: string): Promise<void> {
     const elapsed = stopwatch();
     const value = await this.#cluster.get(key, { node: nodeId, signal: this.#signal });
-    this.#say.event('read', { nodeId, key, value, tookMs: elapsed().ms });
+    this.#narrator.event('read', { nodeId, key, value, tookMs: elapsed().ms });
     const found = JSON.stringify(value) ?? 'nothing';
-    this.#say.row('get', `at ${nodeId}  ${key} = ${found}`, ms(elapsed().ms));
+    this.#narrator.row('get', `at ${nodeId}  ${key} = ${found}`, ms(elapsed().ms));
   }
 
   /** Writes to a node that cannot reach a quorum, and throws unless that write fails. */
@@ -294,8 +298,12 @@ class Story {
     const { code, details } = error;
     const outcome = details.outcome ?? 'unknown';
     this.#ghost = outcome;
-    this.#say.event('write-refused', { nodeId, code, outcome, tookMs: elapsed().ms });
-    this.#say.row('set', `at ${nodeId}  not acknowledged: ${code}, ${outcome}`, ms(elapsed().ms));
+    this.#narrator.event('write-refused', { nodeId, code, outcome, tookMs: elapsed().ms });
+    this.#narrator.row(
+      'set',
+      `at ${nodeId}  not acknowledged: ${code}, ${outcome}`,
+      ms(elapsed().ms),
+    );
   }
 }
 

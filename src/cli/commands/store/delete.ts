@@ -10,7 +10,7 @@ import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { boundFlags, keysOfWords, quotedFlag } from './key-word.js';
 import { openTarget, targetFlags, upgradeFlag } from './target.js';
-import { sayOutcome } from './write-outcome.js';
+import { warnIfOutcomeUnknown } from './write-outcome.js';
 
 export const deleteCommand: CommandMaker = define({
   name: 'delete',
@@ -53,7 +53,7 @@ Examples:
     await using target = await openTarget(flags, 'write', signal);
     const { ifRevision } = flags;
     const call = { signal, ...(ifRevision !== undefined && { ifRevision }) };
-    const result = await sayOutcome(target.store.delete(keys, call), { stderr, signal });
+    const result = await warnIfOutcomeUnknown(target.store.delete(keys, call), { stderr, signal });
     const { succeeded, deleted, entry } = result;
     if (succeeded) {
       stdout.write(`${deleted}\n`);

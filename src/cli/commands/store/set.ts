@@ -23,7 +23,7 @@ import { keyOfWord, quotedFlag, wordOfKey } from './key-word.js';
 import { codecFlag, type OpenedTarget, openTarget, targetFlags, upgradeFlag } from './target.js';
 import { storedOfInput, type ValueInput } from './value-input.js';
 import { codecOfBytes } from './value-json.js';
-import { sayOutcome } from './write-outcome.js';
+import { warnIfOutcomeUnknown } from './write-outcome.js';
 
 /**
  * The size limit for standard input. It is several times the maximum value size, because JSON is
@@ -92,7 +92,7 @@ async function run(
   const { ttlMs, ifRevision, ifAbsent } = flags;
   const conditions = { ttlMs, ifRevision, ...(ifAbsent && { ifAbsent }) } as SetOptions;
   const writing = target.store.set(key, value, { ...conditions, signal });
-  const { succeeded, revision, entry } = await sayOutcome(writing, { stderr, signal });
+  const { succeeded, revision, entry } = await warnIfOutcomeUnknown(writing, { stderr, signal });
   if (succeeded) {
     stdout.write(`${revision}\n`);
     return exitCode.ok;

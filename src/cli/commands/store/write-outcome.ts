@@ -8,7 +8,7 @@ import type { Terminal } from '../../terminal/terminal.js';
 /**
  * Awaits a write and passes on its result or error, printing a warning if the outcome is unknown.
  */
-export async function sayOutcome<T>(
+export async function warnIfOutcomeUnknown<T>(
   writing: Promise<T>,
   { stderr, signal }: Pick<Terminal, 'stderr' | 'signal'>,
 ): Promise<T> {

@@ -88,7 +88,7 @@ export class TopView {
         else if (this.#faults.has(event.fault)) continue;
         else this.#faults.add(event.fault);
       }
-      const texts = event.kind === 'members' ? this.#narrator.tell(event) : [eventText(event)];
+      const texts = event.kind === 'members' ? this.#narrator.describe(event) : [eventText(event)];
       for (const text of texts) if (text) this.#happenings.push({ at: event.at, text });
       if (event.kind === 'load') this.#loads.push(event.callsPerSecond);
     }

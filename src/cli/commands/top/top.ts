@@ -99,7 +99,7 @@ const patienceMs = 60_000;
 const paper = { columns: 120, rows: 60 };
 const drawEveryMs = 200;
 /** The maximum number of lines for a prompt or an error message in the footer. */
-const saidLinesMax = 4;
+const messageLinesMax = 4;
 
 type Orders = (order: Order) => Promise<OrderResult>;
 
@@ -141,10 +141,16 @@ async function show(
     const usual = question.line ? promptHelp : carryOut ? help : readOnlyHelp;
     const offered = confirmation.line ? confirmationHelp : usual;
     const keys = wrapped(offered, { columns, gap: '   ' }).map(stdout.colours.dim);
-    const said = wrapped(printable(confirmation.line ?? question.line ?? errorText).split(' '), {
-      columns,
-    });
-    const footer = [...said.slice(0, saidLinesMax).map((line) => line.slice(0, columns)), ...keys];
+    const messageLines = wrapped(
+      printable(confirmation.line ?? question.line ?? errorText).split(' '),
+      {
+        columns,
+      },
+    );
+    const footer = [
+      ...messageLines.slice(0, messageLinesMax).map((line) => line.slice(0, columns)),
+      ...keys,
+    ];
     screen.draw(view.lines(screen.size, stdout.colours, footer));
   };
   const orderFor = (key: string): Order | undefined => {

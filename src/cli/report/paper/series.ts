@@ -36,11 +36,16 @@ export interface Series {
 /** Yield to the event loop after this many trials, so that Ctrl-C is handled. */
 const trialsPerTurn = 20;
 
-export async function runSeries({ effort, seed, signal, tell }: Laboratory): Promise<Series[]> {
+export async function runSeries({
+  effort,
+  seed,
+  signal,
+  reportProgress,
+}: Laboratory): Promise<Series[]> {
   const plan = planSeries({ seed, count: effort.virtualTrials });
   const all: Series[] = [];
   for (const { variant, range, count, trials } of plan) {
-    tell(all.length / plan.length, `timeouts of ${range} ms, ${variant}`);
+    reportProgress(all.length / plan.length, `timeouts of ${range} ms, ${variant}`);
     const done: ElectionTrial[] = [];
     while (done.length < count) {
       if (done.length % trialsPerTurn === 0) await nextTurn();

@@ -8,7 +8,7 @@
  * tag tokens. A delete, overwrite or invalidation during the load therefore keeps the stale result
  * from being served.
  */
-import { outcomeSaidBy } from '../../../api/write-outcome.js';
+import { outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { isRaftError } from '../../../base/errors.js';
 import { newToken } from '../../shared/ambient.js';
 import type { Bound } from '../capacity/size-limit.js';
@@ -105,7 +105,7 @@ export class Claims {
       use.end('gone');
       return written?.hasFailedCondition ? 'taken' : 'none';
     } catch (error) {
-      use.end(outcomeSaidBy(error) === 'rejected' ? 'gone' : 'left');
+      use.end(outcomeClaimedBy(error) === 'rejected' ? 'gone' : 'left');
       throw error;
     }
   }

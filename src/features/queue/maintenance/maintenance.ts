@@ -31,7 +31,7 @@ import { repairGroups, repairMs } from '../groups/repair.js';
 import * as keys from '../keys.js';
 import { presentRevision } from '../observed.js';
 import { slotsOf } from '../rules.js';
-import type { Tell } from '../worker/attempt.js';
+import type { EmitEvent } from '../worker/attempt.js';
 import type { Claims } from '../worker/claims.js';
 import { Task } from '../worker/task.js';
 import { turnMs } from '../worker/turns.js';
@@ -46,7 +46,7 @@ export interface MaintenanceParts extends MaintenanceScope {
   readonly handover: Handover;
   readonly successors: Successors;
   readonly failed: FailedBounds;
-  readonly tell: Tell;
+  readonly emit: EmitEvent;
 }
 
 /**
@@ -76,7 +76,7 @@ export class Maintenance {
     this.#parts = parts;
     this.#following = new Task(parts.presence, () => this.#follow());
     this.#promotion = new Task(parts.presence, () => this.#promote(1));
-    this.#recovery = new Recovery(parts, parts.tell, (involvesOrphans) => {
+    this.#recovery = new Recovery(parts, parts.emit, (involvesOrphans) => {
       this.#successors.checkAll();
       // Orphans, the jobs of dead workers that a full store keeps active, do not count against
       // `activeMax`. But they throttle this worker until they are gone, so wake the claim loop.
@@ -138,7 +138,7 @@ export class Maintenance {
     const range = { prefix: `${prefix}meta/`, gte: `${prefix}meta/departed/` };
     try {
       for await (const { changes, revision } of store.watch(range, { since, signal })) {
-        for (const change of changes) this.#hear(change, changes);
+        for (const change of changes) this.#handleChange(change, changes);
         this.#successors.revision = revision;
       }
     } catch (error) {
@@ -150,7 +150,7 @@ export class Maintenance {
   /**
    * Dispatches one changed key. `commit` contains all the changes that the watch delivered with it.
    */
-  #hear(change: KeyChange, commit: readonly KeyChange[]): void {
+  #handleChange(change: KeyChange, commit: readonly KeyChange[]): void {
     const { jobStore, claims, presence, turns } = this.#parts;
     const path = jobStore.pathOf(change.key);
     const isDeleted = change.type === 'delete';
@@ -163,9 +163,9 @@ export class Maintenance {
     else if (path.startsWith(keys.parkedPath)) claims.handleParked();
     else if (path.startsWith('meta/entered/delayed')) this.#promotion.wake(turns.waitMs);
     else if (path.startsWith('meta/entered/failed')) this.#trimming.handleJobFailure();
-    else if (path.startsWith(keys.schedulePath)) this.#timetable.hear(change);
+    else if (path.startsWith(keys.schedulePath)) this.#timetable.handleChange(change);
     else if (path.startsWith(keys.nextPath)) {
-      this.#successors.hear(change, this.#noticedIn(commit));
+      this.#successors.handleChange(change, this.#noticedIn(commit));
     } else if (path === keys.fencePath) claims.handleFence(change.revision);
     else if (change.key === presence.key && isDeleted) presence.lose();
     else if (path.startsWith(keys.workerPath)) this.#handleWorkerChange(change);

@@ -11,14 +11,14 @@
  * (`Turns`).
  */
 
-import { outcomeSaidBy } from '../../../api/write-outcome.js';
+import { outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { afterLoss, commitAll, grows, isStoreFull, readReplaced, workerLost } from '../changes.js';
 import { stateOf } from '../infos.js';
 import type { StoredJob } from '../job-store.js';
 import { placeOf } from '../keys.js';
 import { lost } from '../records.js';
 import { isCurrent, slotsOf } from '../rules.js';
-import type { Tell } from '../worker/attempt.js';
+import type { EmitEvent } from '../worker/attempt.js';
 import { fullStoreError } from '../worker/full-store.js';
 import { lostJob } from '../worker/job.js';
 import { fullStoreRetryMs, Task } from '../worker/task.js';
@@ -33,7 +33,7 @@ export class Recovery {
    */
   sinceMs: number = Infinity;
   readonly #scope: MaintenanceScope;
-  readonly #tell: Tell;
+  readonly #emit: EmitEvent;
   readonly #onLook: (involvesOrphans: boolean) => void;
   /**
    * Changes whose commit has an unknown outcome. The next step emits their events if their jobs are
@@ -42,9 +42,13 @@ export class Recovery {
   readonly #inDoubt = new Set<Change>();
 
   /** `onLook` is called after each step, with whether there were orphans before or after it. */
-  constructor(scope: MaintenanceScope, tell: Tell, onLook: (involvesOrphans: boolean) => void) {
+  constructor(
+    scope: MaintenanceScope,
+    emit: EmitEvent,
+    onLook: (involvesOrphans: boolean) => void,
+  ) {
     this.#scope = scope;
-    this.#tell = tell;
+    this.#emit = emit;
     this.#onLook = onLook;
     this.task = new Task(scope.presence, () => this.step());
   }
@@ -105,27 +109,27 @@ export class Recovery {
     const dropReplaced = await readReplaced(jobStore, changes);
     for (const change of changes) {
       const onCommit = (): void => {
-        open.delete(told);
-        this.#tellFailure(change);
+        open.delete(tracked);
+        this.#emitFailure(change);
       };
-      const told = { ...dropReplaced(change), onCommit };
-      open.add(told);
+      const tracked = { ...dropReplaced(change), onCommit };
+      open.add(tracked);
     }
     presence.signal.throwIfAborted();
     try {
       const hasWon = await commitAll(jobStore, [...open]);
       if (!hasWon || jobs.length === pageJobs) this.task.wake(turns.againMs(hasWon));
     } catch (error) {
-      if (outcomeSaidBy(error) !== 'rejected') for (const one of open) this.#inDoubt.add(one);
+      if (outcomeClaimedBy(error) !== 'rejected') for (const one of open) this.#inDoubt.add(one);
       throw error;
     }
   }
 
   /** Emits `failed` for a lost attempt, unless the attempt is repeated without being counted. */
-  #tellFailure({ job, to }: Change): void {
+  #emitFailure({ job, to }: Change): void {
     if (to === undefined || attemptsOf(to) === attemptsOf(job)) return;
     const error = lost(workerLost.message);
-    this.#tell('failed', lostJob(this.#scope.jobStore, job, error), error, stateOf(to));
+    this.#emit('failed', lostJob(this.#scope.jobStore, job, error), error, stateOf(to));
   }
 }
 

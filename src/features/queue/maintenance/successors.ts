@@ -70,7 +70,7 @@ export class Successors {
    * When a successor leaves a group, the admission step has to check that group again. Release
    * 0.5.0 writes no marker for that, so a missing one is written here.
    */
-  hear(change: KeyChange, noticed: readonly string[]): void {
+  handleChange(change: KeyChange, noticed: readonly string[]): void {
     const { jobStore, presence, turns } = this.#scope;
     const id = this.#idIn(change.key);
     const group = this.#ids.get(id);

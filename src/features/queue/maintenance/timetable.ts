@@ -36,7 +36,7 @@ export class Timetable {
     this.#times = new Map(schedules.map(({ key, record }) => [key, record.nextAt]));
   }
 
-  hear(change: KeyChange): void {
+  handleChange(change: KeyChange): void {
     const { jobStore, turns } = this.#scope;
     if (change.type === 'delete') this.#times.delete(change.key);
     else this.#times.set(change.key, scheduleOf(jobStore, change).record.nextAt);

@@ -42,7 +42,7 @@ import { Progress } from './progress.js';
 import { persist } from './task.js';
 
 /** Emits an event on the worker. */
-export type Tell = (event: 'completed' | 'failed', ...args: unknown[]) => void;
+export type EmitEvent = (event: 'completed' | 'failed', ...args: unknown[]) => void;
 
 /** The state change that results from an attempt, and that the worker has yet to commit. */
 export interface Outcome extends Change {
@@ -61,7 +61,7 @@ export interface AttemptParts {
   readonly callTimeoutMs: number | undefined;
   /** Aborted when the worker starts to close. No job starts after that. */
   readonly closing: AbortSignal;
-  readonly tell: Tell;
+  readonly emit: EmitEvent;
   readonly report: (error: unknown) => void;
   /**
    * Called when the attempt releases its slot. `outcome` is `undefined` if there is nothing left to
@@ -316,7 +316,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   #complete(value: unknown): void {
     if (this.#isOver) return;
     const { stored: job, record } = this;
-    const { jobStore, report, tell } = this.#parts;
+    const { jobStore, report, emit } = this.#parts;
     if (this.#finish?.isDone) this.#finished({ value });
     else if (this.#isWithdrawn) this.#endWithdrawn({ value });
     else if (this.#snoozeMs !== undefined) {
@@ -327,7 +327,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
       const to = kept && moved(job, 'completed', kept.record).to;
       const onCommit = (): void => {
         if (kept?.rejection) report(kept.rejection);
-        tell('completed', this.#job, value);
+        emit('completed', this.#job, value);
       };
       this.#end('completed', this.#outcomeOf({ job, to, isCompleted: true }, onCommit, { value }));
     }
@@ -339,7 +339,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
    */
   #fail(error: unknown, { pauseMs, hasGrace }: { pauseMs?: number; hasGrace?: boolean }): void {
     if (this.#isOver) return;
-    const { tell, report } = this.#parts;
+    const { emit, report } = this.#parts;
     if (this.#finish?.isDone) {
       this.#finished(undefined);
       // The job stays completed and stores no error, so the worker has to report this one.
@@ -353,7 +353,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     const { stored, record } = this;
     const change = afterFailure(stored, record, jobErrorOf(error), pauseMs ?? backoffOf(record));
     const state = change.to && (stateOf(change.to) as WorkerEvents['failed'][2]);
-    const onCommit = (): void => tell('failed', this.#job, error, state);
+    const onCommit = (): void => emit('failed', this.#job, error, state);
     this.#end('failed', this.#outcomeOf(change, onCommit, { error }), hasGrace);
   }
 
@@ -382,7 +382,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     if (this.#isCancelled || code === 'RAFT_JOB_CANCELLED') return;
     const own = job?.rank === this.stored.rank ? job : undefined;
     if (mayBeFinished && (!own || own.state === 'completed')) {
-      void this.#tellFinished(returned);
+      void this.#emitFinished(returned);
       if ('error' in exit) report(exit.error);
     } else if (onCommit) onCommit();
   }
@@ -395,18 +395,18 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     this.#stop('completed');
     const { onEnd } = this.#parts;
     if (this.stored.record.keepMs) {
-      void this.#tellFinished(returned).then(() => onEnd(this, undefined));
+      void this.#emitFinished(returned).then(() => onEnd(this, undefined));
     } else {
       onEnd(this, undefined);
-      void this.#tellFinished(returned);
+      void this.#emitFinished(returned);
     }
   }
 
-  async #tellFinished(returned: { readonly value: unknown } | undefined): Promise<void> {
+  async #emitFinished(returned: { readonly value: unknown } | undefined): Promise<void> {
     const finish = this.#finish as Finish;
     const { value } = returned ?? finish;
     if (this.stored.record.keepMs) await finish.storeResult(value);
-    this.#parts.tell('completed', this.#job, value);
+    this.#parts.emit('completed', this.#job, value);
   }
 
   #end(how: Ending, outcome?: Outcome, hasGrace = false): void {

@@ -12,7 +12,7 @@
  */
 
 import type { MoveResult } from '../../../api/balsa-store.js';
-import { outcomeSaidBy } from '../../../api/write-outcome.js';
+import { outcomeClaimedBy } from '../../../api/write-outcome.js';
 import {
   type Batch,
   commitAll,
@@ -114,7 +114,7 @@ export class Endings {
       const commit = write.commit(this.#reserveFor(batch, changes));
       result = await observedCommit(this.#jobStore, { changes, count }, commit);
     } catch (error) {
-      if (outcomeSaidBy(error) !== 'rejected') {
+      if (outcomeClaimedBy(error) !== 'rejected') {
         for (const { job } of changes.slice(0, count)) this.#inDoubt.add(job.key);
       }
       this.#reduce(error);

@@ -15,7 +15,7 @@
 
 import type { BalsaTransaction } from '../../../api/balsa-store.js';
 import type { Bounds } from '../../../api/bounds/call-limit.js';
-import { isRejectedForSize, outcomeSaidBy } from '../../../api/write-outcome.js';
+import { isRejectedForSize, outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { onAbort } from '../../../base/time/on-abort.js';
 import { afterReal, type Cancel, nowMs } from '../../shared/ambient.js';
 import { fitted, isStoreFull, moved, noReserve, reserve } from '../changes.js';
@@ -104,7 +104,7 @@ export class Finish {
         return result;
       },
       (error: unknown) => {
-        this.#isInDoubt ||= this.#isCommitting && outcomeSaidBy(error) !== 'rejected';
+        this.#isInDoubt ||= this.#isCommitting && outcomeClaimedBy(error) !== 'rejected';
         throw error;
       },
     );

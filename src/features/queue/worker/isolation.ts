@@ -129,7 +129,7 @@ export class Isolation {
 
   #leaveLine(entrant: Entrant): void {
     this.#line = this.#line.filter((one) => one !== entrant);
-    if (holdMsOf(entrant) > 0) this.#tell();
+    if (holdMsOf(entrant) > 0) this.#notifyListeners();
   }
 
   #endHold(): void {
@@ -137,10 +137,10 @@ export class Isolation {
     this.#hold();
     this.#hold = undefined;
     this.#onChange?.();
-    this.#tell();
+    this.#notifyListeners();
   }
 
-  #tell(): void {
+  #notifyListeners(): void {
     if (!this.isHeld) for (const listener of this.listeners) listener();
   }
 

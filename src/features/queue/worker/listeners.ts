@@ -28,7 +28,7 @@ export class Listeners {
    * Emits an event. An error thrown by a listener is rethrown later as an uncaught exception, so it
    * does not interrupt the worker's own task.
    */
-  tell(event: string, ...args: unknown[]): void {
+  emit(event: string, ...args: unknown[]): void {
     if (this.has(event)) this.reacting ??= this.#react();
     try {
       this.#emitter.emit(event, ...args);

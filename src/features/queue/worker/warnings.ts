@@ -48,7 +48,7 @@ export class Warnings {
     emitted.add(key);
     const { cause } = Object(error);
     const detail = cause instanceof Error ? `Caused by: ${cause.message}\n${advice}` : advice;
-    const said = `A worker of the queue ${JSON.stringify(this.#queueName)} has met ${code}`;
-    process.emitWarning(`${said}: ${message}`, { code: 'BALSA_WORKER_ERROR', detail });
+    const summary = `A worker of the queue ${JSON.stringify(this.#queueName)} has met ${code}`;
+    process.emitWarning(`${summary}: ${message}`, { code: 'BALSA_WORKER_ERROR', detail });
   }
 }

@@ -35,7 +35,7 @@ import { Successors } from '../maintenance/successors.js';
 import type { FailedBounds } from '../maintenance/trimming.js';
 import { observer, unobserved } from '../observed.js';
 import type { CloseOptions, Worker } from '../types.js';
-import type { Tell } from './attempt.js';
+import type { EmitEvent } from './attempt.js';
 import { Claims } from './claims.js';
 import { Listeners } from './listeners.js';
 import { Presence } from './presence.js';
@@ -129,7 +129,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
       await Promise.race([emptied, aborted(this.#hurry.signal)]);
       await this.#interrupt(emptied);
     }
-    this.#listeners.tell('close');
+    this.#listeners.emit('close');
   }
 
   /** Runs jobs under one lease. Returns when the worker is closed or loses the lease. */
@@ -137,10 +137,10 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     const { jobStore } = this.#parts;
     const report = (error: unknown): void => this.#report(error);
     const listeners = this.#listeners;
-    const tell: Tell = (event, ...args) => listeners.tell(event, ...args);
+    const emit: EmitEvent = (event, ...args) => listeners.emit(event, ...args);
     const closing = this.#closing.signal;
     const turns = new Turns(jobStore.limits.turnsMax);
-    const parts = { ...this.#parts, presence, tell, listeners, turns, slots: this.#slots };
+    const parts = { ...this.#parts, presence, emit, listeners, turns, slots: this.#slots };
     const successors = new Successors(parts);
     const handover = new Handover({ ...parts, successors });
     const claims = new Claims({ ...parts, closing, report, handover });
@@ -200,7 +200,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
    * crash the process.
    */
   #report(error: unknown): void {
-    if (this.#listeners.has('error')) this.#listeners.tell('error', error);
+    if (this.#listeners.has('error')) this.#listeners.emit('error', error);
     else this.#warnings.emit(error);
   }
 }

@@ -201,8 +201,8 @@ export class Translation {
         return [{ kind: 'increment', key, by: part.value, seen: seen || undefined }];
       case 'delete': {
         const span = 'key' in part ? { first: key, end: key + 1 } : this.keys.spanOf(part.range);
-        const isTold = typeof result === 'boolean' || typeof result === 'number';
-        return [{ kind: 'delete', span, seen: isTold ? result : undefined }];
+        const hasResult = typeof result === 'boolean' || typeof result === 'number';
+        return [{ kind: 'delete', span, seen: hasResult ? result : undefined }];
       }
     }
   }

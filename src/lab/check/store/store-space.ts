@@ -335,10 +335,10 @@ export class StoreSpace implements SearchSpace {
   #isAsSeen({ revision, sights }: Mark, { contents, changed }: Performed): boolean {
     return sights.every(({ span, revision: at, entries }) => {
       const seen = changed.filter((key) => span.first <= key && key < span.end);
-      const told = at === revision ? entries : [];
+      const reported = at === revision ? entries : [];
       return (
-        seen.length === told.length &&
-        told.every((entry, index) => {
+        seen.length === reported.length &&
+        reported.every((entry, index) => {
           return entry.key === seen[index] && this.#model.matches(contents, entry);
         })
       );

@@ -33,7 +33,7 @@ export class Watcher {
   readonly #stopping = new AbortController();
   readonly #reading: Promise<void>;
   /** The `revision key mark` of every set that the watch has delivered. */
-  readonly #told = new Set<string>();
+  readonly #delivered = new Set<string>();
   readonly #versions = new Map<string, number>();
   /** The last revision delivered. An empty store has revision 1. */
   #position = 1;
@@ -64,7 +64,7 @@ export class Watcher {
     }
     const missed = own.find(({ revision, key, mark }) => {
       const isDue = !this.#isLost || revision <= this.#position;
-      return isDue && !this.#told.has(`${revision} ${key} ${mark}`);
+      return isDue && !this.#delivered.has(`${revision} ${key} ${mark}`);
     });
     if (missed !== undefined) {
       const where = `the watch of ${prefix} is at revision ${this.#position}`;
@@ -99,14 +99,14 @@ export class Watcher {
     }
   }
 
-  #checkRevision(told: RevisionChanges): void {
-    const { revision, changes } = told;
+  #checkRevision(update: RevisionChanges): void {
+    const { revision, changes } = update;
     if (revision <= this.#position) {
       this.#program.report(everyChange, `revision ${revision} came after ${this.#position}`);
     }
     this.#position = revision;
     for (const change of changes) this.#checkChange(change);
-    this.#options.onChanges?.(told);
+    this.#options.onChanges?.(update);
   }
 
   /**
@@ -118,7 +118,7 @@ export class Watcher {
     const before = this.#versions.get(key) ?? 0;
     const version = change.type === 'set' ? change.version : 0;
     this.#versions.set(key, version);
-    if (change.type === 'set') this.#told.add(`${revision} ${key} ${markOf(change.value)}`);
+    if (change.type === 'set') this.#delivered.add(`${revision} ${key} ${markOf(change.value)}`);
     const isNext = change.type === 'set' ? version === before + 1 : before > 0;
     if (isNext && key.startsWith(this.#options.prefix)) return;
     const text = `version ${version} of ${key} came after version ${before}, at ${revision}`;

@@ -76,10 +76,10 @@ export class Probe {
     const isNew = !isEqual(event, before);
     this.#seen.set(node.id, event);
     const isChanged = this.#adopt(node) || event.state !== before?.state;
-    if (isChanged) this.#tellMembers(at, node.id);
+    if (isChanged) this.#recordMembers(at, node.id);
     const isShown = this.#members?.nodes.includes(node.id) ?? true;
     if (isNew && isShown) this.add({ at, ...event });
-    if (isNew) this.#tellElection(at, event, before);
+    if (isNew) this.#recordElection(at, event, before);
     this.#recordRejections(at, node);
     const { log } = node;
     if (log === undefined || !isShown) return;
@@ -140,7 +140,7 @@ export class Probe {
    * Records a change in the set of displayed nodes. A node that is not a member stays displayed
    * until it stops. The caller records the state of the node `lookedAt` afterwards.
    */
-  #tellMembers(at: number, lookedAt: string): void {
+  #recordMembers(at: number, lookedAt: string): void {
     if (this.#newest === undefined) return;
     const { configuration } = this.#newest;
     const { voters, outgoing = [], learners } = configuration;
@@ -170,7 +170,7 @@ export class Probe {
     this.#rejectionCounts.set(booted.raft, refusals.at(-1)?.count ?? 0);
   }
 
-  #tellElection(at: number, { id, role, term }: NodeEvent, before: NodeEvent | undefined): void {
+  #recordElection(at: number, { id, role, term }: NodeEvent, before: NodeEvent | undefined): void {
     const isNew = role !== before?.role || term !== before.term;
     if (before?.role === 'leader' && isNew) {
       this.add({ at, kind: 'election', id, term: before.term, step: 'stepped down' });

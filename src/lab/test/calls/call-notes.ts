@@ -14,7 +14,7 @@
 import { codecs } from '../../../api/codec.js';
 import { methodsWhere } from '../../../api/method-table.js';
 import type { Lease } from '../../../api/store.js';
-import { outcomeSaidBy } from '../../../api/write-outcome.js';
+import { outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { isRaftError, RaftError } from '../../../base/errors.js';
 import { sleep } from '../../../base/time/clock.js';
 import { onAbort } from '../../../base/time/on-abort.js';
@@ -111,7 +111,7 @@ export class CallTracker {
       (error: unknown) => {
         bed.spin.failure = { error };
         if (isRaftError(error) && !bed.failedCalls.has(error)) bed.failedCalls.set(error, call);
-        end(outcomeSaidBy(error) === 'unknown' ? 'info' : 'fail', () => errorText(error));
+        end(outcomeClaimedBy(error) === 'unknown' ? 'info' : 'fail', () => errorText(error));
         throw error;
       },
     );
@@ -125,19 +125,19 @@ export class CallTracker {
   }
 
   /** Registers a pending call, and returns the function that records its completion. */
-  #begin(call: BegunCall): (outcome: CallEvent['outcome'], told: () => string) => void {
+  #begin(call: BegunCall): (outcome: CallEvent['outcome'], outcomeText: () => string) => void {
     const [bed, thread] = [this.#bed, this.#thread];
     // Format the call now, because the application may mutate its arguments later. A transaction
     // must wait until the end, when its steps are known.
     const early = bed.isTraced && call.method !== 'transaction' ? callText(call) : undefined;
     thread.calls.add(call);
-    return (outcome, told) => {
+    return (outcome, outcomeText) => {
       thread.calls.delete(call);
       const at = thread.nowMs();
       bed.activeAtMs = at;
       if (!bed.isTraced) return;
       const asked = early ?? callText(call);
-      bed.calls.push(endedCall(call, { at, asked, told: told(), outcome }));
+      bed.calls.push(endedCall(call, { at, asked, outcomeText: outcomeText(), outcome }));
     };
   }
 

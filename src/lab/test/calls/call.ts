@@ -86,14 +86,14 @@ export function featureOf({ method, feature, steps = [] }: Call): string | undef
 interface Ending extends Pick<EndedCall, 'at' | 'outcome'> {
   readonly asked: string;
   /** The formatted result or error, which follows the text of the call. */
-  readonly told: string;
+  readonly outcomeText: string;
 }
 
-export function endedCall(call: BegunCall, { at, asked, told, outcome }: Ending): EndedCall {
+export function endedCall(call: BegunCall, { at, asked, outcomeText, outcome }: Ending): EndedCall {
   const { client, begunAt, site, isRepeat } = call;
   const isHidden = featureOf(call) !== undefined;
   return {
-    ...{ at, client, text: isHidden ? asked : asked + told, asked, begunAt, outcome },
+    ...{ at, client, text: isHidden ? asked : asked + outcomeText, asked, begunAt, outcome },
     ...(site.line !== undefined && { line: site.line }),
     ...(isRepeat && { isRepeat }),
     ...(isHidden && { isHidden }),

@@ -8,7 +8,7 @@
  * A feature can also ask to spare a piece of work that one more fault would fail permanently, such
  * as a job on its last attempt. Most seeds then suspend new random faults for a while.
  */
-import { outcomeSaidBy } from '../../../api/write-outcome.js';
+import { outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { isRaftError } from '../../../base/errors.js';
 import { isRecord } from '../../../base/options/fields.js';
 import type { Feature, FeatureObserver } from '../../../base/runtime/simulated.js';
@@ -163,11 +163,13 @@ export class Features {
     // Format the call now, because the application may mutate its arguments later. A transaction
     // must wait until the end, when its steps are known.
     const early = bed.isTraced && steps === undefined ? callText(call) : undefined;
-    const end = (outcome: 'ok' | 'fail' | 'info', told: () => string): void => {
+    const end = (outcome: 'ok' | 'fail' | 'info', outcomeText: () => string): void => {
       thread.featureCalls.delete(call);
       if (!bed.isTraced) return;
       const asked = early ?? callText(call);
-      bed.calls.push(endedCall(call, { at: thread.nowMs(), asked, told: told(), outcome }));
+      bed.calls.push(
+        endedCall(call, { at: thread.nowMs(), asked, outcomeText: outcomeText(), outcome }),
+      );
     };
     thread.featureCalls.add(call);
     return result.then(
@@ -180,7 +182,7 @@ export class Features {
           const inner = bed.failedCalls.get(error);
           if (inner === undefined || featureOf(inner)) bed.failedCalls.set(error, call);
         }
-        end(outcomeSaidBy(error) === 'unknown' ? 'info' : 'fail', () => errorText(error));
+        end(outcomeClaimedBy(error) === 'unknown' ? 'info' : 'fail', () => errorText(error));
         throw error;
       },
     );

@@ -147,7 +147,7 @@ export class SimulatedHost implements Hosted {
     const turn = (): unknown => isLinked && client.turn();
     const { actor } = this.#link(localActor, process, turn, () => isLinked && client.peerDown());
     for (const node of world.nodes) {
-      node.tell(({ replica }) => replica.attachClient(localActor, incarnation));
+      node.notify(({ replica }) => replica.attachClient(localActor, incarnation));
     }
     client.begin(actor, world.slots.createSource());
     return {
@@ -156,7 +156,7 @@ export class SimulatedHost implements Hosted {
         if (this.isEnded) return;
         world.wiring.space.setIncarnation(localActor, 0);
         for (const node of world.nodes)
-          node.tell(({ replica }) => replica.detachClient(localActor));
+          node.notify(({ replica }) => replica.detachClient(localActor));
       },
     };
   }

@@ -119,9 +119,9 @@ async function measure(
     const isShown = (run - 1) % Math.ceil(total / progressLinesMax) === 0;
     if (!stderr.isTerminal && isShown) stderr.write(`${status}\n`);
   };
-  const tell = (done: number, what: string): void => bar?.update(done, status ?? what);
+  const reportProgress = (done: number, what: string): void => bar?.update(done, status ?? what);
   const run = (signal: AbortSignal): Promise<void> =>
-    sweep.run({ seed, signal, tell }, onRun).finally(() => bar?.[Symbol.dispose]());
+    sweep.run({ seed, signal, reportProgress }, onRun).finally(() => bar?.[Symbol.dispose]());
   await (points[0]?.workload === undefined ? run(terminal.signal) : guardModules(terminal, run));
 }
 
