@@ -111,7 +111,7 @@ export const catchUp: Benchmark = benchmark({
   ],
 });
 
-const lookEveryMs = 5;
+const pollIntervalMs = 5;
 
 /**
  * Resolves once `node` has caught up, which means that it has applied the highest commit index seen
@@ -121,6 +121,6 @@ async function level(cluster: Cluster, node: NodeId, signal: AbortSignal): Promi
   let committed = Number.POSITIVE_INFINITY;
   while (statusOf(cluster, node).lastApplied < committed) {
     committed = Math.max(...cluster.status().nodes.map(({ commitIndex }) => commitIndex));
-    await pause(lookEveryMs, signal);
+    await pause(pollIntervalMs, signal);
   }
 }

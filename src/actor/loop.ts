@@ -62,7 +62,7 @@ export class Loop {
    */
   #mustYield = false;
   #ticks = 0;
-  #cancelLook: Cancel | undefined;
+  #cancelPoll: Cancel | undefined;
   /** The thread's exit hook, which is registered while the loop has actors. */
   #exit: Disposable | undefined;
   #timer: Timer | undefined;
@@ -93,7 +93,7 @@ export class Loop {
     if (this.#registrations.get(owner) !== registration) return;
     this.#registrations.delete(owner);
     if (this.#registrations.size > 0) return;
-    this.#cancelLook?.();
+    this.#cancelPoll?.();
     this.#isScheduled = false;
     this.#timer?.[Symbol.dispose]();
     this.#timerMs = never;
@@ -115,11 +115,11 @@ export class Loop {
 
   #yield(): void {
     this.#isScheduled = true;
-    this.#cancelLook = afterInput(this.#look);
+    this.#cancelPoll = afterInput(this.#poll);
   }
 
   /** Runs the loop after the event loop has had control, picking up rings from other threads. */
-  readonly #look = (): void => {
+  readonly #poll = (): void => {
     this.#ticks = 0;
     this.#mustYield = false;
     this.#hasWork();
@@ -226,7 +226,7 @@ export class Loop {
     this.#isWaiting = ring !== undefined;
     void ring?.then(() => {
       this.#isWaiting = false;
-      if (!this.#isScheduled) this.#look();
+      if (!this.#isScheduled) this.#poll();
     });
     return this.#isWaiting;
   }
@@ -263,8 +263,8 @@ export class Loop {
     if (!this.space.clock.canSkip) return;
     // The event loop does not run while a test skips time, so do the scheduled work synchronously.
     for (let runs = 0; this.#isScheduled && runs < runsAtSkipMax; runs += 1) {
-      this.#cancelLook?.();
-      this.#look();
+      this.#cancelPoll?.();
+      this.#poll();
     }
   };
 }

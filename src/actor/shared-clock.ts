@@ -34,7 +34,7 @@ interface Pace {
 /**
  * The longest that a timer sleeps on a slowed clock before rechecking, as the clock may speed up.
  */
-const lookEveryMs = 50;
+const recheckMs = 50;
 
 export function allocateClock(): SharedArrayBuffer {
   return new SharedArrayBuffer(sequenceBytes + 3 * Float64Array.BYTES_PER_ELEMENT);
@@ -172,7 +172,7 @@ class SharedTimer implements Disposable {
   #wait(leftMs: number): void {
     const { clock, fakeTime, options } = this.#setup;
     const { slowness } = clock;
-    const delayMs = slowness === 1 ? leftMs : Math.min(leftMs * slowness, lookEveryMs);
+    const delayMs = slowness === 1 ? leftMs : Math.min(leftMs * slowness, recheckMs);
     this.#timer = systemClock.setTimer(delayMs, this.#fire, options);
     this.#cancelFake = fakeTime?.afterDelay(delayMs, this.#fire);
   }

@@ -73,7 +73,7 @@ export class BudgetShare {
   #heapBytes = 0;
   /** `#bytes` plus `#heapBytes`, in units of `stepBytes`, at the last report to other threads. */
   #steps = 0;
-  /** The bytes in flight in other threads, as of the last `#look`. */
+  /** The bytes in flight in other threads, as of the last `#refresh`. */
   #otherBytes = 0;
   #isTight = false;
 
@@ -84,7 +84,7 @@ export class BudgetShare {
     this.#kind = kind;
   }
 
-  /** The budget that currently applies, as of the last `#look`. */
+  /** The budget that currently applies, as of the last `#refresh`. */
   get bytesMax(): number {
     return this.#isTight ? this.#tightBytes : this.#wholeBytes;
   }
@@ -98,7 +98,7 @@ export class BudgetShare {
     const { bytes, heapBytes } = ofThread[this.#kind];
     if (heapBytes >= heapFactor * this.#wholeBytes) return false;
     const leftBytes = this.bytesMax + ownBytes - bytes - (this.#isTight ? heapBytes : 0);
-    if (this.#otherBytes >= leftBytes && leftBytes > 0) this.#look();
+    if (this.#otherBytes >= leftBytes && leftBytes > 0) this.#refresh();
     return this.#otherBytes < leftBytes;
   }
 
@@ -112,11 +112,11 @@ export class BudgetShare {
     if (steps === this.#steps) return;
     this.#steps = steps;
     this.#threads?.publish(this.#kind, this.#bytes - (this.#bytes % stepBytes));
-    if (change > 0) this.#look();
+    if (change > 0) this.#refresh();
   }
 
   /** Refreshes the usage of other threads, and whether the budget is tight. */
-  #look(): void {
+  #refresh(): void {
     this.#otherBytes = this.#threads?.sum(this.#kind) ?? 0;
     const { bytes, heapBytes } = ofThread[this.#kind];
     // Querying the free memory takes a few µs, so it is done only during a large burst.

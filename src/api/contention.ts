@@ -42,7 +42,7 @@ const quietTripsMin = 3;
  * The polling interval. With less frequent polls, chance would decide which client first notices
  * the end of a streak.
  */
-const lookTrips = 2;
+const pollTrips = 2;
 const quietMsMax = 100;
 /** This many changes during a wait count as a streak of another client. */
 const changesOfCrowd = 3;
@@ -84,7 +84,7 @@ interface Standing {
 }
 
 /** Resolves to the revision of a key, or to 0 if it does not exist. */
-export type Look = () => Promise<number>;
+export type PollRevision = () => Promise<number>;
 
 /** One client's statistics on the keys that it writes repeatedly, and its round-trip estimate. */
 export class Contention {
@@ -223,7 +223,7 @@ export class Contender {
    * Polls the key, which is at `revision`, until it has been unchanged for the quiet period or the
    * call's wait limit is reached. Resolves to true if the key changed.
    */
-  async wait(key: string, revision: number, look: Look): Promise<boolean> {
+  async wait(key: string, revision: number, poll: PollRevision): Promise<boolean> {
     const { clock, tripMs } = this.#contention;
     const { signal } = this.#call;
     const standing = this.#contention.standingOf(key, clock.nowMs());
@@ -237,10 +237,10 @@ export class Contender {
     let quietMs = quietMsFor(standing, seen, tripMs);
     while (stillMs < quietMs && this.#waitedMs < this.#patienceMs) {
       const [before, beganMs] = [seen, clock.nowMs()];
-      const pauseMs = Math.min(lookTrips * tripMs, quietMs - stillMs, this.#patienceMs);
+      const pauseMs = Math.min(pollTrips * tripMs, quietMs - stillMs, this.#patienceMs);
       await sleep(clock, pauseMs, signal && { signal });
       const polledAtMs = clock.nowMs();
-      seen = await look();
+      seen = await poll();
       const spentMs = Math.max(pauseMs, clock.nowMs() - beganMs);
       this.#waitedMs += spentMs;
       stillMs += spentMs;

@@ -17,7 +17,7 @@ import type { CheckedCall } from './call-options.js';
  * The longest interval between checks. The timer keeps the process alive for at most this long
  * after the last deadline is disposed.
  */
-const lookMs = 5;
+const checkEveryMs = 5;
 
 /** Creates the error for a call that has timed out. */
 export interface Lateness {
@@ -35,7 +35,7 @@ export class Deadlines {
   #earliestMs = Number.POSITIVE_INFINITY;
   #timer: Timer | undefined;
   /** When the timer is due. */
-  #lookAtMs = Number.POSITIVE_INFINITY;
+  #checkAtMs = Number.POSITIVE_INFINITY;
 
   constructor(clock: Clock, closing: AbortSignal) {
     this.#clock = clock;
@@ -61,25 +61,25 @@ export class Deadlines {
       const nowMs = this.#clock.nowMs();
       deadline.dueMs = nowMs + call.timeoutMs;
       this.#earliestMs = Math.min(this.#earliestMs, deadline.dueMs);
-      this.#lookWithin(call.timeoutMs, nowMs);
+      this.#checkWithin(call.timeoutMs, nowMs);
     }
     return deadline;
   }
 
-  #lookWithin(delayMs: number, nowMs: number): void {
-    const waitMs = Math.min(delayMs, lookMs);
-    if (nowMs + waitMs >= this.#lookAtMs) return;
-    this.#lookAtMs = nowMs + waitMs;
+  #checkWithin(delayMs: number, nowMs: number): void {
+    const waitMs = Math.min(delayMs, checkEveryMs);
+    if (nowMs + waitMs >= this.#checkAtMs) return;
+    this.#checkAtMs = nowMs + waitMs;
     this.#timer?.[Symbol.dispose]();
-    this.#timer = this.#clock.setTimer(waitMs, this.#look);
+    this.#timer = this.#clock.setTimer(waitMs, this.#check);
   }
 
-  readonly #look = (): void => {
+  readonly #check = (): void => {
     const nowMs = this.#clock.nowMs();
-    this.#lookAtMs = Number.POSITIVE_INFINITY;
+    this.#checkAtMs = Number.POSITIVE_INFINITY;
     if (this.#timed.isEmpty || this.#earliestMs <= nowMs) this.#timeOut(nowMs);
     const leftMs = this.#earliestMs - nowMs;
-    if (leftMs < Number.POSITIVE_INFINITY) this.#lookWithin(Math.ceil(leftMs), nowMs);
+    if (leftMs < Number.POSITIVE_INFINITY) this.#checkWithin(Math.ceil(leftMs), nowMs);
   };
 
   #timeOut(nowMs: number): void {

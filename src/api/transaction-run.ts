@@ -170,7 +170,7 @@ export class TransactionRun implements BalsaTransaction {
   /** `written` is what the run had written to the key when `get` was called. */
   #get<T>(name: string, written: Write | undefined): Promise<T | undefined> | T | undefined {
     if (needsStore(written) && !this.reads.has(name)) {
-      const observation = this.#lookAtOnce(name);
+      const observation = this.#observeSync(name);
       if (observation === undefined) return this.#getLater(name, written);
       this.reads.set(name, observation);
     }
@@ -179,7 +179,7 @@ export class TransactionRun implements BalsaTransaction {
 
   async #getLater<T>(name: string, written: Write | undefined): Promise<T | undefined> {
     const { readBudget } = this.#engine;
-    const observation = await this.#look(name);
+    const observation = await this.#observe(name);
     // A concurrent `get` of the same key may have finished first.
     if (!this.reads.has(name)) this.reads.set(name, observation);
     // All transactions that waited for this key may resume together, so check the budget again.
@@ -285,7 +285,7 @@ export class TransactionRun implements BalsaTransaction {
     for (const [name, write] of this.writes) {
       if (write.kind !== 'set' || !write.keepTtl || write.ttlMs === undefined) continue;
       this.#hold ??= this.#engine.hold(0);
-      const observation = this.reads.get(name) ?? (await this.#look(name));
+      const observation = this.reads.get(name) ?? (await this.#observe(name));
       this.#checkOpen();
       this.reads.set(name, observation);
       const expiry = observation.value ? { ttlMs: undefined } : { keepTtl: false };
@@ -410,7 +410,7 @@ export class TransactionRun implements BalsaTransaction {
   }
 
   /** The fast path for a read: the key is not locked, and the engine can read it synchronously. */
-  #lookAtOnce(name: string): Observation | undefined {
+  #observeSync(name: string): Observation | undefined {
     if (this.#known.observations.has(name) || !this.#locker.takeIfFree(name)) return undefined;
     const observation = this.#engine.observe(name, this.#revision, this.#call);
     return observation && this.#agrees(observation) ? observation : undefined;
@@ -420,7 +420,7 @@ export class TransactionRun implements BalsaTransaction {
    * The slow path for a read. Waits for the key lock, and then uses an inherited observation if it
    * fits the run's interval, or else reads from the store.
    */
-  async #look(name: string): Promise<Observation> {
+  async #observe(name: string): Promise<Observation> {
     const inherited = await this.#locker.take(name);
     const known = this.#known.observations.get(name);
     if (known && known.seenAt >= (inherited?.seenAt ?? 0) && this.#agrees(known)) return known;
@@ -461,7 +461,7 @@ export class TransactionRun implements BalsaTransaction {
 }
 
 /** Reads the latest state of a key, outside any run. */
-export async function lookAt(
+export async function observeLatest(
   engine: RunEngine,
   key: string,
   call: CheckedCall,

@@ -32,7 +32,7 @@ import type { TransactionOptions } from './store.js';
 import { guardsOf, isIn, isUnder, lockOfRange, type RangeGuard } from './transaction-range.js';
 import {
   type Known,
-  lookAt,
+  observeLatest,
   type RunEngine,
   type RunOwner,
   TransactionRun,
@@ -286,12 +286,12 @@ class Runs<T> implements RunOwner {
    */
   async #waitFor(key: string, revision: number): Promise<Known | undefined> {
     let seen = observationOf(undefined, 0, 0);
-    const look = async (): Promise<number> => {
+    const poll = async (): Promise<number> => {
       this.#interruption.throwIfReached();
-      seen = await lookAt(this.engine, key, this.call);
+      seen = await observeLatest(this.engine, key, this.call);
       return seen.revision;
     };
-    if (!(await this.#contender.wait(key, revision, look))) return undefined;
+    if (!(await this.#contender.wait(key, revision, poll))) return undefined;
     this.locker.publish(key, seen);
     return { observations: new Map([[key, seen]]), from: seen.since, isAlone: false };
   }

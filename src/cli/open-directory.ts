@@ -71,7 +71,7 @@ export const snapshotBytesMax: number = 2 ** 31;
  * How many times a reader tries to connect or copy while an application keeps starting and exiting.
  */
 const triesMax = 3;
-const lookEveryMs = 200;
+const pollIntervalMs = 200;
 
 /**
  * Opens the store in `dataDir` as `use` requires. Resolves to `undefined` only for `ask`, when no
@@ -201,17 +201,17 @@ async function openCopy(dataDir: string, opening: Opening): Promise<OpenedDirect
     },
   );
   const [closing, outdated] = [new AbortController(), new AbortController()];
-  let looking: Promise<void> | undefined;
-  const look = (): AbortSignal => {
-    looking ??= lookAfter(dataDir, files, { closing: closing.signal, outdated });
+  let polling: Promise<void> | undefined;
+  const startPolling = (): AbortSignal => {
+    polling ??= pollOriginal(dataDir, files, { closing: closing.signal, outdated });
     return outdated.signal;
   };
   const close = async (): Promise<void> => {
     closing.abort();
-    await looking;
+    await polling;
     await operator.close().finally(files[Symbol.asyncDispose]);
   };
-  return { ...operator, isCopy: true, outdated: look, close, [Symbol.asyncDispose]: close };
+  return { ...operator, isCopy: true, outdated: startPolling, close, [Symbol.asyncDispose]: close };
 }
 
 /**
@@ -219,7 +219,7 @@ async function openCopy(dataDir: string, opening: Opening): Promise<OpenedDirect
  * changed or an application is serving it. An application that is still starting or upgrading the
  * files does not count yet. Never rejects.
  */
-async function lookAfter(
+async function pollOriginal(
   dataDir: string,
   files: CopyAtRest,
   { closing: signal, outdated }: { closing: AbortSignal; outdated: AbortController },
@@ -234,7 +234,7 @@ async function lookAfter(
   };
   while (!signal.aborted) {
     if (await files.isOutdated().catch(isServed)) return outdated.abort();
-    await sleep(systemClock, lookEveryMs, { signal });
+    await sleep(systemClock, pollIntervalMs, { signal });
   }
 }
 

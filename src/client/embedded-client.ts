@@ -164,7 +164,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
       const own = this.#encoder.key(key);
       const ask = (): Promise<unknown> => this.#messages.get(own, call);
       const needsRequest =
-        !this.#mayLook(call) || (options !== undefined && this.#messages.isNeededFor(call));
+        !this.#mayReadMemory(call) || (options !== undefined && this.#messages.isNeededFor(call));
       const value = needsRequest
         ? ask()
         : memory.read(call, (past) => memory.value(own, past), ask);
@@ -190,8 +190,8 @@ export class EmbeddedClient extends StoreMethods implements Client {
       const { memory } = this.#core;
       const own = this.#encoder.key(key);
       const ask = (): Promise<unknown> => this.#messages.entry(own, call);
-      const look = (past: number): unknown => memory.entry(own, past);
-      const entry = this.#mayLook(call) ? memory.read(call, look, ask) : ask();
+      const readMemory = (past: number): unknown => memory.entry(own, past);
+      const entry = this.#mayReadMemory(call) ? memory.read(call, readMemory, ask) : ask();
       return entry as Promise<api.StoreEntry<T> | undefined>;
     } catch (error) {
       return Promise.reject(error);
@@ -203,7 +203,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     const { memory } = this.#core;
     const own = this.#encoder.key(key);
     const ask = (): Promise<boolean> => this.exists(own, call);
-    return await (this.#mayLook(call)
+    return await (this.#mayReadMemory(call)
       ? memory.read(call, (past) => memory.has(own, past), ask)
       : ask());
   }
@@ -216,7 +216,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
       const call = checkOption(this.common.options.read, '', options);
       const list = checkOption(listOfKeys, 'keys', keys);
       if (list.length === 0) return this.#core.memory.noValues();
-      const mayLook = !this.isClosed && !this.#messages.isNeededFor(call);
+      const mayReadMemory = !this.isClosed && !this.#messages.isNeededFor(call);
       // Binary keys are copied, because the read may be postponed and the caller could modify them
       // meanwhile.
       const own = list.map((key) => (typeof key === 'string' ? key : this.#encoder.key(key)));
@@ -225,7 +225,9 @@ export class EmbeddedClient extends StoreMethods implements Client {
           own.map((key) => this.#encoder.key(key)),
           call,
         );
-      return (mayLook ? this.#core.memory.values({ keys: own, call, ask }) : ask()) as Promise<T[]>;
+      return (
+        mayReadMemory ? this.#core.memory.values({ keys: own, call, ask }) : ask()
+      ) as Promise<T[]>;
     } catch (error) {
       return Promise.reject(error);
     }
@@ -253,14 +255,14 @@ export class EmbeddedClient extends StoreMethods implements Client {
   }
 
   protected override observe(key: Key, past: number, call: CheckedCall): Observation | undefined {
-    return this.#mayLook(call) ? this.#core.memory.observe(key, past) : undefined;
+    return this.#mayReadMemory(call) ? this.#core.memory.observe(key, past) : undefined;
   }
 
   /**
    * Whether a read may use shared memory. If not, the read takes the request path, which also
    * produces the right error for an aborted signal or a closed client.
    */
-  #mayLook({ node, signal }: CheckedCall): boolean {
+  #mayReadMemory({ node, signal }: CheckedCall): boolean {
     return node === undefined && !signal?.aborted && !this.isClosed;
   }
 
@@ -416,7 +418,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   /** Checks whether an injected fault has cut this client off or revoked its leases. */
   noticeFaults(): void {
-    this.#core.lapses.look();
+    this.#core.lapses.check();
   }
 
   /** Starts reporting wall-clock jumps to the store, until the client is closed. */
@@ -426,7 +428,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   /** Handles the death of a node by immediately resending its requests to another node. */
   peerDown(): void {
-    this.#core.requests.lookForDeaths();
+    this.#core.requests.checkForDeadNodes();
   }
 
   /**

@@ -199,7 +199,7 @@ class OpenClusters {
     try {
       const look = (): KnownCluster | undefined => this.#find(name);
       const onChange = (wake: () => void): unknown => Object.assign(wait, { wake });
-      const found = await waitUntil({ clock: limitClock, what, look, onChange, ...limit });
+      const found = await waitUntil({ clock: limitClock, what, check: look, onChange, ...limit });
       const differs = retry !== undefined && retry !== (found.port.options?.retry ?? false);
       if (id !== undefined || differs) return await openClient(found.port, { id, retry });
       return new EmbeddedClient(found.client as EmbeddedClient);

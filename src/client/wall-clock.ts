@@ -14,7 +14,7 @@ import type { ClientCore } from './core.js';
 
 /** Smaller changes of the offset are not treated as a jump. */
 const jumpMsMin = 20;
-const lookEveryMs = 1_000;
+const checkEveryMs = 1_000;
 
 /** Returns the wall-clock time minus the time of a monotonic clock, in ms. */
 export function wallClockOffset(wallClock: () => number, clock: Pick<Clock, 'nowMs'>): number {
@@ -77,7 +77,7 @@ export class WallClockWatch {
   readonly watch = (): void => {
     if (this.#core.isStopped) return;
     this.check();
-    this.#timer = this.#clock.setTimer(lookEveryMs, this.watch, { keepsAlive: false });
+    this.#timer = this.#clock.setTimer(checkEveryMs, this.watch, { keepsAlive: false });
   };
 
   /** Stops the periodic checks after one final check. Never rejects. */

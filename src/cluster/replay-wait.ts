@@ -13,7 +13,7 @@ type Progress = Pick<Gauges, 'role' | 'lastApplied' | 'lastLogIndex' | 'logBytes
 
 /** A log shorter than this replays in a small fraction of a call's timeout, so it needs no wait. */
 const longLogBytes = 2 ** 24;
-const lookEveryMs = 5;
+const pollIntervalMs = 5;
 /**
  * If no node applies anything for this long, something else is wrong. The wait ends, and the first
  * call reports the problem.
@@ -21,21 +21,24 @@ const lookEveryMs = 5;
 const stallMsMax = 3_000;
 
 /**
- * Polls the nodes' progress through `look`. Resolves when a leader has applied the log that it
+ * Polls the nodes' progress through `readProgress`. Resolves when a leader has applied the log that it
  * started with, or when all nodes have stalled.
  */
-export async function waitForReplay(look: () => readonly Progress[], clock: Clock): Promise<void> {
-  const first = look();
+export async function waitForReplay(
+  readProgress: () => readonly Progress[],
+  clock: Clock,
+): Promise<void> {
+  const first = readProgress();
   if (first.every(({ logBytes }) => logBytes < longLogBytes)) return;
   const isDone = ({ role, lastApplied }: Progress, at: number): boolean =>
     role === 'leader' && lastApplied >= (first[at]?.lastLogIndex ?? 0);
   let applied = 0;
   for (let stalledMs = 0; stalledMs < stallMsMax; ) {
-    const nodes = look();
+    const nodes = readProgress();
     if (nodes.some(isDone)) return;
     const sum = nodes.reduce((total, { lastApplied }) => total + lastApplied, 0);
-    stalledMs = sum === applied ? stalledMs + lookEveryMs : 0;
+    stalledMs = sum === applied ? stalledMs + pollIntervalMs : 0;
     applied = sum;
-    await sleep(clock, lookEveryMs);
+    await sleep(clock, pollIntervalMs);
   }
 }

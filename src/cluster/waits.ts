@@ -120,12 +120,12 @@ export class Waits {
   }
 
   /**
-   * Polls `look` every few ms until it returns a value. `what` describes the wait in a timeout
+   * Polls `check` every few ms until it returns a value. `what` describes the wait in a timeout
    * error.
    */
   until<T>(what: string, limit: WaitLimit, look: () => T | undefined): Promise<T> {
     const { closing, clock } = this.#assembly;
-    return waitUntil({ clock, what, look, closing, ...limit });
+    return waitUntil({ clock, what, check: look, closing, ...limit });
   }
 
   /**

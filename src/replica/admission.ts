@@ -69,7 +69,7 @@ export class Admission {
    * `unstoredBytes` is the size of the batches that were accepted but are not in the log yet.
    */
   admit(batch: ByteRange, unstoredBytes: number): ByteRange | RejectionReason {
-    this.#usage.look();
+    this.#usage.measure();
     const lack = this.#usage.isAmple ? shortage.none : this.#lack();
     const wanted = unstoredBytes + batch.end - batch.start;
     if (lack === shortage.none && this.#space.hasSpaceFor(wanted, 'add')) return batch;

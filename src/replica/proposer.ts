@@ -68,7 +68,7 @@ export class Proposer {
     this.#hasClock = false;
     this.wasRejected = false;
     this.#order.forget();
-    this.#parts.expiry.look();
+    this.#parts.expiry.reset();
     this.#parts.machine.deferrals.putBack();
   }
 

@@ -14,7 +14,7 @@
  */
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import { consistencyCode, readHeaderBytes } from '../protocol/frames.js';
-import { pageLooks } from '../state-machine/queries/range-read.js';
+import { scannedKeyCount } from '../state-machine/queries/range-read.js';
 import type { NodeClock } from './node-clock.js';
 import type { ReplicaOptions } from './parts.js';
 import { type ReadRequest, respondToRead } from './read-answer.js';
@@ -131,13 +131,13 @@ export class Reads {
     // The node's clock is comparable to the store's time only after a leader of the current run
     // (since the cluster was opened) has logged its clock.
     const hasClock = machine.time.run === clock.run;
-    const lastLook = pageLooks() + bounds.pageLooksMax;
+    const scanLimit = scannedKeyCount() + bounds.pageLooksMax;
     let bytesLeft = bounds.turnReadBytesMax;
     let hasMore = false;
     for (const one of this.#confirmed.splice(0)) {
       const { read } = one;
       const askedMs = hasClock && gate.canExpire ? read.receivedMs : undefined;
-      if (one.index > lastApplied || bytesLeft <= 0 || pageLooks() >= lastLook) {
+      if (one.index > lastApplied || bytesLeft <= 0 || scannedKeyCount() >= scanLimit) {
         this.#confirmed.push(one);
         hasMore ||= one.index <= lastApplied;
       } else if (gate.isUnsure && read.mayMove) {

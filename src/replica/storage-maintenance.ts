@@ -41,11 +41,11 @@ export class StorageMaintenance {
     this.isDue = true;
     if (mayWait) return;
     const hasMore = storage.maintain();
-    const mustLook = this.#usage.look();
+    const mustMeasureAgain = this.#usage.measure();
     // Another run is needed after a pending sync, to mark it in the log, and after a leader has
     // applied its pending entries, because its usage warnings depend on them.
     const isSyncing = raft.stableIndex < raft.lastLogIndex;
-    this.isDue = hasMore || mustLook || isSyncing || isCommitting;
+    this.isDue = hasMore || mustMeasureAgain || isSyncing || isCommitting;
     this.#wasDone = !this.isDue;
   }
 }

@@ -2,7 +2,7 @@
  * Measures how full a node is, for four resources: the store's bytes, its number of keys, memory
  * and disk.
  *
- * `look` takes a measurement and acts on it. It warns when a resource reaches 80%, makes the node
+ * `measure` takes a measurement and acts on it. It warns when a resource reaches 80%, makes the node
  * free disk space when necessary, and publishes any shortage of disk or memory to the other nodes
  * through shared memory. The leader reads these shortages to decide which writes to accept
  * (`admission.ts`).
@@ -88,7 +88,7 @@ export class UsageMonitor {
     this.#checkpoint = checkpoint;
     this.#shortages = new Int32Array(shortages ?? new ArrayBuffer(4 * members.slotCount));
     this.#slot = members.slotOf(self.id);
-    this.look();
+    this.measure();
   }
 
   shortageOf(nodeId: NodeId): Shortage {
@@ -137,7 +137,7 @@ export class UsageMonitor {
    * Measures all resources, publishes this node's shortage, and emits any warnings. Returns true if
    * the node must measure again at its next tick.
    */
-  look(): boolean {
+  measure(): boolean {
     const { machine, storage, raft } = this.#options;
     const memory = this.#memoryRatio();
     const disk = storage.disk === undefined ? 0 : this.#diskRatio(storage.disk);

@@ -51,7 +51,7 @@ const mebi = 2 ** 20;
  * How often an active storage checks that its files still exist. The first write after a longer
  * pause therefore always checks.
  */
-const lookEveryMs = 10;
+const checkEveryMs = 10;
 /**
  * With `logGrows`, the log limit is at least this multiple of the snapshot size. A snapshot is due
  * after a quarter of the log at the latest, so each byte of log then costs about two bytes of
@@ -107,7 +107,7 @@ class FileStorage implements Storage {
    * query can trigger maintenance just before the first write after an idle period, and that write
    * must still check.
    */
-  readonly #lookedAtMs = { sync: Number.NEGATIVE_INFINITY, maintenance: Number.NEGATIVE_INFINITY };
+  readonly #checkedAtMs = { sync: Number.NEGATIVE_INFINITY, maintenance: Number.NEGATIVE_INFINITY };
   /** The path of the identity file, or an empty list if the directory has none. */
   readonly #identityPaths: readonly string[];
   #failure: RaftError | undefined;
@@ -283,7 +283,7 @@ class FileStorage implements Storage {
     this.#attempt(what, () => {
       if (this.#isSyncDue()) this.#syncNow();
       else this.#wal.write();
-      this.#lookIfDue('sync');
+      this.#checkFilesIfDue('sync');
     });
     whenDone((error) => {
       this.#isSyncing = false;
@@ -301,7 +301,7 @@ class FileStorage implements Storage {
     if (this.#isClosed) return false;
     this.#assertUsable();
     return this.#attempt('preparing its log', () => {
-      this.#lookIfDue('maintenance');
+      this.#checkFilesIfDue('maintenance');
       const isInterval = this.#options.syncPolicy === 'interval';
       // While space is scarce, do not recreate the ballast or the spare segment: the snapshot being
       // written may need the space that they gave up.
@@ -430,11 +430,11 @@ class FileStorage implements Storage {
     if (this.#hasGarbage) this.#removeGarbage();
   }
 
-  #lookIfDue(occasion: 'sync' | 'maintenance'): void {
+  #checkFilesIfDue(occasion: 'sync' | 'maintenance'): void {
     const nowMs = this.#options.nowMs?.() ?? 0;
-    if (nowMs - this.#lookedAtMs[occasion] < lookEveryMs) return;
-    this.#lookedAtMs[occasion] = nowMs;
-    this.#lookedAtMs.maintenance = nowMs;
+    if (nowMs - this.#checkedAtMs[occasion] < checkEveryMs) return;
+    this.#checkedAtMs[occasion] = nowMs;
+    this.#checkedAtMs.maintenance = nowMs;
     this.#assertInPlace();
   }
 

@@ -14,7 +14,7 @@ const commit = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length] },
 test('with a full memory, a commit that only deletes passes, and no part of one that adds', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [set('a', 1), set('b', 1)] });
-  const usage = { look() {}, shortageOf: () => shortage.memory };
+  const usage = { measure() {}, shortageOf: () => shortage.memory };
   const options = { machine, raft: { heardPeers: [] }, self: { id: 'n1' } };
   const admission = new Admission(options, usage, { hasSpaceFor: () => true });
   const adding = commit(del('a'), set('c', 1));
@@ -37,7 +37,7 @@ test('on a full disk, a commit that uses reserved space is admitted while the lo
   apply(machine, 1, { commands: [set('a', 1), set('b', 1)] });
   const reserved = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length, 0] }, ...parts];
   const admit = (lack, commands, hasSpace = true) => {
-    const usage = { look() {}, shortageOf: () => lack };
+    const usage = { measure() {}, shortageOf: () => lack };
     const raft = { heardPeers: [], configuration: { voters: ['n1'] } };
     const options = { machine, raft, self: { id: 'n1' } };
     const admission = new Admission(options, usage, { hasSpaceFor: () => hasSpace });

@@ -51,7 +51,7 @@ soak('a change checks only a few of 100,000 unrelated watches', (t) => {
   apply(machine, 2, { commands: [set('k7/', 1), set('k8/a', 2)] });
   watcher.settle();
 
-  t.true(watcher.watches.looks < 1_002 * 60, `${watcher.watches.looks} looks`);
+  t.true(watcher.watches.examinedCount < 1_002 * 60, `${watcher.watches.examinedCount} looks`);
   t.deepEqual([...watcher.heard.keys()], [8, 9]);
 });
 

@@ -92,7 +92,7 @@ function startAtHost(
     if (message !== 'heard') onEnd(message);
   });
   // Let the event loop first deliver any response that arrived while this thread was busy.
-  const look = (): unknown => afterInput(() => hasResponded || void host.close());
+  const closeHostIfStuck = (): unknown => afterInput(() => hasResponded || void host.close());
   return {
     handles: [port1, ...(host.thread ? [host.thread] : [])],
     end() {
@@ -100,7 +100,7 @@ function startAtHost(
       port1.postMessage('end');
       // An actor that blocks the host for this long blocks all its other actors too, so terminate
       // the whole host.
-      const timer = clock.setTimer(spec.shutdownTimeoutMs, look);
+      const timer = clock.setTimer(spec.shutdownTimeoutMs, closeHostIfStuck);
       void ended.then(() => timer[Symbol.dispose]());
     },
     ended: ended.then(({ error }) => {

@@ -99,8 +99,8 @@ export function carryOut(engine: PlanEngine, write: CalledWrite): Promise<Outcom
   }
   const footprint = footprintOf(write);
   const { range } = footprint;
-  const looksFirst = plan.reads.length > 0 || (range !== undefined && use !== undefined);
-  const isPipelined = engine.keepsOrder === true && !looksFirst;
+  const readsFirst = plan.reads.length > 0 || (range !== undefined && use !== undefined);
+  const isPipelined = engine.keepsOrder === true && !readsFirst;
   const queued = { ...footprint, call, isPipelined, closing: engine.closing };
   return engine.order.run(queued, (left) =>
     new Commits(engine, { ...write, call: left }, plan, range).run(),
@@ -242,8 +242,8 @@ class Commits {
    */
   #waitFor(at: number, entry: StoreEntry | undefined): Promise<boolean> {
     const key = this.#plan.reads[at] as Uint8Array;
-    const look = async (): Promise<number> => (await this.#read(key))?.revision ?? 0;
-    return this.#contender.wait(keyText(key), entry?.revision ?? 0, look);
+    const poll = async (): Promise<number> => (await this.#read(key))?.revision ?? 0;
+    return this.#contender.wait(keyText(key), entry?.revision ?? 0, poll);
   }
 
   async #commit(operations: readonly StoreOperation[], effect: Effect): Promise<CommitResult> {

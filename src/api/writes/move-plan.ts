@@ -94,7 +94,8 @@ class MovePlan {
     const limit = this.#limit();
     if (this.#engine.keepsOrder) await this.#afterEarlierWrites();
     for (let mustWait = this.#contender.mustWait(name); ; mustWait = this.#contender.lost(name)) {
-      if (mustWait) await this.#contender.wait(name, await this.#look(), () => this.#look());
+      if (mustWait)
+        await this.#contender.wait(name, await this.#pollHead(), () => this.#pollHead());
       const [head, others] = await Promise.all([this.#head(limit), this.#others()]);
       const outcome = await this.#try(head, others);
       if (outcome === undefined) continue;
@@ -228,7 +229,7 @@ class MovePlan {
    * `Contender` to poll. This is the revision of the read that first found the key. The key's own
    * revision would not work, because many keys can share it.
    */
-  async #look(): Promise<number> {
+  async #pollHead(): Promise<number> {
     const { entries, revision } = await this.#read({ what: 'keys' });
     const first = entries[0] && `${entries[0].revision} ${entries[0].key}`;
     if (this.#seen === undefined || this.#seen.first !== first) this.#seen = { first, revision };

@@ -14,10 +14,10 @@ import { addressSpaceLeft } from './lazy-memory.js';
 const collectFromBytes = 2 ** 26;
 /** Once this many released bytes are uncollected, the next release collects immediately. */
 const pileBytes = 2 ** 29;
-/** A thread counts as idle if it was busy for less than this fraction of the last `lookMs`. */
+/** A thread counts as idle if it was busy for less than this fraction of the last `checkIntervalMs`. */
 const restShare = 0.05;
-const lookMs = 1_000;
-const looksMax = 60;
+const checkIntervalMs = 1_000;
+const checksMax = 60;
 
 /** The thread facilities that a `Collector` depends on. */
 export interface CollectorHost {
@@ -37,7 +37,7 @@ export class Collector {
   readonly #thread: CollectorHost;
   /** The number of bytes released since the last forced collection. */
   #bytes = 0;
-  #look: Timer | undefined;
+  #check: Timer | undefined;
 
   constructor(thread: CollectorHost) {
     this.#thread = thread;
@@ -51,8 +51,8 @@ export class Collector {
     this.#bytes += freedBytes;
     if (this.#bytes < collectFromBytes && !this.#thread.isTight()) return;
     this.#bytes = 0;
-    this.#look?.[Symbol.dispose]();
-    this.#look = undefined;
+    this.#check?.[Symbol.dispose]();
+    this.#check = undefined;
     this.#thread.collect();
   }
 
@@ -67,18 +67,19 @@ export class Collector {
       return;
     }
     this.#bytes += freedBytes;
-    if (this.#bytes >= collectFromBytes && this.#look === undefined) this.#lookLater(looksMax);
+    if (this.#bytes >= collectFromBytes && this.#check === undefined)
+      this.#scheduleCheck(checksMax);
   }
 
-  #lookLater(looksLeft: number): void {
+  #scheduleCheck(checksLeft: number): void {
     const thread = this.#thread;
     const beforeMs = thread.workedMs();
-    const look = (): void => {
-      const isAtRest = thread.workedMs() - beforeMs < restShare * lookMs;
-      if (isAtRest || looksLeft === 1) this.now(0);
-      else this.#lookLater(looksLeft - 1);
+    const check = (): void => {
+      const isAtRest = thread.workedMs() - beforeMs < restShare * checkIntervalMs;
+      if (isAtRest || checksLeft === 1) this.now(0);
+      else this.#scheduleCheck(checksLeft - 1);
     };
-    this.#look = thread.clock.setTimer(lookMs, look, { keepsAlive: false });
+    this.#check = thread.clock.setTimer(checkIntervalMs, check, { keepsAlive: false });
   }
 }
 

@@ -29,7 +29,7 @@ import {
 const addressBytesMax = 103;
 /** The number of connections that can queue up while the listening thread is busy. */
 const backlog = 1_024;
-const lookAgainMs = 20;
+const pollIntervalMs = 20;
 /**
  * How long to wait for a connection to a named pipe. A pipe queues four connections, and a fifth
  * would wait 30 s if the listening process is frozen.
@@ -118,10 +118,10 @@ export async function connect(path: string, onread?: Reading): Promise<Connectio
   // and so may never fire under fake timers.
   let isConnected = false;
   await new Promise<void>((resolve) => {
-    let looksLeft = hasPipes ? pipeWaitMsMax / lookAgainMs : Number.POSITIVE_INFINITY;
-    const look = (): void => {
-      looksLeft -= 1;
-      if (socket.connecting && looksLeft > 0) systemClock.setTimer(lookAgainMs, look);
+    let pollsLeft = hasPipes ? pipeWaitMsMax / pollIntervalMs : Number.POSITIVE_INFINITY;
+    const poll = (): void => {
+      pollsLeft -= 1;
+      if (socket.connecting && pollsLeft > 0) systemClock.setTimer(pollIntervalMs, poll);
       else resolve();
     };
     socket.once('connect', () => {
@@ -129,7 +129,7 @@ export async function connect(path: string, onread?: Reading): Promise<Connectio
       resolve();
     });
     socket.once('close', () => resolve());
-    if (socket.connecting) afterInput(() => (socket.connecting ? afterInput(look) : resolve()));
+    if (socket.connecting) afterInput(() => (socket.connecting ? afterInput(poll) : resolve()));
     else resolve();
   });
   if (isConnected) return socket;

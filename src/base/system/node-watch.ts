@@ -21,20 +21,20 @@ const settleMs = 200;
  * The polling interval. Polling is needed because a watch does not report that an ancestor
  * directory was moved or mounted over, and because creating the watch may fail.
  */
-const lookEveryMs = 5_000;
+const pollIntervalMs = 5_000;
 
 export function watch(path: string, onChange: () => void): Disposable {
   let watcher: fs.FSWatcher | undefined;
   let timer: Timer | undefined;
-  const lookIn = (delayMs: number): void => {
-    timer = systemClock.setTimer(delayMs, look, { keepsAlive: false });
+  const schedulePoll = (delayMs: number): void => {
+    timer = systemClock.setTimer(delayMs, poll, { keepsAlive: false });
   };
   const notice = (): void => {
     stop();
-    lookIn(settleMs);
+    schedulePoll(settleMs);
   };
-  const look = (): void => {
-    lookIn(lookEveryMs);
+  const poll = (): void => {
+    schedulePoll(pollIntervalMs);
     watcher ??= orNothing(() => begin(path, notice)?.on('error', notice));
     // Deno ignores `persistent`.
     watcher?.unref();

@@ -9,7 +9,7 @@
  */
 import { afterDelay, type Cancel, mainProcess } from './real-timers.js';
 
-const lookEveryMs = 100;
+const checkIntervalMs = 100;
 /** A check that is late by more than this is treated as the end of a freeze. */
 const lateMsMax = 50;
 /** How long a CPU time reading is reused, because each reading needs a system call. */
@@ -41,7 +41,7 @@ export class Freezes {
    */
   frozenMs(nowMs: number): number {
     this.#detectFreeze(nowMs);
-    if (this.#dueMs === Number.POSITIVE_INFINITY) this.#lookLater(nowMs);
+    if (this.#dueMs === Number.POSITIVE_INFINITY) this.#scheduleCheck(nowMs);
     return this.#frozenMs;
   }
 
@@ -51,23 +51,23 @@ export class Freezes {
       const usedMs = (user + system) / 1_000;
       if (nowMs > this.#dueMs + lateMsMax) {
         this.#frozenMs += Math.max(0, nowMs - this.#seenMs - (usedMs - this.#cpu.usedMs));
-        this.#lookLater(nowMs);
+        this.#scheduleCheck(nowMs);
       }
       this.#cpu = { usedMs, atMs: nowMs };
     }
     this.#seenMs = nowMs;
   }
 
-  #lookLater(nowMs: number): void {
+  #scheduleCheck(nowMs: number): void {
     this.#cancel?.();
-    this.#dueMs = nowMs + lookEveryMs;
-    this.#cancel = afterDelay(lookEveryMs, this.#look, { ref: false });
+    this.#dueMs = nowMs + checkIntervalMs;
+    this.#cancel = afterDelay(checkIntervalMs, this.#check, { ref: false });
   }
 
-  readonly #look = (): void => {
+  readonly #check = (): void => {
     const nowMs = this.#nowMs();
     this.#detectFreeze(nowMs);
-    if (this.waits > 0) this.#lookLater(nowMs);
+    if (this.waits > 0) this.#scheduleCheck(nowMs);
     else this.#dueMs = Number.POSITIVE_INFINITY;
   };
 }

@@ -35,9 +35,9 @@ interface Wait<T> extends WaitLimit {
    * Checks the condition, and returns `undefined` if it does not hold yet. Called immediately and
    * then every few milliseconds, because a node's status gauges change without an event.
    */
-  readonly look: () => T | undefined;
+  readonly check: () => T | undefined;
   /**
-   * Registers a one-time callback for the next change. If this is provided, `look` is polled much
+   * Registers a one-time callback for the next change. If this is provided, `check` is polled much
    * less often.
    */
   readonly onChange?: (callback: () => void) => void;
@@ -45,24 +45,27 @@ interface Wait<T> extends WaitLimit {
   readonly closing?: AbortSignal;
 }
 
-const lookEveryMs = 2;
+const pollIntervalMs = 2;
 /** The polling interval when `onChange` is provided. */
-const lookSeldomMs = 50;
+const slowPollIntervalMs = 50;
 
 /**
- * Resolves to the first result of `look` that is not `undefined`. Rejects with `RAFT_TIMEOUT` or an
+ * Resolves to the first result of `check` that is not `undefined`. Rejects with `RAFT_TIMEOUT` or an
  * abort reason.
  */
 export async function waitUntil<T>(wait: Wait<T>): Promise<T> {
-  const { clock, what, look, onChange, timeoutMs, signal, closing } = wait;
+  const { clock, what, check, onChange, timeoutMs, signal, closing } = wait;
   const late = (): RaftError => timedOut(what, timeoutMs);
   using deadline = new CallDeadline({ clock, signals: [signal, closing], timeoutMs, late });
   for (;;) {
     deadline.throwIfReached();
-    const found = look();
+    const found = check();
     if (found !== undefined) return found;
     const until = onChange && new Promise<void>(onChange);
-    await sleep(clock, onChange ? lookSeldomMs : lookEveryMs, { signal: deadline.signal, until });
+    await sleep(clock, onChange ? slowPollIntervalMs : pollIntervalMs, {
+      signal: deadline.signal,
+      until,
+    });
   }
 }
 

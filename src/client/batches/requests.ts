@@ -245,7 +245,7 @@ export class Requests {
    * Immediately resends the requests whose node has died. Called when a node dies or the leader
    * changes.
    */
-  lookForDeaths(): void {
+  checkForDeadNodes(): void {
     if (this.#isDozing) this.passSoon();
     this.#findDeaths();
     this.#actOn(this.#sender.pumpAll());

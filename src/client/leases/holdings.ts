@@ -97,7 +97,7 @@ export class Holdings {
           this.#argumentsOf(request, localLeaseId),
         );
       this.#opened(holding, send).then(({ bytes }) => {
-        core.lapses.look();
+        core.lapses.check();
         hasResponse = true;
         if (holding.hasEnded) return;
         if (hasLapsed) succeed(this.#again(holding, again));
@@ -133,7 +133,7 @@ export class Holdings {
         fail(lockLost(name));
       };
       const mayGoOn = (): boolean => {
-        core.lapses.look();
+        core.lapses.check();
         hasResponse = true;
         if (hasLapsed && !holding.hasEnded) succeed(this.#again(holding, again));
         return !hasLapsed;

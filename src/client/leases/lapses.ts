@@ -42,7 +42,7 @@ export class Lapses {
   watch(localLeaseId: number, watched: Watched): void {
     if (this.#silence === undefined) return;
     // Process any past silence first, so that it does not count against this lease.
-    this.look();
+    this.check();
     this.#silence.recordLocalLeaseId(localLeaseId);
     this.#watched.set(localLeaseId, watched);
     this.#shortestMs = Math.min(this.#shortestMs, watched.ttlMs);
@@ -55,7 +55,7 @@ export class Lapses {
   }
 
   /** Checks the fault state, and calls `onLapse` for each lease that has lapsed by now. */
-  readonly look = (): void => {
+  readonly check = (): void => {
     const silence = this.#silence;
     if (silence === undefined) return;
     const { isSilent } = silence;
@@ -99,6 +99,6 @@ export class Lapses {
     this.#timer = undefined;
     if (!silence.isSilent || this.#watched.size === 0) return;
     const delayMs = Math.max(1, this.#shortestMs - silence.silentMs);
-    this.#timer = this.#clock.setTimer(delayMs, this.look);
+    this.#timer = this.#clock.setTimer(delayMs, this.check);
   }
 }

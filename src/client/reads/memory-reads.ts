@@ -46,7 +46,7 @@ interface MemoryOptions extends KeyOptions {
 }
 
 /** Reads from shared memory at revision `past`, or at the current revision if that is 0. */
-type Look<T> = (past: number) => T | Promise<T> | typeof unreadable;
+type MemoryRead<T> = (past: number) => T | Promise<T> | typeof unreadable;
 
 /** A `getMany` call. `ask` is the fallback that sends it as a request. */
 interface ListRead {
@@ -78,15 +78,15 @@ export class MemoryReads {
   }
 
   /**
-   * Runs `look` as soon as the read budget allows, and falls back to `ask` if the memory is
+   * Runs `readMemory` as soon as the read budget allows, and falls back to `ask` if the memory is
    * unreadable. A postponed read still uses the revision that was current when it was called, so it
    * does not see writes that the application made afterwards.
    */
-  read<T>(call: CheckedRead, look: Look<T>, ask: () => Promise<T>): Promise<T> {
+  read<T>(call: CheckedRead, readMemory: MemoryRead<T>, ask: () => Promise<T>): Promise<T> {
     const { revision, signal } = call;
     const mustWait = this.mustWait();
     if (!mustWait || this.#budget.waiting >= this.#options.bounds.waitingReadsMax) {
-      const found = look(revision);
+      const found = readMemory(revision);
       if (found === unreadable) return ask();
       // A promise comes from an unfinished `getMany`, which is already waiting for the budget.
       const isEarly = mustWait && !isThenable(found);
@@ -94,22 +94,22 @@ export class MemoryReads {
     }
     const past = revision || (this.#reader?.begin() ? this.#reader.present : 0);
     return this.#later(signal, () => {
-      let found = revision === 0 ? this.#forPresent(look, past) : look(past);
-      if (found === unreadable && past !== revision) found = look(revision);
+      let found = revision === 0 ? this.#forPresent(readMemory, past) : readMemory(past);
+      if (found === unreadable && past !== revision) found = readMemory(revision);
       return found === unreadable ? ask() : found;
     });
   }
 
   /**
-   * Runs `look` at a revision that was current when the call was made. Unlike a historical read,
+   * Runs `readMemory` at a revision that was current when the call was made. Unlike a historical read,
    * this never returns a key that is due.
    */
-  #forPresent<T>(look: (past: number) => T, past: number): T {
+  #forPresent<T>(readMemory: (past: number) => T, past: number): T {
     const reader = this.#reader;
-    if (reader === undefined) return look(past);
+    if (reader === undefined) return readMemory(past);
     reader.isForPresent = true;
     try {
-      return look(past);
+      return readMemory(past);
     } finally {
       reader.isForPresent = false;
     }
@@ -183,14 +183,14 @@ export class MemoryReads {
     const reader = this.#reader;
     if (reader === undefined || this.#isTooLong(list.keys)) return list.ask();
     const { listTriesMax } = this.#options.bounds;
-    const look: Look<unknown[]> = (past) => {
+    const readMemory: MemoryRead<unknown[]> = (past) => {
       for (let tries = 0; tries < listTriesMax && reader.begin(past); tries += 1) {
         const values = this.#fill(reader, list, []);
         if (values !== undefined) return values;
       }
       return unreadable;
     };
-    return this.read(list.call, look, list.ask);
+    return this.read(list.call, readMemory, list.ask);
   }
 
   /**
@@ -215,7 +215,7 @@ export class MemoryReads {
     reader: StoreReader,
     list: ListRead,
     values: unknown[],
-  ): ReturnType<Look<unknown[]>> | undefined {
+  ): ReturnType<MemoryRead<unknown[]>> | undefined {
     const { keys, call, ask } = list;
     const { revision } = reader;
     do {
@@ -228,7 +228,7 @@ export class MemoryReads {
       // A read of revision 0 cannot be resumed later, because 0 means "current".
     } while (revision === 0 || !this.mustWait());
     return this.#later(call.signal, () => {
-      const rest = (past: number): ReturnType<Look<unknown[]>> | undefined =>
+      const rest = (past: number): ReturnType<MemoryRead<unknown[]>> | undefined =>
         reader.begin(past) ? this.#fill(reader, list, values) : undefined;
       const all = call.revision === 0 ? this.#forPresent(rest, revision) : rest(revision);
       return all === undefined || all === unreadable ? ask() : all;

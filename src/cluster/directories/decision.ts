@@ -75,7 +75,9 @@ export function decide(survey: Survey, places: Places, failures: Failures = new 
   const { stored, directories } = places;
   const rivalry = rivalRecoveries(survey, Object.keys(places.founders));
   if (rivalry !== undefined) return reject(rivalry);
-  const found = Object.entries(directories).map(([id, path]) => look(survey, id, path, failures));
+  const found = Object.entries(directories).map(([id, path]) =>
+    initialVerdictOf(survey, id, path, failures),
+  );
   const current = found.filter(isKnown).filter(({ identity }) => {
     return !stored?.supersedes.includes(identity.clusterId);
   });
@@ -120,7 +122,7 @@ export interface Expectation {
  * Returns a node's initial verdict, which is an error only if its directory could not be locked,
  * updated or read.
  */
-export function look(
+export function initialVerdictOf(
   survey: Survey,
   nodeId: NodeId,
   directory: string,

@@ -44,7 +44,7 @@ import {
   type Decision,
   decide,
   evaluate,
-  look,
+  initialVerdictOf,
   type NodeVerdict,
   type Verdicts,
 } from './decision.js';
@@ -433,7 +433,9 @@ export class NodeDirectories {
     const down = this.#names.filter((id) => id === nodeId || this.of(id)?.refusal !== undefined);
     const paths = down.map((id) => this.directories[id] ?? '');
     if (present !== undefined) survey = yield* readLogs(fs, survey, paths);
-    const found = down.map((id, at) => look(survey, id, paths[at] ?? '', this.#failures));
+    const found = down.map((id, at) =>
+      initialVerdictOf(survey, id, paths[at] ?? '', this.#failures),
+    );
     const nodes = evaluate(survey, found, { clusterId, founders: initialMembers, present });
     for (const node of nodes) if (node.directory === directory) yield* this.#admit(fs, node);
   }
@@ -445,7 +447,9 @@ export class NodeDirectories {
   /** Returns the nodes whose directories could be locked. */
   #usable(survey: Survey): NodeVerdict[] {
     const ids = this.#names.filter((id) => !this.#failures.has(id));
-    return ids.map((id) => look(survey, id, this.directories[id] ?? '', this.#failures));
+    return ids.map((id) =>
+      initialVerdictOf(survey, id, this.directories[id] ?? '', this.#failures),
+    );
   }
 
   /** Throws unless the codec and the custom state machines in the options match these nodes. */

@@ -16,7 +16,7 @@ import type { ChangeHost } from './host.js';
 import { isAwake } from './majority.js';
 
 /** How often to check whether a node that has not responded is still running. */
-const lookMs = 25;
+const pollIntervalMs = 25;
 
 /**
  * Runs and caches the storage checks for one membership change. Each node checks its files once.
@@ -56,7 +56,7 @@ export class CopyCheck {
       const responses = this.awaited.map(
         (id) => this.#pendingChecks.get(id) ?? this.#requestCheck(id, signal),
       );
-      await sleep(host.clock, lookMs, { signal, until: Promise.all(responses) });
+      await sleep(host.clock, pollIntervalMs, { signal, until: Promise.all(responses) });
     }
   }
 
@@ -91,7 +91,7 @@ export class CopyCheck {
         async (error: unknown) => {
           if (isRaftError(error) && isStorageFailure(error)) this.#found.set(id, error);
           // The node has died or has not started yet, so wait before asking again.
-          else await sleep(host.clock, lookMs, { signal });
+          else await sleep(host.clock, pollIntervalMs, { signal });
         },
       )
       .finally(() => this.#pendingChecks.delete(id));

@@ -134,7 +134,7 @@ async function open(
   };
   const resolved = resolveStored({ ...stored.options, ...given });
   let operator: Operator | undefined;
-  const lookAgain = (): StoredCluster => {
+  const reread = (): StoredCluster => {
     // Read the directory again: an application may have run in the meantime, with other limits or
     // more state machines.
     const present = storedClusterIn(dataDir);
@@ -147,9 +147,9 @@ async function open(
     return present;
   };
   const host = async (): Promise<Hosted> =>
-    await hostForCommand(rawOptionsOf({ ...lookAgain().options, ...given }));
+    await hostForCommand(rawOptionsOf({ ...reread().options, ...given }));
   const haveHosted = async (): Promise<void> => {
-    lookAgain();
+    reread();
     await delegate?.();
   };
   const present = (): Directories => resolveStored(stored.options).dataDir ?? {};

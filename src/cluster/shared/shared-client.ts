@@ -85,12 +85,12 @@ export class SharedClient extends EmbeddedClient implements SharedStore {
   }
 
   async status(options: WaitOptions = {}): Promise<SharedStatus> {
-    const { nodes, configuration } = (await this.#look('members', options)) as MembersView;
+    const { nodes, configuration } = (await this.#queryGateway('members', options)) as MembersView;
     return { ...clusterStatusOf(nodes, configuration), hostPid: this.#peer.hostPid };
   }
 
   async metrics(options: WaitOptions = {}): Promise<ClusterMetrics> {
-    return (await this.#look('metrics', options)) as ClusterMetrics;
+    return (await this.#queryGateway('metrics', options)) as ClusterMetrics;
   }
 
   async prometheus(options: WaitOptions = {}): Promise<string> {
@@ -118,7 +118,7 @@ export class SharedClient extends EmbeddedClient implements SharedStore {
   }
 
   /** Sends a read-only query to the gateway, and repeats it if the host changes. */
-  #look(method: 'members' | 'metrics', options: WaitOptions): Promise<unknown> {
+  #queryGateway(method: 'members' | 'metrics', options: WaitOptions): Promise<unknown> {
     const { timeoutMs, signal } = checkOptions(waitOptions, options);
     const limit = { timeoutMs, ...(signal && { signal }), isRepeated: true };
     return this.#peer.calls.call(method, [], limit);

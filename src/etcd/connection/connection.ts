@@ -249,7 +249,7 @@ export class Connection {
     if (header.raftTerm <= this.#raftTerm) return;
     if (this.#raftTerm > 0) {
       // The leader has changed. Find the new one, because calls are faster there.
-      void this.#members.look();
+      void this.#members.choose();
       this.renewals.doubt();
     }
     this.#raftTerm = header.raftTerm;
@@ -279,7 +279,7 @@ export class Connection {
       const leftMs = endMs - this.clock.nowMs();
       if (member || leftMs <= 0) return member;
       this.restores.doubt();
-      const until = this.#members.look();
+      const until = this.#members.choose();
       await sleep(this.clock, leftMs, signal ? { signal, until } : { until });
       this.#checkOpen(method, call);
       if (this.#members.isHopeless) return undefined;

@@ -18,7 +18,7 @@ import type { ResponseOf } from '../protobuf/messages.js';
 import type { EtcdMember } from './member.js';
 
 /** How long a member has to respond to a status request. */
-const lookTimeoutMs = 1_000;
+const probeTimeoutMs = 1_000;
 /** The pause between rounds of status requests while no member can be chosen. */
 const pauseMs = 50;
 /** How long calls wait for a new leader before they go to any member that reports having one. */
@@ -50,7 +50,7 @@ export class Members {
   readonly #all: readonly EtcdMember[];
   readonly #key: Uint8Array;
   #chosen: EtcdMember | undefined;
-  #looking: Promise<void> | undefined;
+  #choosing: Promise<void> | undefined;
   /** The results of the last round of probes, if it did not find the leader. */
   #words: readonly Word[] = [];
   #lostLeaderAtMs: number | undefined;
@@ -106,11 +106,11 @@ export class Members {
    * Probes all members and chooses again. In the meantime, calls still go to the previously chosen
    * member. Never rejects.
    */
-  look(): Promise<void> {
-    this.#looking ??= this.#look().finally(() => {
-      this.#looking = undefined;
+  choose(): Promise<void> {
+    this.#choosing ??= this.#choose().finally(() => {
+      this.#choosing = undefined;
     });
-    return this.#looking;
+    return this.#choosing;
   }
 
   /** Cancels all calls in flight. */
@@ -122,7 +122,7 @@ export class Members {
     for (const member of this.#all) member.close();
   }
 
-  async #look(): Promise<void> {
+  async #choose(): Promise<void> {
     const probes = this.#all.map((member) => this.#probe(member));
     // The leader's response is enough. Other members may be slow, or never respond.
     const leading = probes.map(async (probe) => {
@@ -168,7 +168,7 @@ export class Members {
   }
 
   async #wordOf(member: EtcdMember): Promise<Word> {
-    const options = { timeoutMs: lookTimeoutMs };
+    const options = { timeoutMs: probeTimeoutMs };
     if (member.login.isNeeded) await member.prepare(options);
     try {
       return wordIn(await member.call('status', {}, options), member);

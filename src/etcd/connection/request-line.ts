@@ -104,7 +104,7 @@ export class RequestLine {
   #watchOldest(): void {
     const oldest = this.#places.first;
     if (this.#timer || oldest === undefined || this.#waiters.isEmpty) return;
-    const look = (): void => {
+    const releaseOldSlots = (): void => {
       this.#timer = undefined;
       const nowMs = this.#clock.nowMs();
       for (const place of [...this.#places]) {
@@ -113,6 +113,6 @@ export class RequestLine {
       this.#watchOldest();
     };
     const leftMs = Math.max(0, oldest.sinceMs + countedMs - this.#clock.nowMs());
-    this.#timer = this.#clock.setTimer(leftMs, look, { keepsAlive: false });
+    this.#timer = this.#clock.setTimer(leftMs, releaseOldSlots, { keepsAlive: false });
   }
 }

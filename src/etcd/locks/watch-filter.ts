@@ -56,14 +56,14 @@ export class WatchFilter {
       }
     }
     const semaphore = new Semaphore(this.#limits.filterReadsMax);
-    const looks = Array.from(doubtful, async ([revision, deletes]) => {
+    const reads = Array.from(doubtful, async ([revision, deletes]) => {
       const gated: RangeReader = (request) => semaphore.run(() => read(request));
       for (const name of await locksBefore(gated, revision, [...deletes.keys()], this.#limits)) {
         const event = deletes.get(name);
         if (event) locks.add(event);
       }
     });
-    await Promise.all(looks);
+    await Promise.all(reads);
     return locks;
   }
 }

@@ -47,12 +47,12 @@ export class ReverseReader {
     const { pagesLoadedMax, pageKeys, cutsMax } = this.#connection.limits;
     const countMax = pagesLoadedMax * Math.min(fitting, pageKeys);
     const { serializable, rangeEnd } = request;
-    const look = (span: EtcdSpan, revision = this.#revision): Promise<Response> => {
+    const probe = (span: EtcdSpan, revision = this.#revision): Promise<Response> => {
       const first = { ...span, revision, serializable, limit: 1, keysOnly: true };
       return this.#connection.call('range', first, remaining());
     };
     if (this.#revision === 0) {
-      const whole = await look({ key: request.key, rangeEnd }, request.revision);
+      const whole = await probe({ key: request.key, rangeEnd }, request.revision);
       if (whole.kvs.length === 0) return whole;
       this.#revision = request.revision || (whole.header?.revision ?? 0);
       this.#pieces = pieceOf(whole, rangeEnd);
@@ -61,7 +61,7 @@ export class ReverseReader {
     for (let last = this.#pieces.at(-1); last && last.count > countMax; ) {
       const spans = spansOf(last, cutsMax);
       const parts = await Promise.all(
-        spans.map(async (span) => pieceOf(await look(span), span.rangeEnd)),
+        spans.map(async (span) => pieceOf(await probe(span), span.rangeEnd)),
       );
       this.#pieces.splice(-1, 1, ...parts.flat());
       last = this.#pieces.at(-1);

@@ -154,7 +154,7 @@ export class Adder {
    */
   async positionFor(rule: string | undefined): Promise<number> {
     if (rule) this.#hasRules = true;
-    const { position, oldWorker } = await this.#look();
+    const { position, oldWorker } = await this.#readPosition();
     if (rule && oldWorker) throw ignoredBy(this.#jobStore, oldWorker, rule);
     return position;
   }
@@ -209,7 +209,7 @@ export class Adder {
    * Reads the position, sharing the read with other callers until it starts. Reads run one at a
    * time, so a later call never gets a lower position.
    */
-  #look(): Promise<Sight> {
+  #readPosition(): Promise<Sight> {
     this.#nextRead ??= this.#lastRead.then(() => {
       const read = this.#read();
       this.#begunReads += 1;
@@ -290,12 +290,12 @@ export class Adder {
       let calls: Pending[] = [];
       try {
         let read = this.#begunReads + 1;
-        let sight = await this.#look();
+        let sight = await this.#readPosition();
         // More calls arrived during the read. A second read is cheaper than a separate commit for
         // them.
         if (this.#lastStaleReads >= read) {
           read = this.#begunReads + 1;
-          sight = await this.#look();
+          sight = await this.#readPosition();
         }
         calls = this.#takeCalls(read, sight);
         if (this.#hasRules) await this.hint(calls.flatMap(({ jobs }) => jobs.slice(0, 1)));

@@ -73,7 +73,7 @@ export function search(space: SearchSpace, limits: SearchLimits): SearchResult {
 }
 
 /** The number of steps between two checks of the deadline. */
-const stepsPerLook = 512;
+const stepsPerClockCheck = 512;
 
 class Search {
   readonly #space: SearchSpace;
@@ -181,7 +181,7 @@ class Search {
     const { clock, deadlineMs, cacheMax, stepsMax } = this.#limits;
     if (this.#steps >= stepsMax) return 'steps';
     if (this.#deadEnds.size >= cacheMax) return 'memory';
-    const isDue = this.#steps % stepsPerLook === 0;
+    const isDue = this.#steps % stepsPerClockCheck === 0;
     return isDue && clock.nowMs() >= deadlineMs ? 'time' : undefined;
   }
 

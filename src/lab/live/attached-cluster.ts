@@ -42,12 +42,12 @@ export interface Attachment extends OperatorLine, AsyncDisposable {
   hosts(): readonly HostRun[];
 }
 
-const lookEveryMs = 100;
+const pollEveryMs = 100;
 const retryMs = 500;
 /** The host is shown as unresponsive once a poll has been pending for this long. */
 const silenceMs = 2_000;
 /** The connection is dropped once a poll has been pending for this long. */
-const lookMsMax = 5_000;
+const pollMsMax = 5_000;
 /** The timeout for a fault command. It is long because a node with a large state starts slowly. */
 const orderMsMax = 120_000;
 
@@ -99,7 +99,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     const cluster = new AttachedCluster(dataDir, connect);
     cluster.#attachment = first;
     try {
-      await cluster.#look();
+      await cluster.#poll();
     } catch (error) {
       await cluster[Symbol.asyncDispose]();
       throw error;
@@ -158,7 +158,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   }
 
   async log(node: string, limit: Parameters<LiveCluster['log']>[1]): Promise<LogTail> {
-    const { timeoutMs = lookMsMax } = limit;
+    const { timeoutMs = pollMsMax } = limit;
     return await callGateway(this.#attached, ['log', node, timeoutMs], { ...limit, timeoutMs });
   }
 
@@ -238,12 +238,12 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   async #follow(): Promise<void> {
     const { signal } = this.#ending;
     for (;;) {
-      await sleep(systemClock, this.absence === undefined ? lookEveryMs : retryMs, { signal });
+      await sleep(systemClock, this.absence === undefined ? pollEveryMs : retryMs, { signal });
       if (signal.aborted) return;
       try {
         this.#attachment ??= await this.#connect();
         using _silence = systemClock.setTimer(silenceMs, () => this.#miss(silent));
-        await this.#look();
+        await this.#poll();
         this.#measuring ??= this.#measure();
       } catch (error) {
         if (signal.aborted) return;
@@ -256,7 +256,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   /** Calls a method that hosts running 0.3.0 or earlier do not support. */
   async #callNewerHost(
     call: ['presence'] | ['report', ...Parameters<OperatorMethods['report']>],
-    { timeoutMs = lookMsMax }: WaitOptions,
+    { timeoutMs = pollMsMax }: WaitOptions,
   ): Promise<unknown> {
     const [method, ...args] = call;
     try {
@@ -298,9 +298,9 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     await Promise.allSettled([attachment?.[Symbol.asyncDispose]()]);
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const requestedAtMs = systemClock.nowMs();
-    const limit = { timeoutMs: lookMsMax, signal: this.#ending.signal };
+    const limit = { timeoutMs: pollMsMax, signal: this.#ending.signal };
     const { nowMs, news: updates, ...members } = await callGateway(this.#attached, ['look'], limit);
     this.absence = undefined;
     this.#see(members, requestedAtMs);
@@ -359,7 +359,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     const attachment = this.#attached;
     const limit = { timeoutMs: orderMsMax, signal: this.#ending.signal };
     const outcome = await callGateway(attachment, ['order', order], limit);
-    await this.#lookAtMembers(attachment);
+    await this.#refreshMembers(attachment);
     this.#adopt(outcome.condition);
     return outcome;
   }
@@ -367,12 +367,12 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   async #change(order: ChangeOrder, limit: OrderLimit): Promise<ChangeOutcome> {
     const attachment = this.#attached;
     const outcome = await changeMembers(attachment, order, limit);
-    await this.#lookAtMembers(attachment);
+    await this.#refreshMembers(attachment);
     return outcome;
   }
 
   /** Refreshes the node status, so that a command's effect is visible as soon as it resolves. */
-  async #lookAtMembers(attachment: Attachment): Promise<void> {
+  async #refreshMembers(attachment: Attachment): Promise<void> {
     const requestedAtMs = systemClock.nowMs();
     const limit = { timeoutMs: orderMsMax, signal: this.#ending.signal };
     this.#see(await callGateway(attachment, ['members'], limit), requestedAtMs);

@@ -51,7 +51,7 @@ export class ElectionWatch {
   }
 
   /** Called on each poll of the recorder. Requests reports from the running nodes if needed. */
-  look(nodes: readonly NodeStatus[]): void {
+  poll(nodes: readonly NodeStatus[]): void {
     const nowMs = this.#recorder.nowMs();
     const recordedCount = this.#campaigns === undefined ? undefined : 0;
     const campaigns = nodes.map((node) => node.campaigns).join();

@@ -39,9 +39,9 @@ export interface RecordingOptions {
 }
 
 /** The polling interval. */
-const lookEveryMs = 100;
+const pollEveryMs = 100;
 /** Traffic and load are averaged over this many polls. A shorter period makes the charts noisy. */
-const looksPerMeasure = 5;
+const pollsPerMeasure = 5;
 /** The maximum number of messages recorded per poll. More would be unreadable. */
 const messagesMax = 200;
 /** The timeout for a log request. A request that times out is retried on a later poll. */
@@ -78,7 +78,7 @@ class Recorder implements Disposable {
   #nodes: readonly string[] = [];
   #fresh: RecordedEvent[] = [];
   #lastEmittedAt = 0;
-  #looks = 0;
+  #polls = 0;
   /** The number of messages seen since the last poll. */
   #messages = 0;
   #measured: Measure;
@@ -100,7 +100,7 @@ class Recorder implements Disposable {
       add: (event) => this.#fresh.push(event),
       signal: this.#ending.signal,
     });
-    this.#look();
+    this.#poll();
   }
 
   [Symbol.dispose](): void {
@@ -110,18 +110,18 @@ class Recorder implements Disposable {
     this.#calls[Symbol.dispose]();
   }
 
-  readonly #look = (): void => {
+  readonly #poll = (): void => {
     this.#see();
     const { nodes } = this.#cluster.status();
     for (const node of nodes) this.#requestLog(node);
-    this.#elections.look(nodes);
-    this.#looks += 1;
+    this.#elections.poll(nodes);
+    this.#polls += 1;
     this.#messages = 0;
-    if (this.#looks % looksPerMeasure === 0) this.#measure();
+    if (this.#polls % pollsPerMeasure === 0) this.#measure();
     this.#fresh.push(...this.#calls.take(this.#startedMs));
     this.#flush();
     if (this.#ending.signal.aborted) return;
-    this.#timer = systemClock.setTimer(lookEveryMs, this.#look, { keepsAlive: false });
+    this.#timer = systemClock.setTimer(pollEveryMs, this.#poll, { keepsAlive: false });
   };
 
   /** Emits the buffered events in time order. Times never go backwards between batches. */

@@ -358,7 +358,7 @@ export class World implements NodeWorld, ClientWorld {
     if (this.setup.trace !== undefined) this.#remarkLeadership(node);
     this.#checks?.turned(node);
     this.operators.turned(node);
-    for (const look of this.#afterTurns) look();
+    for (const callback of this.#afterTurns) callback();
   }
 
   /**
@@ -376,10 +376,10 @@ export class World implements NodeWorld, ClientWorld {
     if (found) this.report('the corruption check finds nothing', `${found} at ${report.index}`);
   }
 
-  /** Calls `look` after every loop iteration of any node, until the returned object is disposed. */
-  afterEachTurn(look: () => void): Disposable {
-    this.#afterTurns.add(look);
-    return { [Symbol.dispose]: () => void this.#afterTurns.delete(look) };
+  /** Calls `callback` after every loop iteration of any node, until the returned object is disposed. */
+  afterEachTurn(callback: () => void): Disposable {
+    this.#afterTurns.add(callback);
+    return { [Symbol.dispose]: () => void this.#afterTurns.delete(callback) };
   }
 
   /**
@@ -440,7 +440,7 @@ export class World implements NodeWorld, ClientWorld {
     const state = booted === undefined ? 'down' : isPaused ? 'paused' : 'running';
     const failure = isRefused ? 'its storage lets it down' : undefined;
     const log = booted && storage?.log;
-    probe.look(this.time.nowMs(), { id, state, booted, log, failure });
+    probe.inspect(this.time.nowMs(), { id, state, booted, log, failure });
   }
 
   #remarkLeadership({ id, booted }: SimNode): void {

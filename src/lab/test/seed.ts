@@ -64,7 +64,7 @@ export interface SeedResult {
 }
 
 /** The number of steps between checks of whether the application can still make progress. */
-const lookEvery = 256;
+const deadlockCheckEvery = 256;
 /** How often a run with a `signal` yields to the event loop, in real ms. */
 const turnEveryMs = 20;
 
@@ -214,7 +214,7 @@ class SeedRun {
     bed.spin.peeks = 0;
     bed.spin.retries = 0;
     if (this.#ownSteps > bed.setup.stepsMax) return false;
-    return this.#steps % lookEvery !== 0 || !isHopeless(bed);
+    return this.#steps % deadlockCheckEvery !== 0 || !isHopeless(bed);
   }
 
   #whyStuck(): unknown {

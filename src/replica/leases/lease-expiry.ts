@@ -78,7 +78,7 @@ export class LeaseExpiry {
   #unknown = new Map<string, number>();
   /** Owners for which `op.leave` has already been proposed. */
   #ended = new Set<string>();
-  #nextLook = Number.POSITIVE_INFINITY;
+  #nextCheckTick = Number.POSITIVE_INFINITY;
   /**
    * Caches the last parsed owner name. A thread that takes many locks in a row is checked for each
    * one.
@@ -158,7 +158,7 @@ export class LeaseExpiry {
    * Forgets what has been proposed, so that everything is checked again. Called when leadership
    * changes or one of the leader's own batches is rejected.
    */
-  look(): void {
+  reset(): void {
     this.#mayBeOrphaned = true;
     this.#ended.clear();
     this.silent.forget();
@@ -168,14 +168,14 @@ export class LeaseExpiry {
 
   /** Returns the number of ticks until the next expiry or owner check is due, or `Infinity`. */
   dueTicks(ticks: number): number {
-    if (this.#mustLook(ticks)) return 1;
+    if (this.#mustCheckOwners(ticks)) return 1;
     const silentTicks = Math.max(1, Math.ceil(this.silent.dueMs / this.#options.tickMs));
-    const lookTicks = Math.min(this.#nextLook - ticks, silentTicks);
+    const checkTicks = Math.min(this.#nextCheckTick - ticks, silentTicks);
     const { nextEndMs, time } = this.#options.machine;
-    if (nextEndMs <= this.#calledMs || this.isBehind) return lookTicks;
+    if (nextEndMs <= this.#calledMs || this.isBehind) return checkTicks;
     const { clock, tickMs } = this.#options;
     const endTicks = Math.ceil((nextEndMs - time.at(clock.tickedMs)) / tickMs);
-    return Math.max(1, Math.min(endTicks, lookTicks));
+    return Math.max(1, Math.min(endTicks, checkTicks));
   }
 
   /**
@@ -194,7 +194,7 @@ export class LeaseExpiry {
     const isOver = nextEndMs > this.#calledMs && nextEndMs <= nowMs;
     if (isOver) this.#calledMs = nowMs;
     if (isOver && nextEndMs + overdueMs < nowMs && !this.isLate) this.#awaitedMs = nowMs;
-    const orphans = this.#mustLook(ticks) ? this.#orphans(ticks) : undefined;
+    const orphans = this.#mustCheckOwners(ticks) ? this.#orphans(ticks) : undefined;
     if (!isOver && !orphans?.length) return undefined;
     return this.#batchOf(op.leave, orphans ?? [], (owner) =>
       isPeerOwner(owner) && this.#stateOf(owner) === ownerState.lost ? [1] : undefined,
@@ -231,10 +231,10 @@ export class LeaseExpiry {
     return { bytes, start: 0, end };
   }
 
-  #mustLook(ticks: number): boolean {
+  #mustCheckOwners(ticks: number): boolean {
     const { ownersAdded } = this.#options.machine;
     const hasNew = ownersAdded !== this.#ownersAdded && !this.isBehind;
-    return this.#mayBeOrphaned || hasNew || ticks >= this.#nextLook;
+    return this.#mayBeOrphaned || hasNew || ticks >= this.#nextCheckTick;
   }
 
   /**
@@ -249,7 +249,7 @@ export class LeaseExpiry {
     if (machine.ownersAdded !== this.#ownersAdded) ended.clear();
     this.#unknown = new Map();
     this.#ended = new Set();
-    this.#nextLook = Number.POSITIVE_INFINITY;
+    this.#nextCheckTick = Number.POSITIVE_INFINITY;
     this.#mayBeOrphaned = false;
     this.#ownersAdded = machine.ownersAdded;
     const { endedOwnersMax } = this.#options.bounds;
@@ -283,7 +283,7 @@ export class LeaseExpiry {
     const end = unknown.get(owner) ?? ticks + Math.ceil(noticeDelayMs / this.#options.tickMs);
     if (ticks >= end) return true;
     this.#unknown.set(owner, end);
-    this.#nextLook = Math.min(this.#nextLook, end);
+    this.#nextCheckTick = Math.min(this.#nextCheckTick, end);
     return false;
   }
 }

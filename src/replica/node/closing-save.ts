@@ -37,7 +37,7 @@ export interface ClosingOrder {
  * optional.
  */
 const stallMs = { must: 3_000, should: 100 } as const;
-const lookEveryMs = 5;
+const pollIntervalMs = 5;
 
 /** Saves a snapshot if the checkpoint policy considers it worthwhile and there is enough time. */
 export async function saveAtClose(node: ClosingNode, order: ClosingOrder): Promise<void> {
@@ -63,8 +63,8 @@ async function waitForEntry(node: ClosingNode, index: number, stallMsMax: number
   const { replica } = node;
   for (let stalledMs = 0; replica.lastApplied < index && stalledMs < stallMsMax; ) {
     const { lastApplied } = replica;
-    await sleep(systemClock, lookEveryMs);
+    await sleep(systemClock, pollIntervalMs);
     if (node.hasEnded()) return;
-    stalledMs = replica.lastApplied === lastApplied ? stalledMs + lookEveryMs : 0;
+    stalledMs = replica.lastApplied === lastApplied ? stalledMs + pollIntervalMs : 0;
   }
 }

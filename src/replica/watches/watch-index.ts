@@ -36,7 +36,7 @@ const shards = 64;
 
 export class WatchIndex<T extends Watched> {
   /** The total number of watches and ranges examined. Callers use it to limit their work. */
-  looks = 0;
+  examinedCount = 0;
   readonly #keys: (Map<number, Set<T>> | undefined)[] = Array.from({ length: shards });
   #keyCount = 0;
   #root: Range<T> | undefined;
@@ -85,7 +85,7 @@ export class WatchIndex<T extends Watched> {
     const hash = hashOf(source, start, end) >>> 2;
     const watches = this.#keys[hash % shards]?.get(hash);
     if (watches === undefined) return;
-    this.looks += watches.size;
+    this.examinedCount += watches.size;
     for (const watch of watches) {
       if (compareKey(bytes, start, end, watch.start) === 0) found.push(watch);
     }
@@ -93,12 +93,12 @@ export class WatchIndex<T extends Watched> {
 
   #findRanges(root: Range<T>, bytes: Buffer, start: number, end: number, found: T[]): void {
     for (let range: Range<T> | undefined = root; range !== undefined; range = range.right) {
-      this.looks += 1;
+      this.examinedCount += 1;
       if (compareKey(bytes, start, end, range.highestEnd) >= 0) return;
       if (range.left !== undefined) this.#findRanges(range.left, bytes, start, end, found);
       if (compareKey(bytes, start, end, range.start) < 0) return;
       if (compareKey(bytes, start, end, range.end) >= 0) continue;
-      this.looks += range.watches.size;
+      this.examinedCount += range.watches.size;
       for (const watch of range.watches) found.push(watch);
     }
   }

@@ -94,8 +94,8 @@ export class Watches {
   }
 
   /** The total number of changes, ranges and watches examined so far. */
-  get looks(): number {
-    return this.#index.looks;
+  get examinedCount(): number {
+    return this.#index.examinedCount;
   }
 
   /** Whether any client is waiting for changes from this node. */
@@ -210,16 +210,20 @@ export class Watches {
     return groups;
   }
 
-  #read(records: Records, { start, end, feeds }: Group, looks: number): void {
+  #read(records: Records, { start, end, feeds }: Group, examinedCount: number): void {
     const { history, memory } = records;
     const index = this.#index;
-    const lastLook = index.looks + looks;
+    const examinedLimit = index.examinedCount + examinedCount;
     const found: FedWatch[] = [];
     let change = start;
-    for (let isFull = false; change < end && index.looks < lastLook && !isFull; change += 1) {
+    for (
+      let isFull = false;
+      change < end && index.examinedCount < examinedLimit && !isFull;
+      change += 1
+    ) {
       const key = history.keyOf(change);
       const keyStart = records.keyStart(key);
-      index.looks += 1;
+      index.examinedCount += 1;
       index.find(memory, keyStart, keyStart + records.keyBytes(key), found);
       if (found.length === 0) continue;
       const revision = history.revisionOf(change);

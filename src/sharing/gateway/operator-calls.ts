@@ -84,7 +84,7 @@ const supervisor = actorRef<OperatorHandlers>(supervisorId);
  * cleans up abandoned requests.
  */
 const requestMsMax = 86_400_000;
-/** How long `look` waits for the application's thread before it responds without updates. */
+/** How long `poll` waits for the application's thread before it responds without updates. */
 const updatesWaitMsMax = 250;
 /** A fault order is dropped if the application's thread has not started it within this time. */
 const orderMsMax = 5_000;
@@ -173,7 +173,7 @@ export class OperatorCalls {
       return this.#callNode(caller.exporter, call, { timeoutMs: requestMsMax, signal });
     },
     readExport: (_args, { signal, closed }) => this.#readExport(this.#caller(closed), signal),
-    look: (_args, { closed }) => this.#look(this.#caller(closed), closed),
+    look: (_args, { closed }) => this.#poll(this.#caller(closed), closed),
     order: ([order], { signal, closed }) => {
       const caller = this.#caller(closed);
       caller.hasSession = true;
@@ -258,7 +258,7 @@ export class OperatorCalls {
     if (exporter) this.#sendBestEffort(() => this.#context.tell(exporter, message));
   }
 
-  async #look(caller: Caller, signal: AbortSignal): Promise<ReturnType<OperatorMethods['look']>> {
+  async #poll(caller: Caller, signal: AbortSignal): Promise<ReturnType<OperatorMethods['look']>> {
     // Send one request at a time, so that the supervisor's ring buffer does not fill up while the
     // application's thread is blocked.
     if (caller.asking === undefined && caller.news === undefined) {

@@ -9,7 +9,7 @@
 import { type Clock, sleep } from '../../base/time/clock.js';
 import type { NodeMemories } from './node-memories.js';
 
-const lookEveryMs = 5;
+const pollEveryMs = 5;
 
 export class RevisionFinder {
   readonly #nodes: NodeMemories;
@@ -48,6 +48,6 @@ export class RevisionFinder {
    * a revision that is far too old.
    */
   async #catchUp(): Promise<void> {
-    while (this.#nodes.lastRun === undefined) await sleep(this.#clock, lookEveryMs);
+    while (this.#nodes.lastRun === undefined) await sleep(this.#clock, pollEveryMs);
   }
 }

@@ -102,8 +102,8 @@ function* evaluateRest(
 ): Work {
   const { contents, budget } = state;
   do {
-    const looks = batch.op === op.checkSpan && progress.problem === undefined;
-    if (looks && !(yield* isSpanUnchanged(contents, batch, budget))) {
+    const checksSpan = batch.op === op.checkSpan && progress.problem === undefined;
+    if (checksSpan && !(yield* isSpanUnchanged(contents, batch, budget))) {
       progress.problem = outcome.mismatch;
     }
     if (isMoveOf(batch, progress) && progress.problem === undefined) {

@@ -15,7 +15,7 @@ import { Digest } from './digest.js';
 /**
  * The bytes that each scanned key counts toward a piece in addition to its entry, even if deleted.
  */
-const lookBytes = 16;
+const scannedKeyBytes = 16;
 
 /**
  * Hashes the contents as of the first step, pausing after about `pieceBytes` bytes of keys and
@@ -50,7 +50,7 @@ export function* digestContents(
         buffer.at = 0;
         sum.add(entry);
       }
-      bytes += lookBytes;
+      bytes += scannedKeyBytes;
       if (bytes >= pieceBytes) return key;
     }
     return 0;

@@ -45,7 +45,7 @@ export class Defragmenter {
   readonly #keys: Keys;
   readonly #slab: Slab;
   /** The number of pages in use at which to check for gaps next. */
-  #lookAtPages = 0;
+  #nextCheckPages = 0;
   /** The number of pages that had ever been used, as of the last check. */
   #touchedCount = 0;
   /**
@@ -64,7 +64,7 @@ export class Defragmenter {
    */
   step(steps: number): boolean {
     const { memory, history } = this.#keys;
-    if (this.#walk === undefined) this.#look();
+    if (this.#walk === undefined) this.#startIfNeeded();
     const walk = this.#walk;
     if (walk === undefined) return false;
     let stepsLeft = Math.max(1, steps, (history.bytesWritten - walk.bytesWritten) / writtenPerStep);
@@ -85,12 +85,12 @@ export class Defragmenter {
   }
 
   /** Starts a walk if a check is due and defragmenting is worthwhile. */
-  #look(): void {
+  #startIfNeeded(): void {
     const { memory, history } = this.#keys;
     const { count, touchedCount } = memory;
-    const isDue = count >= this.#lookAtPages;
+    const isDue = count >= this.#nextCheckPages;
     const nextPages = count + Math.max(growth.pagesMin, growth.share * count);
-    if (isDue || nextPages < this.#lookAtPages) this.#lookAtPages = nextPages;
+    if (isDue || nextPages < this.#nextCheckPages) this.#nextCheckPages = nextPages;
     if (!isDue) return;
     const pagesMin = Math.max(gain.pagesMin, gain.share * count);
     // Even many free pages may be too scattered for long values, so also require that no new pages

@@ -39,10 +39,10 @@ export function touchesDueKey(
     return version !== 0 && isDueLease(records.leaseOf(version), beganMs);
   }
   // Check the whole range, not just one page, because later pages are read at this page's revision.
-  let looks = 0;
+  let scanned = 0;
   for (const key of records.leased.dueAt(beganMs)) {
-    looks += 1;
-    if (looks > bounds.dueKeysMax || isInSpan(records, key, query)) return true;
+    scanned += 1;
+    if (scanned > bounds.dueKeysMax || isInSpan(records, key, query)) return true;
   }
   return false;
 }

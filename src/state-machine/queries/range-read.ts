@@ -25,11 +25,11 @@ import {
 } from '../keys/version.js';
 import type { Address } from '../memory/memory.js';
 
-let looksSoFar = 0;
+let scannedSoFar = 0;
 
 /** Returns the total number of keys that all range reads on this thread have scanned. */
-export function pageLooks(): number {
-  return looksSoFar;
+export function scannedKeyCount(): number {
+  return scannedSoFar;
 }
 
 /** A scratch buffer in which a page is assembled. */
@@ -95,9 +95,9 @@ export function readPage(
   const page = emptyPiece();
   let found = 0;
   let last = 0;
-  const lastLook = looksSoFar + pageLooksMax / query.count;
+  const scanEnd = scannedSoFar + pageLooksMax / query.count;
   const bytesMax = Math.min(pageBytesMax, (4 * pageBytesMax) / query.count);
-  for (; looksSoFar < lastLook && found < limit && page.at < bytesMax; looksSoFar += 1) {
+  for (; scannedSoFar < scanEnd && found < limit && page.at < bytesMax; scannedSoFar += 1) {
     let key = isReverse ? records.previous(range) : records.next(range);
     if (key === 0 && rest) key = isReverse ? records.previous(rest) : records.next(rest);
     if (key === 0) {

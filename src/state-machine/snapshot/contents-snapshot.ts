@@ -197,7 +197,7 @@ function addKeys(piece: PieceBuffer, records: Records, revision: number, walk: K
   const { keys } = walk;
   // Keys may have been added or removed since the last piece, so seek again.
   const range = records.from(walk.next);
-  let looks = 0;
+  let scanned = 0;
   for (let count = records.take(range, keys); count > 0; count = records.take(range, keys)) {
     for (let at = 0; at < count; at += 1) {
       const key = keys[at] ?? 0;
@@ -206,8 +206,8 @@ function addKeys(piece: PieceBuffer, records: Records, revision: number, walk: K
         addEntry(piece, records, key, version);
         walk.entries += 1;
       }
-      looks += 1;
-      if (piece.at < walk.pieceBytes && looks < walk.pieceLooksMax) continue;
+      scanned += 1;
+      if (piece.at < walk.pieceBytes && scanned < walk.pieceLooksMax) continue;
       walk.next = Buffer.concat([records.textOf(key), Buffer.alloc(1)]);
       return true;
     }

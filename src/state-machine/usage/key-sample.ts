@@ -60,7 +60,7 @@ export function sampleKeys(
 
 function probesOf(records: Records, { keys, start, end, groupOf }: SampledRange): Probe[] {
   const probes: Probe[] = [];
-  const look = (at: number): Probe => {
+  const sample = (at: number): Probe => {
     const key = keys.keyAt(at);
     const probe = { at, group: groupOf(key), bytes: bytesOf(records, key) };
     probes.push(probe);
@@ -75,13 +75,13 @@ function probesOf(records: Records, { keys, start, end, groupOf }: SampledRange)
   };
   let last: Probe | undefined;
   for (const at of spread(start, end)) {
-    const probe = look(at);
+    const probe = sample(at);
     if (last) queueGap(last, probe);
     last = probe;
   }
   for (let left = spreadKeys; left > 0 && gaps.length > 0; left -= 1) {
     const [low, high] = gaps.shift() as [Probe, Probe];
-    const middle = look((low.at + high.at) >>> 1);
+    const middle = sample((low.at + high.at) >>> 1);
     queueGap(low, middle);
     queueGap(middle, high);
   }

@@ -89,13 +89,13 @@ const triesMax = 100;
  * removes files after they were listed, so it is retried whenever the list of files has changed. If
  * the list is unchanged, the error is real.
  */
-function whileFilesCome<T>(fs: FileSystem, directory: string, look: (files: FileSystem) => T): T {
+function whileFilesCome<T>(fs: FileSystem, directory: string, read: (files: FileSystem) => T): T {
   rejectNewerFiles(fs, [directory]);
   for (let tries = 1; ; tries++) {
     let before = '';
     try {
       before = namesIn(fs, directory);
-      return look(finishedFiles(fs, directory, identityIfSound(fs, directory)));
+      return read(finishedFiles(fs, directory, identityIfSound(fs, directory)));
     } catch (error) {
       const failure = storageFailure(error, 'reading it', directory);
       if (tries === triesMax || before === '' || before === namesIn(fs, directory)) throw failure;

@@ -136,7 +136,7 @@ export const safeCalls: readonly Mutant[] = [
     id: 'phantom-in-range',
     title: 'a transaction commits although a range that it has read has changed',
     seen: 'every transaction that checks only the keys that it has read',
-    edits: [commit('looks && !(yield* isSpanUnchanged(contents, batch, budget))', 'false')],
+    edits: [commit('checksSpan && !(yield* isSpanUnchanged(contents, batch, budget))', 'false')],
   },
   {
     id: 'range-misses-delete',

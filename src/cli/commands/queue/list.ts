@@ -95,16 +95,16 @@ async function measure(
   measureMs: number | undefined,
   signal: AbortSignal,
 ): Promise<Listed[]> {
-  const look = (): Promise<QueueOverview[]> =>
+  const readOverviews = (): Promise<QueueOverview[]> =>
     readEach(store, (name) => queueOverviewOf(store, name));
   const beganMs = systemClock.nowMs();
-  const before = await look();
+  const before = await readOverviews();
   if (measureMs === undefined) return before;
   await sleep(systemClock, measureMs, { signal });
   signal.throwIfAborted();
   const minutes = (systemClock.nowMs() - beganMs) / 60_000;
   const totals = new Map(before.map(({ name, completedTotal }) => [name, completedTotal]));
-  return (await look()).map((queue) => {
+  return (await readOverviews()).map((queue) => {
     const grown = queue.completedTotal - (totals.get(queue.name) ?? 0);
     // The total can decrease, because `clear` resets it to 0.
     return { ...queue, completedPerMinute: (grown < 0 ? queue.completedTotal : grown) / minutes };

@@ -43,8 +43,8 @@ export class Narrator {
   /** Prints a line with three aligned columns, in text mode only. */
   row(verb: string, what: string, when = ''): void {
     // Measure the visible width, without the escape sequences for bold text and colors.
-    const looks = stripVTControlCharacters(what).length;
-    const gap = ' '.repeat(Math.max(1, whenColumn - looks));
+    const visibleWidth = stripVTControlCharacters(what).length;
+    const gap = ' '.repeat(Math.max(1, whenColumn - visibleWidth));
     const rest = when === '' ? '' : gap + this.colours.dim(when);
     this.line(`   ${verb.padEnd(verbWidth)}${what}${rest}`);
   }

@@ -134,7 +134,7 @@ export class SpaceAllocator {
       space.keys.prefix + path,
       recordOf({ kind: 'a', expiresAt: 0, payload }),
     ];
-    const [bytes, view] = [space.costOfRecord(key, record), await this.#look()];
+    const [bytes, view] = [space.costOfRecord(key, record), await this.#readSnapshot()];
     const { kind, epoch, paidBytes, sweep } = view.usageCounters;
     const spareMax = watermarks.urgent * this.#capacityIn(view);
     if (kind !== 'whole' || paidBytes + bytes > spareMax) return false;
@@ -172,7 +172,7 @@ export class SpaceAllocator {
    * one.
    */
   async trim(): Promise<void> {
-    const view = await this.#look();
+    const view = await this.#readSnapshot();
     const { usageCounters } = view;
     if (usageCounters.kind !== 'whole' || this.#sweeping || isSweeping(usageCounters)) return;
     if (usageCounters.state.bytesMax !== this.#parts.bound.bytesMax) return;
@@ -196,10 +196,10 @@ export class SpaceAllocator {
       // Retry without backoff. Grants are served in the order of their `increment`, so pausing
       // would lose our place.
       checkConflicts(space, attempts);
-      let view = await this.#look();
+      let view = await this.#readSnapshot();
       while (view.usageCounters.kind !== 'whole' || bound.isNewIn(view.usageCounters.state)) {
         await this.update(view.usageCounters);
-        view = await this.#look();
+        view = await this.#readSnapshot();
       }
       const [{ usageCounters }, capacity] = [view, this.#capacityIn(view)];
       if (this.isTooLarge(Math.max(bytes, entryBytes), capacity)) return false;
@@ -283,7 +283,7 @@ export class SpaceAllocator {
   }
 
   /** Reads the usage counters and the store's free space, and updates `capacity`. */
-  async #look(): Promise<View> {
+  async #readSnapshot(): Promise<View> {
     const { space, onUsageCounters } = this.#parts;
     const found = await Promise.all([
       UsageCounters.read(space),

@@ -21,7 +21,7 @@ interface CacheSize {
   bytes: number;
 }
 
-const lookMs = { growing: 100, idle: 1_000 } as const;
+const pollMs = { growing: 100, idle: 1_000 } as const;
 const guarded = new WeakSet<object>();
 
 /** Returns how many bytes caches may use in the store, given that they now use at most `bytes`. */
@@ -36,24 +36,24 @@ export function shareOf({ storeBytes, storeFreeBytes }: Usage, bytes: number): n
 export function guardStore({ store, traits, observer }: CacheSpace): void {
   if (observer || guarded.has(store) || (traits.isEtcd && traits.client !== store)) return;
   guarded.add(store);
-  lookLater(new WeakRef(store), lookMs.growing, Infinity);
+  schedulePoll(new WeakRef(store), pollMs.growing, Infinity);
 }
 
 /**
  * Schedules the next poll. `settledBytes` is the free space at the last poll that found nothing to
  * do. The caches are not inspected while the free space stays at that value.
  */
-function lookLater(weak: WeakRef<BalsaStore>, ms: number, settledBytes: number): void {
+function schedulePoll(weak: WeakRef<BalsaStore>, ms: number, settledBytes: number): void {
   afterInBackground(ms, async () => {
     const store = weak.deref();
     if (store === undefined) return;
     const usage = await usageOf(store);
     if (!usage || usage.storeFreeBytes === settledBytes) {
-      return lookLater(weak, Math.min(2 * ms, lookMs.idle), settledBytes);
+      return schedulePoll(weak, Math.min(2 * ms, pollMs.idle), settledBytes);
     }
     const isSettled = await shrinkCaches(store, usage).catch(() => undefined);
-    const nextMs = isSettled === undefined ? lookMs.idle : lookMs.growing;
-    lookLater(weak, nextMs, isSettled ? usage.storeFreeBytes : Infinity);
+    const nextMs = isSettled === undefined ? pollMs.idle : pollMs.growing;
+    schedulePoll(weak, nextMs, isSettled ? usage.storeFreeBytes : Infinity);
   });
 }
 

@@ -36,13 +36,13 @@ export interface HandoverParts extends MaintenanceScope {
  * How many times a claim checks whether the admission is done, and the longest wait after each
  * check.
  */
-const wait = { looks: 10, ms: 100 } as const;
+const wait = { checks: 10, ms: 100 } as const;
 
 /**
  * When many groups are free, a worker waits this many times before it reads which of them are
  * urgent. Otherwise every worker would read the first job of every group.
  */
-const blindLooks = 2;
+const waitsBeforeReading = 2;
 
 export class Handover {
   readonly #parts: HandoverParts;
@@ -175,14 +175,14 @@ export class Handover {
     const { jobStore, concurrency } = this.#parts;
     const areMany = candidates.length > 2 * concurrency;
     let groups = areMany ? candidates : await this.#urgentAmong(candidates);
-    for (let look = 0; groups.length > 0 && look < wait.looks; look += 1) {
+    for (let round = 0; groups.length > 0 && round < wait.checks; round += 1) {
       this.#waiting = new AbortController();
       const [free, notices] = await Promise.all([
         freeAmong(jobStore, groups),
         readNotices(jobStore, true),
       ]);
       groups = free.filter((group) => notices.hasMore || notices.groups.has(group));
-      if (areMany && look === blindLooks) groups = await this.#urgentAmong(groups);
+      if (areMany && round === waitsBeforeReading) groups = await this.#urgentAmong(groups);
       if (groups.length > 0) await pause(wait.ms, this.#waiting.signal);
     }
   }

@@ -34,22 +34,22 @@ export class Recovery {
   sinceMs: number = Infinity;
   readonly #scope: MaintenanceScope;
   readonly #emit: EmitEvent;
-  readonly #onLook: (involvesOrphans: boolean) => void;
+  readonly #onStep: (involvesOrphans: boolean) => void;
   /**
    * Changes whose commit has an unknown outcome. The next step emits their events if their jobs are
    * no longer active.
    */
   readonly #inDoubt = new Set<Change>();
 
-  /** `onLook` is called after each step, with whether there were orphans before or after it. */
+  /** `onStep` is called after each step, with whether there were orphans before or after it. */
   constructor(
     scope: MaintenanceScope,
     emit: EmitEvent,
-    onLook: (involvesOrphans: boolean) => void,
+    onStep: (involvesOrphans: boolean) => void,
   ) {
     this.#scope = scope;
     this.#emit = emit;
-    this.#onLook = onLook;
+    this.#onStep = onStep;
     this.task = new Task(scope.presence, () => this.step());
   }
 
@@ -89,7 +89,7 @@ export class Recovery {
     const involvesOrphans = orphans > 0 || turns.orphans > 0;
     turns.orphans = orphans;
     if (rejection) this.task.wake(turns.waitMs + fullStoreRetryMs);
-    this.#onLook(involvesOrphans);
+    this.#onStep(involvesOrphans);
   }
 
   async #takeOver(worker: string): Promise<void> {

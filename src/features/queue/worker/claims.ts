@@ -264,7 +264,7 @@ export class Claims {
     if (listeners.reacting) await listeners.reacting;
     // A finite delay means that another worker had first pick, so check whether any job is left.
     const delayMs = this.#stepInMs;
-    if (delayMs > 0 && delayMs !== Infinity) await this.#look();
+    if (delayMs > 0 && delayMs !== Infinity) await this.#checkForJobs();
     // An attempt that finishes after this point frees a slot that `wanted` does not include.
     const endings = this.#endings.next();
     const free = this.#free;
@@ -310,7 +310,7 @@ export class Claims {
    * another worker is about to claim. It is therefore left for the next check. It may be an older
    * job after all, so the next check never leaves one.
    */
-  async #look(): Promise<void> {
+  async #checkForJobs(): Promise<void> {
     this.#claimInMs = Infinity;
     const { length } = await this.#jobStore.paths({ prefix: 'waiting/', limit: 2 });
     this.#hasLeftJob = length === 1 && this.#claimInMs !== Infinity && !this.#hasLeftJob;

@@ -98,11 +98,11 @@ export class Task {
     for (const cancel of this.#alarms) cancel();
     if (this.#scope.signal.aborted || timeMs === Infinity) return;
     const leftMs = timeMs - nowMs();
-    const look = (): void => this.wakeAt(timeMs);
+    const recheck = (): void => this.wakeAt(timeMs);
     // The first timer follows fake timers in a user's tests. The real one still fires if those are
     // removed.
     if (leftMs > 0)
-      this.#alarms = [after(leftMs, look), afterReal(Math.min(leftMs, glanceMs), look)];
+      this.#alarms = [after(leftMs, recheck), afterReal(Math.min(leftMs, glanceMs), recheck)];
     else this.wake();
   }
 

@@ -71,7 +71,7 @@ export class RegisterSpace implements SearchSpace {
   /** The number of values for which `#leaving` is positive. */
   #crowded = 0;
   /** By value: how many open read-only operations need it. Filled only during `moves`. */
-  readonly #looking: Int32Array;
+  readonly #openReads: Int32Array;
   /** By value: how many unplaced required operations avoid it. Zero counts are removed. */
   readonly #avoided: Map<number, number> = new Map();
   readonly #kinds: (Kind | undefined)[];
@@ -87,7 +87,7 @@ export class RegisterSpace implements SearchSpace {
     this.#optionalNeeding = new Int32Array(values);
     this.#writing = new Int32Array(values);
     this.#leaving = new Int32Array(values);
-    this.#looking = new Int32Array(values);
+    this.#openReads = new Int32Array(values);
     for (let operation = 0; operation < this.count; operation++) this.#tally(operation, 1);
     this.#kinds = kindsOf(problem);
     const kinds = [...new Set(this.#kinds)].filter((kind) => kind !== undefined);
@@ -120,15 +120,15 @@ export class RegisterSpace implements SearchSpace {
     const isFresh = (state & 1) === 1;
     const firstReturn = this.#list.gather();
     const { open } = this.#list;
-    const looking = open.find(
-      (operation) => this.#isLooking(operation) && this.#isEnabled(operation, value),
+    const matchingRead = open.find(
+      (operation) => this.#isReadOnly(operation) && this.#isEnabled(operation, value),
     );
-    if (looking !== undefined) return [looking];
+    if (matchingRead !== undefined) return [matchingRead];
     if (this.#isLocked(value)) return this.#lastUses(value);
-    const lookers = open.filter((operation) => this.#isLooking(operation));
-    for (const operation of lookers) this.#look(operation, 1);
+    const lookers = open.filter((operation) => this.#isReadOnly(operation));
+    for (const operation of lookers) this.#countOpenRead(operation, 1);
     const moves = this.#choices({ value, isFresh, firstReturn });
-    for (const operation of lookers) this.#look(operation, -1);
+    for (const operation of lookers) this.#countOpenRead(operation, -1);
     return moves;
   }
 
@@ -140,7 +140,7 @@ export class RegisterSpace implements SearchSpace {
       if (block !== undefined) return [block];
     }
     const writers = this.#list.open.filter((operation) => {
-      if (this.#isLooking(operation) || !this.#isEnabled(operation, value)) return false;
+      if (this.#isReadOnly(operation) || !this.#isEnabled(operation, value)) return false;
       return !isFresh || this.#makesUse(operation, value);
     });
     const urgent = this.#list.operationAt(firstReturn);
@@ -198,7 +198,7 @@ export class RegisterSpace implements SearchSpace {
     return false;
   }
 
-  #isLooking(operation: number): boolean {
+  #isReadOnly(operation: number): boolean {
     return this.#at('writes', operation) === none;
   }
 
@@ -228,14 +228,14 @@ export class RegisterSpace implements SearchSpace {
     if (this.#optionalNeeding[value] !== 0) return undefined;
     const needing = this.#needing[value] as number;
     const found = open.find((operation) => {
-      if (this.#isLooking(operation) || !this.#isEnabled(operation, value)) return false;
+      if (this.#isReadOnly(operation) || !this.#isEnabled(operation, value)) return false;
       const others = this.#at('needs', operation) === value ? needing - 1 : needing;
       return others === 0 && this.#isWhole(this.#at('writes', operation));
     });
     if (found !== undefined || needing > 0 || this.#kindsByWrites.size === 0) return found;
     for (const looker of open) {
       const wanted = this.#at('needs', looker);
-      if (!this.#isLooking(looker) || wanted === none || !this.#isWhole(wanted)) continue;
+      if (!this.#isReadOnly(looker) || wanted === none || !this.#isWhole(wanted)) continue;
       for (const kind of this.#kindsByWrites.get(wanted) ?? []) {
         const operation = kind.needs === none ? this.#firstOf(kind, firstReturn) : undefined;
         if (operation !== undefined) return operation;
@@ -244,14 +244,14 @@ export class RegisterSpace implements SearchSpace {
     return undefined;
   }
 
-  #look(operation: number, by: 1 | -1): void {
+  #countOpenRead(operation: number, by: 1 | -1): void {
     const needs = this.#at('needs', operation);
-    if (needs !== none) this.#looking[needs] = (this.#looking[needs] as number) + by;
+    if (needs !== none) this.#openReads[needs] = (this.#openReads[needs] as number) + by;
   }
 
   /** Whether every unplaced operation that needs this value is an open read. */
   #isWhole(value: number): boolean {
-    return this.#needing[value] === this.#looking[value] && this.#optionalNeeding[value] === 0;
+    return this.#needing[value] === this.#openReads[value] && this.#optionalNeeding[value] === 0;
   }
 
   /**
@@ -298,9 +298,9 @@ export class RegisterSpace implements SearchSpace {
     const { returns } = this.#problem;
     const writes = this.#at('writes', operation);
     let deadline = returns[operation] as number;
-    if ((this.#looking[writes] as number) === 0) return deadline;
+    if ((this.#openReads[writes] as number) === 0) return deadline;
     for (const other of this.#list.open) {
-      if (!this.#isLooking(other) || this.#at('needs', other) !== writes) continue;
+      if (!this.#isReadOnly(other) || this.#at('needs', other) !== writes) continue;
       deadline = Math.min(deadline, returns[other] as number);
     }
     return deadline;

@@ -130,7 +130,8 @@ export class Translation {
     const { op, outcome, error, completion } = operation;
     const isOk = outcome === 'ok';
     if (op === 'watch') return isOk ? [] : undefined;
-    if (op === 'entries' || op === 'count') return isOk ? [this.#look(operation)] : undefined;
+    if (op === 'entries' || op === 'count')
+      return isOk ? [this.#rangeReadStep(operation)] : undefined;
     if (op === 'ttl') return isOk ? [this.#timeLeft(operation)] : undefined;
     if (op === 'lock' || op === 'unlock') return this.#lockSteps(operation);
     if (op === 'revoke') return outcome === 'fail' ? undefined : [this.#revoke(operation.key)];
@@ -149,7 +150,7 @@ export class Translation {
     return [...conditions.map((condition): Step => ({ kind: 'check', condition })), ...steps];
   }
 
-  #look({ op, result, invocation, completion }: Operation): Step {
+  #rangeReadStep({ op, result, invocation, completion }: Operation): Step {
     const span = this.keys.spanOf(invocation.range ?? {});
     if (op === 'count') return { kind: 'count', span, seen: result as number };
     const { limit, reverse } = invocation;

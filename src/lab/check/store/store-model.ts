@@ -159,7 +159,7 @@ export function surelyWrites({ steps }: { readonly steps: readonly Step[] }): bo
 }
 
 /** Whether a step depends on a key's TTL, which watches do not report. */
-export function looksAtTtl(step: Step): boolean {
+export function dependsOnTtl(step: Step): boolean {
   if (step.kind === 'refuse') return step.conditions.some(({ has }) => has === 'end');
   return step.kind === 'ttl' || (step.kind === 'check' && step.condition.has === 'end');
 }

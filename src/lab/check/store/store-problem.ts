@@ -143,8 +143,8 @@ function marksOf(acts: readonly Act[], sights: readonly SeenChanges[]): Mark[] {
     if (!taken.has(revision)) marks.push({ revision, act: -1, sights: [] });
     taken.add(revision);
   }
-  const isLook = ({ act }: Mark): number => (act === -1 || mayWrite(acts[act] as Act) ? 0 : 1);
-  marks.sort((a, b) => a.revision - b.revision || isLook(a) - isLook(b) || a.act - b.act);
+  const readRank = ({ act }: Mark): number => (act === -1 || mayWrite(acts[act] as Act) ? 0 : 1);
+  marks.sort((a, b) => a.revision - b.revision || readRank(a) - readRank(b) || a.act - b.act);
   for (const sight of sights) {
     let at = firstFrom(marks, sight.since + 1);
     for (let mark = marks[at]; mark && mark.revision <= sight.revision; mark = marks[++at]) {

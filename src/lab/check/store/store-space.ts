@@ -22,8 +22,8 @@ import { fullLabelOf, whereIs } from '../label.js';
 import type { SearchSpace } from '../search.js';
 import type { Act } from './store-acts.js';
 import {
+  dependsOnTtl,
   type KeyNumbers,
-  looksAtTtl,
   type Moment,
   type Performed,
   StoreModel,
@@ -185,7 +185,7 @@ export class StoreSpace implements SearchSpace {
     if (this.#fits(state, urgent)) return false;
     const isOpen = mark !== undefined && (this.#problem.calls[mark.act] as number) < firstReturn;
     const act = this.#problem.acts[isOpen ? mark.act : urgent] as Act;
-    if (act.steps.some(looksAtTtl)) return false;
+    if (act.steps.some(dependsOnTtl)) return false;
     if (isOpen) return !this.#fits(state, mark.act);
     return act.revision !== undefined || (!mayWrite(act) && !this.#hasFitted(urgent, next));
   }

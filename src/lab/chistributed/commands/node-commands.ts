@@ -119,7 +119,7 @@ async function markFailedIfLate(run: Run, node: ChiNode, up: Promise<void>): Pro
 }
 
 /** How often `leader --wait` polls for a leader, in milliseconds. */
-const lookEveryMs = 10;
+const pollEveryMs = 10;
 
 export async function showLeader(run: Run, { flags }: ParsedOptions): Promise<void> {
   const { runtime, signal, waitLimitMs } = run.options;
@@ -127,7 +127,7 @@ export async function showLeader(run: Run, { flags }: ParsedOptions): Promise<vo
   let leader = leaderOf(run);
   while (flags.has('wait') && leader === undefined && !signal.aborted) {
     if (runtime.clock.nowMs() >= deadlineMs) break;
-    await run.pause(lookEveryMs);
+    await run.pause(pollEveryMs);
     leader = leaderOf(run);
   }
   run.printer.line(`Leader: ${leader ? `${leader.id} (term ${leader.currentTerm})` : 'None'}`);

@@ -54,7 +54,7 @@ export class OrderChecks {
    * Checks the member list and the `stored` membership record against the logs. Call this at each
    * step of the coordinator, and whenever the simulated process starts.
    */
-  look(list: MemberList, stored: Pick<MembershipRecord, 'nodes'> | undefined): void {
+  check(list: MemberList, stored: Pick<MembershipRecord, 'nodes'> | undefined): void {
     const world = this.#world;
     const membershipRecords = { memory: list.ids, disk: stored?.nodes ?? world.setup.nodes };
     for (const id of world.invariants.configurations.possible.flatMap(votersOf)) {

@@ -84,8 +84,8 @@ export class CoordinatedProcess {
   }
 
   /** Checks the membership invariants, if the process is running. */
-  look(): void {
-    if (this.run !== undefined) this.checks.look(this.run.list, this.membershipRecords.stored);
+  checkMembership(): void {
+    if (this.run !== undefined) this.checks.check(this.run.list, this.membershipRecords.stored);
   }
 
   /** Whether every quorum that a restart may need still exists without this node. */
@@ -104,7 +104,7 @@ export class CoordinatedProcess {
     const membershipRecord = this.membershipRecords.stored;
     const nodes = membershipRecord?.nodes ?? world.setup.nodes;
     const list = new MemberList({ nodes, membershipRecord, isClient: () => false });
-    this.checks.look(list, membershipRecord);
+    this.checks.check(list, membershipRecord);
     if (!list.isSettled) world.reach('start with an open change');
     this.#retireAllBut(list);
     for (const id of nodes) {
@@ -114,7 +114,7 @@ export class CoordinatedProcess {
     }
     const thread = new ProgramThread(world, this.#prng);
     thread.onStep = () => {
-      this.look();
+      this.checkMembership();
       this.onStep();
     };
     const directories = this.membershipRecords.open(thread, () => this.#retireAllBut(list));

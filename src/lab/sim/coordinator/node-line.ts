@@ -22,7 +22,7 @@ import type { ProgramThread } from './program-thread.js';
 export type Call = { [Name in ChangeCallName]: NodeCall<Name> }[ChangeCallName];
 
 /** The interval at which a waiting call checks whether its node is running again. */
-const lookMs = 10;
+const pollIntervalMs = 10;
 
 export class NodeLine {
   /** Called with each membership change that a leader has accepted. */
@@ -97,7 +97,7 @@ export class NodeLine {
       });
       const { time } = this.#world;
       const deliver = (): void => {
-        if (node.isUp && (node.isPaused || node.isStalled)) time.setTimer(lookMs, deliver);
+        if (node.isUp && (node.isPaused || node.isStalled)) time.setTimer(pollIntervalMs, deliver);
         else queue.shift()?.();
       };
       time.setTimer(thread.drawMs(), deliver);

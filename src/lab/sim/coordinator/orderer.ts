@@ -139,7 +139,7 @@ export class Orderer {
   #call(run: Run, { order, timeoutMs }: Pick<PlannedOrder, 'order' | 'timeoutMs'>): void {
     const world = this.#world;
     const { configuration } = run.list;
-    this.#process.look();
+    this.#process.checkMembership();
     const record = this.#process.checks.begin(order);
     this.#abort = new AbortController();
     this.#isCalling = true;
@@ -149,7 +149,7 @@ export class Orderer {
     const end = (outcome: string): void => {
       world.traceEvent(`order ends: ${outcome} ${this.#lastError ?? ''}`);
       world.reach(`order ${outcome}`);
-      this.#process.look();
+      this.#process.checkMembership();
       this.#isCalling = false;
       this.goOn();
     };

@@ -16,7 +16,7 @@ import { type Program, patient } from './program.js';
 /** `ttlMs` is how long a lock may outlive its process. */
 const lockOptions = { ...patient, ttlMs: 500 } as const;
 /** How many times the list of locks is polled for a new waiter to appear. */
-const looksMax = 5;
+const pollsMax = 5;
 const listed = 'locks can be listed and broken';
 
 export async function queue(program: Program): Promise<void> {
@@ -67,8 +67,8 @@ async function hasWaiters(
   { name, token }: Lock,
   count: number,
 ): Promise<boolean> {
-  for (let looks = 0; looks < looksMax && !program.isOver; looks += 1) {
-    await program.sleep(thread, 2 ** looks);
+  for (let polls = 0; polls < pollsMax && !program.isOver; polls += 1) {
+    await program.sleep(thread, 2 ** polls);
     const locks = await program.attempt('locks', thread.store.locks());
     if (isRaftError(locks)) return false;
     const info = locks.find((one) => one.name === name);

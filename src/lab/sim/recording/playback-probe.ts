@@ -51,7 +51,7 @@ export class PlaybackProbe {
   turned({ atMs, id, booted, log, received, sent }: PlayedTurn): void {
     const at = this.#at(atMs);
     this.#turnedAt.set(id, at);
-    this.#probe.look(at, { id, state: 'running', booted, log });
+    this.#probe.inspect(at, { id, state: 'running', booted, log });
     for (const frame of sent) {
       const ends = this.#endsOf(frame);
       if (ends !== undefined) this.#probe.sent(at, nameOf(frame, ends), frame, ends);
@@ -99,7 +99,7 @@ export class PlaybackProbe {
     const at = this.#turnedAt.get(id);
     this.#turnedAt.delete(id);
     if (at === undefined) return;
-    this.#probe.look(at, { id, state: 'down', booted: undefined, log: undefined });
+    this.#probe.inspect(at, { id, state: 'down', booted: undefined, log: undefined });
   }
 
   #deliver(untilMs: number): void {

@@ -2,7 +2,7 @@
  * Builds a `Recording`, the list of events that the dashboard displays, from nodes that run on this
  * thread: either in the simulator or in a playback of input logs.
  *
- * The caller passes in each node after every loop iteration (`look`). The probe compares it with
+ * The caller passes in each node after every loop iteration (`inspect`). The probe compares it with
  * what it saw before, and records changes of state, log, membership and leadership. The caller also
  * reports when each message between nodes is sent and when it arrives.
  */
@@ -70,7 +70,7 @@ export class Probe {
   }
 
   /** Records everything that has changed since this node was last inspected. */
-  look(at: number, node: SeenNode): void {
+  inspect(at: number, node: SeenNode): void {
     const before = this.#seen.get(node.id);
     const event = nodeEvent(node, before);
     const isNew = !isEqual(event, before);
@@ -138,9 +138,9 @@ export class Probe {
 
   /**
    * Records a change in the set of displayed nodes. A node that is not a member stays displayed
-   * until it stops. The caller records the state of the node `lookedAt` afterwards.
+   * until it stops. The caller records the state of the node `inspectedId` afterwards.
    */
-  #recordMembers(at: number, lookedAt: string): void {
+  #recordMembers(at: number, inspectedId: string): void {
     if (this.#newest === undefined) return;
     const { configuration } = this.#newest;
     const { voters, outgoing = [], learners } = configuration;
@@ -157,7 +157,7 @@ export class Probe {
     for (const id of nodes.filter((each) => !before.includes(each))) {
       // A node that is down reappears if its removal is rolled back.
       const event = this.#seen.get(id);
-      if (event !== undefined && id !== lookedAt) this.add({ at, ...event });
+      if (event !== undefined && id !== inspectedId) this.add({ at, ...event });
       this.#ends.delete(id);
     }
   }

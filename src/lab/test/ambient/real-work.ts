@@ -56,7 +56,7 @@ const kinds: readonly Kind[] = [
 ];
 
 /** The polling interval. Polling is necessary because no hook fires when a handle is unref'd. */
-const lookEveryMs = 5;
+const pollEveryMs = 5;
 
 export class RealWork {
   readonly #works = new Map<number, Work>();
@@ -84,7 +84,7 @@ export class RealWork {
       const work: Work = { isBusy, wait, wasCalled: false };
       this.#works.set(id, work);
       this.#hook.enable();
-      this.#cancel ??= afterDelay(lookEveryMs, this.#look, { ref: false });
+      this.#cancel ??= afterDelay(pollEveryMs, this.#poll, { ref: false });
     });
   }
 
@@ -102,17 +102,17 @@ export class RealWork {
     // Check after a timer, so that promise callbacks have started any follow-up work, such as a
     // read after an open.
     this.#cancel?.();
-    this.#cancel = afterDelay(0, this.#look, { ref: true });
+    this.#cancel = afterDelay(0, this.#poll, { ref: true });
   }
 
-  readonly #look = (): void => {
+  readonly #poll = (): void => {
     for (const [id, work] of this.#works) {
       if (work.isBusy()) continue;
       this.#works.delete(id);
       work.wait[Symbol.dispose]();
     }
     if (this.#works.size === 0) this.stop();
-    else this.#cancel = afterDelay(lookEveryMs, this.#look, { ref: false });
+    else this.#cancel = afterDelay(pollEveryMs, this.#poll, { ref: false });
   };
 }
 

@@ -19,7 +19,7 @@ import type { FaultLog, Heal } from './fault-log.js';
 
 /** The delay before a crashed node restarts. A live cluster's supervisor uses the same delay. */
 const restartMs = 10;
-const lookMs = 10;
+const pollMs = 10;
 
 export class NodesByHand {
   readonly #bed: TestBed;
@@ -44,7 +44,7 @@ export class NodesByHand {
       if (this.#bed.isSettled && world.time.nowMs() > untilMs) {
         throw new RaftError('RAFT_NO_LEADER', 'no node leads, and no fault will heal by itself');
       }
-      await sleep(test.clock, lookMs);
+      await sleep(test.clock, pollMs);
     }
   }
 

@@ -99,12 +99,12 @@ export async function sharingInFreshModule(
     bytes += command.bytes.length;
     return bytes <= commandBytesMax;
   });
-  const look = (): Promise<Difference | undefined> =>
+  const findDifference = (): Promise<Difference | undefined> =>
     observe(url, commands, queries).then((seen) => firstDifference(seen, commands, queries));
-  const first = await look();
+  const first = await findDifference();
   // Require the same difference in a second worker. Clocks are frozen there, and a difference from
   // another source, such as a UUID, does not recur.
-  const second = first && (await look());
+  const second = first && (await findDifference());
   const isRepeated = second?.replies.every(
     (reply, at) => compareReplies(reply, first?.replies[at] ?? 'throws') === 'equal',
   );
