@@ -46,7 +46,7 @@ export const restart: Benchmark = benchmark({
   run: async ({ restarts, writes = 0, dataDir, ...size }, context) => {
     using subject = new Subject({ dataDir }, context);
     const { disk, signal } = subject;
-    await using first = await subject.open(patience);
+    await using first = await subject.open(longTimeouts);
     const calls = Math.max(writes, size.keys);
     let directoryBytesMost = 0;
     const onProgress = (done: number): void => {
@@ -65,7 +65,7 @@ export const restart: Benchmark = benchmark({
       context.reportProgress(0.8 + (0.2 * served.length) / restarts, 'opening the cluster again');
       const opening = stopwatch();
       const { store, elapsed } = await timeOpening(() =>
-        subject.open(patience, () => openedMs.push(opening().ms)),
+        subject.open(longTimeouts, () => openedMs.push(opening().ms)),
       );
       await using cluster = store;
       served.push(elapsed);
@@ -98,7 +98,7 @@ export const restart: Benchmark = benchmark({
   ],
 });
 
-const patience = { requestTimeoutMs: 60_000, startTimeoutMs: 60_000 };
+const longTimeouts = { requestTimeoutMs: 60_000, startTimeoutMs: 60_000 };
 
 /** Returns the size of the largest node directory. */
 function bytesOfFullest({ path }: Subject): number {

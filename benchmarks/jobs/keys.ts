@@ -28,7 +28,7 @@ export interface KeysInput {
 export const value: Uint8Array = new Uint8Array(100).fill(0x61);
 
 /** Generous timeouts, so that a slow machine can finish. They do not make anything faster. */
-export const patience = { requestTimeoutMs: 600_000, startTimeoutMs: 600_000 } as const;
+export const longTimeouts = { requestTimeoutMs: 600_000, startTimeoutMs: 600_000 } as const;
 export const outstanding = 1_024;
 
 /** Creates a cluster with long timeouts and otherwise default options. */
@@ -39,7 +39,7 @@ export function openCluster(
 ): Promise<Cluster> {
   const { dataDir, nodes: size = 3 } = input;
   return balsa.createCluster({
-    ...patience,
+    ...longTimeouts,
     ...more,
     size,
     ...(dataDir !== undefined && { dataDir }),

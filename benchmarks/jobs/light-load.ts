@@ -7,7 +7,7 @@
 import { systemClock } from '../../src/base/time/clock.js';
 import { pause, stopwatch } from '../../src/lab/measure/stopwatch.js';
 import type { SyncPolicy } from '../../src/storage/file-storage-options.js';
-import { type PublicEntry, patience, value } from './keys.js';
+import { longTimeouts, type PublicEntry, value } from './keys.js';
 
 export interface LightLoad {
   /** Writes per second. */
@@ -60,7 +60,7 @@ export async function lightLoad(
   balsa: PublicEntry,
   { rate, seconds, ...options }: LightLoadInput,
 ): Promise<number> {
-  await using cluster = await balsa.createCluster({ ...patience, ...options });
+  await using cluster = await balsa.createCluster({ ...longTimeouts, ...options });
   const elapsed = stopwatch();
   const store: LoadedStore = {
     set: (key) => cluster.set(key, value),

@@ -17,7 +17,7 @@ import { stopwatch } from '../../src/lab/measure/stopwatch.js';
 import type { SharedStore } from '../../src/open-store.js';
 import { type CacheDriver, cacheDriverOf } from './caches.js';
 import { Counters, countersIn, countersInBalsa, type OtherStore } from './counters.js';
-import { assertCount, fill, outstanding, type PublicEntry, patience, value } from './keys.js';
+import { assertCount, fill, longTimeouts, outstanding, type PublicEntry, value } from './keys.js';
 import { timeOpening } from './opening.js';
 import { driverOf, type QueueDriver, type QueueName } from './queues.js';
 import { rateOf } from './rate.js';
@@ -124,7 +124,7 @@ export class Participant {
   async open(input: OpenInput & { readonly key: string }): Promise<number> {
     const { key, ...options } = input;
     const { store, elapsed } = await timeOpening(
-      () => this.#balsa.openStore({ ...patience, ...options }),
+      () => this.#balsa.openStore({ ...longTimeouts, ...options }),
       (opened) => opened.set(key, value),
     );
     this.#opened = store;

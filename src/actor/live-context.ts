@@ -160,7 +160,7 @@ export class LiveContext implements ActorContext {
       run: (method: string, ...args: unknown[]) =>
         callMethod(this.#behavior?.control ?? {}, method, args),
     };
-    const patient = Object.entries(methods).map(([name, method]) => {
+    const pausable = Object.entries(methods).map(([name, method]) => {
       const call = async (...args: unknown[]): Promise<unknown> => {
         // Chain the waits, or the first call after a resume would overtake those that are waiting.
         this.#resumed = this.#resumed.then(() => this.space.whenResumed(this.id));
@@ -169,7 +169,7 @@ export class LiveContext implements ActorContext {
       };
       return [name, call] as const;
     });
-    return Object.fromEntries(patient);
+    return Object.fromEntries(pausable);
   }
 
   /**

@@ -50,7 +50,7 @@ const changesOfCrowd = 3;
  * The limit on a call's total waiting time, after which it retries without pausing. Plain writes
  * never pause, so the key may never become quiet.
  */
-const patience = { trips: 512, msMax: 500 } as const;
+const waitLimit = { trips: 512, msMax: 500 } as const;
 /**
  * The lower limit of the round-trip estimate. Timers and process scheduling are no more precise.
  */
@@ -215,7 +215,7 @@ export class Contender {
     standing.losses += 1;
     this.#losses += 1;
     return (
-      Math.max(standing.losses, this.#losses) >= lossesMax && this.#waitedMs < this.#patienceMs
+      Math.max(standing.losses, this.#losses) >= lossesMax && this.#waitedMs < this.#waitLimitMs
     );
   }
 
@@ -235,9 +235,9 @@ export class Contender {
     // takes longer in some processes than in others.
     let stillMs = 0;
     let quietMs = quietMsFor(standing, seen, tripMs);
-    while (stillMs < quietMs && this.#waitedMs < this.#patienceMs) {
+    while (stillMs < quietMs && this.#waitedMs < this.#waitLimitMs) {
       const [before, beganMs] = [seen, clock.nowMs()];
-      const pauseMs = Math.min(pollTrips * tripMs, quietMs - stillMs, this.#patienceMs);
+      const pauseMs = Math.min(pollTrips * tripMs, quietMs - stillMs, this.#waitLimitMs);
       await sleep(clock, pauseMs, signal && { signal });
       const polledAtMs = clock.nowMs();
       seen = await poll();
@@ -258,9 +258,9 @@ export class Contender {
     return seen !== revision;
   }
 
-  get #patienceMs(): number {
+  get #waitLimitMs(): number {
     const { tripMs } = this.#contention;
-    return Math.min(patience.trips * tripMs, patience.msMax, this.#call.timeoutMs / 8);
+    return Math.min(waitLimit.trips * tripMs, waitLimit.msMax, this.#call.timeoutMs / 8);
   }
 
   #recordResponse(): number {

@@ -39,9 +39,9 @@ export async function transferLeadership(
     if (!isRequested) continue;
     const { electionTimeout } = assembly.options;
     // The leader abandons a failed transfer after an election timeout, and can then be asked again.
-    const patienceMs = Math.min(timeoutMs, 2 * electionTimeout.maxMs);
+    const attemptTimeoutMs = Math.min(timeoutMs, 2 * electionTimeout.maxMs);
     const isDone = await waits
-      .until(`${to} to lead`, { signal, timeoutMs: patienceMs }, () =>
+      .until(`${to} to lead`, { signal, timeoutMs: attemptTimeoutMs }, () =>
         observer.status().leaderId === to ? true : undefined,
       )
       .catch((error: unknown) => {

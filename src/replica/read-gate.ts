@@ -26,7 +26,7 @@ export class ReadGate {
   stage: ReadStage = 'following';
   readonly #parts: GateParts;
   /** The tick at which reads stop waiting for a new leader's initial expiry of keys and leases. */
-  #patientUntil = 0;
+  #waitUntilTick = 0;
 
   constructor(parts: GateParts) {
     this.#parts = parts;
@@ -46,7 +46,7 @@ export class ReadGate {
     if (this.stage === 'caught-up' || expiry.isLate) return true;
     // A follower cannot know whether the leader has log space for the expiry, so it waits only
     // briefly.
-    const mayWait = this.stage === 'following' && this.#isPatient;
+    const mayWait = this.stage === 'following' && this.#isWithinWaitLimit;
     return mayWait && (expiry.isBehind || expiry.hasDoubtfulPeers);
   }
 
@@ -75,7 +75,7 @@ export class ReadGate {
     const { machine, raft, limits } = this.#parts;
     this.stage = leads ? 'elected' : 'following';
     machine.readableTerm = undefined;
-    if (isNewLeader) this.#patientUntil = raft.ticks + limits.patienceTicks;
+    if (isNewLeader) this.#waitUntilTick = raft.ticks + limits.patienceTicks;
   }
 
   /**
@@ -88,14 +88,14 @@ export class ReadGate {
     if (isNew) this.stage = 'caught-up';
     if (this.stage !== 'caught-up') return false;
     if (expiry.isBehind && !proposer.wasRejected) return isNew;
-    if (this.#isPatient && expiry.hasDoubtfulPeers) return isNew;
+    if (this.#isWithinWaitLimit && expiry.hasDoubtfulPeers) return isNew;
     this.stage = 'readable';
     onReadable();
     machine.readableTerm = raft.currentTerm;
     return false;
   }
 
-  get #isPatient(): boolean {
-    return this.#parts.raft.ticks < this.#patientUntil;
+  get #isWithinWaitLimit(): boolean {
+    return this.#parts.raft.ticks < this.#waitUntilTick;
   }
 }

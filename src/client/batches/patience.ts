@@ -29,6 +29,8 @@ export function isSilent(
   if (!isSent) return false;
   const { largestResponseBytes, partAtMs } = batch.outbox;
   const attempts = Math.min(1 + (earlierIds?.length ?? 0), attemptsMax);
-  const patienceMs = resendMs + (sentBytes + attempts * largestResponseBytes) / bytesPerMs;
-  return nowMs - Math.max(sentAtMs, partAtMs) >= Math.min(patienceMs, batch.options.timeoutMs / 3);
+  const resendTimeoutMs = resendMs + (sentBytes + attempts * largestResponseBytes) / bytesPerMs;
+  return (
+    nowMs - Math.max(sentAtMs, partAtMs) >= Math.min(resendTimeoutMs, batch.options.timeoutMs / 3)
+  );
 }

@@ -117,8 +117,8 @@ export class Holdings {
     const localLeaseId = localLeases.take();
     const holding = this.#holdingOf(localLeaseId);
     const own = withoutSignal(options);
-    const isPatient = timeoutMs === undefined;
-    const sinceMs = isPatient ? undefined : (options.sinceMs ?? clock.nowMs());
+    const waitsIndefinitely = timeoutMs === undefined;
+    const sinceMs = waitsIndefinitely ? undefined : (options.sinceMs ?? clock.nowMs());
     const endMs = (sinceMs ?? 0) + (timeoutMs ?? 0);
     const again = (): Promise<Lock> =>
       this.lock(name, { ...request, options: { ...options, sinceMs } });
@@ -152,13 +152,13 @@ export class Holdings {
       });
       const send = (): Promise<DecodedResponse> =>
         core.writes.add(own, op.lock, name, this.#owner, this.#argumentsOf(request, localLeaseId));
-      this.#opened(holding, send, isPatient).then(
+      this.#opened(holding, send, waitsIndefinitely).then(
         ({ bytes }) => {
           if (!mayGoOn()) return;
           localLeases.handleUpdates({ bytes, start: 0, end: bytes.length });
-          if (!isPatient) failAfter(Math.max(0, endMs - clock.nowMs()), late);
+          if (!waitsIndefinitely) failAfter(Math.max(0, endMs - clock.nowMs()), late);
         },
-        (error) => fail(!isPatient && isRaftError(error, 'RAFT_TIMEOUT') ? late() : error),
+        (error) => fail(!waitsIndefinitely && isRaftError(error, 'RAFT_TIMEOUT') ? late() : error),
       );
     });
   }
@@ -248,13 +248,13 @@ export class Holdings {
 
   /**
    * Sends the write that acquires a holding. If the write fails but may have been applied, the
-   * holding is still confirmed, so that it gets released. If `isPatient` is true, the write is
+   * holding is still confirmed, so that it gets released. If `isWithinWaitLimit` is true, the write is
    * retried after a timeout.
    */
   async #opened(
     holding: Holding,
     send: () => Promise<DecodedResponse>,
-    isPatient = false,
+    waitsIndefinitely = false,
   ): Promise<DecodedResponse> {
     for (;;) {
       try {
@@ -265,7 +265,7 @@ export class Holdings {
         const settling = this.#parts.localLeases.settle(error).then((mayBeDone) => {
           if (mayBeDone) this.#confirm(holding);
         });
-        if (!isPatient || !isRaftError(error, 'RAFT_TIMEOUT')) throw error;
+        if (!waitsIndefinitely || !isRaftError(error, 'RAFT_TIMEOUT')) throw error;
         await settling;
         if (holding.hasEnded) throw error;
       }

@@ -131,14 +131,14 @@ export class Connection {
       // A call without a timeout must not wait forever for a single member.
       const leftMs = endMs < Infinity ? endMs - this.clock.nowMs() : this.#requestTimeoutMs;
       if (member === undefined || leftMs <= 0) throw this.#nobody(call, attempts, last);
-      const patienceMs = Math.min(leftMs, attemptTimeoutMs * 2 ** attempts);
+      const attemptLimitMs = Math.min(leftMs, attemptTimeoutMs * 2 ** attempts);
       let isSent = false;
       try {
         const isReady = member.isReady;
-        if (!isReady) await member.prepare({ timeoutMs: patienceMs, signal });
+        if (!isReady) await member.prepare({ timeoutMs: attemptLimitMs, signal });
         this.#checkOpen(method, call);
         const restMs = isReady ? leftMs : Math.min(leftMs, Math.max(1, endMs - this.clock.nowMs()));
-        const timeoutMs = isRepeatable ? Math.min(restMs, patienceMs) : restMs;
+        const timeoutMs = isRepeatable ? Math.min(restMs, attemptLimitMs) : restMs;
         const { before } = this.restores;
         isSent = true;
         write?.sent();

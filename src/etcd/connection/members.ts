@@ -22,7 +22,7 @@ const probeTimeoutMs = 1_000;
 /** The pause between rounds of status requests while no member can be chosen. */
 const pauseMs = 50;
 /** How long calls wait for a new leader before they go to any member that reports having one. */
-const patienceMs = 3_000;
+const leaderWaitMs = 3_000;
 
 /**
  * The tests have run on etcd 3.4 to 3.7. An older version is rejected, and a newer one causes a
@@ -153,7 +153,7 @@ export class Members {
     // If the leader has never responded, its address may not be in the URL, so waiting is
     // pointless.
     const hasResponded = this.#all.some(({ id }) => id === follower.leader);
-    const isWorthWaiting = nowMs < this.#lostLeaderAtMs + patienceMs;
+    const isWorthWaiting = nowMs < this.#lostLeaderAtMs + leaderWaitMs;
     return hasResponded && isWorthWaiting ? undefined : follower.member;
   }
 

@@ -78,7 +78,7 @@ export class LockLine {
   async wait(mine: LockKey, call: WaitingCall): Promise<boolean> {
     const token = mine.createRevision;
     await this.#beFirst(token, call.signal);
-    const read = patientRead(this.#connection, call);
+    const read = retryingReader(this.#connection, call);
     for (;;) {
       const knownTo = this.#knownTo;
       const before = await despiteCompaction(() => this.#before(token, read));
@@ -216,7 +216,7 @@ export async function untilGone(
   lockKey: LockKey,
   call: WaitingCall,
 ): Promise<void> {
-  const read = patientRead(connection, call);
+  const read = retryingReader(connection, call);
   const span = { key: lockKey.key, rangeEnd: new Uint8Array(0) };
   for (;;) {
     const since = await seenAt(read, lockKey);
@@ -248,6 +248,6 @@ async function seenAt(
   return isThere ? header?.revision : undefined;
 }
 
-function patientRead(connection: Connection, call: WaitingCall): RangeReader {
+function retryingReader(connection: Connection, call: WaitingCall): RangeReader {
   return (request) => connection.callUntilResponse('range', request, call);
 }

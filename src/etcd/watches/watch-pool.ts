@@ -18,7 +18,7 @@ import { WatchStream } from './watch-stream.js';
 
 const tickMs = 400;
 /** How many ticks a request may go without a response, unless the watch has stalled before. */
-const patienceTicks = 3;
+const timeoutTicks = 3;
 /** Each consecutive stall extends that timeout, up to this many stalls. */
 const stallsMax = 8;
 
@@ -99,7 +99,7 @@ export class WatchPool {
   #check(client: GrpcChannel, streams: readonly WatchStream[]): void {
     for (const stream of streams) stream.tick();
     const awaiting = streams.filter(({ isAwaitingResponse }) => isAwaitingResponse);
-    if (awaiting.some((stream) => stream.silentTicks >= patienceOf(stream))) {
+    if (awaiting.some((stream) => stream.silentTicks >= timeoutTicksOf(stream))) {
       // The other waiting streams are most likely stuck too, so they need not time out one by one.
       for (const stream of awaiting) stream.hasStalled = true;
       this.#drop(client);
@@ -123,7 +123,7 @@ export class WatchPool {
  * be queued behind a large response. While the stream is opening it grows slowly, because nothing
  * precedes the first response.
  */
-function patienceOf({ stalls, isOpening }: WatchStream): number {
+function timeoutTicksOf({ stalls, isOpening }: WatchStream): number {
   const counted = Math.min(stalls, stallsMax);
-  return isOpening ? patienceTicks + Math.floor(counted / 2) : patienceTicks * 2 ** counted;
+  return isOpening ? timeoutTicks + Math.floor(counted / 2) : timeoutTicks * 2 ** counted;
 }

@@ -34,7 +34,7 @@ const sessionTtlMs = 60_000;
  * The TTL with the `retry` option. A write can no longer be retried once its client has been
  * disconnected for this long.
  */
-const patientTtlMs = 86_400_000;
+const retrySessionTtlMs = 86_400_000;
 
 /**
  * The response to a write. If the original response was lost, `responses` is undefined and only the
@@ -109,7 +109,7 @@ export class IdempotencyKeys {
   }
 
   async #grant(call: CheckedCall): Promise<IdempotencySession> {
-    const ttlMs = this.#connection.retry ? patientTtlMs : sessionTtlMs;
+    const ttlMs = this.#connection.retry ? retrySessionTtlMs : sessionTtlMs;
     const grant = await grantLease(this.#connection, { ...call, ttlMs });
     if (this.#session) return this.#session;
     const lease = new EtcdLease(this.#connection, grant);

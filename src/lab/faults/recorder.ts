@@ -204,7 +204,7 @@ export class HistoryRecorder {
     { process, client }: Who,
     call: WorkloadCall,
   ): Promise<OperationResponse> {
-    const { earlyEnd, isPatient, ...request } = call;
+    const { earlyEnd, hasNoTimeout, ...request } = call;
     const { onEvent, timeoutMs = standardTimeoutMs } = this.#options;
     for (const part of [request, ...(request.steps ?? [])]) {
       if ('key' in part && part.key !== '' && part.key < keysEnd) this.#use(part.key);
@@ -213,7 +213,7 @@ export class HistoryRecorder {
     const { op, key } = request;
     const { answer: response, outcome } = await caller.execute(
       request,
-      isPatient ? {} : { timeoutMs },
+      hasNoTimeout ? {} : { timeoutMs },
       earlyEnd,
     );
     const end = (last: OperationResponse): void => {

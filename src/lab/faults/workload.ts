@@ -23,7 +23,7 @@ import { breakOf, type Fence, fenced, SafeCalls } from './safe-calls.js';
 export type WorkloadCall = Request & {
   readonly earlyEnd?: EarlyEnd;
   /** Whether to omit the per-call timeout, so that only the store's own timeout applies. */
-  readonly isPatient?: boolean;
+  readonly hasNoTimeout?: boolean;
 };
 
 /** One process of a workload: yields requests and receives their responses. */
@@ -359,7 +359,7 @@ function* safeRound(
   for (let left = prng.int(1, 4); left > 0; left -= 1) {
     for (const drawn of shared.safeCalls.draw(prng)) {
       const request = fenced(drawn, fence);
-      if (prng.chance(0.2)) yield { ...request, isPatient: true, earlyEnd: givingUp };
+      if (prng.chance(0.2)) yield { ...request, hasNoTimeout: true, earlyEnd: givingUp };
       else yield interrupt(request, prng, 0.3);
     }
   }

@@ -18,7 +18,7 @@ const rememberedMs = 300_000;
 /** When the recording exceeds this many events, the older half is dropped. */
 const eventsMax = 100_000;
 /** How long recording continues after the last viewer leaves. */
-const patienceMs = 10_000;
+const gracePeriodMs = 10_000;
 
 export type Viewer = (events: readonly RecordedEvent[]) => void;
 
@@ -36,7 +36,7 @@ export class Broadcaster implements Disposable {
   #recording = new Projector();
   #recorder: Disposable | undefined;
   #startedMs = 0;
-  #patience: Timer | undefined;
+  #graceTimer: Timer | undefined;
 
   constructor(cluster: SeenCluster, options: BroadcasterOptions) {
     this.#cluster = cluster;
@@ -56,7 +56,7 @@ export class Broadcaster implements Disposable {
    * is closed.
    */
   show(viewer: Viewer): Disposable {
-    this.#patience?.[Symbol.dispose]();
+    this.#graceTimer?.[Symbol.dispose]();
     this.start();
     viewer(this.#recording.events);
     this.#viewers.add(viewer);
@@ -79,7 +79,7 @@ export class Broadcaster implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#patience?.[Symbol.dispose]();
+    this.#graceTimer?.[Symbol.dispose]();
     this.#recorder?.[Symbol.dispose]();
     this.#recorder = undefined;
     this.#viewers.clear();
@@ -112,7 +112,7 @@ export class Broadcaster implements Disposable {
       if (!this.#options.isAlwaysRecording) this[Symbol.dispose]();
       this.#options.onEmpty();
     };
-    this.#patience = systemClock.setTimer(patienceMs, end, { keepsAlive: false });
+    this.#graceTimer = systemClock.setTimer(gracePeriodMs, end, { keepsAlive: false });
   }
 }
 

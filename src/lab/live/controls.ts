@@ -37,7 +37,7 @@ const lossRate = 0.3;
 /** The extra delay on a slow link. In slow motion, one more hop time is added. */
 const delayMs = 50;
 /** The timeout for a leadership transfer. */
-const patienceMs = 10_000;
+const transferTimeoutMs = 10_000;
 
 export interface ControlOptions {
   /** Which commands are allowed. Default: `control`. */
@@ -172,7 +172,7 @@ export class Controls implements AsyncDisposable {
         return this.#recordFault(nameOfFault(await cluster.isolate([node])));
       case 'lead': {
         const { signal } = this.#ending;
-        await cluster.transferLeadership(node, { timeoutMs: patienceMs, signal });
+        await cluster.transferLeadership(node, { timeoutMs: transferTimeoutMs, signal });
         return `${node} leads.`;
       }
       default:

@@ -13,7 +13,7 @@ import { voteRejectionEvents } from '../recording/refusals.js';
 import type { SeenCluster } from './live-cluster.js';
 
 /** Both the timeout for a node's report and how long to keep polling after a campaign starts. */
-const patienceMs = 1_000;
+const reportTimeoutMs = 1_000;
 /**
  * A timer's deadline appears to shift by up to this much because of response latency. Smaller
  * shifts are ignored.
@@ -56,7 +56,7 @@ export class ElectionWatch {
     const recordedCount = this.#campaigns === undefined ? undefined : 0;
     const campaigns = nodes.map((node) => node.campaigns).join();
     if (campaigns !== this.#campaigns) [this.#campaigns, this.#campaignedAt] = [campaigns, nowMs];
-    const isWanted = this.#cluster.hopMs > 0 || nowMs - this.#campaignedAt < patienceMs;
+    const isWanted = this.#cluster.hopMs > 0 || nowMs - this.#campaignedAt < reportTimeoutMs;
     const next = new Map<string, Watched>();
     for (const { id, state, incarnation } of nodes) {
       let node = this.#nodes.get(id);
@@ -75,7 +75,7 @@ export class ElectionWatch {
     node.isRequestPending = true;
     const { hopMs } = this.#cluster;
     const report = await this.#cluster.reports
-      .report(id, ['election', {}], { timeoutMs: patienceMs, signal })
+      .report(id, ['election', {}], { timeoutMs: reportTimeoutMs, signal })
       .catch((error: unknown) => {
         if (!isRaftError(error) && !signal.aborted) throw error;
       });

@@ -45,7 +45,7 @@ const pollsPerMeasure = 5;
 /** The maximum number of messages recorded per poll. More would be unreadable. */
 const messagesMax = 200;
 /** The timeout for a log request. A request that times out is retried on a later poll. */
-const patienceMs = 1_000;
+const logTimeoutMs = 1_000;
 
 /**
  * Records a cluster until the returned handle is disposed or the cluster closes. The first events
@@ -226,7 +226,7 @@ class Recorder implements Disposable {
     if (state === 'down') this.#requestedLogEnds.delete(id);
     if (state !== 'running' || this.#requestedLogEnds.get(id) === end) return;
     this.#requestedLogEnds.set(id, end);
-    const limit = { timeoutMs: patienceMs, signal: this.#ending.signal };
+    const limit = { timeoutMs: logTimeoutMs, signal: this.#ending.signal };
     this.#cluster.log(id, limit).then(
       (tail) => {
         if (!this.#nodes.includes(id)) return;

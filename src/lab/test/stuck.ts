@@ -11,7 +11,7 @@ import type { TestBed } from './test-bed.js';
 import type { SimThread } from './thread.js';
 
 /** The virtual time within which a fault-free cluster responds, if it is ever going to. */
-const patienceMs = 30_000;
+const responseTimeoutMs = 30_000;
 const threadsShownMax = 8;
 
 /**
@@ -23,12 +23,12 @@ const threadsShownMax = 8;
  */
 export function isHopeless(bed: TestBed): boolean {
   const nowMs = bed.world.time.nowMs();
-  if (nowMs < bed.activeAtMs + bed.setup.requestTimeoutMs + patienceMs) return false;
+  if (nowMs < bed.activeAtMs + bed.setup.requestTimeoutMs + responseTimeoutMs) return false;
   if (!bed.isSettled) return false;
   const leases = bed.leader?.machine.leases;
   if ((bed.leader?.machine.nextEndMs ?? Infinity) < Infinity) return false;
   const ttlMs = leases?.rows.reduce((most, row) => Math.max(most, row.ttlMs), 0) ?? 0;
-  const mayExpire = nowMs < bed.activeAtMs + ttlMs + patienceMs;
+  const mayExpire = nowMs < bed.activeAtMs + ttlMs + responseTimeoutMs;
   return bed.threads.every((thread) => {
     if (thread.isSilent && mayExpire) return false;
     if (thread.isPaused) return true;

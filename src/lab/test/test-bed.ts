@@ -61,7 +61,11 @@ const clientName = {
   accept: clientIdOption.accept,
 } as Option<string>;
 /** The store settings of the test and the operator, whose calls should outlast any fault. */
-const patient: StoreSettings = { retry: false, exactlyOnce: true, requestTimeoutMs: dayMs };
+const longTimeoutSettings: StoreSettings = {
+  retry: false,
+  exactlyOnce: true,
+  requestTimeoutMs: dayMs,
+};
 const reserved: readonly string[] = [...ownNames, 'nodes', 'clients', 'everyone'];
 
 /**
@@ -195,7 +199,7 @@ export class TestBed implements ThreadHost {
       if (kind !== clientFrame.write || !bytes.readDoubleLE(start + batchField.clientId)) return;
       for (const thread of this.named.values()) if (thread.owns(source)) thread.writes();
     };
-    this.test = this.#add(ownNames[0], patient);
+    this.test = this.#add(ownNames[0], longTimeoutSettings);
   }
 
   /**
@@ -203,7 +207,7 @@ export class TestBed implements ThreadHost {
    * clients that call `peek`.
    */
   get operator(): SimThread {
-    this.#operator ??= this.#add(ownNames[1], patient);
+    this.#operator ??= this.#add(ownNames[1], longTimeoutSettings);
     return this.#operator;
   }
 

@@ -17,7 +17,7 @@ import type { DiskFaults } from '../../../storage/file-system/faulty.js';
 import type { LiveChanges } from './chaos-changes.js';
 
 /** How long to wait for a node to confirm that its disk is repaired. The node may be paused. */
-const patienceMs = 1_000;
+const repairTimeoutMs = 1_000;
 
 /** How long a node writes to a healthy disk after silent corruption, before it is restarted. */
 const soundMs = 300;
@@ -60,7 +60,7 @@ export function faultTarget(cluster: Cluster, changes: LiveChanges): FaultTarget
     }
   };
   const mendDisks = async (ids: readonly string[]): Promise<void> => {
-    await Promise.all(ids.map((id) => Promise.race([failDisk(id, {}), pass(patienceMs)])));
+    await Promise.all(ids.map((id) => Promise.race([failDisk(id, {}), pass(repairTimeoutMs)])));
     const liars = ids.filter((id) => lying.delete(id));
     if (liars.length > 0) await pass(soundMs);
     await Promise.all(existing(liars).map((id) => cluster.crash(id, { restart: false })));

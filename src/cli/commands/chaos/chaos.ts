@@ -117,7 +117,7 @@ Exit codes:
  * The timeout for startup, elections and convergence. It is generous so that a busy machine is not
  * mistaken for a broken cluster.
  */
-const patienceMs = 60_000;
+const clusterTimeoutMs = 60_000;
 
 async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
   const flags = { ...given, nemesis: nemesisOf(given) };
@@ -136,7 +136,7 @@ async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
     ...(recordTo === undefined ? {} : { recordTo }),
     // The nemesis kills nodes often, and the supervisor must not take that for a crash loop.
     restart: { intensity: 1_000_000 },
-    startTimeoutMs: patienceMs,
+    startTimeoutMs: clusterTimeoutMs,
   });
   const { seed } = cluster.options;
   terminal.stderr.write(`seed ${seed}\n`);
@@ -166,7 +166,7 @@ async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
   const pages = [{ name: basename(name), result, bands, leaders }];
   if (html !== undefined) codes.push(await attempt(terminal, '', () => writePage(html, pages)));
   // Replicas that have applied the same log must have the same state. This throws if they don't.
-  await cluster.waitForConverged({ timeoutMs: patienceMs, signal });
+  await cluster.waitForConverged({ timeoutMs: clusterTimeoutMs, signal });
   return worstOf(codes);
 }
 
@@ -207,7 +207,7 @@ async function record(
   output: HistoryFile | undefined,
 ) {
   const { seed } = cluster.options;
-  await cluster.waitForLeader({ signal, timeoutMs: patienceMs });
+  await cluster.waitForLeader({ signal, timeoutMs: clusterTimeoutMs });
   const events: HistoryEvent[] = [];
   const faultEvents: RecordedEvent[] = [];
   // If the nemesis fails, stop the clients too.
@@ -251,7 +251,7 @@ async function record(
     const working = async (): Promise<void> => {
       await Promise.all([hurting, recorder.run()]);
       await restartStopped(cluster, cluster.nodes);
-      await cluster.waitForLeader({ signal, timeoutMs: patienceMs });
+      await cluster.waitForLeader({ signal, timeoutMs: clusterTimeoutMs });
       await recorder.finish();
     };
     await Promise.all([recorder.observe(), working()]);

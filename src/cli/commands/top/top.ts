@@ -80,7 +80,7 @@ Examples:
       await show(view, { carryOut, attached: opened.attached }, terminal);
       return undefined;
     }
-    const deadlineMs = systemClock.nowMs() + patienceMs;
+    const deadlineMs = systemClock.nowMs() + readyTimeoutMs;
     const isReady = isOwn ? isAtWork : isMeasured;
     while (!isReady(view.scene) && !signal.aborted && systemClock.nowMs() < deadlineMs) {
       await sleep(systemClock, drawEveryMs, { signal });
@@ -94,7 +94,7 @@ Examples:
  * When the output is not a terminal: how long to wait for the cluster to become active before
  * printing it anyway.
  */
-const patienceMs = 60_000;
+const readyTimeoutMs = 60_000;
 /** The screen size that is used when the output is not a terminal. */
 const paper = { columns: 120, rows: 60 };
 const drawEveryMs = 200;

@@ -52,7 +52,7 @@ import { hasLostOffer, headsOf, nextIn } from './line.js';
  * How long a standby worker waits for the leader to make progress before taking over. A step can
  * take a while under load.
  */
-const patienceMs = 200;
+const standbyTimeoutMs = 200;
 
 /**
  * Admitting a job takes space. In a full store, a job is admitted only if it would be among the
@@ -135,7 +135,7 @@ export class Admission {
   get #waitMs(): number {
     const { index, waitMs } = this.#scope.turns;
     const leads = this.#role === 'listed' ? index === 0 : this.#role === 'leader';
-    return leads ? 0 : patienceMs + waitMs;
+    return leads ? 0 : standbyTimeoutMs + waitMs;
   }
 
   /**

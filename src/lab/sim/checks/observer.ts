@@ -9,7 +9,7 @@ import { keysEnd } from '../../faults/workload.js';
 import type { SimClient } from '../client.js';
 import type { HistoryWriter } from '../process.js';
 
-const patienceMs = 1_000;
+const watchTimeoutMs = 1_000;
 
 export class KeyObserver {
   /** The keys for which a change has been received. */
@@ -37,7 +37,7 @@ export class KeyObserver {
       this.#writer.add({ ...base, client: 'observer', type: 'invoke', ...request });
       // A network fault may drop the response. The watch then times out and restarts at the same
       // revision.
-      this.#caller.execute(request, { timeoutMs: patienceMs }).then(
+      this.#caller.execute(request, { timeoutMs: watchTimeoutMs }).then(
         ({ answer }) => this.#end({ ...base, ...answer }),
         (error: unknown) => this.#end({ ...base, type: 'info', error: String(error) }),
       );

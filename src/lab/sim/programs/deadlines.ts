@@ -14,7 +14,7 @@ import type { RevisionChanges, StoreEntry } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
 import type { SimClient } from '../client.js';
-import { listOf, markOf, type Program, patient } from './program.js';
+import { listOf, longTimeout, markOf, type Program } from './program.js';
 import { Watcher } from './watcher.js';
 
 interface Write {
@@ -76,7 +76,7 @@ export async function deadlines(program: Program): Promise<void> {
   const thread = program.anyThread();
   await program.sleep(thread, shortMsMax + 2 * restSlackMs);
   const entries = await program.demand('a cluster at rest serves reads', 'entries', () => {
-    return listOf(thread.store.entries({ prefix }, patient));
+    return listOf(thread.store.entries({ prefix }, longTimeout));
   });
   checker.found(entries, program.nowMs - restSlackMs);
   await watcher.finish(entries.map((entry) => ({ ...entry, mark: markOf(entry.value) })));

@@ -7,7 +7,7 @@
 
 import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
-import { markOf, type Program, patient } from './program.js';
+import { longTimeout, markOf, type Program } from './program.js';
 import { type Acknowledged, Watcher } from './watcher.js';
 
 const keysMax = 8;
@@ -37,7 +37,7 @@ export async function feed(program: Program): Promise<void> {
   const { store } = program.anyThread();
   const key = 'feed/quiet';
   const { revision } = await program.demand('a cluster at rest serves writes', key, () => {
-    return store.set(key, 0, patient);
+    return store.set(key, 0, longTimeout);
   });
   writes.push({ key, mark: 0, revision });
   await Promise.all(watchers.map((watcher) => watcher.finish(writes)));

@@ -8,7 +8,7 @@
 
 import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
-import { isRejected, listOf, type Program, patient } from './program.js';
+import { isRejected, listOf, longTimeout, type Program } from './program.js';
 
 const range = { prefix: 'file/' } as const;
 /** An upper estimate of the bytes that a key uses in addition to its value. */
@@ -41,10 +41,12 @@ export async function filling(program: Program): Promise<void> {
   for (let left = hitsCount; left > 0; left -= 1) {
     await program.attempt('hit', store.increment('hits'));
   }
-  const { revision } = await program.demand(empties, 'delete', () => store.delete(range, patient));
-  await program.demand(empties, 'compact', () => store.compact(revision, patient));
+  const { revision } = await program.demand(empties, 'delete', () =>
+    store.delete(range, longTimeout),
+  );
+  await program.demand(empties, 'compact', () => store.compact(revision, longTimeout));
   // Disk space is freed only once the next snapshot is complete.
-  const isOpen = async (): Promise<boolean> => !isRaftError(await files.add(store, patient));
+  const isOpen = async (): Promise<boolean> => !isRaftError(await files.add(store, longTimeout));
   if (!(await program.until(isOpen))) program.report(empties, 'it is empty, and refuses a set');
 }
 
@@ -86,14 +88,16 @@ class Files {
       left > -2 * count;
       left -= count
     ) {
-      const burst = Array.from({ length: count }, () => this.add(store, patient));
+      const burst = Array.from({ length: count }, () => this.add(store, longTimeout));
       const results = await Promise.all(burst);
       if (results.some(isFull)) break;
       const error = results.find((result) => isRaftError(result));
       if (isRaftError(error, 'RAFT_SESSION_EXPIRED')) left += count;
       else if (error !== undefined) program.report(rejectsWrites, `it says ${error}`);
     }
-    const keys = await program.demand(empties, 'keys', () => listOf(store.keys(range, patient)));
+    const keys = await program.demand(empties, 'keys', () =>
+      listOf(store.keys(range, longTimeout)),
+    );
     const ghost = keys.find((key) => this.#rejected.has(key));
     if (ghost !== undefined) program.report(rejectsWrites, `${ghost} was rejected, and is there`);
     if (storeBytesMax === undefined) return;

@@ -11,7 +11,7 @@ import type { Lock } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
 import type { SimClient } from '../client.js';
-import { listOf, type Program, patient } from './program.js';
+import { listOf, longTimeout, type Program } from './program.js';
 import { Watcher } from './watcher.js';
 
 interface Holder {
@@ -61,10 +61,12 @@ export async function locks(program: Program): Promise<void> {
   await program.healed;
   const { store } = program.anyThread();
   const data = keys.map((key) => [key, 0] as const);
-  await program.demand(apart, 'setMany', () => store.setMany(data, patient));
+  await program.demand(apart, 'setMany', () => store.setMany(data, longTimeout));
   for (const name of names) {
     const free = 'a lock that nobody holds is free';
-    const lock = await program.demand(free, name, () => store.lock(name, { ...patient, ttlMs }));
+    const lock = await program.demand(free, name, () =>
+      store.lock(name, { ...longTimeout, ttlMs }),
+    );
     await program.attempt(`release ${name}`, lock.release());
   }
   await watcher.finish();

@@ -6,7 +6,7 @@
 import type { BalsaAtomic } from '../../../api/balsa-store.js';
 import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
-import { listOf, type Program, patient } from './program.js';
+import { listOf, longTimeout, type Program } from './program.js';
 
 const once = 'a key is moved once';
 
@@ -39,12 +39,12 @@ export async function moves(program: Program): Promise<void> {
   await program.healed;
   const { store } = program.anyThread();
   const { revision } = await program.demand('a cluster at rest serves reads', 'revision', () => {
-    return store.atomic().commit(patient);
+    return store.atomic().commit(longTimeout);
   });
   const found = new Set<unknown>();
   for (const prefix of ['doing/', 'todo/']) {
     const entries = await program.demand('a cluster at rest serves reads', prefix, () => {
-      return listOf(store.entries({ prefix, revision }, patient));
+      return listOf(store.entries({ prefix, revision }, longTimeout));
     });
     for (const { key, value } of entries) {
       if (found.has(value)) program.report(once, `${key} has a copy`);

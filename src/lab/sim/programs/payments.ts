@@ -7,7 +7,7 @@
 
 import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
-import { listOf, type Program, patient } from './program.js';
+import { listOf, longTimeout, type Program } from './program.js';
 
 const once = 'a named write happens once';
 
@@ -36,7 +36,7 @@ export async function payments(program: Program): Promise<void> {
   const { store } = program.anyThread();
   for (let number = 1; number <= plan.count; number += 1) await pay(store, number);
   const entries = await program.demand('a cluster at rest serves reads', 'entries', () => {
-    return listOf(store.entries({ prefix: 'paid/' }, patient));
+    return listOf(store.entries({ prefix: 'paid/' }, longTimeout));
   });
   for (const { key, value } of entries) {
     acknowledged.delete(key);

@@ -8,7 +8,7 @@
 import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
 import type { SimClient } from '../client.js';
-import { type Program, patient } from './program.js';
+import { longTimeout, type Program } from './program.js';
 
 type Poll = (store: Client, name: string, signal: AbortSignal) => Promise<unknown>;
 
@@ -57,6 +57,8 @@ export async function polls(program: Program): Promise<void> {
   });
   await program.healed;
   const { store } = program.anyThread();
-  await program.demand('a cluster at rest serves reads', 'count', () => store.count({}, patient));
+  await program.demand('a cluster at rest serves reads', 'count', () =>
+    store.count({}, longTimeout),
+  );
   program.world.reach('polls ended');
 }

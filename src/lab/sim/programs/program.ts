@@ -38,7 +38,7 @@ export interface ProgramContext {
 export type Marked = `${number} ${string}`;
 
 /** Call options with a generous timeout, for use after the faults have ended. */
-export const patient = { timeoutMs: 5_000 } as const;
+export const longTimeout = { timeoutMs: 5_000 } as const;
 
 /**
  * The number of attempts that `demand` makes. The nodes may have expired a client's session, in
@@ -135,10 +135,10 @@ export class Program {
     }
   }
 
-  /** Polls `isDone` for at most `patient.timeoutMs`, and resolves to whether it became true. */
+  /** Polls `isDone` for at most `longTimeout.timeoutMs`, and resolves to whether it became true. */
   async until(isDone: () => boolean | Promise<boolean>): Promise<boolean> {
     const thread = this.anyThread();
-    const endMs = this.nowMs + patient.timeoutMs;
+    const endMs = this.nowMs + longTimeout.timeoutMs;
     while (!(await isDone())) {
       if (this.nowMs > endMs) return false;
       await this.sleep(thread, 20);

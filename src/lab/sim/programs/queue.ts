@@ -11,10 +11,10 @@ import type { Lock } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
 import type { SimClient } from '../client.js';
-import { type Program, patient } from './program.js';
+import { longTimeout, type Program } from './program.js';
 
 /** `ttlMs` is how long a lock may outlive its process. */
-const lockOptions = { ...patient, ttlMs: 500 } as const;
+const lockOptions = { ...longTimeout, ttlMs: 500 } as const;
 /** How many times the list of locks is polled for a new waiter to appear. */
 const pollsMax = 5;
 const listed = 'locks can be listed and broken';
@@ -84,11 +84,11 @@ async function breakWhenHealed(program: Program, store: Client): Promise<void> {
   const other = program.anyThread().store;
   const lock = await program.demand(listed, 'lock', () => store.lock(name, lockOptions));
   const tokenOf = async (): Promise<number | undefined> => {
-    const locks = await program.demand(listed, 'locks', () => other.locks(patient));
+    const locks = await program.demand(listed, 'locks', () => other.locks(longTimeout));
     return locks.find((info) => info.name === name)?.token;
   };
   const breakWith = (token: number): Promise<boolean> =>
-    program.demand(listed, 'breakLock', () => other.breakLock(name, { ...patient, token }));
+    program.demand(listed, 'breakLock', () => other.breakLock(name, { ...longTimeout, token }));
 
   if (await breakWith(lock.token + 1)) program.report(listed, 'another token has broken a lock');
   if ((await tokenOf()) !== lock.token) program.report(listed, 'a held lock is not listed');

@@ -11,7 +11,7 @@ import type { ReadOptions, RevisionChanges, SetOptions } from '../../../api/stor
 import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
 import type { SimClient } from '../client.js';
-import { type Program, patient } from './program.js';
+import { longTimeout, type Program } from './program.js';
 import { Watcher } from './watcher.js';
 
 interface Group {
@@ -53,11 +53,11 @@ export async function sweeps(program: Program): Promise<void> {
   for (const { prefix, end } of groups) {
     const count = (): Promise<number> =>
       program.demand('a cluster at rest serves reads', prefix, () => {
-        return store.count({ prefix }, patient);
+        return store.count({ prefix }, longTimeout);
       });
     if (end === 'range') {
       await program.demand('a cluster at rest serves writes', prefix, () => {
-        return store.delete({ prefix }, patient);
+        return store.delete({ prefix }, longTimeout);
       });
     }
     // The thread or process that held a lease may have exited without closing it, so wait for it to

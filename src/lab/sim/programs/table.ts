@@ -8,7 +8,7 @@ import type { StoreEntry } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
 import type { SimClient } from '../client.js';
-import { markOf, type Program, patient } from './program.js';
+import { longTimeout, markOf, type Program } from './program.js';
 import { type Acknowledged, checkCompaction } from './watcher.js';
 
 /** The result of one scan, with each value reduced to its unique number. */
@@ -66,7 +66,7 @@ async function readSlowly(
   rows: Acknowledged[],
 ): Promise<void> {
   const { prng, plan } = program;
-  const options = { ...patient, reverse: prng.chance(0.3) };
+  const options = { ...longTimeout, reverse: prng.chance(0.3) };
   for await (const entry of thread.store.entries({ prefix: 'table/' }, options)) {
     rows.push(rowOf(entry));
     if (!program.isOver) await program.sleep(thread, (3 * plan.pauseMs * prng.next()) / plan.count);

@@ -46,7 +46,7 @@ export class ProgramLimits {
    * The shortest timeout above `busyMsMax`. Faults stay below it, because an application sets such
    * a long timeout to keep its calls from failing.
    */
-  #patienceMs = Infinity;
+  #shortestLongTimeoutMs = Infinity;
   #hasTtl = false;
   /** The total duration of long pauses since a limit on them has applied. */
   #pausedMs = 0;
@@ -58,7 +58,7 @@ export class ProgramLimits {
 
   recordTimeout(timeoutMs: number): void {
     if (timeoutMs <= busyMsMax) this.#timeoutMs = Math.max(this.#timeoutMs, timeoutMs);
-    else this.#patienceMs = Math.min(this.#patienceMs, timeoutMs);
+    else this.#shortestLongTimeoutMs = Math.min(this.#shortestLongTimeoutMs, timeoutMs);
   }
 
   /**
@@ -120,7 +120,10 @@ export class ProgramLimits {
     const times = isStall ? 2 : 1;
     // Leave a margin below the timeout, because a call that waits out a pause may meet another
     // fault too.
-    const limitMs = Math.min(this.hasOnce ? rememberedMs : Infinity, this.#patienceMs - busyMsMax);
+    const limitMs = Math.min(
+      this.hasOnce ? rememberedMs : Infinity,
+      this.#shortestLongTimeoutMs - busyMsMax,
+    );
     const ttls = this.#upTo((limitMs - this.#pausedMs) / beyond.factor / times);
     const isLongest = choice < 0.5;
     const ttlMs = isLongest ? ttls.at(-1) : ttls[Math.floor((choice - 0.5) * 4 * ttls.length)];
