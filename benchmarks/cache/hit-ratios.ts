@@ -13,7 +13,7 @@ import { hitsOfLru, type Trace } from './traces.js';
  * The smallest cache size limit used. Below this, Redis's client buffers would take up all of its
  * allowed memory.
  */
-const boundBytesMin = 100_000;
+const sizeLimitBytesMin = 100_000;
 
 /** Returns one row per trace. The cache is sized for about a tenth of the trace's distinct keys. */
 export async function hitRatios(run: Run, traces: readonly Trace[]): Promise<CacheRow[]> {
@@ -25,7 +25,7 @@ export async function hitRatios(run: Run, traces: readonly Trace[]): Promise<Cac
   for (const [at, { name, keys }] of traces.entries()) {
     const what = `hit ratio, ${name}`;
     run.reportProgress(at / traces.length, what);
-    const bytesMax = Math.max(boundBytesMin, Math.round(new Set(keys).size / 10) * textBytes);
+    const bytesMax = Math.max(sizeLimitBytesMin, Math.round(new Set(keys).size / 10) * textBytes);
     await renew([one], bytesMax);
     const hits = await one.callCaches('replay', 'cache', keys);
     const { entries } = await one.callCaches('stats');

@@ -76,7 +76,7 @@ export class CacheDriver {
   }
 
   /** The number of text values whose total size equals the cache's size limit. */
-  get #boundKeys(): number {
+  get #keysPerSizeLimit(): number {
     return Math.ceil(this.#bytesMax / textBytes);
   }
 
@@ -152,7 +152,7 @@ export class CacheDriver {
 
   /** Writes values whose total size equals the cache's size limit. */
   async flood(side: CacheSide): Promise<void> {
-    let left = this.#boundKeys;
+    let left = this.#keysPerSizeLimit;
     const loop = async (): Promise<void> => {
       while (left > 0) {
         left -= 1;
@@ -201,7 +201,7 @@ export class CacheDriver {
   #keyFor(side: CacheSide): string {
     this.#sets[side] += 1;
     const sets = this.#sets[side];
-    return `page/${process.pid}/${side === 'plain' ? sets % this.#boundKeys : sets}`;
+    return `page/${process.pid}/${side === 'plain' ? sets % this.#keysPerSizeLimit : sets}`;
   }
 
   #set(side: CacheSide, key: string): Promise<unknown> {

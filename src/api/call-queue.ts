@@ -13,7 +13,7 @@ import type { Clock } from '../base/time/clock.js';
 import { bufferOf } from '../protocol/bytes.js';
 import { type CheckedCall, remainderOf } from './call-options.js';
 import { type OutstandingBytes, overloaded } from './client-limits.js';
-import { type EngineBounds, engineBounds } from './engine-bounds.js';
+import { type EngineLimits, engineLimits } from './engine-bounds.js';
 import type { KeySpan } from './operation.js';
 import { failureOf } from './write-outcome.js';
 
@@ -25,8 +25,8 @@ export interface CallQueueParts {
    * limited, so a burst waits in this queue. Default false.
    */
   readonly retry?: boolean;
-  /** Default: `engineBounds`. */
-  readonly bounds?: EngineBounds;
+  /** Default: `engineLimits`. */
+  readonly bounds?: EngineLimits;
 }
 
 export interface QueuedCall<Call> {
@@ -97,7 +97,7 @@ export class CallQueue {
   #waiting = 0;
 
   constructor(parts: CallQueueParts) {
-    const { runningMax } = parts.bounds ?? engineBounds;
+    const { runningMax } = parts.bounds ?? engineLimits;
     this.#parts = parts;
     this.#free = parts.retry || parts.outstanding.hasBudget ? runningMax : Number.POSITIVE_INFINITY;
   }

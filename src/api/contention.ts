@@ -16,7 +16,7 @@
  */
 import { type Clock, sleep } from '../base/time/clock.js';
 import type { CheckedCall } from './call-options.js';
-import { type EngineBounds, engineBounds } from './engine-bounds.js';
+import { type EngineLimits, engineLimits } from './engine-bounds.js';
 
 /**
  * The number of conflicts after which a call pauses. One or two can be coincidence, and are retried
@@ -93,7 +93,7 @@ export class Contention {
   tripMs: number = Number.POSITIVE_INFINITY;
   readonly #keysMax: number;
 
-  constructor(clock: Clock, bounds: EngineBounds = engineBounds) {
+  constructor(clock: Clock, bounds: EngineLimits = engineLimits) {
     this.#keysMax = bounds.contendedKeysMax;
     this.clock = clock;
   }

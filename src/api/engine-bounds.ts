@@ -3,7 +3,7 @@
  * They are not user options. Tests set tiny values to reach the code that handles each limit.
  */
 
-export interface EngineBounds {
+export interface EngineLimits {
   /**
    * The maximum number of entries to request per page of a range read. An engine may return fewer.
    */
@@ -32,7 +32,7 @@ export interface EngineBounds {
   readonly windowsMax: number;
 }
 
-export const engineBounds: EngineBounds = {
+export const engineLimits: EngineLimits = {
   pageEntriesMax: 1_000,
   parallelReadsMax: 256,
   runningMax: 512,

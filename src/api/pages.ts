@@ -4,7 +4,7 @@
  * the store from compacting that revision in the meantime.
  */
 import type { CheckedRange, ReadCall } from './call-options.js';
-import type { EngineBounds } from './engine-bounds.js';
+import type { EngineLimits } from './engine-bounds.js';
 import { anyKey, keyBytes, spanOfKey } from './key-range.js';
 import type { KeySpan, Page, PageQuery } from './operation.js';
 
@@ -41,7 +41,7 @@ export function oneEntry({ start, end }: KeySpan, revision: number): PageQuery {
  * until the last page has been read.
  */
 export async function* pagesOf(
-  { readPage, bounds }: { readonly readPage: ReadPage; readonly bounds: EngineBounds },
+  { readPage, bounds }: { readonly readPage: ReadPage; readonly bounds: EngineLimits },
   span: KeySpan,
   call: CheckedRange,
   what: PageQuery['what'],

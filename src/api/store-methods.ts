@@ -37,7 +37,7 @@ import {
 import { CallQueue } from './call-queue.js';
 import { Contention } from './contention.js';
 import { Deadlines } from './deadlines.js';
-import { type EngineBounds, engineBounds } from './engine-bounds.js';
+import { type EngineLimits, engineLimits } from './engine-bounds.js';
 import { KeyLocks, type Observation } from './key-locks.js';
 import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.js';
 import { Nesting } from './nesting.js';
@@ -81,14 +81,14 @@ export interface EngineOptions extends MethodSettings, WriteLimits {
   readonly keysMax?: number;
   /** The store's `retry` option. Default false. */
   readonly retry?: boolean;
-  /** Default: `engineBounds`. */
-  readonly bounds?: EngineBounds;
+  /** Default: `engineLimits`. */
+  readonly bounds?: EngineLimits;
 }
 
 /** The state that all handles of one client share. */
 interface Common extends EngineOptions {
   readonly info: StoreInfo;
-  readonly bounds: EngineBounds;
+  readonly bounds: EngineLimits;
   /** The option validators of the methods. */
   readonly options: MethodOptions;
   readonly keyLocks: KeyLocks;
@@ -133,7 +133,7 @@ export abstract class StoreMethods implements BalsaStore {
             ...origin,
             // etcd is the only engine without sessions.
             info: newInfo(origin.hasSessions ? 'balsa' : 'etcd', origin),
-            bounds: origin.bounds ?? engineBounds,
+            bounds: origin.bounds ?? engineLimits,
             options: methodOptions(origin),
             keyLocks: new KeyLocks(origin.clock),
             contention: new Contention(origin.clock, origin.bounds),

@@ -32,7 +32,7 @@ import type {
 } from './balsa-store.js';
 import type { CheckedCall, MethodOptions, ReadCall } from './call-options.js';
 import { checkValue } from './codec.js';
-import type { EngineBounds } from './engine-bounds.js';
+import type { EngineLimits } from './engine-bounds.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
 import { checkedKeyText, isEmptySpan, keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { Page, PageQuery, RawEntry } from './operation.js';
@@ -55,7 +55,7 @@ import { bytesOfWrite, tooLarge, type WriteLimits } from './write-limits.js';
 /** What a run needs from its store. */
 export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
   readonly info: StoreInfo;
-  readonly bounds: EngineBounds;
+  readonly bounds: EngineLimits;
   readonly readBudget?: ReadBudget;
   readonly keyBytesMax: number;
   readonly options: MethodOptions;

@@ -5,10 +5,10 @@
  *
  * A _batch_ is a group of calls that the client sends to a node as one request.
  */
-import { type EngineBounds, engineBounds } from '../api/engine-bounds.js';
-import { readerBounds } from '../state-machine/reader.js';
+import { type EngineLimits, engineLimits } from '../api/engine-bounds.js';
+import { readerLimits } from '../state-machine/reader.js';
 
-export interface ClientBounds extends EngineBounds {
+export interface ClientBounds extends EngineLimits {
   /**
    * The total size of the stored values that one batch may copy or receive in its response. The
    * nodes enforce the same limit.
@@ -65,7 +65,7 @@ export interface ClientBounds extends EngineBounds {
    */
   readonly listTriesMax: number;
   /**
-   * How many versions of a key a shared-memory read walks back through (`readerBounds`). A read of
+   * How many versions of a key a shared-memory read walks back through (`readerLimits`). A read of
    * an older version is sent to a node.
    */
   readonly versionsMax: number;
@@ -103,8 +103,8 @@ export interface ClientBounds extends EngineBounds {
 }
 
 export const clientBounds: ClientBounds = {
-  ...engineBounds,
-  ...readerBounds,
+  ...engineLimits,
+  ...readerLimits,
   storedBytesMax: 2 ** 24,
   unconfirmedBytesMax: 2 ** 16,
   movedBytesMax: 2 ** 24,

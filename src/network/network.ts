@@ -45,7 +45,7 @@ import {
   type TrafficCounters,
 } from './link.js';
 import { type LinkState, LinkTable, type TableState } from './link-table.js';
-import { Pending, type PendingFrame, type QueueBounds } from './pending.js';
+import { Pending, type PendingFrame, type QueueLimits } from './pending.js';
 import {
   type ActingRule,
   actingRulesOf,
@@ -60,7 +60,7 @@ import {
 } from './verdict.js';
 
 /** Options for creating a `Network`. */
-export interface NetworkOptions<T = unknown> extends QueueBounds {
+export interface NetworkOptions<T = unknown> extends QueueLimits {
   /** The ids of the nodes, in order. */
   readonly nodes: readonly string[];
   /** Ids of the clients. Default: none. */

@@ -18,7 +18,7 @@ import type { Arrival, TrafficCounters } from './link.js';
 import type { ActiveRule, Delay } from './verdict.js';
 
 /** Limits on the frames that may be waiting at one time, across all links. */
-export interface QueueBounds {
+export interface QueueLimits {
   /** The maximum number of delayed frames. Default: 100,000. */
   readonly delayedFramesMax?: number;
   /** The maximum total size of delayed frames, in bytes. Default: 2^28. */
@@ -58,15 +58,15 @@ type FramePredicate<T> = (frame: PendingFrame<T>) => boolean;
 
 /** All scheduled and held frames of one network. */
 export class Pending<T> {
-  readonly #bounds: QueueBounds;
+  readonly #limits: QueueLimits;
   readonly #scheduled = new DueHeap<PendingFrame<T>>();
   #scheduledBytes = 0;
   /** In order of submission. */
   #held: PendingFrame<T>[] = [];
   #heldBytes = 0;
 
-  constructor(bounds: QueueBounds) {
-    this.#bounds = bounds;
+  constructor(limits: QueueLimits) {
+    this.#limits = limits;
   }
 
   /** The held frames, oldest first. */
@@ -229,13 +229,13 @@ export class Pending<T> {
   }
 
   #fitsAmongDelayed(byteLength: number): boolean {
-    const { delayedFramesMax = 100_000, delayedBytesMax = 2 ** 28 } = this.#bounds;
+    const { delayedFramesMax = 100_000, delayedBytesMax = 2 ** 28 } = this.#limits;
     const isBelowCount = this.#scheduled.size < delayedFramesMax;
     return isBelowCount && this.#scheduledBytes + byteLength <= delayedBytesMax;
   }
 
   #fitsAmongHeld(byteLength: number): boolean {
-    const { heldFramesMax = 100_000, heldBytesMax = 2 ** 28 } = this.#bounds;
+    const { heldFramesMax = 100_000, heldBytesMax = 2 ** 28 } = this.#limits;
     return this.#held.length < heldFramesMax && this.#heldBytes + byteLength <= heldBytesMax;
   }
 }

@@ -168,7 +168,7 @@ export function resolveOptions(options: RaftOptions): ResolvedRaftOptions {
     throw new TypeError('drawElectionTicks must be a function (min, max) => ticks');
   }
   checkTimes(resolved);
-  checkBounds(resolved);
+  checkLimits(resolved);
   checkRecovered(resolved);
   return resolved;
 }
@@ -196,7 +196,7 @@ function checkTimes(options: ResolvedRaftOptions): void {
   checkWhole('leaseDriftTicks', leaseDriftTicks, 0, electionTicksMin);
 }
 
-function checkBounds(options: ResolvedRaftOptions): void {
+function checkLimits(options: ResolvedRaftOptions): void {
   checkWhole('inflightEntriesMax', options.inflightEntriesMax, 1);
   checkWhole('inflightBytesMax', options.inflightBytesMax, 1);
   checkWhole('appendBytesMax', options.appendBytesMax, 1);

@@ -153,8 +153,8 @@ export class Raft {
    */
   campaign(): void {
     const state = this.#state;
-    const isBound = state.options.checkQuorum && hasRecentLeaderContact(state);
-    if (state.role !== 'leader' && !isBound) campaign(state);
+    const mustProtectLeader = state.options.checkQuorum && hasRecentLeaderContact(state);
+    if (state.role !== 'leader' && !mustProtectLeader) campaign(state);
   }
 
   /**

@@ -4,7 +4,7 @@
  * substitute tiny values and reach the edge cases.
  */
 import { type StoreBounds, storeBounds } from '../state-machine/bounds.js';
-import { pieceBounds } from '../state-machine/snapshot/contents-snapshot.js';
+import { pieceLimits } from '../state-machine/snapshot/contents-snapshot.js';
 
 export interface NodeBounds extends StoreBounds {
   /**
@@ -126,7 +126,7 @@ export const nodeBounds: NodeBounds = {
   silentLeasesMax: 4_096,
   knownOwnersMax: 4_096,
   pieceBytes: 2 ** 15,
-  pieceLooksMax: pieceBounds.pieceLooksMax,
+  pieceLooksMax: pieceLimits.pieceLooksMax,
   snapshotPartBytesMin: 2 ** 14,
   restoreBytes: 2 ** 20,
   digestPieceBytes: 2 ** 13,

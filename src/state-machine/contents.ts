@@ -9,7 +9,7 @@ import { type ByteRange, copyBytes } from '../protocol/bytes.js';
 import type { BatchReader } from '../protocol/command.js';
 import { firstDeadlineId } from '../protocol/entry.js';
 import { commandCapacityOf, costOfKeys, noQuota, type Quota } from './capacity.js';
-import { type KeyBounds, Records } from './keys/records.js';
+import { type KeyLimits, Records } from './keys/records.js';
 import { LeaseTable } from './leases/lease-table.js';
 import type { Address, Pages } from './memory/memory.js';
 
@@ -60,7 +60,7 @@ export class Contents {
   constructor(
     memory: Pages,
     keysMax: number,
-    bounds: KeyBounds & { readonly staleEndsMax: number },
+    bounds: KeyLimits & { readonly staleEndsMax: number },
   ) {
     this.keysMax = keysMax;
     this.leases = new LeaseTable(bounds.staleEndsMax);

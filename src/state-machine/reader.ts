@@ -65,7 +65,7 @@ import {
 const triesMax = 200;
 const valueBytesMax = 2 ** 24;
 /** `versionsMax` is the maximum number of versions of one key that a read walks back through. */
-export const readerBounds: { readonly versionsMax: number } = { versionsMax: 2 ** 14 };
+export const readerLimits: { readonly versionsMax: number } = { versionsMax: 2 ** 14 };
 
 /** Returned by `read` and `copy` instead of a length: the key does not exist. */
 export const isAbsent = -1;
@@ -139,7 +139,7 @@ export class StoreReader {
     memories: Memories,
     clock?: { nowMs(): number },
     client?: { readonly isSilent: boolean },
-    bounds: typeof readerBounds = readerBounds,
+    bounds: typeof readerLimits = readerLimits,
   ) {
     this.#versionsMax = bounds.versionsMax;
     this.#client = client;

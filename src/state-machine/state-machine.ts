@@ -54,7 +54,7 @@ import { Queries, type ReadTime } from './queries/query.js';
 import { DeferralMarkers } from './sessions/deferral-notes.js';
 import { SessionTable } from './sessions/session-table.js';
 import { type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.js';
-import { entriesInPiecesOf, type PieceBounds } from './snapshot/contents-snapshot.js';
+import { entriesInPiecesOf, type PieceLimits } from './snapshot/contents-snapshot.js';
 import { type PartialSnapshot, partialSnapshotOf } from './snapshot/partial-snapshot.js';
 import { snapshotOf, snapshotReaderOf } from './snapshot/state-snapshot.js';
 import type { State } from './state.js';
@@ -218,7 +218,7 @@ export class StateMachine {
    * `bytesMax` is the space available for the snapshot. If it is tight, the snapshot includes less
    * history.
    */
-  snapshot(bytesMax: number = Number.POSITIVE_INFINITY, pieces?: PieceBounds): StateSnapshot {
+  snapshot(bytesMax: number = Number.POSITIVE_INFINITY, pieces?: PieceLimits): StateSnapshot {
     return snapshotOf(this.#state, bytesMax, pieces && entriesInPiecesOf(pieces));
   }
 

@@ -3,7 +3,7 @@
  * any file. The simulator overrides them with tiny values.
  */
 
-export interface StorageBounds {
+export interface StorageLimits {
   /**
    * The initial size of the staging buffer, which collects log records before they are written.
    * When the buffer is full, its records are written without a `sync`.
@@ -17,7 +17,7 @@ export interface StorageBounds {
   readonly readWindowBytes: number;
 }
 
-export const storageBounds: StorageBounds = {
+export const storageLimits: StorageLimits = {
   firstStagingBytes: 2 ** 16,
   stagingBytes: 2 ** 20,
   cacheBytesMax: 2 ** 22,

@@ -1,6 +1,6 @@
 /** The options of `openFileStorage`, which keeps a node's Raft log and snapshots on disk. */
 
-import type { StorageBounds } from './bounds.js';
+import type { StorageLimits } from './bounds.js';
 import type { GradualRemoval } from './directory/gradual-removal.js';
 import type { FileSystem } from './file-system/file-system.js';
 
@@ -47,8 +47,8 @@ export interface FileStorageOptions {
   readonly snapshotBytesMax?: number;
   /** Whether the log may grow beyond `logBytesMax` when the snapshot is large. Default false. */
   readonly logGrows?: boolean;
-  /** Internal buffer and cache sizes. Default: `storageBounds`. */
-  readonly bounds?: StorageBounds | undefined;
+  /** Internal buffer and cache sizes. Default: `storageLimits`. */
+  readonly bounds?: StorageLimits | undefined;
   /** The file system to use. Default: the real one. */
   readonly fileSystem?: FileSystem;
   /**

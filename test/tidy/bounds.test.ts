@@ -7,8 +7,8 @@ import { queueLimits } from '../../src/features/queue/limits.js';
 import { simBounds } from '../../src/lab/sim/bounds.js';
 import { smallBounds } from '../../src/lab/sim/swarm/bound-swarm.js';
 import { nodeBounds } from '../../src/replica/bounds.js';
-import { gatewayBounds } from '../../src/sharing/gateway/bounds.js';
-import { storageBounds } from '../../src/storage/bounds.js';
+import { gatewayLimits } from '../../src/sharing/gateway/bounds.js';
+import { storageLimits } from '../../src/storage/bounds.js';
 import { smallCacheLimits, smallQueueLimits } from '../support/small-limits.js';
 import { database, fixed, promised } from './bounds.js';
 import { readSources } from './source.js';
@@ -57,7 +57,7 @@ test('a constant named …Max is listed as fixed, with a reason', (t) => {
 });
 
 test('each parameterized limit has a unique name, and small values below its default', (t) => {
-  const names = [nodeBounds, storageBounds, clientBounds, gatewayBounds].flatMap(Object.keys);
+  const names = [nodeBounds, storageLimits, clientBounds, gatewayLimits].flatMap(Object.keys);
   const notSmall = (defaults, small) =>
     Object.keys(defaults).filter((name) => !small[name]?.every((one) => one < defaults[name]));
 

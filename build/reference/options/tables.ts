@@ -29,7 +29,7 @@ import { itemTtl, unstorageOptions } from '../../../src/features/adapters/unstor
 import * as cache from '../../../src/features/cache/options.js';
 import * as queue from '../../../src/features/queue/options.js';
 import { callOptions, changeOptions } from '../../../src/features/shared/arguments.js';
-import { bounds } from '../../../src/lab/check/call-check.js';
+import { checkLimitOptions } from '../../../src/lab/check/call-check.js';
 import { historyCheckOptions } from '../../../src/lab/check/history-check.js';
 import { dashboardOptions } from '../../../src/lab/live/dashboard.js';
 import { simulateOptions } from '../../../src/lab/test/options.js';
@@ -122,7 +122,7 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   RingOptions: supervisor.get('linkOptions')?.parts,
   ChildSpec: limitsOf(childSpec),
   AskOptions: limitsOf(askOptions),
-  CheckOptions: limitsOf(bounds),
+  CheckOptions: limitsOf(checkLimitOptions),
   HistoryCheckOptions: limitsOf(historyCheckOptions),
   DashboardOptions: limitsOf(dashboardOptions),
   SimulateOptions: limitsOf(simulateOptions),

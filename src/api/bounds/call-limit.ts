@@ -18,7 +18,7 @@ import type { Store } from '../store.js';
 import { BoundedCall, type Call, unboundedCall } from './bounded-call.js';
 import { boundedStore } from './bounded-store.js';
 
-export interface Bounds {
+export interface CallLimitOptions {
   readonly timeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -68,10 +68,10 @@ export class CallLimit {
    * Runs `work` under the timeout and signal, starting it synchronously. If there is neither, this
    * simply calls `work`.
    */
-  run<T>(work: (call: Call) => Promise<T>, bounds?: Bounds): Promise<T> {
-    const timeoutMs = bounds?.timeoutMs ?? this.timeoutMs;
-    if (timeoutMs === undefined && bounds?.signal === undefined) return work(unboundedCall);
-    return this.#runBounded(work, this.#deadlineFor(timeoutMs, bounds?.signal));
+  run<T>(work: (call: Call) => Promise<T>, options?: CallLimitOptions): Promise<T> {
+    const timeoutMs = options?.timeoutMs ?? this.timeoutMs;
+    if (timeoutMs === undefined && options?.signal === undefined) return work(unboundedCall);
+    return this.#runBounded(work, this.#deadlineFor(timeoutMs, options?.signal));
   }
 
   /**

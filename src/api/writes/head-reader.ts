@@ -7,7 +7,7 @@
  * of a window), and reads only up to that key for as long as that returns enough keys.
  */
 
-import { type EngineBounds, engineBounds } from '../engine-bounds.js';
+import { type EngineLimits, engineLimits } from '../engine-bounds.js';
 import { anyKey, keyBytes, keyText, spanOf } from '../key-range.js';
 import type { Page, PageQuery } from '../operation.js';
 import { oneEntry } from '../pages.js';
@@ -19,10 +19,10 @@ interface Window {
 
 export class HeadReader {
   readonly #windows = new Map<string, Window>();
-  readonly #bounds: EngineBounds;
+  readonly #limits: EngineLimits;
 
-  constructor(bounds: EngineBounds = engineBounds) {
-    this.#bounds = bounds;
+  constructor(limits: EngineLimits = engineLimits) {
+    this.#limits = limits;
   }
 
   async read(
@@ -30,7 +30,7 @@ export class HeadReader {
     wanted: Partial<Pick<PageQuery, 'limit' | 'what' | 'isRaw'>>,
     readPage: (query: PageQuery) => Promise<Page>,
   ): Promise<Page> {
-    const { windowKeys, windowReads, windowsMax } = this.#bounds;
+    const { windowKeys, windowReads, windowsMax } = this.#limits;
     const windows = this.#windows;
     const name = keyText(prefix);
     const query = { ...oneEntry(spanOf({ prefix }, anyKey), 0), ...wanted };

@@ -25,7 +25,7 @@ import { wallClockMs } from '../../base/time/clock.js';
 import { checkFramework } from './framework-version.js';
 import { KeyQueues } from './key-queues.js';
 import {
-  boundTo,
+  bindToCall,
   expiryAfter,
   jsonToValue,
   type OpenedStore,
@@ -144,7 +144,7 @@ export class RateLimitStore {
   /** Reads a client's count. Resolves to `undefined` if the client has no open window. */
   async get(key: string): Promise<RateLimitHits | undefined> {
     return await this.#limit.run(async (call) => {
-      const opened = boundTo(call, await this.#opening);
+      const opened = bindToCall(call, await this.#opening);
       const window = await this.#findWindow(opened, nameOf(key));
       if (window === undefined) return undefined;
       const total = valueToJson<number>(await opened.store.get(window.counterKey), opened.codec);
@@ -181,7 +181,7 @@ export class RateLimitStore {
   async resetKey(key: string): Promise<void> {
     await this.#limit.run(async (call) => {
       // The counter is unreachable without its window key, and expires automatically.
-      await boundTo(call, await this.#opening).store.delete(this.#windowKey(nameOf(key)));
+      await bindToCall(call, await this.#opening).store.delete(this.#windowKey(nameOf(key)));
     });
   }
 
@@ -189,7 +189,7 @@ export class RateLimitStore {
   async resetAll(): Promise<void> {
     this.#checkInit();
     await this.#limit.run(async (call) => {
-      await boundTo(call, await this.#opening).store.delete({ prefix: this.prefix });
+      await bindToCall(call, await this.#opening).store.delete({ prefix: this.prefix });
     });
   }
 
@@ -204,7 +204,7 @@ export class RateLimitStore {
         counted: this.#writes.add(queue, async () => {
           this.#batches.delete(queue);
           const newest = batch.members.at(-1) as Member;
-          return await write(boundTo(newest.call, await this.#opening), batch.members);
+          return await write(bindToCall(newest.call, await this.#opening), batch.members);
         }),
       };
       const member = { call, place: 0 };

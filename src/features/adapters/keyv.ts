@@ -31,7 +31,7 @@ import {
   placesOfKeyv6,
   sharedAdapter,
 } from './keyv-places.js';
-import { boundTo, inGroups, namespaceOption, whenOpen } from './namespace.js';
+import { bindToCall, inGroups, namespaceOption, whenOpen } from './namespace.js';
 import type { BoundOptions, TimeoutOptions } from './options.js';
 
 export type { BoundOptions, TimeoutOptions };
@@ -313,7 +313,7 @@ export class KeyvStore extends EventEmitter {
     const places = this.#places;
     return this.#limit.run(async (call) => {
       const placement = await this.#opening;
-      const plain = new KeyvEntries(boundTo(call, placement.opened), places);
+      const plain = new KeyvEntries(bindToCall(call, placement.opened), places);
       return await work(placement.entries(plain, call));
     });
   }

@@ -116,7 +116,7 @@ export function whenOpen(given: Store | PromiseLike<Store>): Promise<OpenedStore
 }
 
 /** Returns a view of the store whose requests use the call's timeout and signal. */
-export function boundTo(call: Call, opened: OpenedStore): OpenedStore {
+export function bindToCall(call: Call, opened: OpenedStore): OpenedStore {
   return call.signal ? { ...opened, store: call.bind(opened.store) } : opened;
 }
 

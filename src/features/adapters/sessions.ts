@@ -17,7 +17,7 @@ import { checkOptions, invalidValue } from '../../base/options/options.js';
 import { wallClockMs } from '../../base/time/clock.js';
 import { KeyQueues } from './key-queues.js';
 import {
-  boundTo,
+  bindToCall,
   expiryAfter,
   jsonCopyOf,
   jsonToValue,
@@ -91,7 +91,7 @@ export class Sessions<S extends Session> {
   get(id: string): Promise<S | null> {
     return this.#limit.run(async (call) => {
       await this.#writes.drained(id);
-      const { store, codec } = boundTo(call, await this.#opening);
+      const { store, codec } = bindToCall(call, await this.#opening);
       const record = valueToJson<SessionRecord>(await store.get(this.#keyOf(id)), codec);
       if (!isAlive(record)) return null;
       this.#remember(record.session, seenOf(record));
@@ -116,7 +116,7 @@ export class Sessions<S extends Session> {
     await this.#limit.run(async (call) => {
       await this.#writes.drained(id);
       const seen = this.#lastSeen(id, session);
-      const { store, codec } = boundTo(call, await this.#opening);
+      const { store, codec } = bindToCall(call, await this.#opening);
       await store.transaction(async (tx) => {
         const stored = valueToJson<SessionRecord>(await tx.get(key), codec);
         if (!isAlive(stored) || stored.expiresAt === expiresAt) return;
@@ -152,7 +152,7 @@ export class Sessions<S extends Session> {
   clear(): Promise<void> {
     return this.#limit.run(async (call) => {
       await this.#writes.allDrained();
-      await boundTo(call, await this.#opening).store.delete({ prefix: this.#prefix });
+      await bindToCall(call, await this.#opening).store.delete({ prefix: this.#prefix });
     });
   }
 
@@ -197,7 +197,7 @@ export class Sessions<S extends Session> {
    */
   #inOrder<T>(id: string, write: (opened: OpenedStore) => Promise<T>): Promise<T> {
     return this.#limit.run((call) =>
-      this.#writes.add(id, async () => await write(boundTo(call, await this.#opening))),
+      this.#writes.add(id, async () => await write(bindToCall(call, await this.#opening))),
     );
   }
 
@@ -234,7 +234,7 @@ export class Sessions<S extends Session> {
   }
 
   async *#records(call: Call): AsyncGenerator<SessionRecord> {
-    const { store, codec } = boundTo(call, await this.#opening);
+    const { store, codec } = bindToCall(call, await this.#opening);
     for await (const { value } of store.entries({ prefix: this.#prefix })) {
       const record = valueToJson<SessionRecord>(value, codec);
       if (isAlive(record)) yield record;

@@ -17,12 +17,18 @@
 
 import type { BalsaStore, BalsaTransaction } from '../../api/balsa-store.js';
 import type { Call } from '../../api/bounds/bounded-call.js';
-import { type Bounds, CallLimit } from '../../api/bounds/call-limit.js';
+import { CallLimit, type CallLimitOptions } from '../../api/bounds/call-limit.js';
 import type { Value } from '../../api/store.js';
 import { orNothing } from '../../base/errors.js';
 import { callback, checkOption, checkOptions, invalidValue } from '../../base/options/options.js';
-import { boundsOf, changeOf, checkOwn, checkStore, nameOption } from '../shared/arguments.js';
-import { Bound } from './capacity/size-limit.js';
+import {
+  changeOf,
+  checkCallOptions,
+  checkOwn,
+  checkStore,
+  nameOption,
+} from '../shared/arguments.js';
+import { SizeLimit } from './capacity/size-limit.js';
 import { SpaceAllocator } from './capacity/space-allocator.js';
 import { guardStore } from './capacity/store-share.js';
 import { tagPath } from './format/keys.js';
@@ -86,7 +92,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const options = checkOptions(cacheOptions, given ?? {});
     const space = new CacheSpace(store, name, traits, limits);
     const readLog = new ReadLog(limits.notesMax);
-    const bound = new Bound(options.bytesMax);
+    const sizeLimit = new SizeLimit(options.bytesMax);
     // Ignore errors from the user's `onError`. They must not fail the call, which continues without
     // the store.
     const report = async (error: unknown): Promise<void> => await options.onError?.(error);
@@ -95,7 +101,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
       this.#reporter.onUsageCounters(usageCounters);
     const allocator = new SpaceAllocator({
       space,
-      bound,
+      sizeLimit,
       hits: readLog.hits,
       onUsageCounters,
       onError,
@@ -104,7 +110,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const [reader, writer] = [new Reader(space, readLog), new Writer(space, allocator, waiting)];
     const pack = (value: Value): Packed | undefined =>
       this.#pack(value) ?? orNothing(() => this.#pack(value, copyBytesMax));
-    this.#parts = { space, readLog, bound, allocator, reader, writer, options, onError, pack };
+    this.#parts = { space, readLog, sizeLimit, allocator, reader, writer, options, onError, pack };
     this.#writer = new Writer(space, allocator, waiting);
     this.#space = space;
     this.#limit = new CallLimit(options.timeoutMs);
@@ -120,7 +126,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
       const value = options === undefined ? this.#parts.reader.peek(key) : undefined;
       if (value !== undefined) return Promise.resolve(this.#count(value) as V);
       const get = (call: Call): Promise<Value> => this.#get(key, call.bind(this.#space.store));
-      return this.#limit.run(get, boundsOf(options)) as Promise<V | undefined>;
+      return this.#limit.run(get, checkCallOptions(options)) as Promise<V | undefined>;
     } catch (error) {
       return Promise.reject(error);
     }
@@ -128,7 +134,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
 
   async set(key: string, value: T, options?: api.CacheSetOptions): Promise<boolean> {
     const space = this.#space;
-    const { bytesMax } = this.#parts.bound;
+    const { bytesMax } = this.#parts.sizeLimit;
     const storeKey = space.keys.entry(checkKey(key));
     const checked = checkSet(options);
     if (value === undefined) throw invalidValue('value', value, 'a value; `delete` removes a key');
@@ -187,7 +193,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   async clear(options?: api.CacheCallOptions): Promise<void> {
     const clear = (call: Call): Promise<unknown> =>
       call.track(this.#writer.clear(checkOf(call)).then(() => this.#parts.readLog.clear()));
-    await this.#limit.run(clear, boundsOf(options));
+    await this.#limit.run(clear, checkCallOptions(options));
   }
 
   async stats(options?: api.CacheCallOptions): Promise<api.CacheStats> {
@@ -197,7 +203,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
         await this.#reporter.report();
       await allocator.swept();
       return await statsOf(this.#parts, call.bind(space.store));
-    }, boundsOf(options));
+    }, checkCallOptions(options));
   }
 
   #get(key: string, store: BalsaStore): Promise<Value | undefined> {
@@ -226,17 +232,20 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     return ttlMs === Infinity ? undefined : ttlMs;
   }
 
-  #write(steps: readonly Step[], bounds: Bounds): Promise<Written> {
+  #write(steps: readonly Step[], bounds: CallLimitOptions): Promise<Written> {
     return this.#limit.run((call) => call.track(this.#writer.write(steps, checkOf(call))), bounds);
   }
 
-  #removeWithin(tx: BalsaTransaction, keys: readonly string[], { signal }: Bounds): void {
+  #removeWithin(tx: BalsaTransaction, keys: readonly string[], { signal }: CallLimitOptions): void {
     checkOwn(this.#space.traits, tx, 'openCache');
     signal?.throwIfAborted();
     for (const key of keys) tx.delete(key);
   }
 
-  #pack(value: Value, bytesMax = entryBytesMaxOf(this.#parts.bound.bytesMax)): Packed | undefined {
+  #pack(
+    value: Value,
+    bytesMax = entryBytesMaxOf(this.#parts.sizeLimit.bytesMax),
+  ): Packed | undefined {
     return pack(value, { bytesMax, onClassLost: this.#warnOfLostClass });
   }
 

@@ -2,7 +2,7 @@
  * Validates the options of `openCache` and the arguments of the cache's methods, and fills in
  * defaults. The `Checked…` types are the validated forms of the public types in `types.ts`.
  */
-import { type Bounds, callTimeout } from '../../api/bounds/call-limit.js';
+import { type CallLimitOptions, callTimeout } from '../../api/bounds/call-limit.js';
 import {
   abortSignal,
   callback,
@@ -32,7 +32,7 @@ export interface CheckedEntry {
   readonly tags: readonly string[];
 }
 
-export interface CheckedSet extends CheckedEntry, Required<Bounds> {}
+export interface CheckedSet extends CheckedEntry, Required<CallLimitOptions> {}
 
 export interface CheckedLoad extends CheckedEntry {
   readonly signal: AbortSignal | undefined;

@@ -42,15 +42,15 @@ export async function cacheOverviewOf(store: BalsaStore, name: string): Promise<
 }
 
 /**
- * Computes the statistics of a cache. A handle passes its `bound` and `readLog`, so that the result
+ * Computes the statistics of a cache. A handle passes its `sizeLimit` and `readLog`, so that the result
  * reflects its own size limit and unreported counts. `store` carries the call's timeout and signal.
  */
 export async function statsOf(
   {
     space,
-    bound,
+    sizeLimit,
     readLog,
-  }: { space: CacheSpace; bound?: { in(state: State): number }; readLog?: ReadLog },
+  }: { space: CacheSpace; sizeLimit?: { in(state: State): number }; readLog?: ReadLog },
   store: BalsaStore,
 ): Promise<CacheStats> {
   const { kind, state, sweep, paidBytes } = await UsageCounters.read(space, store);
@@ -61,7 +61,10 @@ export async function statsOf(
   if (paidBytes > countedBytes) bytes = Math.min(bytes + paidBytes, state.bytesMax);
   else bytes += await countBytes(space, store);
   const entries = await store.count({ prefix: `${space.keys.prefix}e` });
-  const [bytesMax, hitRatio] = [bound?.in(state) ?? state.bytesMax, hits && hits / (hits + misses)];
+  const [bytesMax, hitRatio] = [
+    sizeLimit?.in(state) ?? state.bytesMax,
+    hits && hits / (hits + misses),
+  ];
   const evictions = state.evictions + sweep.evictions;
   return { entries, bytes, bytesMax, hits, misses, hitRatio, loads, evictions };
 }

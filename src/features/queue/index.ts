@@ -32,7 +32,7 @@ import type { BalsaStore } from '../../api/balsa-store.js';
 import type { Call } from '../../api/bounds/bounded-call.js';
 import { CallLimit } from '../../api/bounds/call-limit.js';
 import type { Value } from '../../api/store.js';
-import { boundsOf, checkStore } from '../shared/arguments.js';
+import { checkCallOptions, checkStore } from '../shared/arguments.js';
 import type { BalsaQueue } from './balsa-queue.js';
 import { queueLimits } from './limits.js';
 import { allMetrics, namesIn, prometheusOf } from './metrics.js';
@@ -76,7 +76,7 @@ export function listQueues(store: BalsaStore): Promise<string[]>;
 export async function listQueues(store: BalsaStore, options?: QueueCallOptions): Promise<string[]> {
   checkStore(store);
   return await observedCall('listQueues', () =>
-    new CallLimit(undefined).run((call) => namesIn(call.bind(store)), boundsOf(options)),
+    new CallLimit(undefined).run((call) => namesIn(call.bind(store)), checkCallOptions(options)),
   );
 }
 
@@ -97,6 +97,6 @@ export async function queuePrometheus(
   const collect = async (call: Call): Promise<string> =>
     prometheusOf(await allMetrics(call.bind(store)));
   return await observedCall('queuePrometheus', () =>
-    new CallLimit(undefined).run(collect, boundsOf(options)),
+    new CallLimit(undefined).run(collect, checkCallOptions(options)),
   );
 }

@@ -5,7 +5,7 @@
  * `types.ts` explains what the options mean.
  */
 import type { BalsaTransaction } from '../../api/balsa-store.js';
-import { type Bounds, callTimeout } from '../../api/bounds/call-limit.js';
+import { type CallLimitOptions, callTimeout } from '../../api/bounds/call-limit.js';
 import type { Value } from '../../api/store.js';
 import {
   abortSignal,
@@ -155,7 +155,7 @@ export const workOptions: OptionTable<CheckedWork> = {
 };
 
 export const pageOptions: OptionTable<
-  { limit: number; after: string | undefined; reverse: boolean } & Required<Bounds>
+  { limit: number; after: string | undefined; reverse: boolean } & Required<CallLimitOptions>
 > = {
   limit: whole({ min: 1, max: 1_000, default: 100 }),
   after: optional(text('the `next` of a page')),

@@ -11,7 +11,7 @@
  * while the job with its id was running.
  */
 
-import { type Bounds, CallLimit } from '../../api/bounds/call-limit.js';
+import { CallLimit, type CallLimitOptions } from '../../api/bounds/call-limit.js';
 import type { Value } from '../../api/store.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
 import {
@@ -23,7 +23,7 @@ import {
   invalidValue,
 } from '../../base/options/options.js';
 import { nowMs } from '../shared/ambient.js';
-import { boundsOf, type CheckedChange, changeOf, nameOption } from '../shared/arguments.js';
+import { type CheckedChange, changeOf, checkCallOptions, nameOption } from '../shared/arguments.js';
 import { Adder, type NewJob } from './adder.js';
 import type {
   BalsaJobHandler,
@@ -38,7 +38,7 @@ import { type Decide, edit, editWithin, removalsOf } from './edits.js';
 import { checkCursor, jobInfo, jobPage, stateOf } from './infos.js';
 import type { JobStore, StoredJob, WorkerRecord } from './job-store.js';
 import { isPending, workerPath } from './keys.js';
-import type { FailedBounds } from './maintenance/trimming.js';
+import type { FailedJobLimits } from './maintenance/trimming.js';
 import { metricsOf } from './metrics.js';
 import * as tables from './options.js';
 import { Replacer } from './replacer.js';
@@ -76,7 +76,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   readonly #jobStore: JobStore;
   readonly #adder: Adder;
   readonly #replacer: Replacer;
-  readonly #failed: FailedBounds;
+  readonly #failed: FailedJobLimits;
   readonly #limit: CallLimit;
 
   constructor(jobStore: JobStore, { callTimeoutMs, ...failed }: Required<api.QueueOptions>) {
@@ -98,7 +98,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     if (id === undefined)
       throw invalidOption('id', 'is missing beside replace', 'the id to replace');
     const job = this.#newJobs([data], call, id)[0] as NewJob;
-    await this.#limit.run((one) => this.#replacer.replace(id, job, tx, one), boundsOfAdd(call));
+    await this.#limit.run((one) => this.#replacer.replace(id, job, tx, one), callLimitsOfAdd(call));
     return { id, added: true };
   }
 
@@ -130,31 +130,31 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   async schedule(name: string, cron: string, options?: api.ScheduleOptions<T>): Promise<void> {
     checkOption(nameOption, 'name', name);
     const call = checkOption(known.schedule, '', options);
-    await this.#run(boundsOfAdd(call), (jobStore) => declare(jobStore, { name, cron }, call));
+    await this.#run(callLimitsOfAdd(call), (jobStore) => declare(jobStore, { name, cron }, call));
   }
 
   async unschedule(name: string, options?: api.QueueCallOptions): Promise<boolean> {
     checkOption(nameOption, 'name', name);
-    return await this.#run(boundsOf(options), (jobStore) => undeclare(jobStore, name));
+    return await this.#run(checkCallOptions(options), (jobStore) => undeclare(jobStore, name));
   }
 
   async schedules(options?: api.QueueCallOptions): Promise<api.ScheduleInfo[]> {
-    return (await this.#run(boundsOf(options), readSchedules)).map(scheduleInfoOf);
+    return (await this.#run(checkCallOptions(options), readSchedules)).map(scheduleInfoOf);
   }
 
   async counts(options?: api.QueueCallOptions): Promise<api.JobCounts> {
-    const counts = await this.#run(boundsOf(options), (jobStore) => jobStore.counts());
+    const counts = await this.#run(checkCallOptions(options), (jobStore) => jobStore.counts());
     const { waiting, delayed, active, failed } = counts;
     return { waiting, delayed, active, failed };
   }
 
   async metrics(options?: api.QueueCallOptions): Promise<BalsaQueueMetrics> {
-    return await this.#run(boundsOf(options), metricsOf);
+    return await this.#run(checkCallOptions(options), metricsOf);
   }
 
   async job(id: string, options?: api.QueueCallOptions): Promise<api.JobInfo<T, R> | undefined> {
     checkOption(tables.idOption, 'id', id);
-    return await this.#run(boundsOf(options), (jobStore) => jobInfo<T, R>(jobStore, id));
+    return await this.#run(checkCallOptions(options), (jobStore) => jobInfo<T, R>(jobStore, id));
   }
 
   async jobs(
@@ -173,7 +173,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     const watches = this.#jobStore;
     const job = await noLimit.run(
       (call) => endOf({ jobStore: watches.boundTo(call), watches }, id, call.signal),
-      boundsOf(options),
+      checkCallOptions(options),
     );
     // Throw the job's error outside the timed call. Inside it, the job's own `RAFT_TIMEOUT` would
     // be mistaken for a timeout of the call.
@@ -211,25 +211,25 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 
   async pause(options?: api.QueueCallOptions): Promise<void> {
-    await this.#run(boundsOf(options), async (jobStore) => {
+    await this.#run(checkCallOptions(options), async (jobStore) => {
       await rejectLegacyWorkers(jobStore, 'pause');
       await changeRules(jobStore, (rules) => ({ ...rules, isPaused: true }));
     });
   }
 
   async resume(options?: api.QueueCallOptions): Promise<void> {
-    await this.#run(boundsOf(options), (jobStore) =>
+    await this.#run(checkCallOptions(options), (jobStore) =>
       changeRules(jobStore, ({ isPaused: _, ...limits }) => limits),
     );
   }
 
   async isPaused(options?: api.QueueCallOptions): Promise<boolean> {
-    return (await this.#run(boundsOf(options), readRules)).isPaused === true;
+    return (await this.#run(checkCallOptions(options), readRules)).isPaused === true;
   }
 
   async setLimits(limits: WorkLimits, options?: api.QueueCallOptions): Promise<void> {
     const checked = tables.limitsOf(limits);
-    await this.#run(boundsOf(options), async (jobStore) => {
+    await this.#run(checkCallOptions(options), async (jobStore) => {
       if (Object.keys(checked).length > 0) await rejectLegacyWorkers(jobStore, 'setLimits');
       await changeRules(jobStore, ({ isPaused }) => ({
         ...checked,
@@ -239,20 +239,23 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 
   async limits(options?: api.QueueCallOptions): Promise<WorkLimits> {
-    const { isPaused: _, ...limits } = await this.#run(boundsOf(options), readRules);
+    const { isPaused: _, ...limits } = await this.#run(checkCallOptions(options), readRules);
     return limits;
   }
 
   async clear(options?: api.QueueCallOptions): Promise<void> {
-    await this.#run(boundsOf(options), ({ store, prefix }) => store.delete({ prefix }));
+    await this.#run(checkCallOptions(options), ({ store, prefix }) => store.delete({ prefix }));
   }
 
-  #run<V>(bounds: Bounds, work: (jobStore: JobStore) => Promise<V>): Promise<V> {
+  #run<V>(bounds: CallLimitOptions, work: (jobStore: JobStore) => Promise<V>): Promise<V> {
     return this.#limit.run((call) => work(this.#jobStore.boundTo(call)), bounds);
   }
 
   #add(jobs: readonly NewJob[], options: tables.CheckedAddMany): Promise<api.AddResult[]> {
-    return this.#limit.run((call) => this.#adder.add(jobs, options.tx, call), boundsOfAdd(options));
+    return this.#limit.run(
+      (call) => this.#adder.add(jobs, options.tx, call),
+      callLimitsOfAdd(options),
+    );
   }
 
   #newJobs(list: readonly T[], call: tables.CheckedAddMany, id?: string): NewJob[] {
@@ -295,7 +298,7 @@ async function workerOf(jobStore: JobStore, job?: StoredJob): Promise<WorkerReco
   return (await jobStore.read<WorkerRecord>(workerPath + job.section)).value;
 }
 
-function boundsOfAdd({ callTimeoutMs, signal }: tables.CheckedAddCall): Bounds {
+function callLimitsOfAdd({ callTimeoutMs, signal }: tables.CheckedAddCall): CallLimitOptions {
   return { timeoutMs: callTimeoutMs, signal };
 }
 

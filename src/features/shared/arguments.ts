@@ -4,7 +4,7 @@
  * arguments throw an error that says what was expected.
  */
 import type { BalsaStore, BalsaTransaction } from '../../api/balsa-store.js';
-import { type Bounds, callTimeout } from '../../api/bounds/call-limit.js';
+import { type CallLimitOptions, callTimeout } from '../../api/bounds/call-limit.js';
 import { reportedInfoOf } from '../../api/write-limits.js';
 import {
   abortSignal,
@@ -18,7 +18,7 @@ import {
 } from '../../base/options/options.js';
 import { type StoreTraits, traitsOf } from './traits.js';
 
-export interface CheckedChange extends Required<Bounds> {
+export interface CheckedChange extends Required<CallLimitOptions> {
   readonly tx: BalsaTransaction | undefined;
 }
 
@@ -51,7 +51,7 @@ export const transaction: Option<BalsaTransaction> = {
       : undefined,
 };
 
-export const callOptions: OptionTable<Required<Bounds>> = {
+export const callOptions: OptionTable<Required<CallLimitOptions>> = {
   timeoutMs: callTimeout,
   signal: optional(abortSignal),
 };
@@ -62,7 +62,7 @@ const anyCall = group(callOptions);
  * Validates the options of a call that takes only `timeoutMs` and `signal`. A non-object, such as
  * the index that `Array.map` passes, counts as no options.
  */
-export function boundsOf(options: unknown): Bounds {
+export function checkCallOptions(options: unknown): CallLimitOptions {
   return isObject(options) ? checkOption(anyCall, '', options) : {};
 }
 
@@ -73,7 +73,7 @@ export const changeOptions: OptionTable<CheckedChange> = {
 
 const anyChange = group(changeOptions, {});
 
-/** Like `boundsOf`, but also accepts `tx`. */
+/** Like `checkCallOptions`, but also accepts `tx`. */
 export function changeOf(options: unknown): CheckedChange {
   return checkOption(anyChange, '', isObject(options) ? options : undefined);
 }

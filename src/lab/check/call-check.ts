@@ -44,7 +44,7 @@ export interface CheckOptions {
 /** The limits shared by `checkCalls` and `checkHistory`, with defaults filled in. */
 export type CheckLimits = Required<Omit<CheckOptions, 'clock'>>;
 
-export const bounds: OptionTable<CheckLimits> = {
+export const checkLimitOptions: OptionTable<CheckLimits> = {
   timeoutMs: decimal({ min: Number.MIN_VALUE, default: 60_000 }),
   cacheMax: decimal({ min: 0, default: 4_000_000 }),
 };
@@ -92,7 +92,7 @@ export function checkCalls<State, Input, Output>(
   calls: readonly Call<Input, Output>[],
   options: CheckOptions = {},
 ): CallsResult {
-  const table = { ...bounds, clock: clockOption };
+  const table = { ...checkLimitOptions, clock: clockOption };
   const { timeoutMs, cacheMax, clock } = checkOptions<Required<CheckOptions>>(table, options);
   const list = checkOption(anyList<Call<Input, Output>>('calls'), 'calls', calls);
   for (const [number, call] of list.entries()) checkCall(call ?? {}, number);

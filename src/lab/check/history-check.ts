@@ -26,7 +26,7 @@ import {
   whole,
 } from '../../base/options/options.js';
 import { systemClock } from '../../base/time/clock.js';
-import { bounds, type CheckLimits } from './call-check.js';
+import { type CheckLimits, checkLimitOptions } from './call-check.js';
 import { checkInThreads, type PoolOptions } from './check-pool.js';
 import type { CheckTask } from './check-task.js';
 import { hasKnownOutcome, type Operation } from './operation.js';
@@ -45,7 +45,7 @@ export interface HistoryCheckOptions extends Partial<CheckLimits> {
 }
 
 export const historyCheckOptions: OptionTable<CheckLimits & PoolOptions> = {
-  ...bounds,
+  ...checkLimitOptions,
   threads: optional(whole({ min: 1 })),
   signal: optional(abortSignal),
 };

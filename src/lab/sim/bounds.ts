@@ -9,10 +9,10 @@
 import { type ClientBounds, clientBounds } from '../../client/bounds.js';
 import { batchMaxDefault } from '../../client/options.js';
 import { type NodeBounds, nodeBounds } from '../../replica/bounds.js';
-import { type GatewayBounds, gatewayBounds } from '../../sharing/gateway/bounds.js';
-import { type StorageBounds, storageBounds } from '../../storage/bounds.js';
+import { type GatewayLimits, gatewayLimits } from '../../sharing/gateway/bounds.js';
+import { type StorageLimits, storageLimits } from '../../storage/bounds.js';
 
-export interface SimBounds extends NodeBounds, StorageBounds, ClientBounds, GatewayBounds {
+export interface SimBounds extends NodeBounds, StorageLimits, ClientBounds, GatewayLimits {
   /** The maximum number of calls that a client sends in one batch. See `ClientOptions`. */
   readonly batchMax: number;
 }
@@ -20,9 +20,9 @@ export interface SimBounds extends NodeBounds, StorageBounds, ClientBounds, Gate
 /** The limits that a real cluster uses. */
 export const simBounds: SimBounds = {
   ...nodeBounds,
-  ...storageBounds,
+  ...storageLimits,
   ...clientBounds,
-  ...gatewayBounds,
+  ...gatewayLimits,
   batchMax: batchMaxDefault,
 };
 

@@ -104,11 +104,11 @@ function redirectedCommands(fields: RecordFields): readonly RecordValue[] {
 
 /** Encodes `set` and `delete` commands as one client batch without a session. */
 function batch(commands: readonly RecordValue[]): Buffer {
-  const bounds = commands.map((command) => {
+  const sizes = commands.map((command) => {
     const { key = '', value = null } = objectOf(command, 'a command');
     return 24 + 3 * String(key).length + valueByteLength(value);
   });
-  const bytes = Buffer.alloc(batchHeaderBytes + bounds.reduce((sum, bound) => sum + bound, 8));
+  const bytes = Buffer.alloc(batchHeaderBytes + sizes.reduce((sum, size) => sum + size, 8));
   const writer = new BatchWriter();
   writer.reset(bytes);
   for (const command of commands) {

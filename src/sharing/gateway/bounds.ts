@@ -5,7 +5,7 @@
  */
 import { clientBounds } from '../../client/bounds.js';
 
-export interface GatewayBounds {
+export interface GatewayLimits {
   /** The maximum number of requests in flight to the nodes, across all connections. */
   readonly relayedMax: number;
   /**
@@ -50,7 +50,7 @@ export interface GatewayBounds {
   readonly sharedRevisionsMax: number;
 }
 
-export const gatewayBounds: GatewayBounds = {
+export const gatewayLimits: GatewayLimits = {
   relayedMax: 2 ** 17,
   relayedReadsMax: 32,
   openCallsMax: 256,

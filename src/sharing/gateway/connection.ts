@@ -10,11 +10,11 @@ import { packError } from '../../base/errors.js';
 import type { Connection } from '../../base/system/system.js';
 import { type FrameHead, FrameReader, FrameWriter } from '../socket/frames.js';
 import { addNotice, type GatewayNotice, noticeBytesMax } from '../socket/notices.js';
-import type { GatewayBounds } from './bounds.js';
+import type { GatewayLimits } from './bounds.js';
 
 /** The gateway, as a connection sees it. */
 export interface ConnectionOwner {
-  readonly bounds: GatewayBounds;
+  readonly bounds: GatewayLimits;
   /**
    * Handles the reader's current frame. Returns false if the frame must wait and be offered again.
    * Throwing closes the connection.

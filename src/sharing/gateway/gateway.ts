@@ -52,7 +52,7 @@ import {
 } from '../socket/notices.js';
 import { PipeGuard } from '../socket/pipe-key.js';
 import { hostName, SocketFolder } from '../socket/socket-folder.js';
-import { type GatewayBounds, gatewayBounds } from './bounds.js';
+import { type GatewayLimits, gatewayLimits } from './bounds.js';
 import { ClientConnection, type ConnectionOwner } from './connection.js';
 import { GatewayHolds } from './holds.js';
 import { MemoryResponder } from './memory-answers.js';
@@ -98,7 +98,7 @@ export async function startGateway(
 }
 
 class Gateway implements Behavior, ConnectionOwner {
-  readonly bounds: GatewayBounds;
+  readonly bounds: GatewayLimits;
   readonly #context: ActorContext<GatewayRecord>;
   readonly #clock: Clock;
   readonly #members: MemberTable;
@@ -136,7 +136,7 @@ class Gateway implements Behavior, ConnectionOwner {
   constructor(context: ActorContext<GatewayRecord>, folder: SocketFolder, guard?: PipeGuard) {
     const { data, space, incarnation } = context;
     const clock = folder.system.clock.steady ?? folder.system.clock;
-    const { bounds = gatewayBounds } = data;
+    const { bounds = gatewayLimits } = data;
     this.bounds = bounds;
     this.#context = context;
     this.#clock = clock;

@@ -13,17 +13,17 @@ import { partHeaderBytes, readHeaderBytes } from '../../protocol/frames.js';
 import { outcome } from '../../protocol/outcome.js';
 import { PieceBuffer } from '../../protocol/snapshot-format.js';
 import { isAbsent, type StoreReader } from '../../state-machine/reader.js';
-import type { GatewayBounds } from './bounds.js';
+import type { GatewayLimits } from './bounds.js';
 
 export class MemoryResponder {
   readonly #reader: StoreReader;
-  readonly #bounds: GatewayBounds;
+  readonly #limits: GatewayLimits;
   readonly #queries = new BatchReader();
   readonly #response = new ResponseWriter();
   readonly #page = new PieceBuffer(2 ** 12);
 
-  constructor(reader: StoreReader, bounds: GatewayBounds) {
-    this.#bounds = bounds;
+  constructor(reader: StoreReader, limits: GatewayLimits) {
+    this.#limits = limits;
     this.#reader = reader;
   }
 
@@ -40,7 +40,7 @@ export class MemoryResponder {
     queries.reset(batch);
     queries.nextBatch();
     // An empty batch requests the log index, which only a node knows.
-    if (queries.count === 0 || queries.count > this.#bounds.memoryKeysMax) return undefined;
+    if (queries.count === 0 || queries.count > this.#limits.memoryKeysMax) return undefined;
     if (!this.#readAll()) return undefined;
     const response = this.#response.finish(0, this.#reader.present);
     const at = response.start - partHeaderBytes;
@@ -57,7 +57,7 @@ export class MemoryResponder {
     const queries = this.#queries;
     let first: number | undefined;
     this.#response.begin();
-    while (this.#response.byteLength < this.#bounds.memoryBytesWanted && queries.nextCommand()) {
+    while (this.#response.byteLength < this.#limits.memoryBytesWanted && queries.nextCommand()) {
       const isPage = queries.op === op.page;
       if (isPage ? !this.#isOfOneKey() : queries.op !== op.get) return false;
       const past = queries.argument(isPage ? 1 : 0);

@@ -23,7 +23,7 @@ export interface OwnersParts {
   readonly links: Pick<NodeLinks, 'broadcast'>;
   /** Called when an owner is found to be dead or lost. */
   readonly onEnd: (owner: string) => void;
-  /** See `GatewayBounds.ownerEndsMax`. */
+  /** See `GatewayLimits.ownerEndsMax`. */
   readonly endsMax: number;
 }
 

@@ -24,7 +24,7 @@ import {
   mergeHosts,
   readRun,
 } from '../socket/presence.js';
-import type { GatewayBounds } from './bounds.js';
+import type { GatewayLimits } from './bounds.js';
 import type { ClientConnection } from './connection.js';
 import type { NodeMemories } from './node-memories.js';
 import { OperatorCalls } from './operator-calls.js';
@@ -48,7 +48,7 @@ export class GatewayReception {
     context: ActorContext<GatewayRecord>,
     nodes: NodeMemories,
     clock: Clock,
-    bounds: GatewayBounds,
+    bounds: GatewayLimits,
   ) {
     this.#callsMax = bounds.openCallsMax;
     this.#record = context.data;

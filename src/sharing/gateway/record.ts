@@ -7,7 +7,7 @@ import type { EndedRun } from '../../state-machine/state.js';
 import type { Settings, Welcome } from '../socket/notices.js';
 import type { HostRun } from '../socket/presence.js';
 import type { SocketPlaces } from '../socket/socket-folder.js';
-import type { GatewayBounds } from './bounds.js';
+import type { GatewayLimits } from './bounds.js';
 
 /**
  * Who may connect. Operators, such as CLI commands, always may. Applications may connect only if
@@ -31,8 +31,8 @@ export interface GatewayRecord {
   /** The memory of the `FailureBoard`. */
   readonly failures: SharedArrayBuffer;
   readonly nodes: GatewayNodes;
-  /** Default: `gatewayBounds`. */
-  readonly bounds?: GatewayBounds;
+  /** Default: `gatewayLimits`. */
+  readonly bounds?: GatewayLimits;
 }
 
 /**

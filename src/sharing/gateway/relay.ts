@@ -22,7 +22,7 @@ import {
 import { setTopic, topicOf } from '../../protocol/ordered-channel.js';
 import type { FrameReader } from '../socket/frames.js';
 import { notUnderstood } from '../socket/notices.js';
-import type { GatewayBounds } from './bounds.js';
+import type { GatewayLimits } from './bounds.js';
 import type { ClientConnection } from './connection.js';
 
 interface Pending {
@@ -47,15 +47,15 @@ const requestIdMax = 0x7fffffff;
 export class Relay {
   readonly #context: Pick<ActorContext, 'link' | 'space'>;
   readonly #clock: Clock;
-  readonly #bounds: GatewayBounds;
+  readonly #limits: GatewayLimits;
   /** The in-flight requests by relayed id, oldest first. */
   readonly #pending = new Map<number, Pending>();
   /** The last `leader-hint` of each node. */
   readonly #hints = new Map<ActorId, { readonly incarnation: number; readonly body: Buffer }>();
   #lastId = 0;
 
-  constructor(context: Pick<ActorContext, 'link' | 'space'>, clock: Clock, bounds: GatewayBounds) {
-    this.#bounds = bounds;
+  constructor(context: Pick<ActorContext, 'link' | 'space'>, clock: Clock, limits: GatewayLimits) {
+    this.#limits = limits;
     this.#context = context;
     this.#clock = clock;
   }
@@ -79,7 +79,7 @@ export class Relay {
     const topic = isRequest ? 0 : topicOf(frame);
     if (topic === undefined || topic >= topicsOfClient) throw notUnderstood('an unknown topic');
     const isRead = kind === clientFrame.read;
-    const { relayedMax, relayedReadsMax } = this.#bounds;
+    const { relayedMax, relayedReadsMax } = this.#limits;
     const isFull =
       this.#pending.size >= relayedMax || (isRead && connection.reads >= relayedReadsMax);
     if (isRequest && isFull) return this.#block(connection, frame);

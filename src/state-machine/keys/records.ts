@@ -60,7 +60,7 @@ export interface KeyCursor {
   readonly end: KeyPosition;
 }
 
-export type KeyBounds = { readonly blockKeysMax: number; readonly prefetchedMax: number };
+export type KeyLimits = { readonly blockKeysMax: number; readonly prefetchedMax: number };
 
 /** Stores the keys and their versions, and keeps the hash table, indexes and history consistent. */
 export class Records extends KeyView<Pages> {
@@ -95,7 +95,7 @@ export class Records extends KeyView<Pages> {
   /** Called with the lease id whenever a key is detached from a lease. */
   readonly #onLeft: (leaseId: number) => void;
 
-  constructor(memory: Pages, bounds: KeyBounds, onLeft: (leaseId: number) => void) {
+  constructor(memory: Pages, bounds: KeyLimits, onLeft: (leaseId: number) => void) {
     super(memory);
     this.#prefetched = new Int32Array(bounds.prefetchedMax);
     this.history = new History(firstRevision);

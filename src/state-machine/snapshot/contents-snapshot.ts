@@ -49,19 +49,19 @@ const changesBytesMin = 2 ** 20;
 const changesShare = 1 / 4;
 
 /** Limits on one piece of the serialized keys. */
-export interface PieceBounds {
+export interface PieceLimits {
   readonly pieceBytes: number;
   /** The maximum number of keys to scan for one piece. Many of them may be deleted ones. */
   readonly pieceLooksMax: number;
 }
 
-export const pieceBounds: PieceBounds = { pieceBytes, pieceLooksMax: 4_096 };
+export const pieceLimits: PieceLimits = { pieceBytes, pieceLooksMax: 4_096 };
 
 /** The number of keys that are prefetched from memory together. */
 const takenKeys = 64;
 
 /** The progress of a snapshot through the keys. */
-interface KeyWalk extends PieceBounds {
+interface KeyWalk extends PieceLimits {
   readonly keys: Uint32Array;
   /** The lower bound of the keys that have not been scanned yet. */
   next: Buffer;
@@ -103,7 +103,7 @@ export type EntriesWriter = (
 ) => Generator<Uint8Array, undefined>;
 
 /** Returns a writer that produces the usual bytes, split into pieces of a different size. */
-export function entriesInPiecesOf(bounds: PieceBounds): EntriesWriter {
+export function entriesInPiecesOf(bounds: PieceLimits): EntriesWriter {
   return (records, from, to) => entriesOf(records, from, to, bounds);
 }
 
@@ -167,7 +167,7 @@ function* entriesOf(
   records: Records,
   from: number,
   to: number,
-  { pieceBytes: bytesMax, pieceLooksMax }: PieceBounds = pieceBounds,
+  { pieceBytes: bytesMax, pieceLooksMax }: PieceLimits = pieceLimits,
 ): Generator<Uint8Array, undefined> {
   // A piece ends with the entry that fills it, so allow for a little more than `bytesMax`.
   const piece = new PieceBuffer(2 ** 12 + Math.min(bytesMax, 2 * records.byteLength));

@@ -12,7 +12,7 @@
  */
 import { RaftError } from '../../base/errors.js';
 import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
-import { type StorageBounds, storageBounds } from '../bounds.js';
+import { type StorageLimits, storageLimits } from '../bounds.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import { createMemory, footprint } from '../memory/layout.js';
 import { assertPayload, openMemoryStorage } from '../memory/memory-storage.js';
@@ -42,8 +42,8 @@ export interface DiskLogOptions extends Pick<StorageUsage, 'logBytesMax' | 'entr
    * propagate.
    */
   readonly attempt?: (action: () => number) => number;
-  /** Internal buffer and cache sizes. Default: `storageBounds`. */
-  readonly bounds?: StorageBounds | undefined;
+  /** Internal buffer and cache sizes. Default: `storageLimits`. */
+  readonly bounds?: StorageLimits | undefined;
 }
 
 /** The cache size as a fraction of `logBytesMax`, capped at `cacheBytesMax`. */
@@ -80,7 +80,7 @@ export class DiskLog implements StoredLog {
     const heldBytes = this.#rows.bytesOf(rows.length);
     const fits = heldBytes <= options.logBytesMax;
     this.logBytesMax = fits ? options.logBytesMax : 2 * heldBytes + 4 * this.#entryBytesMax;
-    const { cacheBytesMax, readWindowBytes } = options.bounds ?? storageBounds;
+    const { cacheBytesMax, readWindowBytes } = options.bounds ?? storageLimits;
     this.#windowBytes = readWindowBytes;
     this.cache = new PayloadCache(Math.min(cacheBytesMax, cacheShare * options.logBytesMax));
     const entriesMax = rows.length > options.entriesMax ? rows.length + 1 : options.entriesMax;

@@ -19,7 +19,7 @@
 
 import { platform } from '../../base/runtime/platform.js';
 import type { Entry, HardState } from '../../raft/index.js';
-import { type StorageBounds, storageBounds } from '../bounds.js';
+import { type StorageLimits, storageLimits } from '../bounds.js';
 import { holding, type OpenFile } from '../file-system/file-system.js';
 import { dataFormat } from '../format.js';
 import { type SegmentRequest, type SpareOptions, SpareSegment } from './spare-segment.js';
@@ -51,8 +51,8 @@ import {
 export interface WalOptions extends SpareOptions {
   /** Called before the log rolls over to the next segment. It may throw to prevent that. */
   readonly beforeRoll?: () => void;
-  /** Internal buffer sizes. Default: `storageBounds`. */
-  readonly bounds?: StorageBounds | undefined;
+  /** Internal buffer sizes. Default: `storageLimits`. */
+  readonly bounds?: StorageLimits | undefined;
 }
 
 /** The space kept free at the end of a segment, for one mark record and one roll record. */
@@ -90,7 +90,7 @@ export class Wal implements Disposable {
     { file, end, state }: { file: OpenFile; end: number; state: LogState },
   ) {
     this.#options = options;
-    this.#staging = Buffer.allocUnsafeSlow((options.bounds ?? storageBounds).firstStagingBytes);
+    this.#staging = Buffer.allocUnsafeSlow((options.bounds ?? storageLimits).firstStagingBytes);
     this.#name = name;
     this.#file = file;
     this.#hardState = state.hardState;
@@ -414,7 +414,7 @@ export class Wal implements Disposable {
     if (this.#staged + size <= this.#staging.length) return;
     this.write();
     if (size <= this.#staging.length) return;
-    const { stagingBytes } = this.#options.bounds ?? storageBounds;
+    const { stagingBytes } = this.#options.bounds ?? storageLimits;
     this.#staging = Buffer.allocUnsafeSlow(Math.max(size, stagingBytes));
   }
 }

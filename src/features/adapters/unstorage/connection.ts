@@ -14,7 +14,7 @@ import { invalidOption } from '../../../base/options/options.js';
 import { onAbort } from '../../../base/time/on-abort.js';
 import type { Entries } from '../entries/entries.js';
 import { Placement } from '../entries/placement.js';
-import { boundTo, whenOpen } from '../namespace.js';
+import { bindToCall, whenOpen } from '../namespace.js';
 import { type Item, Items } from './items.js';
 import type { CheckedOptions } from './options.js';
 import { ItemWatch, type Listener } from './watch.js';
@@ -56,7 +56,7 @@ export class Connection {
   /** Returns the namespace's items, bound to one call's timeout and signal. */
   async items(call: Call): Promise<Entries<Item>> {
     const placement = await this.open();
-    return placement.entries(new Items(boundTo(call, placement.opened), this.#namespace), call);
+    return placement.entries(new Items(bindToCall(call, placement.opened), this.#namespace), call);
   }
 
   /** Opens the store once. After a failure or a `close`, the next call opens it again. */

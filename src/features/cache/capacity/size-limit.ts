@@ -15,7 +15,7 @@ import type { State } from '../format/usage-counters.js';
 const heldMs = 5_000;
 
 /** The size limit of one cache handle. */
-export class Bound {
+export class SizeLimit {
   readonly bytesMax: number;
   readonly #openedAt = Math.floor(nowMs());
   /** Whether this handle has successfully updated the shared state. */

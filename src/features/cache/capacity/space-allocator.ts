@@ -22,13 +22,13 @@ import type { CacheSpace } from '../format/space.js';
 import { type State, UsageCounters, usageCountersBytes } from '../format/usage-counters.js';
 import { hasOldPages, isShared, unusedPageBytes } from '../format/version-1.js';
 import { checkConflicts, pause } from '../pauses.js';
-import type { Bound } from './size-limit.js';
+import type { SizeLimit } from './size-limit.js';
 import { shareOf } from './store-share.js';
 import { dueBytesOf, isSweeping, Sweep, silenceMs, watermarks } from './sweep.js';
 
 export interface SpaceAllocatorParts {
   readonly space: CacheSpace;
-  readonly bound: Bound;
+  readonly sizeLimit: SizeLimit;
   /**
    * The store keys that the handle has read but not yet reported. Eviction treats them as fresh.
    */
@@ -67,7 +67,7 @@ export class SpaceAllocator {
 
   constructor(parts: SpaceAllocatorParts) {
     this.#parts = parts;
-    this.capacity = parts.bound.bytesMax;
+    this.capacity = parts.sizeLimit.bytesMax;
   }
 
   /** Whether the current grant covers `bytes`, so that `take` needs no request to the store. */
@@ -153,17 +153,17 @@ export class SpaceAllocator {
    * Creates any missing counters. Resolves to false after a conflict.
    */
   async update(usageCounters: UsageCounters, change?: Partial<State>): Promise<boolean> {
-    const { space, bound } = this.#parts;
-    const own = bound.changeOf(usageCounters.state);
+    const { space, sizeLimit } = this.#parts;
+    const own = sizeLimit.changeOf(usageCounters.state);
     if (!own && !change && usageCounters.kind === 'whole') return true;
     const write = usageCounters.withState({ ...change, ...own });
     // A changed size limit begins a new epoch, so that no grant outlives the limit it was made
     // under.
     const isNew =
-      usageCounters.kind === 'whole' && own && bound.bytesMax !== usageCounters.state.bytesMax;
+      usageCounters.kind === 'whole' && own && sizeLimit.bytesMax !== usageCounters.state.bytesMax;
     if (isNew) write.set(space.keys.epoch, space.toValue(''));
     const { succeeded } = await write.commit();
-    bound.isStored ||= succeeded;
+    sizeLimit.isStored ||= succeeded;
     return succeeded;
   }
 
@@ -175,7 +175,7 @@ export class SpaceAllocator {
     const view = await this.#readSnapshot();
     const { usageCounters } = view;
     if (usageCounters.kind !== 'whole' || this.#sweeping || isSweeping(usageCounters)) return;
-    if (usageCounters.state.bytesMax !== this.#parts.bound.bytesMax) return;
+    if (usageCounters.state.bytesMax !== this.#parts.sizeLimit.bytesMax) return;
     if (usageCounters.paidBytes <= this.#capacityIn(view)) return;
     const sweep = new Sweep(this.#parts.space, usageCounters, view);
     if (await sweep.begin()) this.#run(sweep, view, 0);
@@ -191,13 +191,13 @@ export class SpaceAllocator {
    * if the write is too large for the cache.
    */
   async #refill(bytes: number, entryBytes: number): Promise<boolean> {
-    const { space, bound } = this.#parts;
+    const { space, sizeLimit } = this.#parts;
     for (let attempts = 0, isStuck = false; ; attempts += 1) {
       // Retry without backoff. Grants are served in the order of their `increment`, so pausing
       // would lose our place.
       checkConflicts(space, attempts);
       let view = await this.#readSnapshot();
-      while (view.usageCounters.kind !== 'whole' || bound.isNewIn(view.usageCounters.state)) {
+      while (view.usageCounters.kind !== 'whole' || sizeLimit.isNewIn(view.usageCounters.state)) {
         await this.update(view.usageCounters);
         view = await this.#readSnapshot();
       }
@@ -299,8 +299,8 @@ export class SpaceAllocator {
   }
 
   #capacityIn({ usageCounters, usage }: View, bytes = usageCounters.paidBytes): number {
-    const { space, bound } = this.#parts;
-    const bytesMax = bound.in(usageCounters.state);
+    const { space, sizeLimit } = this.#parts;
+    const bytesMax = sizeLimit.in(usageCounters.state);
     const whole = bytesMax - usageCountersBytes(space);
     // Even with a tiny size limit, our half must have space for the largest allowed entry.
     const half = Math.max(whole / 2, bytesMax / 4 + this.#fixedBytes);

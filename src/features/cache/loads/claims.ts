@@ -11,7 +11,7 @@
 import { outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { isRaftError } from '../../../base/errors.js';
 import { newToken } from '../../shared/ambient.js';
-import type { Bound } from '../capacity/size-limit.js';
+import type { SizeLimit } from '../capacity/size-limit.js';
 import type { SpaceAllocator } from '../capacity/space-allocator.js';
 import { tagPath } from '../format/keys.js';
 import type { Packed } from '../format/payload.js';
@@ -53,7 +53,7 @@ export type ClaimResult = HeldClaim | 'taken' | 'none';
 
 export interface ClaimParts {
   readonly space: CacheSpace;
-  readonly bound: Bound;
+  readonly sizeLimit: SizeLimit;
   readonly allocator: SpaceAllocator;
   readonly writer: Writer;
 }
@@ -82,7 +82,7 @@ export class Claims {
     { stale, validTags = [] }: Miss,
     check: () => void,
   ): Promise<ClaimResult> {
-    const { space, bound } = this.#parts;
+    const { space, sizeLimit } = this.#parts;
     const [use, token, key] = [this.#lease.use(), newToken(), space.keys.entry(wanted.key)];
     const ownPaths = wanted.tags.map(tagPath);
     const allPaths = [...new Set([...ownPaths, ...validTags.map(([path]) => path)])];
@@ -95,7 +95,7 @@ export class Claims {
         const target = { key, ttlMs: undefined, tags: links, condition };
         const step = claimStep(space, target, { token, leaseId });
         const all = [...steps, step];
-        return fits(space, all, bound.bytesMax) ? { all, step, links } : undefined;
+        return fits(space, all, sizeLimit.bytesMax) ? { all, step, links } : undefined;
       };
       const claim = claimWith(allPaths.slice(0, tagsMax)) ?? claimWith(ownPaths);
       const written = claim && (await this.#write(claim.all, claim.step.bytes, check));
@@ -163,13 +163,13 @@ export class Claims {
    * inherited tags if the value would not fit with them.
    */
   #valueSteps(wanted: Wanted, claim: Claim, packed: Packed): Step[] | undefined {
-    const { space, bound } = this.#parts;
-    if (packed.payload.length > entryBytesMaxOf(bound.bytesMax)) return undefined;
+    const { space, sizeLimit } = this.#parts;
+    if (packed.payload.length > entryBytesMaxOf(sizeLimit.bytesMax)) return undefined;
     const [key, ttlMs] = [space.keys.entry(wanted.key), wanted.ttlMs];
     const stepsWith = (tags: readonly TagLink[]): Step[] | undefined => {
       const target = { key, ttlMs, tags: () => tags, condition: isClaim(claim.token) };
       const steps = valueSteps(space, target, packed);
-      return fits(space, steps, bound.bytesMax) ? steps : undefined;
+      return fits(space, steps, sizeLimit.bytesMax) ? steps : undefined;
     };
     const isOwn = ([path]: TagLink): boolean => wanted.tags.some((tag) => tagPath(tag) === path);
     return stepsWith(claim.tags) ?? stepsWith(claim.tags.filter(isOwn));

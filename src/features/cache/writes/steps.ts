@@ -149,12 +149,12 @@ export function valueSteps(space: CacheSpace, target: Target, packed: Packed): P
 
 /**
  * Whether each record fits in the store, and all together fit in one entry of a cache with the size
- * limit `bound`.
+ * limit `sizeLimit`.
  */
-export function fits(space: CacheSpace, steps: readonly PutStep[], bound: number): boolean {
+export function fits(space: CacheSpace, steps: readonly PutStep[], sizeLimit: number): boolean {
   const bytes = steps.reduce((sum, step) => sum + (step.kind === 'pin' ? 0 : step.bytes), 0);
   return (
-    bytes <= entryBytesMaxOf(bound) && steps.every((step) => step.bytes <= space.recordBytesMax)
+    bytes <= entryBytesMaxOf(sizeLimit) && steps.every((step) => step.bytes <= space.recordBytesMax)
   );
 }
 
@@ -162,8 +162,8 @@ export function fits(space: CacheSpace, steps: readonly PutStep[], bound: number
  * Returns the maximum size of one entry: a quarter of the cache's size limit, and at most 64 MiB.
  * The cap keeps the in-memory copies of a value small compared with the heap.
  */
-export function entryBytesMaxOf(bound: number): number {
-  return Math.min(Math.floor(bound / 4), 2 ** 26);
+export function entryBytesMaxOf(sizeLimit: number): number {
+  return Math.min(Math.floor(sizeLimit / 4), 2 ** 26);
 }
 
 function putStep(space: CacheSpace, given: Omit<PutStep, 'bytes'>): PutStep {

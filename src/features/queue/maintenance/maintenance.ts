@@ -39,13 +39,13 @@ import { Recovery } from './recovery.js';
 import type { MaintenanceScope } from './scope.js';
 import type { Successors } from './successors.js';
 import { Timetable } from './timetable.js';
-import { type FailedBounds, Trimming } from './trimming.js';
+import { type FailedJobLimits, Trimming } from './trimming.js';
 
 export interface MaintenanceParts extends MaintenanceScope {
   readonly claims: Claims;
   readonly handover: Handover;
   readonly successors: Successors;
-  readonly failed: FailedBounds;
+  readonly failed: FailedJobLimits;
   readonly emit: EmitEvent;
 }
 

@@ -11,7 +11,7 @@ import { placeOf, timeIn } from '../keys.js';
 import { Task } from '../worker/task.js';
 import type { MaintenanceScope } from './scope.js';
 
-export interface FailedBounds {
+export interface FailedJobLimits {
   readonly failedMax: number;
   readonly failedBytesMax?: number | undefined;
   readonly failedKeepMs?: number | undefined;
@@ -29,21 +29,21 @@ const listMs = 100;
 export class Trimming {
   readonly task: Task;
   readonly #scope: MaintenanceScope;
-  readonly #bounds: FailedBounds;
+  readonly #failedLimits: FailedJobLimits;
   /**
    * The cached size of each failed job, by path. A failed job never changes, so each is read only
    * once.
    */
   #sizes = new Map<string, number>();
 
-  constructor(scope: MaintenanceScope, bounds: FailedBounds) {
+  constructor(scope: MaintenanceScope, failedLimits: FailedJobLimits) {
     this.#scope = scope;
-    this.#bounds = bounds;
+    this.#failedLimits = failedLimits;
     this.task = new Task(scope.presence, () => this.#step());
   }
 
   handleJobFailure(): void {
-    const delayMs = this.#bounds.failedBytesMax === undefined ? 0 : listMs;
+    const delayMs = this.#failedLimits.failedBytesMax === undefined ? 0 : listMs;
     this.task.wake(this.#scope.turns.waitMs + delayMs);
   }
 
@@ -72,7 +72,7 @@ export class Trimming {
       this.#tooOld(),
       this.#tooLarge(),
     ]);
-    return Math.max(0, failed - this.#bounds.failedMax, ...others);
+    return Math.max(0, failed - this.#failedLimits.failedMax, ...others);
   }
 
   /**
@@ -81,7 +81,7 @@ export class Trimming {
    */
   async #tooOld(): Promise<number> {
     const { jobStore, turns } = this.#scope;
-    const { failedKeepMs } = this.#bounds;
+    const { failedKeepMs } = this.#failedLimits;
     if (failedKeepMs === undefined) return 0;
     const paths = await jobStore.paths({ prefix: 'failed/', limit: jobStore.limits.pageJobs });
     const ends = paths.map((path) => timeIn(placeOf(path)) + failedKeepMs);
@@ -93,7 +93,7 @@ export class Trimming {
   /** Counts the oldest jobs that must be removed for the rest to fit into `failedBytesMax`. */
   async #tooLarge(): Promise<number> {
     const { jobStore } = this.#scope;
-    const { failedBytesMax } = this.#bounds;
+    const { failedBytesMax } = this.#failedLimits;
     if (failedBytesMax === undefined) return 0;
     const paths = await jobStore.paths({ prefix: 'failed/' });
     const sizes = this.#sizes;

@@ -21,7 +21,7 @@ import { RaftError } from '../../../base/errors.js';
 import { callback, checkOption, invalidOption } from '../../../base/options/options.js';
 import { assert } from '../../../raft/assert.js';
 import { after, afterReal, type Cancel } from '../../shared/ambient.js';
-import { boundsOf } from '../../shared/arguments.js';
+import { checkCallOptions } from '../../shared/arguments.js';
 import type { BalsaJobHandler } from '../balsa-queue.js';
 import { afterFailure, afterSnooze, backoffOf, moved, passed, reserve } from '../changes.js';
 import { graceMs } from '../groups/grace.js';
@@ -207,7 +207,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
 
   async finish<R>(code: FinishCode<R>, options: unknown): Promise<R> {
     checkOption(callback, 'finish', code);
-    const { timeoutMs, signal } = boundsOf(options);
+    const { timeoutMs, signal } = checkCallOptions(options);
     const bounds = { ...(timeoutMs && { timeoutMs }), ...(signal && { signal }) };
     if (this.#finish?.running || this.#finish?.isDone) {
       throw invalidOption('finish', 'is called twice', 'one call with all the writes of the job');

@@ -14,7 +14,7 @@
  */
 
 import type { BalsaTransaction } from '../../../api/balsa-store.js';
-import type { Bounds } from '../../../api/bounds/call-limit.js';
+import type { CallLimitOptions } from '../../../api/bounds/call-limit.js';
 import { isRejectedForSize, outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { onAbort } from '../../../base/time/on-abort.js';
 import { afterReal, type Cancel, nowMs } from '../../shared/ambient.js';
@@ -97,7 +97,7 @@ export class Finish {
     return this.isDone || this.#isCommitting || this.#isInDoubt;
   }
 
-  async run<R>(code: FinishCode<R>, bounds: Bounds): Promise<R> {
+  async run<R>(code: FinishCode<R>, bounds: CallLimitOptions): Promise<R> {
     const running = observedCall('job.finish', () => this.#transact(code, bounds)).then(
       (result) => {
         this.isDone = true;
@@ -135,7 +135,7 @@ export class Finish {
    * it is too large, the `alone/…` key of a last attempt is deleted separately afterwards. If the
    * store is full, a kept job is stored without its result, or waits for space.
    */
-  async #transact<R>(code: FinishCode<R>, bounds: Bounds): Promise<R> {
+  async #transact<R>(code: FinishCode<R>, bounds: CallLimitOptions): Promise<R> {
     const { record } = this.#owner.stored;
     const timeoutMs = bounds.timeoutMs ?? this.#callTimeoutMs ?? Infinity;
     let endMs = nowMs() + timeoutMs;

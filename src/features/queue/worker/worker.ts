@@ -32,7 +32,7 @@ import { Handover } from '../groups/handover.js';
 import type { JobStore } from '../job-store.js';
 import { Maintenance } from '../maintenance/maintenance.js';
 import { Successors } from '../maintenance/successors.js';
-import type { FailedBounds } from '../maintenance/trimming.js';
+import type { FailedJobLimits } from '../maintenance/trimming.js';
 import { observer, unobserved } from '../observed.js';
 import type { CloseOptions, Worker } from '../types.js';
 import type { EmitEvent } from './attempt.js';
@@ -48,7 +48,7 @@ import { Warnings } from './warnings.js';
 export interface WorkerParts {
   readonly jobStore: JobStore;
   readonly adder: Adder;
-  readonly failed: FailedBounds;
+  readonly failed: FailedJobLimits;
   readonly handler: BalsaJobHandler;
   readonly concurrency: number;
   readonly leaseTtlMs: number;

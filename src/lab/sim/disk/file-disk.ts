@@ -12,7 +12,7 @@
  */
 import { isRaftError, RaftError } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
-import type { StorageBounds } from '../../../storage/bounds.js';
+import type { StorageLimits } from '../../../storage/bounds.js';
 import { type DiskFaults, FaultyFileSystem } from '../../../storage/file-system/faulty.js';
 import { openFileStorage, type Storage } from '../../../storage/index.js';
 import { recoverState } from '../../../storage/recovery.js';
@@ -25,8 +25,8 @@ import { StorageSummary, SummaryHistory } from './storage-summary.js';
 export interface FileDiskOptions {
   readonly nodeId: string;
   readonly sizes: DiskSizes;
-  /** Default: `storageBounds`. */
-  readonly bounds?: StorageBounds | undefined;
+  /** Default: `storageLimits`. */
+  readonly bounds?: StorageLimits | undefined;
   /** The size of a log segment file, in bytes. */
   readonly segmentBytes: number;
   /** The capacity of the disk. Default: unlimited. */
