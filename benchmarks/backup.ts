@@ -13,7 +13,7 @@ import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { mebibytes, ms } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';
-import { whole } from '../src/base/options/options.js';
+import { integer } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { writeKeys } from '../src/lab/load/load.js';
 import { SteadyLoad } from '../src/lab/load/steady-load.js';
@@ -44,7 +44,7 @@ export const backup: Benchmark = benchmark({
     nodes: settings.nodes,
     keys: { ...settings.keys, default: 1_000_000 },
     valueBytes: settings.valueBytes,
-    rounds: setting('exports and imports', whole({ min: 1, max: 1_000, default: 3 })),
+    rounds: setting('exports and imports', integer({ min: 1, max: 1_000, default: 3 })),
     dataDir: settings.dataDir,
   },
   examples: { '1,000,000 keys': '' },

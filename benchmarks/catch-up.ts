@@ -10,7 +10,7 @@
  */
 
 import { micros, ms } from '../src/base/format/figures.js';
-import { whole } from '../src/base/options/options.js';
+import { integer } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import type { Cluster } from '../src/cluster/cluster.js';
 import { statusOf } from '../src/lab/load/end-leader.js';
@@ -35,7 +35,7 @@ export const catchUp: Benchmark = benchmark({
     nodes: settings.survivors,
     writes: setting(
       'writes while it is away',
-      whole({ min: 1, max: 1_000_000_000, default: 1_000_000 }),
+      integer({ min: 1, max: 1_000_000_000, default: 1_000_000 }),
     ),
     keys: { ...settings.keys, default: 100_000 },
     valueBytes: settings.valueBytes,

@@ -7,7 +7,7 @@
  * "taken back" if another leader overwrites its log entry.
  */
 import { availableParallelism } from 'node:os';
-import { whole } from '../src/base/options/options.js';
+import { integer } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { runSeeds } from '../src/lab/sim/seed-pool.js';
 import type { SeedReport } from '../src/lab/sim/simulation.js';
@@ -22,7 +22,7 @@ export const changes: Benchmark = benchmark({
     'is taken back if another leader overwrites its entry. A seed fails if it breaks an ' +
     'invariant, or if its history is not shown to be linearizable. ' +
     '`balsa sim replay SEED --changes` runs it again.',
-  options: { seeds: setting('how many', whole({ min: 1, max: 10_000_000, default: 10_000 })) },
+  options: { seeds: setting('how many', integer({ min: 1, max: 10_000_000, default: 10_000 })) },
   examples: { 'all cores': '' },
   tiny: '--seeds 1',
   run: async ({ seeds }, { signal, reportProgress }) => {

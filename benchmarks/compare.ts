@@ -11,7 +11,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { micros, ms } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';
-import { whole } from '../src/base/options/options.js';
+import { integer } from '../src/base/options/options.js';
 import { setting, type ValuesOf } from '../src/base/options/setting.js';
 import { systemClock } from '../src/base/time/clock.js';
 import { createCluster } from '../src/cluster/create-cluster.js';
@@ -50,7 +50,7 @@ export interface Compared {
 const etcdCallsMax = 1_000;
 
 const options = {
-  calls: setting('calls at once', whole({ min: 10, max: 100_000, default: 10_000 })),
+  calls: setting('calls at once', integer({ min: 10, max: 100_000, default: 10_000 })),
 };
 
 export const compare: Benchmark = benchmark({

@@ -9,7 +9,7 @@
 
 import { ms } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';
-import { whole } from '../src/base/options/options.js';
+import { integer } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { createCluster } from '../src/cluster/create-cluster.js';
 import { endLeader, leaderOf } from '../src/lab/load/end-leader.js';
@@ -19,7 +19,7 @@ import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import type { NodeId } from '../src/raft/index.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
-import { type Trial, untilWhole } from './jobs/failovers.js';
+import { type Trial, waitForAllApplied } from './jobs/failovers.js';
 
 /** Injects a fault, and resolves to a function that undoes it. */
 type Begin = (trial: Trial, leader: NodeId) => Promise<() => unknown>;
@@ -67,7 +67,7 @@ export const downtime: Benchmark = benchmark({
     'other nodes are told at once of a crash or a failed disk, except in the unannounced crash.',
   options: {
     nodes: settings.survivors,
-    trials: setting('how often each', whole({ min: 1, max: 1_000, default: 20 })),
+    trials: setting('how often each', integer({ min: 1, max: 1_000, default: 20 })),
     rate: { ...settings.rate, default: 5_000 },
     dataDir: settings.dataDir,
   },
@@ -126,6 +126,6 @@ async function silenceOf(begin: Begin, trial: Trial): Promise<number> {
   await load.nextAcknowledged();
   const silenceMs = load.longestSilenceMs();
   await end();
-  await untilWhole(trial);
+  await waitForAllApplied(trial);
   return silenceMs;
 }

@@ -11,7 +11,7 @@
 
 import { ms } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';
-import { flag, whole } from '../src/base/options/options.js';
+import { flag, integer } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { SteadyLoad, steadyKeys } from '../src/lab/load/steady-load.js';
 import { verifyRun } from '../src/lab/load/verdict.js';
@@ -30,7 +30,7 @@ export const failover: Benchmark = benchmark({
     'at once. With `--no-announce` they wait for their election timeout, as on a network.',
   options: {
     nodes: settings.survivors,
-    kills: setting('how often the leader is killed', whole({ min: 1, max: 1_000, default: 20 })),
+    kills: setting('how often the leader is killed', integer({ min: 1, max: 1_000, default: 20 })),
     rate: { ...settings.rate, default: 5_000 },
     announce: setting('do not tell the other nodes of the death', flag(true)),
     ...settings.durability,

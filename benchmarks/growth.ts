@@ -7,7 +7,7 @@
  */
 import { count, mebibytes, micros, ms, ratioText } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';
-import { whole } from '../src/base/options/options.js';
+import { integer } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
@@ -46,11 +46,11 @@ export const growth: Benchmark = benchmark({
   options: {
     keys: {
       help: 'keys of each size',
-      ...settings.listOf(whole({ min: 100, max: settings.keysMax })),
+      ...settings.listOf(integer({ min: 100, max: settings.keysMax })),
       default: [10_000, 100_000, 1_000_000, 4_000_000],
     },
     seconds: { ...settings.seconds, help: 'time for the calls of each size', default: 2 },
-    rounds: setting('openings of each size', whole({ min: 1, max: 100, default: 3 })),
+    rounds: setting('openings of each size', integer({ min: 1, max: 100, default: 3 })),
     dataDir: settings.dataDir,
   },
   examples: { '3 nodes': '' },

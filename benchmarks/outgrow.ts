@@ -10,7 +10,7 @@
 import type { Store } from '../src/api/store.js';
 import { count, micros } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';
-import { whole } from '../src/base/options/options.js';
+import { integer } from '../src/base/options/options.js';
 import { setting, type ValuesOf } from '../src/base/options/setting.js';
 import { systemClock } from '../src/base/time/clock.js';
 import { loadGrpc } from '../src/etcd/connection/grpc.js';
@@ -35,7 +35,7 @@ const options = {
   seconds: { ...settings.seconds, help: 'time that is measured, of each client', default: 5 },
   events: setting(
     'changes for the watch, 100 in each revision',
-    whole({ min: 100, max: 1_000_000, default: 100_000 }),
+    integer({ min: 100, max: 1_000_000, default: 100_000 }),
   ),
 };
 

@@ -9,7 +9,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { RaftError } from '../src/base/errors.js';
 import { ms } from '../src/base/format/figures.js';
-import { whole } from '../src/base/options/options.js';
+import { integer } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { Prng } from '../src/base/prng.js';
 import { systemClock } from '../src/base/time/clock.js';
@@ -29,7 +29,7 @@ export const pauses: Benchmark = benchmark({
     'from the least disturbed round.',
   options: {
     keys: { ...settings.keys, default: 1_000_000 },
-    rounds: setting('snapshots', whole({ min: 1, max: 100, default: 3 })),
+    rounds: setting('snapshots', integer({ min: 1, max: 100, default: 3 })),
   },
   examples: { '1,000,000 keys': '' },
   tiny: '--keys 10000 --rounds 1',

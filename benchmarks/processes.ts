@@ -23,7 +23,7 @@
 import { join } from 'node:path';
 import { count } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';
-import { decimal, oneOf, optional, whole } from '../src/base/options/options.js';
+import { decimal, integer, oneOf, optional } from '../src/base/options/options.js';
 import { setting, type ValuesOf } from '../src/base/options/setting.js';
 import { systemClock } from '../src/base/time/clock.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
@@ -80,12 +80,15 @@ const options = {
   ),
   keys: setting(
     'keys of the large directory',
-    whole({ min: smallKeys, max: settings.keysMax, default: 250_000 }),
+    integer({ min: smallKeys, max: settings.keysMax, default: 250_000 }),
   ),
-  rounds: setting('takeovers and openings of a directory', whole({ min: 1, max: 100, default: 5 })),
+  rounds: setting(
+    'takeovers and openings of a directory',
+    integer({ min: 1, max: 100, default: 5 }),
+  ),
   waiters: setting(
     'processes that wait during the crowded takeover',
-    whole({ min: 2, max: 64, default: 16 }),
+    integer({ min: 2, max: 64, default: 16 }),
   ),
   dataDir: settings.dataDir,
 };

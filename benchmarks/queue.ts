@@ -14,7 +14,7 @@
 import { join } from 'node:path';
 import { count } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';
-import { oneOf, optional, whole } from '../src/base/options/options.js';
+import { integer, oneOf, optional } from '../src/base/options/options.js';
 import { setting, type ValuesOf } from '../src/base/options/setting.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { stopwatch } from '../src/lab/measure/stopwatch.js';
@@ -46,15 +46,15 @@ const options = {
     optional(oneOf(['bullmq', 'backlog'])),
   ),
   nodes: settings.nodes,
-  jobs: setting('jobs of a round', whole({ min: 100, max: 1_000_000, default: 10_000 })),
+  jobs: setting('jobs of a round', integer({ min: 100, max: 1_000_000, default: 10_000 })),
   backlog: setting(
     'jobs of the long queues',
-    whole({ min: 100, max: 4_000_000, default: 1_000_000 }),
+    integer({ min: 100, max: 4_000_000, default: 1_000_000 }),
   ),
-  rounds: setting('rounds for each speed', whole({ min: 1, max: 100, default: 5 })),
+  rounds: setting('rounds for each speed', integer({ min: 1, max: 100, default: 5 })),
   samples: setting(
     'jobs whose time until the handler is measured',
-    whole({ min: 1, max: 100_000, default: 1_000 }),
+    integer({ min: 1, max: 100_000, default: 1_000 }),
   ),
   dataDir: settings.dataDir,
 };

@@ -8,7 +8,7 @@
  * are in `harness/ratio-parts.ts`.
  */
 import { count } from '../src/base/format/figures.js';
-import { decimal, oneOf, optional, whole } from '../src/base/options/options.js';
+import { decimal, integer, oneOf, optional } from '../src/base/options/options.js';
 import { setting, type ValuesOf } from '../src/base/options/setting.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { against, findBuild } from './harness/other-build.js';
@@ -30,7 +30,7 @@ const options = {
   nodes: settings.nodes,
   keys: setting(
     'keys of the large store',
-    whole({ min: 1_000, max: settings.keysMax, default: 1_000_000 }),
+    integer({ min: 1_000, max: settings.keysMax, default: 1_000_000 }),
   ),
   rate: { ...settings.rate, help: 'sets a second for the tail', default: 100_000 },
   seconds: setting(
@@ -39,7 +39,7 @@ const options = {
   ),
   rounds: setting(
     'fresh processes of each build, for speed, failover and opening',
-    whole({ min: 1, max: 100, default: 5 }),
+    integer({ min: 1, max: 100, default: 5 }),
   ),
   dataDir: settings.dataDir,
 };

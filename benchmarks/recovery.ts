@@ -14,7 +14,7 @@ import { promisify } from 'node:util';
 import { RaftError } from '../src/base/errors.js';
 import { mebibytes, ms } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';
-import { invalidOption, whole } from '../src/base/options/options.js';
+import { integer, invalidOption } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import type { Cluster } from '../src/cluster/cluster.js';
 import type { ClusterOptions } from '../src/cluster/options.js';
@@ -47,8 +47,8 @@ export const recovery: Benchmark = benchmark({
     },
     keys: { ...settings.keys, default: 100_000 },
     // A value must fit into half of a log entry.
-    valueBytes: { ...settings.valueBytes, ...whole({ min: 8, max: 30_000, default: 100 }) },
-    recoveries: setting('how often each', whole({ min: 1, max: 100, default: 3 })),
+    valueBytes: { ...settings.valueBytes, ...integer({ min: 8, max: 30_000, default: 100 }) },
+    recoveries: setting('how often each', integer({ min: 1, max: 100, default: 3 })),
     dataDir: settings.dataDir,
   },
   examples: { 'a log of 1 GiB': '--recoveries 1', 'a log of 128 MiB': '--bytes 128MiB' },

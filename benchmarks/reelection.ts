@@ -10,7 +10,7 @@
 import { count, counted, ms, percent } from '../src/base/format/figures.js';
 import type { PlotMark } from '../src/base/format/plot/plot.js';
 import { spreadOf } from '../src/base/format/spread.js';
-import { invalidOption, oneOf, whole } from '../src/base/options/options.js';
+import { integer, invalidOption, oneOf } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { Prng } from '../src/base/prng.js';
 import { systemClock } from '../src/base/time/clock.js';
@@ -53,10 +53,10 @@ export const reelection: Benchmark = benchmark({
     nodes: { ...settings.survivors, default: 8 },
     failed: {
       help: 'how many fail at once',
-      ...settings.listOf(whole({ min: 1, max: 4 })),
+      ...settings.listOf(integer({ min: 1, max: 4 })),
       default: [1, 2, 3],
     },
-    trials: setting('how often each', whole({ min: 1, max: 100_000, default: 100 })),
+    trials: setting('how often each', integer({ min: 1, max: 100_000, default: 100 })),
     fault: {
       help: 'cut off from the others, or the thread ended',
       ...oneOf<Fault>(['cut', 'crash']),

@@ -9,7 +9,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { mebibytes, ms } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';
-import { optional, whole } from '../src/base/options/options.js';
+import { integer, optional } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { writeKeys } from '../src/lab/load/load.js';
 import { type LoadVerdict, verifyRun } from '../src/lab/load/verdict.js';
@@ -31,11 +31,11 @@ export const restart: Benchmark = benchmark({
     keys: { ...settings.keys, default: 100_000 },
     writes: setting(
       'number of writes; by default one for each key',
-      optional(whole({ min: 1, max: 1_000_000_000 })),
+      optional(integer({ min: 1, max: 1_000_000_000 })),
     ),
     valueBytes: settings.valueBytes,
     outstanding: settings.outstanding,
-    restarts: setting('how often', whole({ min: 1, max: 1_000, default: 5 })),
+    restarts: setting('how often', integer({ min: 1, max: 1_000, default: 5 })),
     dataDir: settings.dataDir,
   },
   examples: { '100,000 writes': '', '2,000,000 writes': '--writes 2000000' },

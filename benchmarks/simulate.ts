@@ -7,7 +7,7 @@
  * `simulation.ts` measures the underlying simulator on balsa's own scenarios instead.
  */
 import { RaftError } from '../src/base/errors.js';
-import { whole } from '../src/base/options/options.js';
+import { integer } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { stopwatch } from '../src/lab/measure/stopwatch.js';
 import type { Sim } from '../src/lab/test/index.js';
@@ -22,7 +22,7 @@ export const simulate: Benchmark = benchmark({
     'Calls `simulate` of `balsa/test` on one thread, first without faults and then with all. ' +
     'In each seed, two clients on three nodes add 1 to a counter with `retry`, and the test ' +
     'reads it. The time includes the first seeds, in which the compiler warms up.',
-  options: { seeds: setting('runs of each', whole({ min: 1, max: 1_000_000, default: 1_000 })) },
+  options: { seeds: setting('runs of each', integer({ min: 1, max: 1_000_000, default: 1_000 })) },
   examples: { 'one thread': '' },
   tiny: '--seeds 1',
   run: async ({ seeds }, { signal, reportProgress }) => {

@@ -8,7 +8,7 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import { RaftError } from '../src/base/errors.js';
-import { whole } from '../src/base/options/options.js';
+import { integer } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { stopwatch } from '../src/lab/measure/stopwatch.js';
 import type { PlannedOperation, Scenario } from '../src/lab/sim/scenario.js';
@@ -25,7 +25,7 @@ export const simulation: Benchmark = benchmark({
     'Runs the seeds from 1 on, on one thread. `swarm` has the clusters, faults and checks of ' +
     '`balsa sim`. `calm` has three nodes, no faults, and 100 calls a simulated second. `speed` ' +
     'is the simulated time divided by the real time, or by the CPU time of the process.',
-  options: { seeds: setting('runs of each', whole({ min: 1, max: 100_000, default: 200 })) },
+  options: { seeds: setting('runs of each', integer({ min: 1, max: 100_000, default: 200 })) },
   examples: { 'one thread': '' },
   tiny: '--seeds 1',
   run: async ({ seeds }, { signal, reportProgress }) => {

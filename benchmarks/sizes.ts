@@ -7,7 +7,7 @@
  */
 
 import { mebibytes } from '../src/base/format/figures.js';
-import { whole } from '../src/base/options/options.js';
+import { integer } from '../src/base/options/options.js';
 import type { Throughput } from './cluster/run.js';
 import { measurePoint } from './cluster/sweep.js';
 import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
@@ -31,7 +31,7 @@ export const sizes: Benchmark = benchmark({
   options: {
     sizes: {
       help: 'nodes of each cluster',
-      ...settings.listOf(whole({ min: 1, max: 9 })),
+      ...settings.listOf(integer({ min: 1, max: 9 })),
       default: [1, 3, 5, 7],
     },
     outstanding: settings.outstanding,

@@ -10,7 +10,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { ms } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';
-import { whole } from '../src/base/options/options.js';
+import { integer } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { builtFile } from '../src/built-file.js';
 import type { ClusterOptions } from '../src/cluster/options.js';
@@ -44,7 +44,7 @@ export const start: Benchmark = benchmark({
     'to each. The time is from the call of `createCluster` until all writes are acknowledged. ' +
     'A bare thread loads nothing and sends one message: no node can start faster. ' +
     'Shows the median of the rounds. Bytecode of `balsa compile` shortens the start of a node.',
-  options: { rounds: setting('how often each', whole({ min: 1, max: 1_000, default: 9 })) },
+  options: { rounds: setting('how often each', integer({ min: 1, max: 1_000, default: 9 })) },
   examples: { 'in a fresh process': '' },
   tiny: '--rounds 1',
   run: async ({ rounds }, { signal, reportProgress }) => {

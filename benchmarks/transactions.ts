@@ -10,7 +10,7 @@
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { count, ratioText } from '../src/base/format/figures.js';
-import { decimal, whole } from '../src/base/options/options.js';
+import { decimal, integer } from '../src/base/options/options.js';
 import { setting, type ValuesOf } from '../src/base/options/setting.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
@@ -25,10 +25,10 @@ import { counterLoad, type OtherStore, redisConnections } from './jobs/counters.
 const sliceMs = 200;
 
 const options = {
-  keys: setting('different keys', whole({ min: 1, max: 100_000, default: counterLoad.keys })),
+  keys: setting('different keys', integer({ min: 1, max: 100_000, default: counterLoad.keys })),
   outstanding: setting(
     'transactions in flight',
-    whole({ min: 1, max: 1_000, default: counterLoad.outstanding }),
+    integer({ min: 1, max: 1_000, default: counterLoad.outstanding }),
   ),
   seconds: setting(
     'time that is measured for each store, after a warm-up',

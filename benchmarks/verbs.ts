@@ -13,7 +13,7 @@ import { openGuest } from '../src/actor/guest.js';
 import { isRaftError } from '../src/base/errors.js';
 import { count, micros } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';
-import { whole } from '../src/base/options/options.js';
+import { integer } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { systemClock } from '../src/base/time/clock.js';
 import { builtFile } from '../src/built-file.js';
@@ -59,7 +59,7 @@ export const verbs: Benchmark = benchmark({
     seconds: { ...settings.seconds, default: 2 },
     keys: setting(
       'keys of the largest store',
-      whole({ min: 1_000, max: 2_000_000, default: 1_000_000 }),
+      integer({ min: 1_000, max: 2_000_000, default: 1_000_000 }),
     ),
   },
   examples: { '3 nodes in memory': '' },

@@ -2,7 +2,7 @@
  * The command-line options and the types that all parts of `balsa bench cache` share. Each part is
  * a function that receives a `Run` and returns `CacheRow`s for the result table.
  */
-import { oneOf, optional, text, whole } from '../../src/base/options/options.js';
+import { integer, oneOf, optional, text } from '../../src/base/options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../src/base/options/setting.js';
 import type { Context } from '../harness/benchmark.js';
 import type { RatioRow } from '../harness/ratio-row.js';
@@ -30,12 +30,12 @@ export const options: Options = {
   trace: setting('replay this file of 32-bit big-endian keys', optional(text('a file'))),
   accesses: setting(
     'accesses of a trace; by default 10,000, or up to a million of a file',
-    optional(whole({ min: 100, max: accessesMax })),
+    optional(integer({ min: 100, max: accessesMax })),
   ),
   nodes: settings.nodes,
   rounds: setting(
     'slices for each speed, after a warm-up of the same length',
-    whole({ min: 1, max: 1_000, default: 5 }),
+    integer({ min: 1, max: 1_000, default: 5 }),
   ),
   bytesMax: setting('the bound of the cache, for sets and memory', {
     ...settings.byteSize({ min: 2 ** 20, max: 2 ** 28 }),
@@ -44,7 +44,7 @@ export const options: Options = {
   }),
   floods: setting(
     'how many times the bound goes through the cache, for memory',
-    whole({ min: 2, max: 10_000, default: 100 }),
+    integer({ min: 2, max: 10_000, default: 100 }),
   ),
   dataDir: settings.dataDir,
 };

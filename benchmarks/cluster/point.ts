@@ -11,10 +11,10 @@ import {
   checkOption,
   decimal,
   flag,
+  integer,
   oneOf,
   optional,
   text,
-  whole,
 } from '../../src/base/options/options.js';
 import { type Setting, setting } from '../../src/base/options/setting.js';
 import * as settings from '../harness/settings.js';
@@ -84,15 +84,15 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
     nodes: settings.nodes,
     threads: setting(
       'threads for the nodes; by default one for each',
-      optional(whole({ min: 0, max: 9 })),
+      optional(integer({ min: 0, max: 9 })),
     ),
     electionTimeoutMs: setting(
       'the shortest election timeout, which is half of the longest; by default 150',
-      optional(whole({ min: 20, max: electionTimeoutMsMax })),
+      optional(integer({ min: 20, max: electionTimeoutMsMax })),
     ),
     heartbeatMs: setting(
       'heartbeat interval; by default 50, or a third of an election timeout below 100 (at least 10)',
-      optional(whole({ min: 10, max: electionTimeoutMsMax / 2 })),
+      optional(integer({ min: 10, max: electionTimeoutMsMax / 2 })),
     ),
     preVote: setting(
       'whether a node checks that it can win before it starts an election; by default on',
@@ -104,15 +104,15 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
     ),
     entryBytesMax: setting(
       'maximum size of a log entry, which holds a batch of writes; by default 1 MiB',
-      optional(whole({ min: 4_096, max: 2 ** 24 })),
+      optional(integer({ min: 4_096, max: 2 ** 24 })),
     ),
     inflightEntriesMax: setting(
       'maximum unacknowledged entries per follower; by default 1,024, and at most --entry-bytes-max / 32',
-      optional(whole({ min: 1, max: 2 ** 19 })),
+      optional(integer({ min: 1, max: 2 ** 19 })),
     ),
     inflightBytesMax: setting(
       'maximum unacknowledged bytes per follower, but one entry always fits; by default, and at most, twice --entry-bytes-max rounded up to a power of two',
-      optional(whole({ min: 1, max: 2 ** 25 })),
+      optional(integer({ min: 1, max: 2 ** 25 })),
     ),
     delayMs: setting('one-way delay between the nodes', delay),
     pairDelayMs: setting(
@@ -126,7 +126,7 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
     ),
     bytesPerSecond: setting(
       'bandwidth of each link, in each direction',
-      optional(whole({ min: 10_000, max: 1e12 })),
+      optional(integer({ min: 10_000, max: 1e12 })),
     ),
     clientDelayMs: setting('one-way delay between the clients and the nodes', delay),
     syncMs: setting(
@@ -155,11 +155,11 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
     rate: setting(
       'calls a second, each timed from when it was made, or from 2 ms after it was due if that is ' +
         'earlier; by default each call follows a response, but --virtual-time with --fault makes 100 writes per second unless --outstanding is given',
-      optional(whole({ min: 1, max: 100_000_000 })),
+      optional(integer({ min: 1, max: 100_000_000 })),
     ),
     clients: setting(
       'clients that make the calls; several clients have a thread each',
-      whole({ min: 1, max: 16, default: 1 }),
+      integer({ min: 1, max: 16, default: 1 }),
     ),
     machine: setting('a custom state machine, for --workload', optional(text('a file'))),
     workload: setting('a module whose default export makes one call', optional(text('a file'))),

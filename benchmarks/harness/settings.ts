@@ -7,11 +7,11 @@ import { tmpdir } from 'node:os';
 import { mebibytes } from '../../src/base/format/figures.js';
 import {
   decimal,
+  integer,
   invalidOption,
   type Option,
   oneOf,
   optional,
-  whole,
 } from '../../src/base/options/options.js';
 import { hasThousandsDot, type Setting, setting } from '../../src/base/options/setting.js';
 import { clusterSize } from '../../src/cluster/options.js';
@@ -21,12 +21,12 @@ export const nodes: Setting<number> = setting('nodes of the cluster', clusterSiz
 /** The cluster size for a benchmark that takes down a node, so at least 3. */
 export const survivors: Setting<number> = setting(
   'nodes of the cluster',
-  whole({ min: 3, max: 9, default: 3, why: 'fewer do not survive the loss of one' }),
+  integer({ min: 3, max: 9, default: 3, why: 'fewer do not survive the loss of one' }),
 );
 
 export const keys: Setting<number> = setting(
   'different keys',
-  whole({ min: 1, max: 2_000_000, default: 10_000 }),
+  integer({ min: 1, max: 2_000_000, default: 10_000 }),
 );
 
 /** The number of keys with 100-byte values that fit into a store with the default limits. */
@@ -34,12 +34,12 @@ export const keysMax = 8_000_000;
 
 export const valueBytes: Setting<number> = setting(
   'length of a value',
-  whole({ min: 8, max: 524_000, default: 100 }),
+  integer({ min: 8, max: 524_000, default: 100 }),
 );
 
 export const outstanding: Setting<number> = setting(
   'calls under way, each with a promise of its own',
-  whole({ min: 1, max: 65_536, default: 1_024 }),
+  integer({ min: 1, max: 65_536, default: 1_024 }),
 );
 
 export const readRatio: Setting<number> = setting(
@@ -50,7 +50,7 @@ export const readRatio: Setting<number> = setting(
 /** The write rate of an open-loop load, which sends writes without waiting for responses. */
 export const rate: Setting<number> = setting(
   'writes a second',
-  whole({ min: 1, max: 1_000_000, default: 20_000 }),
+  integer({ min: 1, max: 1_000_000, default: 20_000 }),
 );
 
 export const seconds: Setting<number> = setting(

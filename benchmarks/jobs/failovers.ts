@@ -29,7 +29,7 @@ export async function timeFailovers(
   while (resumedAfterMs.length < kills) {
     onKill?.(resumedAfterMs.length);
     resumedAfterMs.push((await endLeader(cluster, load, { signal, announce })).resumedAfterMs);
-    await untilWhole(trial);
+    await waitForAllApplied(trial);
   }
   return resumedAfterMs;
 }
@@ -38,7 +38,7 @@ export async function timeFailovers(
  * Waits until every node has applied all entries committed so far. The next fault must hit a
  * healthy cluster, because the benchmarks measure the loss of a single node.
  */
-export async function untilWhole({ cluster, signal }: Trial): Promise<void> {
+export async function waitForAllApplied({ cluster, signal }: Trial): Promise<void> {
   const { nodes } = cluster.status();
   const index = Math.max(...nodes.map(({ commitIndex }) => commitIndex));
   await cluster.waitForApplied(index, { nodes: nodes.map(({ id }) => id), signal });

@@ -125,8 +125,8 @@ export class SharedClock implements Clock {
       const before = Atomics.load(this.#sequence, 0);
       if (before === 0) return fullSpeed;
       const [sinceMs = 0, shownMs = 0, slowness = 1] = this.#values;
-      const isWhole = (before & 1) === 0 && isSequenceKept(this.#sequence, 0, before);
-      if (isWhole) return { sinceMs, shownMs, slowness };
+      const isConsistent = (before & 1) === 0 && isSequenceKept(this.#sequence, 0, before);
+      if (isConsistent) return { sinceMs, shownMs, slowness };
     }
   }
 }

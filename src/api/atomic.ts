@@ -8,11 +8,11 @@
 
 import {
   checkOption,
+  integer,
   invalidOption,
   invalidValue,
   type Option,
   rejectExtraOptions,
-  whole,
 } from '../base/options/options.js';
 import type { BalsaAtomic, MoveRange, MovingAtomic, StoreInfo } from './balsa-store.js';
 import type { MethodOptions } from './call-options.js';
@@ -44,7 +44,7 @@ export const step: Option<number> = {
  */
 const smallBytesMax = 1_024;
 
-const expectedRevision = whole({ min: 0, default: 0 });
+const expectedRevision = integer({ min: 0, default: 0 });
 
 export class AtomicWrite implements BalsaAtomic {
   readonly #engine: AtomicEngine;

@@ -65,7 +65,7 @@ const ofThread: Record<CallKind, { bytes: number; heapBytes: number }> = {
 
 /** Tracks how much of the budget one client's reads, or its writes, are using. */
 export class BudgetShare {
-  readonly #wholeBytes: number;
+  readonly #fullBytes: number;
   readonly #tightBytes: number;
   readonly #threads: OtherThreads | undefined;
   readonly #kind: CallKind;
@@ -78,7 +78,7 @@ export class BudgetShare {
   #isTight = false;
 
   constructor({ bytesMax, threads }: CallBudget, kind: CallKind) {
-    this.#wholeBytes = bytesMax;
+    this.#fullBytes = bytesMax;
     this.#tightBytes = Math.min(bytesMax, Math.max(tight.bytesMin, tight.share * bytesMax));
     this.#threads = threads;
     this.#kind = kind;
@@ -86,7 +86,7 @@ export class BudgetShare {
 
   /** The budget that currently applies, as of the last `#refresh`. */
   get bytesMax(): number {
-    return this.#isTight ? this.#tightBytes : this.#wholeBytes;
+    return this.#isTight ? this.#tightBytes : this.#fullBytes;
   }
 
   /**
@@ -96,7 +96,7 @@ export class BudgetShare {
   hasCapacity(ownBytes: number): boolean {
     if (this.#bytes + this.#heapBytes - ownBytes < stepBytes) return true;
     const { bytes, heapBytes } = ofThread[this.#kind];
-    if (heapBytes >= heapFactor * this.#wholeBytes) return false;
+    if (heapBytes >= heapFactor * this.#fullBytes) return false;
     const leftBytes = this.bytesMax + ownBytes - bytes - (this.#isTight ? heapBytes : 0);
     if (this.#otherBytes >= leftBytes && leftBytes > 0) this.#refresh();
     return this.#otherBytes < leftBytes;
@@ -121,6 +121,6 @@ export class BudgetShare {
     const { bytes, heapBytes } = ofThread[this.#kind];
     // Querying the free memory takes a few µs, so it is done only during a large burst.
     const isLarge = this.#otherBytes + bytes + heapBytes >= this.#tightBytes;
-    this.#isTight = isLarge && memoryLeft() < this.#wholeBytes;
+    this.#isTight = isLarge && memoryLeft() < this.#fullBytes;
   }
 }

@@ -15,12 +15,12 @@ import {
   checkOption,
   flag,
   group,
+  integer,
   type Option,
   type OptionTable,
   oneOf,
   optional,
   text,
-  whole,
 } from '../base/options/options.js';
 import type { Clock } from '../base/time/clock.js';
 import { type Consistency, consistencyCode } from '../protocol/frames.js';
@@ -170,7 +170,7 @@ export interface MethodOptions {
 
 const timeLimit = { min: 1, max: 86_400_000 };
 const node: Option<NodeId | undefined> = optional(text('the name of a node'));
-const revision: Option<number | undefined> = optional(whole({ min: 0 }));
+const revision: Option<number | undefined> = optional(integer({ min: 0 }));
 
 const leaseId: Option<LeaseId | undefined> = {
   expected: 'the id of a lease: up to 16 hexadecimal digits in lower case',
@@ -191,10 +191,10 @@ function nameOf(what: string, bytesMax: number): Option<string> {
 
 export const writeName: Option<WriteName> = group<WriteName>({
   session: nameOf('the name of a session', 1_024),
-  serial: whole({ min: 1 }),
+  serial: integer({ min: 1 }),
 });
 
-export const timeToLive: Option<number> = whole({ ...timeLimit, max: Number.MAX_SAFE_INTEGER });
+export const timeToLive: Option<number> = integer({ ...timeLimit, max: Number.MAX_SAFE_INTEGER });
 
 const keyName = nameOf('an idempotency key', 1_000);
 const onceTtlMs = 86_400_000;
@@ -245,7 +245,7 @@ const lock: Option<readonly Lock[] | undefined> = {
   },
 };
 
-const reserve = { reserveBytes: optional(whole({ min: 0, max: 2 ** 20 })) };
+const reserve = { reserveBytes: optional(integer({ min: 0, max: 2 ** 20 })) };
 
 const ttl: OptionTable<Pick<Expiry, 'ttlMs'>> = { ttlMs: optional(timeToLive) };
 
@@ -292,7 +292,7 @@ export function methodOptions(settings: MethodSettings): MethodOptions {
 
 function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOptions {
   const call: OptionTable<CheckedCall> = {
-    timeoutMs: { ...whole({ ...timeLimit, default: requestTimeoutMs }), rejectsNull: true },
+    timeoutMs: { ...integer({ ...timeLimit, default: requestTimeoutMs }), rejectsNull: true },
     signal: optional(abortSignal),
     node,
   };
@@ -310,11 +310,11 @@ function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOpti
   };
   const read: OptionTable<CheckedRead> = {
     ...present,
-    revision: { ...whole({ min: 1, default: 0 }), rejectsNull: true },
+    revision: { ...integer({ min: 1, default: 0 }), rejectsNull: true },
   };
   const range: OptionTable<CheckedRange> = {
     ...read,
-    limit: whole({ min: 1, default: Number.MAX_SAFE_INTEGER }),
+    limit: integer({ min: 1, default: Number.MAX_SAFE_INTEGER }),
     reverse: flag(false),
   };
   const set: OptionTable<CheckedSet> = {
@@ -328,7 +328,7 @@ function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOpti
   const lease: OptionTable<CheckedLease> = {
     ...call,
     ...reserve,
-    ttlMs: whole({ ...timeLimit, default: 10_000 }),
+    ttlMs: integer({ ...timeLimit, default: 10_000 }),
   };
   return {
     call: withDefaults(call),
@@ -345,7 +345,7 @@ function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOpti
     increment: withDefaults<CheckedIncrement>({ ...write, ...ttl }),
     ttl: withDefaults(ttl),
     lease: withDefaults(lease),
-    breakLock: group<CheckedBreak>({ ...call, token: optional(whole({ min: 1 })) }, {}),
+    breakLock: group<CheckedBreak>({ ...call, token: optional(integer({ min: 1 })) }, {}),
     watch: group<CheckedWatch>({ since: revision, node, signal: optional(abortSignal) }, {}),
   };
 }

@@ -4,7 +4,7 @@
  * options, the byte counter, and the `RAFT_OVERLOADED` errors for exceeding a limit.
  */
 import { RaftError } from '../base/errors.js';
-import { flag, type OptionTable, whole } from '../base/options/options.js';
+import { flag, integer, type OptionTable } from '../base/options/options.js';
 import type { BudgetShare } from './call-budget.js';
 
 export interface ClientLimits {
@@ -15,8 +15,8 @@ export interface ClientLimits {
 
 export const clientLimits: OptionTable<ClientLimits> = {
   retry: flag(false),
-  outstandingBytesMax: whole({ min: 4_096, default: 2 ** 29 }),
-  watchesMax: whole({ min: 1, max: 2 ** 23, default: 250_000 }),
+  outstandingBytesMax: integer({ min: 4_096, default: 2 ** 29 }),
+  watchesMax: integer({ min: 1, max: 2 ** 23, default: 250_000 }),
 };
 
 /** Counts the encoded bytes of a client's in-flight calls, and rejects new calls at the limit. */

@@ -10,7 +10,7 @@
  *     callback   a   b       d           the callback stops here
  *     guard    |-------------|           3 stored keys, none of them set after the revision
  */
-import { checkOption, flag, group, invalidOption, whole } from '../base/options/options.js';
+import { checkOption, flag, group, integer, invalidOption } from '../base/options/options.js';
 import { bufferOf } from '../protocol/bytes.js';
 import { isOnceKey } from '../protocol/once-keys.js';
 import {
@@ -45,7 +45,7 @@ export interface RangeQuery extends Order {
 export const noLimit: number = Number.MAX_SAFE_INTEGER;
 
 const order = group<Order>(
-  { limit: whole({ min: 1, default: noLimit }), reverse: flag(false) },
+  { limit: integer({ min: 1, default: noLimit }), reverse: flag(false) },
   {},
 );
 

@@ -121,8 +121,10 @@ export function readWord<T>({ accept, expected }: Option<T>, name: string, word:
   if (isNumber && number !== undefined && hasThousandsDot(word)) {
     // For an integer option, reject `600.000` rather than read it as 600. If the option allows
     // fractions, the dot is a decimal point.
-    const isWhole = [0.5, -0.5].every((half) => accept(Number(word) + half, name) === undefined);
-    if (isWhole) throw invalidValue(name, word, `${expected}, without a dot`);
+    const isIntegerOnly = [0.5, -0.5].every(
+      (half) => accept(Number(word) + half, name) === undefined,
+    );
+    if (isIntegerOnly) throw invalidValue(name, word, `${expected}, without a dot`);
   }
   const value = number ?? accept(word, name);
   if (value !== undefined) return value;

@@ -31,7 +31,7 @@ export interface RunningExport {
    * Whether a majority confirmed that the backup includes every write acknowledged before the
    * export began.
    */
-  readonly isWhole: boolean;
+  readonly isComplete: boolean;
 }
 
 /** How many times the export is retried after its source node crashes or is removed. */
@@ -59,7 +59,7 @@ export async function exportRunning(
     try {
       const wanted = { node: source.id, minIndex: minIndex ?? source.lastApplied };
       const index = await fetchInto(target, { operator, limit, ...wanted });
-      return { index, isWhole: minIndex !== undefined };
+      return { index, isComplete: minIndex !== undefined };
     } catch (error) {
       // The node may be busy with other exports, so retry until the timeout.
       const mayWait = isRaftError(error, 'RAFT_OVERLOADED') && systemClock.nowMs() < endMs;

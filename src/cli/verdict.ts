@@ -70,8 +70,8 @@ export async function writePage(file: string, histories: readonly PageHistory[])
 /** Summarizes a checked history in one line, whose first word is the verdict. */
 export function sentence({ file, operations, result, seconds }: CheckedHistory): string {
   const { verdict, keys } = result;
-  const isWhole = keys.some(({ key }) => key === undefined);
-  const where = isWhole ? '' : ` on ${counted(keys.length, 'key')}`;
+  const isUnpartitioned = keys.some(({ key }) => key === undefined);
+  const where = isUnpartitioned ? '' : ` on ${counted(keys.length, 'key')}`;
   const amount = `${counted(operations.length, 'operation')}${where}`;
   const size = `${amount}, ${seconds.toFixed(2)} s`;
   if (result.reason !== undefined) return `${verdict} ${file}: ${result.reason}; ${size}`;
@@ -80,7 +80,7 @@ export function sentence({ file, operations, result, seconds }: CheckedHistory):
   if (verdict === 'linearizable' || first === undefined) return `${verdict} ${file}: ${size}`;
   const others = blamed.length > 1 ? ` (and ${counted(blamed.length - 1, 'other key')})` : '';
   const detail = verdict === 'illegal' ? violation(first) : exhaustion(first);
-  const blame = isWhole ? '' : `key ${shown(first.key)}${others}: `;
+  const blame = isUnpartitioned ? '' : `key ${shown(first.key)}${others}: `;
   return `${verdict} ${file}: ${blame}${detail}; ${size}`;
 }
 

@@ -42,7 +42,7 @@ import type * as api from '../api/store.js';
 import type { Key, KeyRange } from '../api/store.js';
 import { StoreMethods } from '../api/store-methods.js';
 import type { StoreSize } from '../base/memory/size-board.js';
-import { anyList, checkOption, type Option, whole } from '../base/options/options.js';
+import { anyList, checkOption, integer, type Option } from '../base/options/options.js';
 import { op } from '../protocol/command.js';
 import { outcome } from '../protocol/outcome.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
@@ -71,7 +71,7 @@ import { CommitSender } from './writes/commit-sender.js';
 type BatchCall = CommitCall & Partial<ReadCall> & Begun;
 
 const listOfKeys: Option<readonly Key[]> = anyList('keys');
-const compactable = whole({ min: 1 });
+const compactable = integer({ min: 1 });
 
 export class EmbeddedClient extends StoreMethods implements Client {
   readonly id: string;

@@ -5,7 +5,7 @@
  */
 import { clientLimits } from '../api/client-limits.js';
 import { type CodecName, codecOption } from '../api/codec.js';
-import { checkOptions, type Option, type OptionTable, whole } from '../base/options/options.js';
+import { checkOptions, integer, type Option, type OptionTable } from '../base/options/options.js';
 
 /**
  * The options of a client. All have defaults, and a cluster passes its own limits to its clients.
@@ -62,23 +62,23 @@ export const batchMaxDefault = 512;
 
 const timeLimit = { min: 1, max: 86_400_000 };
 
-export const resendMs: Option<number> = whole({ ...timeLimit, default: 500 });
+export const resendMs: Option<number> = integer({ ...timeLimit, default: 500 });
 
 const table: OptionTable<ResolvedClientOptions> = {
-  requestTimeoutMs: whole({ ...timeLimit, default: 5_000 }),
+  requestTimeoutMs: integer({ ...timeLimit, default: 5_000 }),
   resendMs,
-  outstandingMax: whole({ min: 1, max: 2 ** 24, default: 65_536 }),
+  outstandingMax: integer({ min: 1, max: 2 ** 24, default: 65_536 }),
   ...clientLimits,
-  batchMax: whole({ min: 1, max: 65_536, default: batchMaxDefault }),
-  batchBytesMax: whole({ min: 4_096, max: 2 ** 24, default: 2 ** 20 }),
-  keyBytesMax: whole({ min: 1, max: 0xffff, default: 1_024 }),
+  batchMax: integer({ min: 1, max: 65_536, default: batchMaxDefault }),
+  batchBytesMax: integer({ min: 4_096, max: 2 ** 24, default: 2 ** 20 }),
+  keyBytesMax: integer({ min: 1, max: 0xffff, default: 1_024 }),
   valueBytesMax: ({ batchBytesMax }) => {
     const max = Math.floor(batchBytesMax / 2);
-    return whole({ min: 1, max, default: max });
+    return integer({ min: 1, max, default: max });
   },
-  serialWindowMax: whole({ min: 1, max: 2 ** 24, default: 8_192 }),
+  serialWindowMax: integer({ min: 1, max: 2 ** 24, default: 8_192 }),
   codec: codecOption,
-  seed: whole({ min: 0, max: Number.MAX_SAFE_INTEGER, default: 0 }),
+  seed: integer({ min: 0, max: Number.MAX_SAFE_INTEGER, default: 0 }),
 };
 
 /** Checks all options and fills in the defaults. Throws `RAFT_INVALID_OPTION`. */

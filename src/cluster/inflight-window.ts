@@ -6,7 +6,7 @@
  * Nodes exchange entries through a ring buffer in shared memory, and everything in flight must fit
  * into it. The size of that ring, and so both limits, follow from `entryBytesMax`.
  */
-import { type Option, whole } from '../base/options/options.js';
+import { integer, type Option } from '../base/options/options.js';
 
 interface EntryLimit {
   readonly entryBytesMax: number;
@@ -26,11 +26,11 @@ export function bulkBytesOf({ entryBytesMax }: EntryLimit): number {
  */
 export function inflightEntriesMax({ entryBytesMax }: EntryLimit): Option<number> {
   const max = Math.floor(entryBytesMax / 32);
-  return whole({ min: 1, max, default: Math.min(1_024, max) });
+  return integer({ min: 1, max, default: Math.min(1_024, max) });
 }
 
 /** Defines the option that limits the payload in flight to at most half of the ring. */
 export function inflightBytesMax(limit: EntryLimit): Option<number> {
   const max = bulkBytesOf(limit) / 2;
-  return whole({ min: 1, max, default: max });
+  return integer({ min: 1, max, default: max });
 }

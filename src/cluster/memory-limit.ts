@@ -77,7 +77,7 @@ export interface Sizes extends Limits {
 
 /** Returns the memory budget for one node's log, which is also the budget for its history. */
 export function partBytesOf({ nodes }: Sizes, limitBytes: number): number {
-  return wholeMebibytes((shareOfLog * limitBytes) / nodes.length);
+  return floorToMebibytes((shareOfLog * limitBytes) / nodes.length);
 }
 
 /**
@@ -94,7 +94,7 @@ export function storeBytesOf(
   // full store at its peak, the other half comes out of the application's share.
   const callBytes = Math.min(callBytesFor(limitBytes), leastBytes) / 2;
   const bytes = (capacityOf(options, limitBytes, size) - callBytes) / size / copiesOf(options);
-  return Math.max(leastBytes, wholeMebibytes(bytes));
+  return Math.max(leastBytes, floorToMebibytes(bytes));
 }
 
 /**
@@ -108,7 +108,7 @@ export function callBytesOf(
 ): number {
   const size = options.nodes.length;
   const freeBytes = capacityOf(options, limitBytes, size) - size * copiesOf(options) * storeBytes;
-  const bytes = Math.max(leastBytesOf(options, limitBytes, size), wholeMebibytes(freeBytes));
+  const bytes = Math.max(leastBytesOf(options, limitBytes, size), floorToMebibytes(freeBytes));
   return Math.min(callBytesFor(limitBytes), bytes);
 }
 
@@ -181,13 +181,16 @@ function leastBytesOf(options: Sizes, limitBytes: number, size: number): number 
   const logBytes = dataDir ? worst.cacheBytes : logBytesMax;
   const otherBytes = worst.nodeBytes + 12 * entryBytesMax + logBytes + historyBytesMax;
   const bytes = ((1 - runtime.share) * limitBytes) / size - otherBytes;
-  return Math.max(storeBytesMin, wholeMebibytes(bytes / (dataDir ? worst.onDisk : worst.inMemory)));
+  return Math.max(
+    storeBytesMin,
+    floorToMebibytes(bytes / (dataDir ? worst.onDisk : worst.inMemory)),
+  );
 }
 
 function copiesOf({ dataDir }: Sizes): number {
   return dataDir ? copies.onDisk : copies.inMemory;
 }
 
-function wholeMebibytes(bytes: number): number {
+function floorToMebibytes(bytes: number): number {
   return mebi * Math.floor(bytes / mebi);
 }

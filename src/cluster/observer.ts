@@ -14,8 +14,8 @@ import {
   checkOption,
   checkOptions,
   copyOptions,
+  integer,
   type Option,
-  whole,
 } from '../base/options/options.js';
 import { nextTurn, systemClock } from '../base/time/clock.js';
 import { type WaitOptions, waitOptions } from '../base/time/waiting.js';
@@ -37,7 +37,7 @@ import type {
 } from '../status/status.js';
 import type { Assembly } from './assembly.js';
 
-export const logLength: Option<number> = whole({ min: 1, max: 1_000, default: 20 });
+export const logLength: Option<number> = integer({ min: 1, max: 1_000, default: 20 });
 
 export class ClusterObserver {
   readonly #assembly: Assembly;

@@ -17,13 +17,13 @@ import {
   checkOptions,
   flag,
   group,
+  integer,
   invalidValue,
   type Option,
   type OptionTable,
   oneOf,
   optional,
   text,
-  whole,
 } from '../base/options/options.js';
 import { randomHex } from '../base/runtime/builtins.js';
 import { storeBytesDefault } from '../state-machine/capacity.js';
@@ -329,68 +329,68 @@ const dayMs = 86_400_000;
 const mebibyte = 2 ** 20;
 
 /** How many nodes a cluster may have. Each one adds to the CPU time of every write. */
-export const clusterSize: Option<number> = whole({ min: 1, max: votersMax, default: 3 });
+export const clusterSize: Option<number> = integer({ min: 1, max: votersMax, default: 3 });
 
 /** The seed that fixes the random choices of a cluster. */
-export const clusterSeed: Option<number> = whole({ min: 0, max: 2 ** 32 - 1 });
+export const clusterSeed: Option<number> = integer({ min: 0, max: 2 ** 32 - 1 });
 
 export const clusterOptions: OptionTable<CheckedOptions> = {
   name: optional(text('a name')),
   nodes: optional(nodeNames()),
   size: ({ nodes }) => (nodes === undefined ? clusterSize : sizeOf(nodes)),
   autostart: flag(true),
-  heartbeatMs: whole({ min: 10, max: dayMs, default: 50 }),
+  heartbeatMs: integer({ min: 10, max: dayMs, default: 50 }),
   electionTimeout: ({ heartbeatMs }) => electionTimeout(heartbeatMs),
-  tickMs: whole({ min: 1, max: 1_000, default: 10 }),
+  tickMs: integer({ min: 1, max: 1_000, default: 10 }),
   preVote: flag(true),
   checkQuorum: flag(true),
-  leaseDriftMs: (above) => whole({ min: 0, max: above.electionTimeout.minMs, default: 20 }),
-  requestTimeoutMs: whole({ min: 1, max: dayMs, default: 5_000 }),
-  outstandingMax: whole({ min: 1, max: 2 ** 20, default: 65_536 }),
+  leaseDriftMs: (above) => integer({ min: 0, max: above.electionTimeout.minMs, default: 20 }),
+  requestTimeoutMs: integer({ min: 1, max: dayMs, default: 5_000 }),
+  outstandingMax: integer({ min: 1, max: 2 ** 20, default: 65_536 }),
   ...clientLimits,
-  sessionsMax: whole({ min: 1, max: 1_000_000, default: 10_000 }),
-  entryBytesMax: whole({ min: 4_096, max: 16 * mebibyte, default: mebibyte }),
+  sessionsMax: integer({ min: 1, max: 1_000_000, default: 10_000 }),
+  entryBytesMax: integer({ min: 4_096, max: 16 * mebibyte, default: mebibyte }),
   inflightEntriesMax,
   inflightBytesMax,
   valueBytesMax: ({ entryBytesMax }) => {
     const max = Math.floor(entryBytesMax / 2);
-    const bytes = whole({ min: 64, max, default: Math.min(mebibyte / 2, max) });
+    const bytes = integer({ min: 64, max, default: Math.min(mebibyte / 2, max) });
     return { ...bytes, expected: `${bytes.expected}, which is half of entryBytesMax` };
   },
   logBytesMax: ({ entryBytesMax }) =>
-    whole({ min: 16 * entryBytesMax, max: 2 ** 31, default: 256 * mebibyte }),
+    integer({ min: 16 * entryBytesMax, max: 2 ** 31, default: 256 * mebibyte }),
   checkpointBytes: ({ entryBytesMax, logBytesMax }) => {
     const standard = Math.min(16 * mebibyte, Math.floor(logBytesMax / 4));
-    return whole({ min: entryBytesMax, max: Math.floor(logBytesMax / 2), default: standard });
+    return integer({ min: entryBytesMax, max: Math.floor(logBytesMax / 2), default: standard });
   },
-  snapshotBytesMax: whole({ min: 4_096, max: 2 ** 31, default: storeBytesDefault }),
+  snapshotBytesMax: integer({ min: 4_096, max: 2 ** 31, default: storeBytesDefault }),
   storeBytesMax: ({ snapshotBytesMax }) =>
-    whole({ min: 4_096, max: 2 ** 31, default: snapshotBytesMax }),
-  historyBytes: whole({ min: 0, max: 256 * mebibyte, default: history.historyBytes }),
+    integer({ min: 4_096, max: 2 ** 31, default: snapshotBytesMax }),
+  historyBytes: integer({ min: 0, max: 256 * mebibyte, default: history.historyBytes }),
   historyBytesMax: ({ historyBytes: min }) =>
-    whole({ min, max: 512 * mebibyte, default: Math.max(min, history.historyBytesMax) }),
+    integer({ min, max: 512 * mebibyte, default: Math.max(min, history.historyBytesMax) }),
   dataDir: (above) => optional(directories(nodesOf(above))),
   restoreFrom: optional(text('the path of a file that balsa exported')),
   syncPolicy: { ...oneOf<SyncPolicy>(['always', 'interval', 'none']), default: 'always' },
-  syncIntervalMs: whole({ min: 1, max: 60_000, default: 100 }),
+  syncIntervalMs: integer({ min: 1, max: 60_000, default: 100 }),
   seed: () => ({ ...clusterSeed, default: randomSeed(), defaultInWords: 'a random one' }),
   restart: group<Required<RestartOptions>>(
     {
-      intensity: whole({ min: 0, max: 1_000_000, default: 100 }),
-      periodMs: whole({ min: 1, max: dayMs, default: 10_000 }),
+      intensity: integer({ min: 0, max: 1_000_000, default: 100 }),
+      periodMs: integer({ min: 1, max: dayMs, default: 10_000 }),
     },
     {},
   ),
-  startTimeoutMs: whole({ min: 1, max: dayMs, default: 30_000 }),
+  startTimeoutMs: integer({ min: 1, max: dayMs, default: 30_000 }),
   threads: (above) => {
     const { length } = nodesOf(above);
-    return whole({ min: 0, max: length, default: length });
+    return integer({ min: 0, max: length, default: length });
   },
   machines: machineUrls(),
   stateMachine: optional(urlSuchAs('./counter-machine.js')),
   codec: codecOption,
-  sessionTtlMs: whole({ min: 1, max: 365 * dayMs, default: dayMs }),
-  corruptionCheckMs: whole({ min: 0, max: dayMs, default: 5_000 }),
+  sessionTtlMs: integer({ min: 1, max: 365 * dayMs, default: dayMs }),
+  corruptionCheckMs: integer({ min: 0, max: dayMs, default: 5_000 }),
   worker: optional(urlSuchAs('./balsa-worker.js')),
   recordTo: ({ dataDir, machines, stateMachine }) =>
     optional(
@@ -494,13 +494,13 @@ function namesOf(length: number): readonly string[] {
 function electionTimeout(heartbeatMs: number): Option<TimeoutRange> {
   return group<TimeoutRange>(
     {
-      minMs: whole({
+      minMs: integer({
         min: Math.max(20, 2 * heartbeatMs),
         max: dayMs,
         default: Math.max(150, 2 * heartbeatMs),
         why: 'two heartbeats, or one that is lost deposes a healthy leader',
       }),
-      maxMs: ({ minMs }) => whole({ min: minMs + 1, max: 2 * dayMs, default: 2 * minMs }),
+      maxMs: ({ minMs }) => integer({ min: minMs + 1, max: 2 * dayMs, default: 2 * minMs }),
     },
     {},
   );

@@ -10,11 +10,11 @@ import { isRaftError, RaftError } from '../base/errors.js';
 import {
   checkOption,
   checkOptions,
+  integer,
   listOf,
   type OptionTable,
   optional,
   text,
-  whole,
 } from '../base/options/options.js';
 import {
   timedOut,
@@ -40,7 +40,7 @@ const nodeList = optional(listOf(text('the name of a node'), 'names of nodes'));
 
 export const leaderOptions: OptionTable<
   WaitLimit & { readonly afterTerm: number; readonly among: readonly NodeId[] | undefined }
-> = { ...waitOptions, afterTerm: whole({ min: 0, default: 0 }), among: nodeList };
+> = { ...waitOptions, afterTerm: integer({ min: 0, default: 0 }), among: nodeList };
 
 export const appliedOptions: OptionTable<
   WaitLimit & { readonly nodes: readonly NodeId[] | undefined }
@@ -49,7 +49,7 @@ export const appliedOptions: OptionTable<
   nodes: nodeList,
 };
 
-const logIndex = whole({ min: 0 });
+const logIndex = integer({ min: 0 });
 
 type WaitAssembly = Pick<Assembly, 'clock' | 'closing' | 'members'>;
 type WaitObserver = Pick<ClusterObserver, 'status' | 'inspect'>;

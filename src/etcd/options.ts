@@ -10,11 +10,11 @@ import {
   checkOptions,
   flag,
   group,
+  integer,
   type Option,
   type OptionTable,
   optional,
   text,
-  whole,
 } from '../base/options/options.js';
 
 /** The TLS certificates and key for connecting to etcd, all in PEM format. */
@@ -157,8 +157,8 @@ export const etcdOptions: OptionTable<Omit<ResolvedEtcdOptions, 'callBudget'>> =
     accept: (prefix) => (typeof prefix === 'string' ? prefix : undefined),
   },
   codec: codecOption,
-  requestTimeoutMs: whole({ min: 1, max: 86_400_000, default: 5_000 }),
-  valueBytesMax: whole({ min: 64, max: 2 ** 28, default: 10 * 2 ** 20 }),
+  requestTimeoutMs: integer({ min: 1, max: 86_400_000, default: 5_000 }),
+  valueBytesMax: integer({ min: 64, max: 2 ** 28, default: 10 * 2 ** 20 }),
   ...clientLimits,
   exactlyOnce: ({ retry }) => (retry ? onWithRetry : flag(false)),
   separateLocks: flag(false),

@@ -43,7 +43,7 @@ import type * as api from '../api/store.js';
 import type { Key, KeyRange, Value } from '../api/store.js';
 import { StoreMethods } from '../api/store-methods.js';
 import { bytesOfWrite } from '../api/write-limits.js';
-import { checkOption, whole } from '../base/options/options.js';
+import { checkOption, integer } from '../base/options/options.js';
 import { sleep } from '../base/time/clock.js';
 import { stubClusterMethods } from './cluster-methods.js';
 import { Connection } from './connection/connection.js';
@@ -253,7 +253,7 @@ export class EtcdStore extends StoreMethods {
 
   async compact(revision: number, options?: api.CallOptions): Promise<void> {
     const call = checkOption(this.common.options.call, '', options);
-    const checked = checkOption(whole({ min: 1 }), 'revision', revision);
+    const checked = checkOption(integer({ min: 1 }), 'revision', revision);
     const remaining = this.#connection.remainderOf(call);
     await this.#connection.restores.timeline.starts.over(this.common.clock, call);
     await withAttempts((attempts) => {

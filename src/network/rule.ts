@@ -10,13 +10,13 @@
 import {
   checkOptions,
   decimal,
+  integer,
   listOf,
   type Option,
   type OptionTable,
   optional,
   text,
   variants,
-  whole,
 } from '../base/options/options.js';
 import { type ContentPredicate, type ContentTest, contentOption } from './content.js';
 import { betweenIn, type Coverage, type Participants } from './coverage.js';
@@ -136,7 +136,7 @@ const queueBytesMax = decimal({ min: 1, max: 2 ** 30, default: 2 ** 20 });
 export const effectOption: Option<CheckedEffect> = variants<CheckedEffect>({
   drop: { rate },
   delay: { delay: delayOption },
-  duplicate: { rate, copies: whole({ min: 1, max: 100, default: 1 }) },
+  duplicate: { rate, copies: integer({ min: 1, max: 100, default: 1 }) },
   reorder: { rate, withinMs },
   corrupt: { rate },
   throttle: { bytesPerSecond, queueBytesMax },
@@ -155,7 +155,7 @@ export function ruleOptions(participants: Participants): OptionTable<CheckedRule
   return {
     effect: effectOption,
     ...scopeIn(participants),
-    skip: whole({ min: 0, default: 0 }),
+    skip: integer({ min: 0, default: 0 }),
     limit: limitOption,
     seed: optional(seedOption),
     name: ({ effect }) => ({ ...text('a name'), default: effect.kind }),

@@ -43,11 +43,11 @@ function hasSerials(view: DataView, start: number, count: number): boolean {
   if (clientId === 0) return true;
   const firstSerial = view.getFloat64(start + batchField.firstSerial, true);
   return (
-    isWholeNumber(clientId) &&
+    isNonNegativeInteger(clientId) &&
     firstSerial >= 1 &&
-    isWholeNumber(firstSerial) &&
-    isWholeNumber(firstSerial + count) &&
-    isWholeNumber(view.getFloat64(start + batchField.lowestSerial, true))
+    isNonNegativeInteger(firstSerial) &&
+    isNonNegativeInteger(firstSerial + count) &&
+    isNonNegativeInteger(view.getFloat64(start + batchField.lowestSerial, true))
   );
 }
 
@@ -70,6 +70,6 @@ function kindOfCommands(view: DataView, start: number, end: number, count: numbe
   return kind;
 }
 
-function isWholeNumber(value: number): boolean {
+function isNonNegativeInteger(value: number): boolean {
   return Number.isSafeInteger(value) && value >= 0;
 }

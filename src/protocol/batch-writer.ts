@@ -8,7 +8,7 @@
  */
 import { isUint8Array } from 'node:util/types';
 import { RaftError } from '../base/errors.js';
-import { checkOption, invalidOption, invalidValue, whole } from '../base/options/options.js';
+import { checkOption, integer, invalidOption, invalidValue } from '../base/options/options.js';
 import { viewOf } from './bytes.js';
 import {
   type BatchStamp,
@@ -24,8 +24,8 @@ import { isWellFormed, leastByteLength, writeUtf8 } from './text.js';
 import { EncodedValue, encodeValue, type Value, valueByteLength, valueToBytes } from './value.js';
 
 /** The key length is a u16 in the layout, which caps the configurable limit. */
-const keyBytes = whole({ min: 1, max: 0xffff, default: 1024 });
-const valueBytes = whole({ min: 1, max: 0x7fff_ffff, default: 2 ** 20 });
+const keyBytes = integer({ min: 1, max: 0xffff, default: 1024 });
+const valueBytes = integer({ min: 1, max: 0x7fff_ffff, default: 2 ** 20 });
 
 /** The size of a command's header, without and with arguments. */
 const headBytes = 8;

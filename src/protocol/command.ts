@@ -561,12 +561,16 @@ export class BatchReader {
   // therefore validated before anything is compared with them.
   #checkSerials(): void {
     const { clientId, firstSerial, lowestSerial, count } = this;
-    if (!isWholeNumber(clientId)) throw malformed(`clientId ${clientId}`);
+    if (!isNonNegativeInteger(clientId)) throw malformed(`clientId ${clientId}`);
     if (clientId === 0) return;
-    if (!(firstSerial >= 1) || !isWholeNumber(firstSerial) || !isWholeNumber(firstSerial + count)) {
+    if (
+      !(firstSerial >= 1) ||
+      !isNonNegativeInteger(firstSerial) ||
+      !isNonNegativeInteger(firstSerial + count)
+    ) {
       throw malformed(`firstSerial ${firstSerial} for ${count} commands`);
     }
-    if (!isWholeNumber(lowestSerial)) throw malformed(`lowestSerial ${lowestSerial}`);
+    if (!isNonNegativeInteger(lowestSerial)) throw malformed(`lowestSerial ${lowestSerial}`);
   }
 }
 
@@ -574,7 +578,7 @@ export function roundUp(byteLength: number, alignment: 4 | 8): number {
   return (byteLength + alignment - 1) & -alignment;
 }
 
-function isWholeNumber(value: number): boolean {
+function isNonNegativeInteger(value: number): boolean {
   return Number.isSafeInteger(value) && value >= 0;
 }
 

@@ -181,7 +181,7 @@ function firstMembership({ configuration }: RaftOptions, log: RecoveredLog): Raf
       : { index: 0, configuration: createConfiguration(configuration) };
   if (log.membership === undefined) return given;
   const { index, configuration: saved } = log.membership;
-  checkWhole('log.membership.index', index, 0, log.snapshotIndex);
+  checkInteger('log.membership.index', index, 0, log.snapshotIndex);
   if (saved === undefined) throw new TypeError('log.membership must have a configuration');
   if (index === 0 && saved.voters?.length === 0) return given;
   return membershipOfSnapshot({ index, configuration: createConfiguration(saved) }, given);
@@ -189,36 +189,36 @@ function firstMembership({ configuration }: RaftOptions, log: RecoveredLog): Raf
 
 function checkTimes(options: ResolvedRaftOptions): void {
   const { heartbeatTicks, electionTicksMin, electionTicksMax, leaseDriftTicks } = options;
-  checkWhole('heartbeatTicks', heartbeatTicks, 1);
-  checkWhole('electionTicksMin', electionTicksMin, heartbeatTicks + 1);
-  checkWhole('electionTicksMax', electionTicksMax, electionTicksMin);
-  checkWhole('startTicks', options.startTicks, 0);
-  checkWhole('leaseDriftTicks', leaseDriftTicks, 0, electionTicksMin);
+  checkInteger('heartbeatTicks', heartbeatTicks, 1);
+  checkInteger('electionTicksMin', electionTicksMin, heartbeatTicks + 1);
+  checkInteger('electionTicksMax', electionTicksMax, electionTicksMin);
+  checkInteger('startTicks', options.startTicks, 0);
+  checkInteger('leaseDriftTicks', leaseDriftTicks, 0, electionTicksMin);
 }
 
 function checkLimits(options: ResolvedRaftOptions): void {
-  checkWhole('inflightEntriesMax', options.inflightEntriesMax, 1);
-  checkWhole('inflightBytesMax', options.inflightBytesMax, 1);
-  checkWhole('appendBytesMax', options.appendBytesMax, 1);
-  checkWhole('uncommittedBytesMax', options.uncommittedBytesMax, 1);
-  checkWhole('readsMax', options.readsMax, 1);
-  checkWhole('incarnation', options.incarnation, 0, 1_000_000);
+  checkInteger('inflightEntriesMax', options.inflightEntriesMax, 1);
+  checkInteger('inflightBytesMax', options.inflightBytesMax, 1);
+  checkInteger('appendBytesMax', options.appendBytesMax, 1);
+  checkInteger('uncommittedBytesMax', options.uncommittedBytesMax, 1);
+  checkInteger('readsMax', options.readsMax, 1);
+  checkInteger('incarnation', options.incarnation, 0, 1_000_000);
 }
 
 function checkRecovered(options: ResolvedRaftOptions): void {
   const { hardState, log, applied } = options;
-  checkWhole('hardState.currentTerm', hardState.currentTerm, 0);
-  checkWhole('log.snapshotIndex', log.snapshotIndex, 0);
-  checkWhole('log.snapshotTerm', log.snapshotTerm, 0, hardState.currentTerm);
+  checkInteger('hardState.currentTerm', hardState.currentTerm, 0);
+  checkInteger('log.snapshotIndex', log.snapshotIndex, 0);
+  checkInteger('log.snapshotTerm', log.snapshotTerm, 0, hardState.currentTerm);
   const first = log.entries[0]?.index ?? log.snapshotIndex + 1;
-  checkWhole('log.entries[0].index', first, 1, log.snapshotIndex + 1);
+  checkInteger('log.entries[0].index', first, 1, log.snapshotIndex + 1);
   let index = first;
   let term = 0;
   for (const entry of log.entries) {
     // A log can be very long, so test inline first and build the error labels only for a bad entry.
     if (entry.index !== index || entry.term < term || entry.term > hardState.currentTerm) {
-      checkWhole('index of a log entry', entry.index, index, index);
-      checkWhole(`term of log entry ${index}`, entry.term, term, hardState.currentTerm);
+      checkInteger('index of a log entry', entry.index, index, index);
+      checkInteger(`term of log entry ${index}`, entry.term, term, hardState.currentTerm);
     }
     if (entry.kind === 'configuration' && entry.configuration !== undefined) {
       createConfiguration(entry.configuration);
@@ -230,10 +230,10 @@ function checkRecovered(options: ResolvedRaftOptions): void {
   if (last < log.snapshotIndex) {
     throw new RangeError(`log.entries end at ${last}, before snapshotIndex ${log.snapshotIndex}`);
   }
-  checkWhole('applied', applied, log.snapshotIndex, last);
+  checkInteger('applied', applied, log.snapshotIndex, last);
 }
 
-function checkWhole(
+function checkInteger(
   name: string,
   value: number,
   min: number,

@@ -253,11 +253,11 @@ export class StoreReader {
           : versionAt(leader, publishedVersion(leader, key), revision, this.#versionsMax);
       const length = version > 0 ? this.#take(leader, version) : isAbsent;
       // The fence in this call also orders the next two checks after the copy.
-      const isWhole = isSequenceKept(leader.words, part, sequence) && (sequence & 1) === 0;
+      const isConsistent = isSequenceKept(leader.words, part, sequence) && (sequence & 1) === 0;
       if (oldestRevision(leader, this.present) > revision) return isOutdated;
       // Check the term last, because a node that replaces its state resets the other two words.
       if (termWordOf(leader) !== this.#term) return isOutdated;
-      if (!isWhole || version === isBeyondView) continue;
+      if (!isConsistent || version === isBeyondView) continue;
       return version === isTooDeep || this.#hasEnded(leader, length) ? isUnreadable : length;
     }
     return isUnreadable;

@@ -11,7 +11,7 @@
  * setting `rules`, the number of the data format whose behavior applies to the following entries.
  */
 import { RaftError } from '../base/errors.js';
-import { checkOption, whole } from '../base/options/options.js';
+import { checkOption, integer } from '../base/options/options.js';
 import type { BatchReader } from '../protocol/command.js';
 import { decodeValue } from '../protocol/value.js';
 
@@ -55,11 +55,11 @@ export const presentRules = 7;
 
 /** Logs before data format 4 were written with these defaults, so they must never change. */
 const limits = {
-  sessionsMax: whole({ min: 1, default: 10_000 }),
-  serialWindowMax: whole({ min: 1, default: 65_536 }),
-  sessionTtlMs: whole({ min: 1, default: 86_400_000 }),
-  evictedNamesMax: whole({ min: 1, default: 2 ** 23 }),
-  keysMax: whole({ min: 1, max: 2 ** 23, default: 2 ** 23 }),
+  sessionsMax: integer({ min: 1, default: 10_000 }),
+  serialWindowMax: integer({ min: 1, default: 65_536 }),
+  sessionTtlMs: integer({ min: 1, default: 86_400_000 }),
+  evictedNamesMax: integer({ min: 1, default: 2 ** 23 }),
+  keysMax: integer({ min: 1, max: 2 ** 23, default: 2 ** 23 }),
 } as const;
 
 /**

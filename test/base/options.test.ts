@@ -9,12 +9,12 @@ import {
   describe,
   flag,
   group,
+  integer,
   invalidValue,
   type OptionTable,
   oneOf,
   optional,
   text,
-  whole,
 } from '../../src/base/options/options.js';
 import { directoryOf } from '../support/directory.js';
 
@@ -26,8 +26,8 @@ interface Boat {
 }
 
 const boat: OptionTable<Boat> = {
-  crew: whole({ min: 1, max: 1_000, default: 2 }),
-  seats: ({ crew }) => whole({ min: crew, default: 2 * crew, why: 'one for each' }),
+  crew: integer({ min: 1, max: 1_000, default: 2 }),
+  seats: ({ crew }) => integer({ min: crew, default: 2 * crew, why: 'one for each' }),
   name: optional(text('a name')),
   sail: group<Boat['sail']>(
     { isSet: flag(true), colour: { ...oneOf(['red', 'white'] as const), default: 'white' } },

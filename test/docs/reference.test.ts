@@ -10,7 +10,7 @@ import { limitsOf } from '../../build/reference/options/limits.js';
 import { optionRow } from '../../build/reference/options/option-row.js';
 import { anchorOf } from '../../build/reference/pages/markdown.js';
 import { phraseTable } from '../../build/reference/pages/phrase-table.js';
-import { whole } from '../../src/base/options/options.js';
+import { integer } from '../../src/base/options/options.js';
 import { lazy } from '../support/lazy.js';
 
 // The pages are made as on another machine. So a default that shows the machine makes them stale.
@@ -167,8 +167,8 @@ test('every flag of a command is in its table, or in the shared table that it li
 });
 
 const limits = limitsOf({
-  waitMs: whole({ min: 1, max: 1_000, default: 50 }),
-  giveUpMs: ({ waitMs }: { waitMs: number }) => whole({ min: waitMs, default: 2 * waitMs }),
+  waitMs: integer({ min: 1, max: 1_000, default: 50 }),
+  giveUpMs: ({ waitMs }: { waitMs: number }) => integer({ min: waitMs, default: 2 * waitMs }),
 });
 
 function rowOf(name: string, doc: string): ReturnType<typeof optionRow> {

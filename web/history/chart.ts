@@ -123,7 +123,7 @@ export class Chart {
   }
 
   /** Zooms out to show the entire timeline. */
-  whole(): void {
+  showAll(): void {
     this.scrollTo(0);
     this.moveTo(-0.01 * this.timeline.scale.end, this.timeline.scale.end);
   }

@@ -67,7 +67,7 @@ function show(next: PageKey): void {
   element('wrong').textContent = isOpen ? 'What was not placed' : 'Where it goes wrong';
   element('stuck').textContent = isOpen ? 'not placed' : 'no place for it';
   showClusterEvents();
-  chart.whole();
+  chart.showAll();
   if (verdict === 'illegal' && operations.length > 60) showWrong();
 }
 
@@ -102,7 +102,7 @@ function respace(): void {
   element('even').setAttribute('aria-pressed', String(isEven));
   chart.timeline = timelineOf(key, isEven);
   const { position, end } = chart.timeline.scale;
-  if (share >= 1) chart.whole();
+  if (share >= 1) chart.showAll();
   else chart.moveTo(position(middle) - (share * end) / 2, position(middle) + (share * end) / 2);
 }
 
@@ -160,7 +160,7 @@ function fillKeys(): void {
 element('key').addEventListener('change', (event) => {
   show(keys[Number((event.target as HTMLSelectElement).value)] ?? nothing);
 });
-element('whole').addEventListener('click', () => chart.whole());
+element('whole').addEventListener('click', () => chart.showAll());
 element('wrong').addEventListener('click', showWrong);
 element('even').addEventListener('click', respace);
 

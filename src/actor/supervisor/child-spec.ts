@@ -6,12 +6,12 @@
 import type { ResourceLimits } from 'node:worker_threads';
 import {
   decimal,
+  integer,
   type Option,
   type OptionTable,
   oneOf,
   optional,
   text,
-  whole,
 } from '../../base/options/options.js';
 import type { Host } from '../host.js';
 import type { ActorId } from '../space.js';
@@ -62,7 +62,7 @@ const anything: Option<unknown> = { expected: 'anything', accept: (value) => val
 
 export const childSpec: OptionTable<ValidChildSpec> = {
   id: text('a name'),
-  actor: optional(whole({ min: 1 })),
+  actor: optional(integer({ min: 1 })),
   worker: {
     expected: 'the URL of a module',
     accept: (url) => (url instanceof URL ? url : undefined),

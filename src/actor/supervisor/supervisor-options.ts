@@ -7,11 +7,11 @@
 import {
   decimal,
   group,
+  integer,
   type Option,
   type OptionTable,
   oneOf,
   optional,
-  whole,
 } from '../../base/options/options.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
 import type { RingOptions } from '../mailbox/link.js';
@@ -74,7 +74,7 @@ export const ringOptions: OptionTable<RingOptions> = {
 
 export const supervisorOptions: OptionTable<ValidSupervisorOptions> = {
   strategy: { ...oneOf(['one-for-one', 'one-for-all']), default: 'one-for-one' },
-  intensity: whole({ min: 0, default: 5 }),
+  intensity: integer({ min: 0, default: 5 }),
   periodMs: decimal({ min: Number.MIN_VALUE, default: 10_000 }),
   backoff: group<Backoff>(
     {
@@ -84,7 +84,7 @@ export const supervisorOptions: OptionTable<ValidSupervisorOptions> = {
     },
     {},
   ),
-  actorsMax: whole({ min: 2, max: 65_536, default: 256 }),
+  actorsMax: integer({ min: 2, max: 65_536, default: 256 }),
   clock: {
     expected: 'a clock',
     accept: (clock) => (isClock(clock) ? clock : undefined),

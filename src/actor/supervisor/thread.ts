@@ -143,11 +143,11 @@ export class Thread implements Refable {
     space.setIncarnation(record.id, record.incarnation);
     try {
       const data: unknown = typeof spec.data === 'function' ? spec.data() : spec.data;
-      const whole = { ...record, data, control: port2 };
+      const workerRecord = { ...record, data, control: port2 };
       const { host } = spec;
       this.#execution = host
-        ? startAtHost(host, spec, whole, clock)
-        : startOwnThread(spec, whole, space);
+        ? startAtHost(host, spec, workerRecord, clock)
+        : startOwnThread(spec, workerRecord, space);
     } catch (error) {
       port2.close();
       this.#error = error;

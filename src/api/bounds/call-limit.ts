@@ -8,7 +8,7 @@
  */
 import timers from 'node:timers';
 import { RaftError } from '../../base/errors.js';
-import { type Option, optional, whole } from '../../base/options/options.js';
+import { integer, type Option, optional } from '../../base/options/options.js';
 import { inMicrotask } from '../../base/runtime/promises.js';
 import { CallDeadline } from '../../base/time/call-deadline.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
@@ -24,7 +24,9 @@ export interface CallLimitOptions {
 }
 
 /** Validates a call's `timeoutMs`, with the same range as for a store call. */
-export const callTimeout: Option<number | undefined> = optional(whole({ min: 1, max: 86_400_000 }));
+export const callTimeout: Option<number | undefined> = optional(
+  integer({ min: 1, max: 86_400_000 }),
+);
 
 const setRealTimeout = unfaked(timers, 'setTimeout');
 const clearRealTimeout = unfaked(timers, 'clearTimeout');

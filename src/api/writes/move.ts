@@ -6,9 +6,9 @@
 import {
   checkOption,
   group,
+  integer,
   invalidOption,
   type Option,
-  whole,
 } from '../../base/options/options.js';
 import { beginsWith, isMovable, moveKeysMax, overlap } from '../../protocol/prefix.js';
 import type { Codec } from '../codec.js';
@@ -18,7 +18,7 @@ import type { Value } from '../store.js';
 
 const head = group<{ readonly prefix: unknown; readonly limit: number }>({
   prefix: { expected: 'a key', accept: (prefix) => prefix } as Option<unknown>,
-  limit: whole({ min: 1, max: moveKeysMax }),
+  limit: integer({ min: 1, max: moveKeysMax }),
 });
 
 /**

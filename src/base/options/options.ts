@@ -203,7 +203,7 @@ export function isList(list: unknown): list is Iterable<unknown> {
 }
 
 /** Creates an option for an integer within a range. */
-export function whole(range: Range): Option<number> {
+export function integer(range: Range): Option<number> {
   return numeric(range, 'a whole number', Number.isSafeInteger);
 }
 

@@ -6,7 +6,14 @@
  */
 
 import { availableParallelism } from 'node:os';
-import { decimal, flag, invalidOption, optional, text, whole } from '../../base/options/options.js';
+import {
+  decimal,
+  flag,
+  integer,
+  invalidOption,
+  optional,
+  text,
+} from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { clusterSeed } from '../../cluster/options.js';
 import { type CommandMaker, exitCode } from '../command.js';
@@ -17,10 +24,10 @@ import type { Terminal } from '../terminal/terminal.js';
 import { batchJson, batchJunit, batchTap, batchText } from './batch-report.js';
 
 const options = {
-  repeat: setting('runs of each script', whole({ min: 1, max: 1_000_000, default: 1 })),
+  repeat: setting('runs of each script', integer({ min: 1, max: 1_000_000, default: 1 })),
   parallel: setting(
     'runs at the same time',
-    whole({
+    integer({
       min: 1,
       max: 64,
       default: Math.min(64, availableParallelism()),

@@ -12,7 +12,7 @@
  */
 
 import { type ErrorCode, isRaftError, orNothing, RaftError } from '../../base/errors.js';
-import { flag, text, whole } from '../../base/options/options.js';
+import { flag, integer, text } from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { printable } from '../../base/runtime/printable.js';
 import { checkBackupPath } from '../../cluster/backups/backup-path.js';
@@ -54,7 +54,7 @@ const exportCommand = define({
     dataDir: setting('where the cluster has its data', text('a directory')),
     timeoutMs: setting(
       'timeout for each answer of a running cluster',
-      whole({ min: 1, max: 86_400_000, default: 30_000 }),
+      integer({ min: 1, max: 86_400_000, default: 30_000 }),
     ),
     allowStale: setting(
       'accept the newest available state, unless the file has a later one',
@@ -125,7 +125,7 @@ async function exportFrom(plan: ExportPlan, limit: Limit): Promise<string> {
   if (stored === undefined) {
     throw invalid(`${dataDir} contains no cluster; expected the directories of its nodes`);
   }
-  const shortfall = await exportWhole(plan, limit);
+  const shortfall = await exportComplete(plan, limit);
   if (shortfall === undefined) return `${file} has all that was acknowledged in ${dataDir}`;
   if (!allowStale) throw incomplete(dataDir, file, shortfall);
   const reason = `${dataDir} ${shortfall.why}`;
@@ -151,7 +151,7 @@ const triesMax = 3;
  * Tries to export every acknowledged write. Resolves to `undefined` on success, and otherwise to
  * the reason why that was not possible.
  */
-async function exportWhole(plan: ExportPlan, limit: Limit): Promise<StaleExport | undefined> {
+async function exportComplete(plan: ExportPlan, limit: Limit): Promise<StaleExport | undefined> {
   for (let tries = 1; ; tries += 1) {
     let shortfalls = unreachable;
     try {
@@ -164,8 +164,8 @@ async function exportWhole(plan: ExportPlan, limit: Limit): Promise<StaleExport 
       if (operator === undefined) return withoutModules(stored, plan);
       shortfalls = unable;
       const { codec } = stored;
-      const { index, isWhole } = await exportRunning(operator, { ...plan, codec }, limit);
-      return isWhole ? undefined : { ...noMajority, index };
+      const { index, isComplete } = await exportRunning(operator, { ...plan, codec }, limit);
+      return isComplete ? undefined : { ...noMajority, index };
     } catch (error) {
       if (!isRaftError(error)) throw error;
       const shortfall = shortfalls[error.code];

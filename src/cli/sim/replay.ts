@@ -5,7 +5,7 @@
  * recording.
  */
 
-import { flag, type Option, whole } from '../../base/options/options.js';
+import { flag, integer, type Option } from '../../base/options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../base/options/setting.js';
 import { type RecordedRun, recordScenario } from '../../lab/sim/recording/recorded-run.js';
 import { type RunResult, runScenario } from '../../lab/sim/simulation.js';
@@ -57,7 +57,7 @@ With --history or --scenario, the result goes to standard error:
 
 /** The largest seed. `balsa sim` generates seeds of up to 1,000 × 2^32. */
 export const seedMax: number = 2 ** 42;
-export const seedOption: Option<number> = whole({ min: 0, max: seedMax });
+export const seedOption: Option<number> = integer({ min: 0, max: seedMax });
 
 async function run(
   flags: ValuesOf<typeof options>,

@@ -8,7 +8,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import { text, whole } from '../../base/options/options.js';
+import { integer, text } from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { recordScenario } from '../../lab/sim/recording/recorded-run.js';
 import { testSource, timelineOf } from '../../lab/sim/report.js';
@@ -25,7 +25,7 @@ import { seedOption, swarmSettings } from './replay.js';
 
 const options = {
   ...swarmSettings,
-  runs: setting('most runs to try', whole({ min: 1, max: 1_000_000, default: 2_000 })),
+  runs: setting('most runs to try', integer({ min: 1, max: 1_000_000, default: 2_000 })),
   out: { help: 'where to write the three files', ...text('a directory'), default: '.' },
 };
 

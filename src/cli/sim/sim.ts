@@ -8,7 +8,7 @@
  * seed, and `playback` replays a run recorded on real threads.
  */
 import { availableParallelism } from 'node:os';
-import { decimal, flag, type Option, optional, whole } from '../../base/options/options.js';
+import { decimal, flag, integer, type Option, optional } from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { systemClock } from '../../base/time/clock.js';
 import { runSeeds, type SeedRange } from '../../lab/sim/seed-pool.js';
@@ -41,7 +41,7 @@ const options = {
   ...swarmSettings,
   parallel: setting(
     'threads',
-    whole({
+    integer({
       min: 1,
       max: 64,
       default: Math.min(64, availableParallelism()),

@@ -36,7 +36,7 @@ export interface Terminal {
 /** Creates the `Terminal` for this process's standard streams. */
 export function createTerminal(signal: AbortSignal): Terminal {
   const { stdout, stderr, env } = process;
-  const results = fstatSync(stdout.fd).isFile() ? wholeWrites(stdout) : stdout;
+  const results = fstatSync(stdout.fd).isFile() ? checkedFileStream(stdout) : stdout;
   return { stdout: createOutput(results, env), stderr: createOutput(stderr, env), signal };
 }
 
@@ -44,7 +44,7 @@ export function createTerminal(signal: AbortSignal): Terminal {
  * Wraps a standard output that is redirected to a file, so that each write either completes or
  * emits an error. On a full disk, Node.js would write part of the data and silently drop the rest.
  */
-function wholeWrites(stream: typeof process.stdout): Stream {
+function checkedFileStream(stream: typeof process.stdout): Stream {
   return {
     write: (text) => {
       try {

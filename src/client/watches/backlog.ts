@@ -55,7 +55,7 @@ export class Backlog {
   #changes: (ReportedChange | undefined)[] = [];
   #first = 0;
   /** The changes before this index belong to complete revisions. */
-  #whole = 0;
+  #completeEnd = 0;
 
   constructor(memory: BacklogMemory) {
     this.#memory = memory;
@@ -63,7 +63,7 @@ export class Backlog {
 
   /** Whether a complete revision is ready to be read. */
   get hasRevision(): boolean {
-    return this.#first < this.#whole;
+    return this.#first < this.#completeEnd;
   }
 
   /** The oldest revision in the backlog, or 0 if it is empty. */
@@ -73,7 +73,7 @@ export class Backlog {
 
   /** Whether the backlog contains changes of a revision that is not complete yet. */
   get hasPart(): boolean {
-    return this.#whole < this.#changes.length;
+    return this.#completeEnd < this.#changes.length;
   }
 
   add(change: ReportedChange): void {
@@ -87,8 +87,9 @@ export class Backlog {
    */
   complete(revision: number): number {
     const changes = this.#changes;
-    while (this.hasPart && (changes[this.#whole]?.revision ?? 0) <= revision) this.#whole += 1;
-    return changes[this.#whole - 1]?.revision ?? 0;
+    while (this.hasPart && (changes[this.#completeEnd]?.revision ?? 0) <= revision)
+      this.#completeEnd += 1;
+    return changes[this.#completeEnd - 1]?.revision ?? 0;
   }
 
   /** Discards the changes of incomplete revisions. */
@@ -99,7 +100,7 @@ export class Backlog {
   }
 
   clear(): void {
-    this.#whole = this.#first;
+    this.#completeEnd = this.#first;
     this.dropPart();
     this.#closeGap();
   }
@@ -127,7 +128,7 @@ export class Backlog {
 
   #closeGap(): void {
     this.#changes = this.#changes.slice(this.#first);
-    this.#whole -= this.#first;
+    this.#completeEnd -= this.#first;
     this.#first = 0;
   }
 

@@ -11,7 +11,7 @@
  */
 import { resolve } from 'node:path';
 import { isRaftError } from '../../base/errors.js';
-import { checkOption, checkOptions, text, whole } from '../../base/options/options.js';
+import { checkOption, checkOptions, integer, text } from '../../base/options/options.js';
 import { ExponentialBackoff } from '../../base/time/backoff.js';
 import { CallDeadline } from '../../base/time/call-deadline.js';
 import { limitClock, sleep } from '../../base/time/clock.js';
@@ -43,7 +43,7 @@ export interface BackupParts {
 const path = text('the path of a file');
 export const exportOptions: typeof waitOptions = {
   ...waitOptions,
-  timeoutMs: whole({ min: 1, default: 60_000 }),
+  timeoutMs: integer({ min: 1, default: 60_000 }),
 };
 /** The size of each part fetched from the leader, which equals the size of a piece in the file. */
 const partBytesMax = 2 ** 20;

@@ -5,7 +5,7 @@
  */
 import { resolve } from 'node:path';
 import { isRaftError, RaftError } from '../../base/errors.js';
-import { checkOption, checkOptions, text, whole } from '../../base/options/options.js';
+import { checkOption, checkOptions, integer, text } from '../../base/options/options.js';
 import { waitOptions } from '../../base/time/waiting.js';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
 import { type ImportedSnapshot, importState } from '../../legacy/import/import-snapshot.js';
@@ -18,7 +18,7 @@ import { openBackup } from './restore.js';
 
 export type { ImportedSnapshot };
 
-const importOptions = { ...waitOptions, timeoutMs: whole({ min: 1, default: 60_000 }) };
+const importOptions = { ...waitOptions, timeoutMs: integer({ min: 1, default: 60_000 }) };
 
 export async function importSnapshot(
   {

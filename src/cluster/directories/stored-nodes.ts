@@ -7,7 +7,7 @@
  * options refer to, and substitutes its current nodes and their directories.
  */
 import { orNothing } from '../../base/errors.js';
-import { checkOption, whole } from '../../base/options/options.js';
+import { checkOption, integer } from '../../base/options/options.js';
 import type { StoredMembership } from '../../storage/directory/members-file.js';
 import { hasData } from '../../storage/directory/restore.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
@@ -65,7 +65,7 @@ function withPresentNodes(given: ClusterOptions, changed: ChangedCluster): Resol
   const { nodes } = stored;
   const bootstrapping = { nodes: stored.founders, size: undefined, threads: undefined };
   const options = withDefaults(overlaid(given, { ...bootstrapping, dataDir: initialMembers }));
-  const threads = whole({ min: 0, max: threadsMax, default: nodes.length });
+  const threads = integer({ min: 0, max: threadsMax, default: nodes.length });
   const { syncPolicy, syncIntervalMs } = options;
   const present = {
     nodes,

@@ -6,10 +6,10 @@
 import {
   checkOptions,
   decimal,
+  integer,
   invalidOption,
   type OptionTable,
   optional,
-  whole,
 } from '../../base/options/options.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 
@@ -19,13 +19,13 @@ const chance = optional(decimal({ min: 0, max: 1 }));
 
 export const diskFaultOptions: OptionTable<DiskFaults> = {
   // Each disk gets its own seed, counting up from this one.
-  seed: optional(whole({ min: 0, max: 2 ** 32 - 1 })),
+  seed: optional(integer({ min: 0, max: 2 ** 32 - 1 })),
   errorChance: chance,
   fullChance: chance,
-  freeBytes: optional(whole({ min: 0 })),
+  freeBytes: optional(integer({ min: 0 })),
   flipChance: chance,
   misdirectChance: chance,
-  silentMax: optional(whole({ min: 0 })),
+  silentMax: optional(integer({ min: 0 })),
   stallChance: chance,
   stallMs: optional(decimal({ min: 0, max: 86_400_000 })),
 };

@@ -10,10 +10,10 @@ import { RaftError } from '../../base/errors.js';
 import {
   checkOption,
   checkOptions,
+  integer,
   invalidValue,
   text,
   unknownNode,
-  whole,
 } from '../../base/options/options.js';
 import { needsLeader, type Selector } from '../../network/selector.js';
 import type { NodeId } from '../../raft/index.js';
@@ -94,7 +94,7 @@ export class MemberChanges {
   }
 
   async resize(size: number, options: ChangeLimit = {}): Promise<NodeId[]> {
-    const wanted = checkOption(whole({ min: 1, max: votersMax }), 'size', size);
+    const wanted = checkOption(integer({ min: 1, max: votersMax }), 'size', size);
     const { list } = this.#host;
     await this.coordinator.run(checkOptions(changeLimit, options), async (signal, copies) => {
       const { length } = list.configuration.voters;

@@ -3,7 +3,7 @@
  * separate file so that importing them does not load any framework.
  */
 import { callTimeout } from '../../api/bounds/call-limit.js';
-import { flag, type OptionTable, whole } from '../../base/options/options.js';
+import { flag, integer, type OptionTable } from '../../base/options/options.js';
 import { namespaceOption } from './namespace.js';
 
 /** The timeout option of an adapter. */
@@ -59,7 +59,7 @@ export const adapterOptions: OptionTable<Required<AdapterOptions>> = {
 
 export const sessionStoreOptions: OptionTable<Required<SessionStoreOptions>> = {
   ...adapterOptions,
-  ttlMs: whole({ min: 1, default: 86_400_000 }),
+  ttlMs: integer({ min: 1, default: 86_400_000 }),
 };
 
 export const levelOptions: OptionTable<Required<LevelOptions>> = {

@@ -8,13 +8,13 @@ import {
   callback,
   checkOption,
   group,
+  integer,
   invalidOption,
   invalidValue,
   listOf,
   type Option,
   type OptionTable,
   optional,
-  whole,
 } from '../../base/options/options.js';
 import { callOptions } from '../shared/arguments.js';
 
@@ -41,7 +41,7 @@ export interface CheckedLoad extends CheckedEntry {
 const dayMs = 86_400_000;
 export const tagsMax = 128;
 
-const finiteTtl = whole({ min: 1, max: 36_500 * dayMs });
+const finiteTtl = integer({ min: 1, max: 36_500 * dayMs });
 
 const ttlOption = optional<number>({
   expected: `${finiteTtl.expected}, or Infinity`,
@@ -65,14 +65,14 @@ const tagsOption: Option<readonly string[]> = {
   },
 };
 
-export const bytesMaxOption: Option<number> = whole({ min: 1_024, max: 2 ** 40 });
+export const bytesMaxOption: Option<number> = integer({ min: 1_024, max: 2 ** 40 });
 
 export const cacheOptions: OptionTable<CheckedCache> = {
   bytesMax: bytesMaxOption,
   ttlMs: ttlOption,
   timeoutMs: callTimeout,
-  storeWaitMs: ({ timeoutMs = 1_000 }) => whole({ min: 1, max: dayMs, default: timeoutMs }),
-  loadWaitMs: whole({ min: 1, max: dayMs, default: 30_000 }),
+  storeWaitMs: ({ timeoutMs = 1_000 }) => integer({ min: 1, max: dayMs, default: timeoutMs }),
+  loadWaitMs: integer({ min: 1, max: dayMs, default: 30_000 }),
   onError: optional(callback as Option<(error: unknown) => void>),
 };
 

@@ -13,13 +13,13 @@ import {
   decimal,
   flag,
   group,
+  integer,
   invalidOption,
   type Option,
   type OptionTable,
   oneOf,
   optional,
   text,
-  whole,
 } from '../../base/options/options.js';
 import {
   type CheckedChange,
@@ -73,7 +73,7 @@ const centuryMs = 36_500 * dayMs;
 export const idOption: Option<string> = shortText(256);
 const states = ['waiting', 'delayed', 'active', 'failed'] as const;
 export const anyStateOption: Option<JobState | 'completed'> = oneOf([...states, 'completed']);
-const delayOption: Option<number> = whole({ min: 0, max: centuryMs });
+const delayOption: Option<number> = integer({ min: 0, max: centuryMs });
 /**
  * The argument of `job.snooze`. Fractions are accepted, because handlers often compute this value,
  * and a validation error would cost the job an attempt.
@@ -86,16 +86,16 @@ export const timeZoneOption: Option<string> = {
 };
 
 export const queueOptions: OptionTable<Required<QueueOptions>> = {
-  failedMax: whole({ min: 0, default: 10_000 }),
-  failedBytesMax: optional(whole({ min: 0 })),
+  failedMax: integer({ min: 0, default: 10_000 }),
+  failedBytesMax: optional(integer({ min: 0 })),
   failedKeepMs: optional(delayOption),
   callTimeoutMs: callTimeout,
 };
 
 export const limitOptions: OptionTable<Required<WorkLimits>> = {
-  activeMax: optional(whole({ min: 1 })),
-  startsMax: optional(whole({ min: 1 })),
-  windowMs: optional(whole({ min: 1, max: 365 * dayMs })),
+  activeMax: optional(integer({ min: 1 })),
+  startsMax: optional(integer({ min: 1 })),
+  windowMs: optional(integer({ min: 1, max: 365 * dayMs })),
 };
 
 const anyLimits = group(limitOptions);
@@ -116,11 +116,11 @@ export const addCallOptions: OptionTable<CheckedAddCall> = {
 };
 
 export const jobOptions: OptionTable<CheckedJob> = {
-  priority: whole({ min: -priorityMax, max: priorityMax, default: 0 }),
-  attemptsMax: whole({ min: 1, default: 3 }),
-  backoffMs: whole({ min: 0, max: 365 * dayMs, default: 1_000 }),
+  priority: integer({ min: -priorityMax, max: priorityMax, default: 0 }),
+  attemptsMax: integer({ min: 1, default: 3 }),
+  backoffMs: integer({ min: 0, max: 365 * dayMs, default: 1_000 }),
   // A Node.js timer can last at most 24.8 days.
-  timeoutMs: optional(whole({ min: 1, max: 24 * dayMs })),
+  timeoutMs: optional(integer({ min: 1, max: 24 * dayMs })),
   keepMs: optional(delayOption),
   group: optional(idOption),
 };
@@ -147,9 +147,9 @@ export const scheduleOptions: OptionTable<CheckedSchedule> = {
 };
 
 export const workOptions: OptionTable<CheckedWork> = {
-  concurrency: whole({ min: 1, max: 10_000, default: 1 }),
+  concurrency: integer({ min: 1, max: 10_000, default: 1 }),
   leaseTtlMs: {
-    ...optional(whole({ min: 100, max: dayMs })),
+    ...optional(integer({ min: 100, max: dayMs })),
     defaultInWords: '1,000, or 10,000 on etcd',
   },
 };
@@ -157,7 +157,7 @@ export const workOptions: OptionTable<CheckedWork> = {
 export const pageOptions: OptionTable<
   { limit: number; after: string | undefined; reverse: boolean } & Required<CallLimitOptions>
 > = {
-  limit: whole({ min: 1, max: 1_000, default: 100 }),
+  limit: integer({ min: 1, max: 1_000, default: 100 }),
   after: optional(text('the `next` of a page')),
   reverse: flag(false),
   ...callOptions,

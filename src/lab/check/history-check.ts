@@ -21,9 +21,9 @@ import {
   anyList,
   checkOption,
   checkOptions,
+  integer,
   type OptionTable,
   optional,
-  whole,
 } from '../../base/options/options.js';
 import { systemClock } from '../../base/time/clock.js';
 import { type CheckLimits, checkLimitOptions } from './call-check.js';
@@ -46,7 +46,7 @@ export interface HistoryCheckOptions extends Partial<CheckLimits> {
 
 export const historyCheckOptions: OptionTable<CheckLimits & PoolOptions> = {
   ...checkLimitOptions,
-  threads: optional(whole({ min: 1 })),
+  threads: optional(integer({ min: 1 })),
   signal: optional(abortSignal),
 };
 

@@ -12,11 +12,11 @@
 import {
   checkOptions,
   flag,
+  integer,
   invalidOption,
   invalidValue,
   type Option,
   type OptionTable,
-  whole,
 } from '../../base/options/options.js';
 import type { Cluster } from '../../cluster/cluster.js';
 import type { Json } from '../check/json.js';
@@ -54,7 +54,7 @@ export interface DashboardOptions {
   readonly isAlwaysFilming?: boolean;
 }
 
-export const portOption: Option<number> = whole({ min: 0, max: 65_535, default: 0 });
+export const portOption: Option<number> = integer({ min: 0, max: 65_535, default: 0 });
 
 export const dashboardOptions: OptionTable<Required<DashboardOptions>> = {
   port: portOption,

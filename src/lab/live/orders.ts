@@ -9,12 +9,12 @@ import {
   checkOptions,
   decimal,
   flag,
+  integer,
   type Option,
   type OptionTable,
   oneOf,
   optional,
   text,
-  whole,
 } from '../../base/options/options.js';
 import { anyStateOption, idOption } from '../../features/queue/options.js';
 import { nameOption } from '../../features/shared/arguments.js';
@@ -75,8 +75,8 @@ function tablesFor(nodes: readonly string[]): Tables {
     'pause-queue': { queue: nameOption },
     'resume-queue': { queue: nameOption },
     'clear-cache': { name: nameOption },
-    'delete-key': { key: anyText, revision: optional(whole({ min: 1 })) },
-    'break-lock': { name: text('the name of a lock'), token: whole({ min: 1 }) },
+    'delete-key': { key: anyText, revision: optional(integer({ min: 1 })) },
+    'break-lock': { name: text('the name of a lock'), token: integer({ min: 1 }) },
   };
 }
 

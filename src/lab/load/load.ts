@@ -22,10 +22,10 @@ import { isRaftError } from '../../base/errors.js';
 import {
   checkOptions,
   decimal,
+  integer,
   type OptionTable,
   optional,
   text,
-  whole,
 } from '../../base/options/options.js';
 import type { Prng } from '../../base/prng.js';
 import { type Clock, systemClock, type Timer } from '../../base/time/clock.js';
@@ -155,16 +155,16 @@ const keyNamesMax = 2 ** 17;
 const sizes: OptionTable<LoadSize> = {
   seconds: decimal({ min: Number.MIN_VALUE, default: Number.POSITIVE_INFINITY }),
   calls: decimal({ min: 1, default: Number.POSITIVE_INFINITY }),
-  outstanding: whole({ min: 1, max: 2 ** 20, default: 1_024 }),
+  outstanding: integer({ min: 1, max: 2 ** 20, default: 1_024 }),
   rate: optional(decimal({ min: Number.MIN_VALUE })),
   phase: decimal({ min: 0, max: 1, default: 0 }),
   slackMs: decimal({ min: 0, default: 2 }),
-  valueBytes: whole({ min: stampBytes, max: 2 ** 24, default: 100 }),
-  keys: whole({ min: 1, max: 2 ** 24, default: 10_000 }),
+  valueBytes: integer({ min: stampBytes, max: 2 ** 24, default: 100 }),
+  keys: integer({ min: 1, max: 2 ** 24, default: 10_000 }),
   zipf: decimal({ min: 0, default: 0 }),
   keyPrefix: { ...text('a string'), default: 'key' },
   readRatio: decimal({ min: 0, max: 1, default: 0 }),
-  loadId: whole({ min: 0, max: 2 ** 32 - 1, default: 1 }),
+  loadId: integer({ min: 0, max: 2 ** 32 - 1, default: 1 }),
 };
 
 class Load {

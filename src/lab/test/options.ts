@@ -9,13 +9,13 @@ import {
   checkOption,
   checkOptions,
   flag,
+  integer,
   listOf,
   type Option,
   type OptionTable,
   oneOf,
   optional,
   text,
-  whole,
 } from '../../base/options/options.js';
 import { clusterOptions, clusterSeed, clusterSize } from '../../cluster/options.js';
 import {
@@ -119,7 +119,7 @@ const faults: Option<CheckedOptions['faults']> = {
 };
 
 export const simulateOptions: OptionTable<CheckedOptions> = {
-  seeds: whole({ min: 1, max: 1e9, default: 100 }),
+  seeds: integer({ min: 1, max: 1e9, default: 100 }),
   seed: optional(clusterSeed),
   faults,
   faultsExcept: { ...listOf(oneOf(['etcd', ...faultNames]), 'names of faults'), default: [] },
@@ -132,7 +132,7 @@ export const simulateOptions: OptionTable<CheckedOptions> = {
   stateMachine: clusterOptions.stateMachine as Option<string | undefined>,
   shrink: flag(true),
   checkRepeat: { ...optional(flag(true)), defaultInWords: 'true without a seed' },
-  stepsMax: whole({ min: 1, default: 1_000_000 }),
+  stepsMax: integer({ min: 1, default: 1_000_000 }),
   page: optional(text('the path of a file')),
   signal: optional(abortSignal),
 };

@@ -24,12 +24,12 @@ import { writePage } from './page.js';
 import { runSeed, type SeedResult, type SimulatedTest } from './seed.js';
 import { shrinkFaults } from './shrink.js';
 import {
+  errorWithoutFaults,
   failureText,
   isAvaFailure,
   printIfHidden,
   type SimulationError,
   simulationError,
-  wholeError,
 } from './simulation-error.js';
 import type { SimulationSetup } from './test-bed.js';
 
@@ -152,7 +152,7 @@ function compareRuns(seed: number, first: SeedResult, second: SeedResult): void 
   const difference = differenceOf(first, second);
   if (difference === undefined) return;
   const text = `seed ${seed} depends on more than its seed; ${difference.text}`;
-  if (!difference.isOfValues) throw wholeError(text, seed, second.failure?.error);
+  if (!difference.isOfValues) throw errorWithoutFaults(text, seed, second.failure?.error);
   mainProcess.emitWarning(text, { code: 'BALSA_SEED_DIFFERS' });
 }
 
@@ -168,7 +168,7 @@ function assertMet(sometimes: ReadonlyMap<string, number>, seeds: number): void 
   const missed = [...sometimes].filter(([, count]) => count === 0).map(([name]) => `'${name}'`);
   if (missed.length === 0) return;
   const text = `no seed of ${seeds} has met ${missed.join(', ')} of sim.sometimes`;
-  throw wholeError(`${text}; run more seeds, or let the test cause that case`, seeds);
+  throw errorWithoutFaults(`${text}; run more seeds, or let the test cause that case`, seeds);
 }
 
 /**

@@ -91,7 +91,11 @@ export function simulationError(failure: SeedFailure, call?: BegunCall): Simulat
  * Builds the error for a failure that no fault explains, such as nondeterminism or a
  * `sim.sometimes` condition that was never met.
  */
-export function wholeError(message: string, seed: number, cause?: unknown): SimulationError {
+export function errorWithoutFaults(
+  message: string,
+  seed: number,
+  cause?: unknown,
+): SimulationError {
   return errorOf(message, { seed, cause, faults: [], page: undefined });
 }
 

@@ -60,8 +60,8 @@ export function bootWithInputLog(
   };
   const { initialLimits, replayFormat, bounds } = record;
   const logged = { self, members, seed, raft, store, initialLimits, replayFormat, limits, ...time };
-  const whole = bounds ? { ...logged, bounds } : logged;
-  inputLog.begin({ run, record: whole, incarnation, clients, sizes, image });
+  const loggedRecord = bounds ? { ...logged, bounds } : logged;
+  inputLog.begin({ run, record: loggedRecord, incarnation, clients, sizes, image });
   return { ...booted, inputLog };
 }
 

@@ -34,27 +34,27 @@ export class PartialCheckpoints {
    */
   #wasTooLarge = false;
   /** Whether the newest snapshot is a full one, although a partial one might be enough. */
-  #isWholeSpare: boolean;
+  #isFullReplaceable: boolean;
 
   constructor(parts: ReplicaParts) {
     this.#parts = parts;
-    this.#isWholeSpare = parts.storage.log.snapshotIndex > 0;
+    this.#isFullReplaceable = parts.storage.log.snapshotIndex > 0;
   }
 
   /** Whether the next checkpoint may be partial. */
   get areAllowed(): boolean {
     const { machine, limits } = this.#parts;
     const isLarge = machine.records.byteLength >= (limits.partialBytesMin ?? Infinity);
-    return isLarge && !this.#isWholeAwaited && !this.#wasTooLarge;
+    return isLarge && !this.#isFullSnapshotAwaited && !this.#wasTooLarge;
   }
 
   /** Whether a checkpoint is due, however short the log is. */
   get isDue(): boolean {
     const { raft, machine, limits } = this.#parts;
     if (limits.partialBytesMin === undefined) return false;
-    if (this.#wasTooLarge || (this.#newest && this.#isWholeAwaited)) return true;
+    if (this.#wasTooLarge || (this.#newest && this.#isFullSnapshotAwaited)) return true;
     if (this.#newest === undefined && raft.transfer !== undefined) return false;
-    if (this.#isWholeSpare && this.areAllowed) return true;
+    if (this.#isFullReplaceable && this.areAllowed) return true;
     const { bytesWritten, limits: history } = machine.records.history;
     const savedBytes = Math.min(changesPerSavedByte * this.#byteLength, history.historyBytesMax);
     const usualBytes = Math.min(history.historyBytes / 2, limits.checkpointBytes);
@@ -64,7 +64,7 @@ export class PartialCheckpoints {
   }
 
   /** Whether a follower is waiting for a snapshot that the storage does not have in full. */
-  get #isWholeAwaited(): boolean {
+  get #isFullSnapshotAwaited(): boolean {
     const { raft, storage } = this.#parts;
     const { transfer } = raft;
     return transfer !== undefined && storage.snapshots.part(transfer, 0, 0) === undefined;
@@ -92,7 +92,7 @@ export class PartialCheckpoints {
   replace(newest: PartialSnapshot | undefined): void {
     this.#newest?.release();
     this.#newest = newest;
-    this.#isWholeSpare = newest === undefined && !this.#wasTooLarge;
+    this.#isFullReplaceable = newest === undefined && !this.#wasTooLarge;
     this.#wasTooLarge = false;
   }
 }

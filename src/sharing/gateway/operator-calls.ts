@@ -16,12 +16,12 @@ import { MemberTable, startsOf } from '../../base/memory/member-table.js';
 import {
   checkOption,
   checkOptions,
+  integer,
   invalidValue,
   type Option,
   type OptionTable,
   oneOf,
   unknownNode,
-  whole,
 } from '../../base/options/options.js';
 import { sleep, systemClock } from '../../base/time/clock.js';
 import { FailureBoard } from '../../client/routing/failure-board.js';
@@ -104,7 +104,7 @@ const key: Option<string> = {
   accept: (given) => (typeof given === 'string' ? given : undefined),
 };
 const reportQuery: OptionTable<Required<ReportQuery>> = { prefix: key, from: key, deeper: key };
-const duration = whole({ min: 1, max: requestMsMax });
+const duration = integer({ min: 1, max: requestMsMax });
 
 export class OperatorCalls {
   readonly #context: ActorContext<GatewayRecord>;
@@ -165,7 +165,7 @@ export class OperatorCalls {
     },
     presence: () => this.#presence(),
     beginExport: ([node, given], { signal, closed }) => {
-      const minIndex = checkOption(whole({ min: 0 }), 'minIndex', given);
+      const minIndex = checkOption(integer({ min: 0 }), 'minIndex', given);
       const caller = this.#caller(closed);
       this.#endExport(caller);
       caller.exporter = this.#node(node);

@@ -60,7 +60,7 @@ interface Progress {
   /** The idempotency record that describes that failure. */
   record: Uint8Array | undefined;
   /** The position in the response that is reserved for the outcome of the whole commit. */
-  whole: number;
+  commitOutcomeAt: number;
   isChanged: boolean;
   deleted: number;
   /** The encoded result of the last increment. */
@@ -129,7 +129,7 @@ function carryOut(
     batch.returnTo(place, commandsLeft);
   }
   if (progress.problem !== undefined) return rejectAll(state, batch, response, progress);
-  progress.whole = response.reserve();
+  progress.commitOutcomeAt = response.reserve();
   state.contents.records.revision += 1;
   return change(state, batch, response, progress)
     ? undefined
@@ -184,7 +184,7 @@ function progressOf(atomic: BatchReader, contents: Contents): Progress {
     isLockLost: false,
     failedKey: 0,
     record: undefined,
-    whole: 0,
+    commitOutcomeAt: 0,
     isChanged: false,
     deleted: 0,
     total: undefined,
@@ -364,7 +364,7 @@ function change(
     if (budget.spend()) return false;
   }
   if (!progress.isChanged) contents.records.revision -= 1;
-  response.fill(progress.whole, progress.isChanged ? outcome.ok : outcome.done);
+  response.fill(progress.commitOutcomeAt, progress.isChanged ? outcome.ok : outcome.done);
   return true;
 }
 

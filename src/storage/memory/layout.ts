@@ -7,7 +7,12 @@
  */
 
 import { reserveMemory } from '../../base/memory/lazy-memory.js';
-import { checkOptions, invalidValue, type OptionTable, whole } from '../../base/options/options.js';
+import {
+  checkOptions,
+  integer,
+  invalidValue,
+  type OptionTable,
+} from '../../base/options/options.js';
 
 /** The size limits of an in-memory storage. */
 export interface MemoryStorageOptions {
@@ -132,13 +137,13 @@ export function footprint(byteLength: number): number {
 }
 
 const table: OptionTable<Required<MemoryStorageOptions>> = {
-  entriesMax: whole({ min: 1, max: 2 ** 24, default: entriesMaxDefault }),
-  entryBytesMax: whole({ min: cellBytes, max: 256 * mebi, default: mebi }),
-  snapshotBytesMax: whole({ min: cellBytes, max: 4 * gibi, default: 256 * mebi }),
+  entriesMax: integer({ min: 1, max: 2 ** 24, default: entriesMaxDefault }),
+  entryBytesMax: integer({ min: cellBytes, max: 256 * mebi, default: mebi }),
+  snapshotBytesMax: integer({ min: cellBytes, max: 4 * gibi, default: 256 * mebi }),
   logBytesMax: ({ entryBytesMax }) =>
-    whole({ min: 2 * footprint(entryBytesMax), max: 2 * gibi, default: 256 * mebi }),
+    integer({ min: 2 * footprint(entryBytesMax), max: 2 * gibi, default: 256 * mebi }),
   segmentBytes: ({ entryBytesMax, logBytesMax }) =>
-    whole({
+    integer({
       min: footprint(entryBytesMax),
       max: Math.floor(logBytesMax / 2),
       default: defaultSegmentBytes(logBytesMax, entryBytesMax),

@@ -84,7 +84,7 @@ export const memory: readonly Mutant[] = [
     edits: [
       {
         file: 'replica/snapshots/partial-checkpoints.js',
-        find: '(this.#newest && this.#isWholeAwaited)',
+        find: '(this.#newest && this.#isFullSnapshotAwaited)',
         replace: 'false',
       },
     ],

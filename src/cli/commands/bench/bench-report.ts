@@ -17,10 +17,10 @@ import { sections } from '../../../../benchmarks/report/sections.js';
 import {
   decimal,
   flag,
+  integer,
   invalidValue,
   optional,
   text,
-  whole,
 } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
@@ -32,7 +32,7 @@ import type { Terminal } from '../../terminal/terminal.js';
 const settings = {
   runs: setting(
     'runs of each command; by default 3, or 1 where the figures vary little',
-    optional(whole({ min: 1, max: 100 })),
+    optional(integer({ min: 1, max: 100 })),
   ),
   seconds: setting(
     'measured time, for benchmarks that have this option',
@@ -40,11 +40,11 @@ const settings = {
   ),
   kills: setting(
     'kills of the leader in a run of failover',
-    optional(whole({ min: 1, max: 1_000 })),
+    optional(integer({ min: 1, max: 1_000 })),
   ),
   trials: setting(
     'failures of each kind in a run of reelection',
-    optional(whole({ min: 1, max: 100_000 })),
+    optional(integer({ min: 1, max: 100_000 })),
   ),
   against,
   tiny: setting('make the smallest possible runs, as a test', flag(false)),

@@ -15,7 +15,7 @@ import { benchmarks, commandOf } from '../../../../benchmarks/catalogue.js';
 import type { Benchmark, Result } from '../../../../benchmarks/harness/benchmark.js';
 import { PeerFailure } from '../../../../benchmarks/harness/peer-failure.js';
 import { alignedLines } from '../../../base/format/table.js';
-import { flag, oneOf, optional, whole } from '../../../base/options/options.js';
+import { flag, integer, oneOf, optional } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
 import { resolveOptions } from '../../../cluster/options.js';
 import { describeCommit } from '../../../lab/measure/machine.js';
@@ -33,7 +33,7 @@ import { runSweep } from './sweep/sweep-command.js';
 const common = {
   seed: setting(
     'makes the random choices repeatable',
-    optional(whole({ min: 0, max: 2 ** 32 - 1 })),
+    optional(integer({ min: 0, max: 2 ** 32 - 1 })),
   ),
   json: setting('print one JSON object', flag(false)),
 };

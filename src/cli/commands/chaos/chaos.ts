@@ -14,11 +14,11 @@ import { basename } from 'node:path';
 import { counted } from '../../../base/format/figures.js';
 import {
   decimal,
+  integer,
   invalidOption,
   oneOf,
   optional,
   text,
-  whole,
 } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
 import { Prng } from '../../../base/prng.js';
@@ -61,7 +61,10 @@ import { faultTarget, restartStopped } from './chaos-target.js';
 
 const options = {
   nodes: setting('nodes of the cluster', clusterSize),
-  clients: setting('clients, each with one call at a time', whole({ min: 1, max: 64, default: 8 })),
+  clients: setting(
+    'clients, each with one call at a time',
+    integer({ min: 1, max: 64, default: 8 }),
+  ),
   seconds: setting('how long the faults go on', decimal({ min: 0.1, max: 86_400, default: 10 })),
   nemesis: setting(
     'the faults to inject, by default all',

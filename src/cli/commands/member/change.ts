@@ -8,7 +8,7 @@
  */
 import { resolve } from 'node:path';
 import { isRaftError } from '../../../base/errors.js';
-import { flag, optional, text, whole } from '../../../base/options/options.js';
+import { flag, integer, optional, text } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
 import { printable } from '../../../base/runtime/printable.js';
 import {
@@ -27,7 +27,7 @@ const changeFlags = {
   ...memberFlags,
   timeoutMs: setting(
     'timeout of the membership change',
-    whole({ min: 1, max: 86_400_000, default: 60_000 }),
+    integer({ min: 1, max: 86_400_000, default: 60_000 }),
   ),
   upgrade: upgradeFlag,
 };

@@ -9,7 +9,7 @@
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { count } from '../../../base/format/figures.js';
 import { alignedLines } from '../../../base/format/table.js';
-import { optional, whole } from '../../../base/options/options.js';
+import { integer, optional } from '../../../base/options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../../base/options/setting.js';
 import { printable } from '../../../base/runtime/printable.js';
 import { untilAborted } from '../../../base/time/call-deadline.js';
@@ -36,7 +36,7 @@ export const listFlags: typeof queueFlags & { readonly measureMs: Setting<number
   ...queueFlags,
   measureMs: setting(
     'look twice, so far apart, and show the completed jobs a minute',
-    optional(whole({ min: 1, max: 3_600_000 })),
+    optional(integer({ min: 1, max: 3_600_000 })),
   ),
 };
 

@@ -4,7 +4,7 @@
  * demo itself, and `narrator.ts` prints it.
  */
 
-import { decimal, flag, optional, whole } from '../../../base/options/options.js';
+import { decimal, flag, integer, optional } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import { clusterSeed } from '../../../cluster/options.js';
 import { type CommandMaker, exitCode } from '../../command.js';
@@ -14,7 +14,7 @@ import { demonstrate } from './demonstration.js';
 const options = {
   nodes: setting(
     'nodes of the cluster',
-    whole({ min: 3, max: 9, default: 3, why: 'fewer do not survive their leader' }),
+    integer({ min: 3, max: 9, default: 3, why: 'fewer do not survive their leader' }),
   ),
   seconds: setting(
     'length of the benchmark at the end',

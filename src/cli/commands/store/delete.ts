@@ -4,7 +4,7 @@
  * with the `once` option have left.
  */
 import { onceRange } from '../../../api/once-records.js';
-import { flag, invalidOption, optional, text, whole } from '../../../base/options/options.js';
+import { flag, integer, invalidOption, optional, text } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
@@ -29,7 +29,7 @@ export const deleteCommand: CommandMaker = define({
       'delete all idempotency records; a retry of an earlier write is then applied again',
       flag(false),
     ),
-    ifRevision: setting('only if the key has this revision', optional(whole({ min: 0 }))),
+    ifRevision: setting('only if the key has this revision', optional(integer({ min: 0 }))),
   },
   examples: `
 Examples:

@@ -6,7 +6,7 @@
 import { codecs } from '../../../api/codec.js';
 import type { StoreEntry } from '../../../api/store.js';
 import { unreadableAt } from '../../../api/stored-value.js';
-import { flag, invalidOption, optional, whole } from '../../../base/options/options.js';
+import { flag, integer, invalidOption, optional } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import { printable, printableLines } from '../../../base/runtime/printable.js';
 import { isWellFormed } from '../../../protocol/text.js';
@@ -30,7 +30,7 @@ export const getCommand: CommandMaker = define({
     quoted: quotedFlag,
     entry: setting('print the key, its revisions and its lease, too', flag(false)),
     raw: setting('print a string or bytes as they are; a terminal gets escapes', flag(false)),
-    revision: setting('read the value as of this revision', optional(whole({ min: 0 }))),
+    revision: setting('read the value as of this revision', optional(integer({ min: 0 }))),
   },
   examples: `
 Examples:

@@ -2,7 +2,7 @@
  * Implements `balsa keys`, which prints the keys of a store in sorted order, one per line, or
  * counts them. A prefix and bounds can restrict the range.
  */
-import { flag, invalidOption, optional, whole } from '../../../base/options/options.js';
+import { flag, integer, invalidOption, optional } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
@@ -34,7 +34,7 @@ export const keysCommand: CommandMaker = define({
     quoted: quotedFlag,
     prefix: setting('only the keys that begin with this', anyPrefix),
     ...boundFlags,
-    limit: setting('the maximum number of keys', optional(whole({ min: 1 }))),
+    limit: setting('the maximum number of keys', optional(integer({ min: 1 }))),
     reverse: setting('begin with the last key', flag(false)),
     count: setting('print only how many there are', flag(false)),
   },

@@ -8,7 +8,7 @@
  */
 import type { Lock } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
-import { flag, invalidValue, optional, whole } from '../../../base/options/options.js';
+import { flag, integer, invalidValue, optional } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
 import { platform } from '../../../base/runtime/platform.js';
 import { printable } from '../../../base/runtime/printable.js';
@@ -26,14 +26,14 @@ const options = {
   ...targetFlags,
   quoted: quotedFlag,
   upgrade: upgradeFlag,
-  waitMs: setting('give up after this time', optional(whole({ min: 1, max: dayMs }))),
+  waitMs: setting('give up after this time', optional(integer({ min: 1, max: dayMs }))),
   ttlMs: setting(
     'TTL: how long the lock may outlive this process if its death goes unnoticed',
-    whole({ min: 1, max: dayMs, default: 10_000 }),
+    integer({ min: 1, max: dayMs, default: 10_000 }),
   ),
   killAfterMs: setting(
     'time from SIGTERM to SIGKILL when the lock is lost',
-    whole({ min: 0, max: dayMs, default: 2_000 }),
+    integer({ min: 0, max: dayMs, default: 2_000 }),
   ),
   waitChildren: setting(
     'release the lock when the command exits, even if its children run',

@@ -10,10 +10,10 @@ import type { SetOptions } from '../../../api/store.js';
 import { sizeLimitsOf } from '../../../api/write-limits.js';
 import {
   flag,
+  integer,
   invalidOption,
   invalidValue,
   optional,
-  whole,
 } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
@@ -39,11 +39,11 @@ const options = {
   json: setting('the value is JSON', flag(false)),
   text: setting('the value is a string, exactly as it is given', flag(false)),
   bytes: setting('the value is bytes, exactly as they are given', flag(false)),
-  ttlMs: setting('TTL: delete the key after this time', optional(whole({ min: 1 }))),
+  ttlMs: setting('TTL: delete the key after this time', optional(integer({ min: 1 }))),
   ifAbsent: setting('only if the key does not exist', flag(false)),
   ifRevision: setting(
     'compare-and-swap: only if the key has this revision',
-    optional(whole({ min: 0 })),
+    optional(integer({ min: 0 })),
   ),
 };
 

@@ -15,10 +15,10 @@ import type { Store } from '../../../api/store.js';
 import {
   checkOption,
   flag,
+  integer,
   invalidOption,
   optional,
   text,
-  whole,
 } from '../../../base/options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../../base/options/setting.js';
 import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
@@ -37,7 +37,7 @@ export const targetFlags: {
   dataDir: setting('the dataDir of a cluster, running or closed', optional(text('a directory'))),
   store: setting('a real etcd', optional(text('etcd://HOST:PORT'))),
   storeOptions: setting('options of openStore for the etcd', optional(text('a JSON file'))),
-  timeoutMs: setting('timeout of a call', whole({ min: 1, max: 86_400_000, default: 5_000 })),
+  timeoutMs: setting('timeout of a call', integer({ min: 1, max: 86_400_000, default: 5_000 })),
 };
 
 export const codecFlag: Setting<CodecName | undefined> = setting(

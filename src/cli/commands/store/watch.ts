@@ -9,7 +9,7 @@
 import type { CodecName } from '../../../api/codec.js';
 import type { Change, Store } from '../../../api/store.js';
 import { isRaftError, orNothing } from '../../../base/errors.js';
-import { optional, whole } from '../../../base/options/options.js';
+import { integer, optional } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import { printable } from '../../../base/runtime/printable.js';
 import type { CommandMaker } from '../../command.js';
@@ -33,10 +33,10 @@ export const watchCommand: CommandMaker = define({
     quoted: quotedFlag,
     prefix: setting('watch the keys that begin with this', anyPrefix),
     ...boundFlags,
-    since: setting('begin after this revision', optional(whole({ min: 0 }))),
+    since: setting('begin after this revision', optional(integer({ min: 0 }))),
     limit: setting(
       'exit after the revision that reaches this many changes',
-      optional(whole({ min: 1 })),
+      optional(integer({ min: 1 })),
     ),
   },
   examples: `

@@ -35,7 +35,7 @@ export function storeWrites(
 }
 
 /** Writes a batch atomically. If it is too large, the error suggests `splitBatches`. */
-export async function writeWhole(store: Store, writes: readonly LevelWrite[]): Promise<void> {
+export async function writeAtomically(store: Store, writes: readonly LevelWrite[]): Promise<void> {
   try {
     await commit(store, writes);
   } catch (cause) {

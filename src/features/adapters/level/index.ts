@@ -19,7 +19,7 @@ import { checkOptions, copyOptions } from '../../../base/options/options.js';
 import { checkFramework, otherVersion } from '../framework-version.js';
 import { type OpenedStore, prefixOf, readKeysMax, readMany, whenOpen } from '../namespace.js';
 import { type LevelOptions, levelOptions } from '../options.js';
-import { storeWrites, writeInParts, writeWhole } from './batch.js';
+import { storeWrites, writeAtomically, writeInParts } from './batch.js';
 import { guardClear } from './clear-guard.js';
 import { LevelIterator, type LevelScan } from './iterator.js';
 import { LevelSpace, rangeBetween } from './level-space.js';
@@ -154,7 +154,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
       return [space.storeKey(one.key), one.type === 'put' ? one.value : undefined] as const;
     });
     const writes = storeWrites(space, given, this.#options);
-    const write = this.#options.splitBatches ? writeInParts : writeWhole;
+    const write = this.#options.splitBatches ? writeInParts : writeAtomically;
     await this.#write((store) => write(store, writes));
   }
 

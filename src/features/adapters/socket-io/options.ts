@@ -2,10 +2,10 @@
 import type { RaftError } from '../../../base/errors.js';
 import {
   callback,
+  integer,
   type Option,
   type OptionTable,
   optional,
-  whole,
 } from '../../../base/options/options.js';
 import { namespaceOption } from '../namespace.js';
 
@@ -42,8 +42,8 @@ export type CheckedOptions = Required<SocketIoOptions>;
 
 export const socketIoOptions: OptionTable<CheckedOptions> = {
   namespace: namespaceOption,
-  timeoutMs: whole({ min: 1, max: 86_400_000, default: 5_000 }),
-  waitingBytesMax: whole({ min: 1, max: 2 ** 30, default: 128 * 2 ** 20 }),
-  keptBytesMax: whole({ min: 0, default: 8 * 2 ** 20 }),
+  timeoutMs: integer({ min: 1, max: 86_400_000, default: 5_000 }),
+  waitingBytesMax: integer({ min: 1, max: 2 ** 30, default: 128 * 2 ** 20 }),
+  keptBytesMax: integer({ min: 0, default: 8 * 2 ** 20 }),
   onError: optional(callback) as Option<CheckedOptions['onError']>,
 };

@@ -179,9 +179,9 @@ export class Census {
    */
   async #linkedChunks(entry: Item, links: Links, tokens: Map<string, number>): Promise<Item[]> {
     const { chunks, bytes } = links;
-    const isWhole = chunks && tokens.get(chunks.token) === chunks.pages.length;
+    const hasAllChunks = chunks && tokens.get(chunks.token) === chunks.pages.length;
     if (!chunks || !tokens.delete(chunks.token)) return [];
-    if (!bytes || !isWhole || entry.revision > this.#epoch)
+    if (!bytes || !hasAllChunks || entry.revision > this.#epoch)
       return await this.#chunksOf(chunks.token);
     this.bytes += bytes;
     const keys = this.#space.linkedKeys({ chunks });

@@ -91,8 +91,8 @@ export class UsageCounters {
     this.taken = Number(textOf(taken));
     this.epoch = this.revisionOf(epoch);
     this.createdAt = entries.get(epoch)?.createRevision ?? 0;
-    const isWhole = entries.size >= 4 && this.taken >= origin;
-    this.kind = isWhole ? 'whole' : entries.has(state) ? 'version 1' : 'none';
+    const isComplete = entries.size >= 4 && this.taken >= origin;
+    this.kind = isComplete ? 'whole' : entries.has(state) ? 'version 1' : 'none';
   }
 
   static async read(space: CacheSpace, store: BalsaStore = space.store): Promise<UsageCounters> {

@@ -136,7 +136,7 @@ export class RegisterSpace implements SearchSpace {
   #choices(current: SearchState): readonly number[] {
     const { value, isFresh, firstReturn } = current;
     if (!isFresh && !this.#isAnyAvoided(value)) {
-      const block = this.#wholeBlock(current);
+      const block = this.#writeWithOpenReaders(current);
       if (block !== undefined) return [block];
     }
     const writers = this.#list.open.filter((operation) => {
@@ -223,19 +223,20 @@ export class RegisterSpace implements SearchSpace {
   }
 
   /** Rule 3: finds a write that can be placed immediately, together with all of its readers. */
-  #wholeBlock({ value, firstReturn }: SearchState): number | undefined {
+  #writeWithOpenReaders({ value, firstReturn }: SearchState): number | undefined {
     const { open } = this.#list;
     if (this.#optionalNeeding[value] !== 0) return undefined;
     const needing = this.#needing[value] as number;
     const found = open.find((operation) => {
       if (this.#isReadOnly(operation) || !this.#isEnabled(operation, value)) return false;
       const others = this.#at('needs', operation) === value ? needing - 1 : needing;
-      return others === 0 && this.#isWhole(this.#at('writes', operation));
+      return others === 0 && this.#areAllReadersOpen(this.#at('writes', operation));
     });
     if (found !== undefined || needing > 0 || this.#kindsByWrites.size === 0) return found;
     for (const looker of open) {
       const wanted = this.#at('needs', looker);
-      if (!this.#isReadOnly(looker) || wanted === none || !this.#isWhole(wanted)) continue;
+      if (!this.#isReadOnly(looker) || wanted === none || !this.#areAllReadersOpen(wanted))
+        continue;
       for (const kind of this.#kindsByWrites.get(wanted) ?? []) {
         const operation = kind.needs === none ? this.#firstOf(kind, firstReturn) : undefined;
         if (operation !== undefined) return operation;
@@ -250,7 +251,7 @@ export class RegisterSpace implements SearchSpace {
   }
 
   /** Whether every unplaced operation that needs this value is an open read. */
-  #isWhole(value: number): boolean {
+  #areAllReadersOpen(value: number): boolean {
     return this.#needing[value] === this.#openReads[value] && this.#optionalNeeding[value] === 0;
   }
 
@@ -285,7 +286,7 @@ export class RegisterSpace implements SearchSpace {
     const needs = this.#at('needs', operation);
     const avoids = this.#at('avoids', operation);
     const writes = this.#at('writes', operation);
-    const isAny = needs === none && avoids === none && this.#isWhole(writes);
+    const isAny = needs === none && avoids === none && this.#areAllReadersOpen(writes);
     return isAny && !this.#avoided.has(writes) ? 'any' : `${needs} ${avoids} ${writes}`;
   }
 

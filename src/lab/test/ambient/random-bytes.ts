@@ -27,7 +27,7 @@ const part: Draw = (simulationContext, args) => {
   return target;
 };
 
-const whole: Draw = (simulationContext, args, real) => {
+const integer: Draw = (simulationContext, args, real) => {
   real(...args);
   const [min, max] = (args[1] === undefined ? [0, args[0]] : args) as [number, number];
   return min + Math.floor(simulationContext.random() * (max - min));
@@ -38,7 +38,7 @@ export const draws: readonly Place[] = [
   { owner: () => crypto, name: 'randomBytes', call: withCallback(bytes) },
   { owner: () => crypto, name: 'randomFillSync', call: part },
   { owner: () => crypto, name: 'randomFill', call: withCallback(part) },
-  { owner: () => crypto, name: 'randomInt', call: withCallback(whole) },
+  { owner: () => crypto, name: 'randomInt', call: withCallback(integer) },
   {
     // `getRandomValues` in `node:crypto` delegates to this one.
     owner: () => crypto.webcrypto,

@@ -13,11 +13,11 @@ import {
 } from '../../../../../benchmarks/cluster/point.js';
 import { count } from '../../../../base/format/figures.js';
 import {
+  integer,
   invalidOption,
   invalidValue,
   optional,
   text,
-  whole,
 } from '../../../../base/options/options.js';
 import { type Setting, setting } from '../../../../base/options/setting.js';
 import { readWord } from '../../../define-command.js';
@@ -51,7 +51,7 @@ export const sweepSettings: { readonly [Name in keyof SweepFlags]: Setting<Sweep
   ...Object.fromEntries(listed),
   runs: setting(
     'runs of each point; by default 1, or 3 in a sweep',
-    optional(whole({ min: 1, max: 10_000 })),
+    optional(integer({ min: 1, max: 10_000 })),
   ),
   csv: setting(
     'write a row for each point, or for each step of a timeline',
