@@ -12,7 +12,7 @@ import { spreadOf } from '../src/base/format/spread.js';
 import { integer } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { createCluster } from '../src/cluster/create-cluster.js';
-import { endLeader, leaderOf } from '../src/lab/load/end-leader.js';
+import { killLeader, leaderOf } from '../src/lab/load/end-leader.js';
 import { SteadyLoad, steadyKeys } from '../src/lab/load/steady-load.js';
 import { verifyRun } from '../src/lab/load/verdict.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
@@ -35,7 +35,7 @@ const faults: Readonly<Record<string, Begin>> = {
     return () => {};
   },
   'the leader crashes': async ({ cluster, load, signal }) => {
-    await endLeader(cluster, load, { signal });
+    await killLeader(cluster, load, { signal });
     return () => {};
   },
   'the disk of the leader fails': async ({ cluster }, leader) => {
@@ -52,7 +52,7 @@ const faults: Readonly<Record<string, Begin>> = {
     return () => cut.release();
   },
   'the leader crashes unannounced': async ({ cluster, load, signal }) => {
-    await endLeader(cluster, load, { signal, announce: false });
+    await killLeader(cluster, load, { signal, announce: false });
     return () => {};
   },
 };

@@ -73,7 +73,7 @@ export const recovery: Benchmark = benchmark({
         if (digest !== written.digest) {
           throw new RaftError('RAFT_BROKEN_INVARIANT', 'the state that came back is another one');
         }
-        await endUnsaved(cluster, path);
+        await crashWithoutSnapshot(cluster, path);
         subject.signal.throwIfAborted();
       }
       // The elapsed time and the process's CPU time until the first read returned.
@@ -169,7 +169,7 @@ async function writeLog(subject: Subject, options: LogSize) {
   };
   await Promise.all(Array.from({ length: callsUnderWay }, write));
   const { lastApplied: entries, digest } = await cluster.inspect(nodeId);
-  await endUnsaved(cluster, path);
+  await crashWithoutSnapshot(cluster, path);
   return { entries, writes, digest };
 }
 
@@ -177,7 +177,7 @@ async function writeLog(subject: Subject, options: LogSize) {
  * Kills the node, and throws if it has taken a snapshot. A clean shutdown would take one, leaving
  * the next start with nothing to replay.
  */
-async function endUnsaved(cluster: Cluster, directory: string): Promise<void> {
+async function crashWithoutSnapshot(cluster: Cluster, directory: string): Promise<void> {
   await cluster.crash(nodeId, { restart: false });
   const names = readdirSync(join(directory, nodeId));
   if (!names.some((name) => name.includes('.snapshot'))) return;

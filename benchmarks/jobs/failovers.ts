@@ -3,7 +3,7 @@
  * write load. The `failover`, `downtime` and `ratios` benchmarks share this code.
  */
 import type { Cluster } from '../../src/cluster/cluster.js';
-import { endLeader } from '../../src/lab/load/end-leader.js';
+import { killLeader } from '../../src/lab/load/end-leader.js';
 import type { SteadyLoad } from '../../src/lab/load/steady-load.js';
 
 /** A cluster and the fixed-rate write load that is running on it. */
@@ -28,7 +28,7 @@ export async function timeFailovers(
   const resumedAfterMs: number[] = [];
   while (resumedAfterMs.length < kills) {
     onKill?.(resumedAfterMs.length);
-    resumedAfterMs.push((await endLeader(cluster, load, { signal, announce })).resumedAfterMs);
+    resumedAfterMs.push((await killLeader(cluster, load, { signal, announce })).resumedAfterMs);
     await waitForAllApplied(trial);
   }
   return resumedAfterMs;

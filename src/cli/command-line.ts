@@ -3,7 +3,7 @@
  * one.
  *
  * A call goes from `main.ts` to `runCommandLine`, which expands shorthands such as a bare `balsa`,
- * and then to `runToEnd` (`command.ts`), which checks the arguments, lets Commander dispatch them,
+ * and then to `runProgram` (`command.ts`), which checks the arguments, lets Commander dispatch them,
  * and maps errors to exit codes. Each command is a `CommandMaker` built with `define`
  * (`define-command.ts`), which parses and validates its flags. A command writes its output to a
  * `Terminal` and resolves to an exit code. Commands that work on a data directory open it through
@@ -12,7 +12,13 @@
 import { Command } from 'commander';
 import { chiCommand } from './chi/chi.js';
 import { runCommand } from './chi/run.js';
-import { type CommandContext, type CommandMaker, exitCode, oneLine, runToEnd } from './command.js';
+import {
+  type CommandContext,
+  type CommandMaker,
+  exitCode,
+  oneLine,
+  runProgram,
+} from './command.js';
 import { benchCommand } from './commands/bench/bench.js';
 import { cacheCommand } from './commands/cache/cache.js';
 import { chaosCommand } from './commands/chaos/chaos.js';
@@ -55,7 +61,7 @@ export async function runCommandLine(
   context: CommandContext,
 ): Promise<number> {
   const words = withCommand(args);
-  const code = await runToEnd(words, context, createProgram);
+  const code = await runProgram(words, context, createProgram);
   return code === exitCode.brokenPipe && viewers.includes(words[0]) ? exitCode.ok : code;
 }
 

@@ -38,13 +38,13 @@ export const exitCode = {
 } as const;
 
 /** The callback through which a command reports its exit code. */
-type End = (exitCode: number) => void;
+type ReportExitCode = (exitCode: number) => void;
 
 /**
  * Registers a command on `program`. When it runs, the command writes to `terminal` and calls `end`
  * with its exit code.
  */
-export type CommandMaker = (program: Command, terminal: Terminal, end: End) => void;
+export type CommandMaker = (program: Command, terminal: Terminal, end: ReportExitCode) => void;
 
 export interface CommandContext {
   readonly terminal: Terminal;
@@ -56,10 +56,10 @@ export interface CommandContext {
  * Builds the program, runs the command that `args` names, and resolves to its exit code. Never
  * rejects: errors are printed to standard error.
  */
-export async function runToEnd(
+export async function runProgram(
   args: readonly string[],
   { terminal, interruption }: CommandContext,
-  createProgram: (terminal: Terminal, end: End) => Command,
+  createProgram: (terminal: Terminal, end: ReportExitCode) => Command,
 ): Promise<number> {
   let ended: number = exitCode.ok;
   const program = createProgram(terminal, (code) => {

@@ -25,7 +25,7 @@ type Order = Pick<OperatorOptions, 'timeoutMs' | 'mayUpgrade' | 'seed'> & {
  */
 export async function openAsReader(dataDir: string, options: OperatorOptions): Promise<Operator> {
   const { timeoutMs, mayUpgrade = false, seed, signal } = options;
-  const ends = new Map<ChildProcess, Promise<unknown>>();
+  const exits = new Map<ChildProcess, Promise<unknown>>();
   const delegate = async (): Promise<void> => {
     const order: Order = { dataDir, timeoutMs, mayUpgrade, seed };
     const child = fork(builtFile('workers/directory-host.js'), [JSON.stringify(order)], {
@@ -34,21 +34,21 @@ export async function openAsReader(dataDir: string, options: OperatorOptions): P
       ...{ windowsHide: true },
     });
     const end = new Promise((resolve) => child.once('exit', resolve).on('error', resolve));
-    ends.set(child, end);
-    void end.then(() => ends.delete(child));
+    exits.set(child, end);
+    void end.then(() => exits.delete(child));
     await (signal ? untilAborted(untilOpen(child), signal) : untilOpen(child));
   };
-  const endAll = async (): Promise<void> => {
-    for (const child of ends.keys()) if (child.connected) child.disconnect();
-    await Promise.all(ends.values());
+  const stopChildren = async (): Promise<void> => {
+    for (const child of exits.keys()) if (child.connected) child.disconnect();
+    await Promise.all(exits.values());
   };
   try {
     const operator = await openAsOperator(dataDir, { ...options, delegate });
-    const close = (): Promise<void> => operator.close().finally(endAll);
+    const close = (): Promise<void> => operator.close().finally(stopChildren);
     return {
       ...operator,
       get isHost() {
-        return [...ends.keys()].some(({ pid }) => pid === operator.hostPid);
+        return [...exits.keys()].some(({ pid }) => pid === operator.hostPid);
       },
       get hostPid() {
         return operator.hostPid;
@@ -57,7 +57,7 @@ export async function openAsReader(dataDir: string, options: OperatorOptions): P
       [Symbol.asyncDispose]: close,
     };
   } catch (error) {
-    await endAll();
+    await stopChildren();
     throw error;
   }
 }

@@ -435,7 +435,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
    * Releases this handle's leases and locks. Called when a shared store took this process for dead
    * and has already scheduled them to expire.
    */
-  endHoldings(): Promise<void> {
+  releaseHoldings(): Promise<void> {
     return this.#holdings.close(lostPlace);
   }
 

@@ -416,14 +416,14 @@ export class Assembly implements AsyncDisposable {
     this.#board.set({ nodeId, code, message });
     if (notice.error.details?.['divergedAt']) this.members.node(nodeId).board.isDiverged = true;
     this.emit({ kind: 'storage-failed', nodeId, code, message, at: systemClock.nowMs() });
-    this.#endIfFailed(nodeId);
+    this.#stopIfFailed(nodeId);
   }
 
   /**
    * Stops a node whose storage has failed, but only once the node is ready. That way, the caller
    * who started the node gets the storage error instead of a report that its thread died.
    */
-  #endIfFailed(nodeId: NodeId): void {
+  #stopIfFailed(nodeId: NodeId): void {
     const { state, incarnation } = this.supervisor.child(nodeId);
     const hasFailed = this.failures.get(nodeId)?.incarnation === incarnation;
     if (state !== 'ready' || !hasFailed || this.#disposal !== undefined) return;
@@ -498,13 +498,13 @@ export class Assembly implements AsyncDisposable {
     } else if (event.kind === 'ready') {
       if (this.failures.get(nodeId)?.incarnation !== event.incarnation)
         this.failures.delete(nodeId);
-      this.#endIfFailed(nodeId);
+      this.#stopIfFailed(nodeId);
       const incarnation = startsOf(row, event.incarnation);
       if (incarnation > 1) this.counts.restarts += 1;
       this.emit({ kind: 'node-started', nodeId, incarnation, at });
     } else if (event.kind === 'down') {
       this.members.clearShortage(row);
-      this.elections.nodeEnded(nodeId);
+      this.elections.handleNodeExit(nodeId);
       const isLeaving = this.members.leaving.has(nodeId);
       if (!isLeaving) this.emit({ kind: 'node-down', nodeId, reason: event.reason, at });
     } else if (event.kind === 'gave-up') {

@@ -70,7 +70,7 @@ export class Elections {
   }
 
   /** Handles the exit of a node's thread, and triggers an election if the node was the leader. */
-  nodeEnded(nodeId: NodeId): void {
+  handleNodeExit(nodeId: NodeId): void {
     const { members, closing } = this.#assembly;
     this.#leading.delete(nodeId);
     const { role, currentTerm } = members.node(nodeId).gauges();

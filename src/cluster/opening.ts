@@ -83,7 +83,7 @@ export async function startParts(
   const assembly: Assembly = new Assembly(options, () => observer.status().leaderId, access);
   const observer = new ClusterObserver(assembly);
   const changes = new MemberChanges(new LiveHost(assembly, observer));
-  assembly.onClosing = () => changes.coordinator.ended();
+  assembly.onClosing = () => changes.coordinator.whenIdle();
   const operators = new OperatorSessions(assembly, observer, changes);
   assembly.onOperator = (delivered) => operators.receive(delivered);
   assembly.events.onAny((event) => publishEvent(options.name, event));

@@ -107,7 +107,7 @@ export class EtcdStore extends StoreMethods {
   readonly #reads: CallQueue | undefined;
   readonly #watchesMax: number;
   #watches = 0;
-  #ended: Promise<void> | undefined;
+  #shutdown: Promise<void> | undefined;
 
   constructor(
     environment: EtcdEnvironment,
@@ -270,8 +270,8 @@ export class EtcdStore extends StoreMethods {
   }
 
   close(): Promise<void> {
-    this.#ended ??= this.#end();
-    return this.#ended;
+    this.#shutdown ??= this.#shutDown();
+    return this.#shutdown;
   }
 
   protected override readPage(query: PageQuery, call: ReadCall): Promise<Page> {
@@ -348,7 +348,7 @@ export class EtcdStore extends StoreMethods {
     }
   }
 
-  async #end(): Promise<void> {
+  async #shutDown(): Promise<void> {
     this.closing.abort(stopped('rejected'));
     this.#connection.stop();
     // Revoke the leases so that their keys are deleted now rather than when they expire.

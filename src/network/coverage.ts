@@ -82,8 +82,8 @@ export function linksIn(participants: Participants): Option<Coverage> {
       if (links === undefined) return undefined;
       const destinations = new Map<string, Set<string>>();
       for (const { source, destination } of links) {
-        checkEnd(source, participants);
-        checkEnd(destination, participants);
+        checkEndpoint(source, participants);
+        checkEndpoint(destination, participants);
         if (source === destination) {
           throw invalidOption(
             name,
@@ -106,13 +106,13 @@ function endsIn(participants: Participants): Option<CheckedEnds> {
       if (ends === 'everyone' || ends === 'nodes' || ends === 'clients') return ends;
       const ids = list.accept(typeof ends === 'string' ? [ends] : ends, name);
       if (ids === undefined) return undefined;
-      for (const end of ids) checkEnd(end, participants);
+      for (const end of ids) checkEndpoint(end, participants);
       return ids;
     },
   };
 }
 
-function checkEnd(end: string, participants: Participants): void {
+function checkEndpoint(end: string, participants: Participants): void {
   if (participants.nodes.has(end) || participants.clients.has(end)) return;
   throw unknownNode(end, [...participants.nodes, ...participants.clients]);
 }

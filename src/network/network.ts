@@ -187,7 +187,7 @@ export class Network<T> extends Installer {
     partitions.delete(id);
     if (rule !== undefined) {
       retire(rule);
-      this.#pending.endDelays(rule);
+      this.#pending.cancelDelays(rule);
       this.#letGo(({ heldBy }) => heldBy === rule, deliver);
     } else if (partition?.mode === 'hold') {
       this.#letGo(
@@ -236,7 +236,7 @@ export class Network<T> extends Installer {
     for (const rule of this.#links.state.rules.values()) retire(rule);
     this.#links.state.rules.clear();
     this.#links.state.partitions.clear();
-    this.#pending.endDelays('all');
+    this.#pending.cancelDelays('all');
     this.#letGo(() => true, deliver);
     this.#changed();
   }

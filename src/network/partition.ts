@@ -15,7 +15,7 @@ import { majorityOf, minorityOf } from '../raft/quorum.js';
 import { type Link, linkOption } from './link.js';
 import {
   resolve,
-  resolveEnds,
+  resolveEndpoints,
   type Selector,
   type SelectorContext,
   selectorOption,
@@ -75,24 +75,24 @@ function linksOf(shape: PartitionShape, context: SelectorContext): Link[] {
   const { nodes, prng } = context;
   switch (shape.kind) {
     case 'symmetric': {
-      const groups = shape.groups.map((group) => resolveEnds(group, context));
+      const groups = shape.groups.map((group) => resolveEndpoints(group, context));
       const [only] = groups;
       return symmetric(groups.length === 1 && only ? [only, without(nodes, only)] : groups);
     }
     case 'one-way': {
-      const from = shape.from === undefined ? undefined : resolveEnds(shape.from, context);
-      const to = shape.to === undefined ? undefined : resolveEnds(shape.to, context);
+      const from = shape.from === undefined ? undefined : resolveEndpoints(shape.from, context);
+      const to = shape.to === undefined ? undefined : resolveEndpoints(shape.to, context);
       if (from === undefined && to === undefined) {
         throw invalidOption('partition', 'has neither from nor to', 'at least one of them');
       }
       return linksBetween(from ?? without(nodes, to), to ?? without(nodes, from));
     }
     case 'isolate':
-      return isolate(nodes, resolveEnds(shape.nodes, context));
+      return isolate(nodes, resolveEndpoints(shape.nodes, context));
     case 'halves':
       return halves(prng.shuffle(nodes));
     case 'majority-minority': {
-      const minority = resolveEnds(shape.minority ?? 'minority', context);
+      const minority = resolveEndpoints(shape.minority ?? 'minority', context);
       return majorityMinority(nodes, minority);
     }
     case 'bridge': {

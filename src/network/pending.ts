@@ -163,7 +163,7 @@ export class Pending<T> {
   }
 
   /** Cancels the delays that one rule added to waiting frames, or those of all rules. */
-  endDelays(rule: ActiveRule | 'all'): void {
+  cancelDelays(rule: ActiveRule | 'all'): void {
     let isChanged = false;
     for (const frame of this.all) {
       const left = rule === 'all' ? [] : frame.delays.filter((delay) => delay.rule !== rule);

@@ -84,7 +84,7 @@ export function resolve(selector: Selector, context: SelectorContext): string[] 
 }
 
 /** Like `resolve`, but the selector may also name clients, which are listed after the nodes. */
-export function resolveEnds(selector: Selector, context: SelectorContext): string[] {
+export function resolveEndpoints(selector: Selector, context: SelectorContext): string[] {
   const { nodes, clients = [] } = context;
   const names = [checkOption(selectorOption, 'selector', selector)].flat();
   const others = names.filter((name) => !clients.includes(name));

@@ -7,7 +7,7 @@
  * The `op.once` command has the record's key as its key, and the pre-encoded record for a
  * successful write as its value. If the record needs a result that is known only when the write is
  * applied (`total`, `deleted`, or a custom command's `result`), that field comes last and is 0
- * until the state machine fills it in (`endingWith`). The command's arguments are `ttlMs`, the
+ * until the state machine fills it in (`spliceResult`). The command's arguments are `ttlMs`, the
  * codec's index in `codecNames`, `valueBytesMax`, and a bit mask of `onceFlags`.
  */
 import { isRaftError } from '../base/errors.js';
@@ -165,7 +165,7 @@ export function storedSuccess(
  * MessagePack, that 0 is the last byte and no length field includes it, so the result can simply be
  * spliced in. Decoding and re-encoding would take longer than the rest of the write.
  */
-export function endingWith(
+export function spliceResult(
   stored: Uint8Array,
   codec: Codec,
   end: number | RecordedCommand,

@@ -215,7 +215,7 @@ export class Replica {
     this.#requests.forget(actor);
     // The gateway represents clients in other processes, which outlive it. Their history holds are
     // kept until the restarted gateway reports which revisions they need.
-    if (actor === this.#options.gateway) this.watches.endChannels(actor, 0);
+    if (actor === this.#options.gateway) this.watches.closeChannels(actor, 0);
     else this.watches.forget(actor);
     this.#leases.clientLeft(actor);
     this.#needsMaintenance = true;
@@ -497,10 +497,10 @@ export class Replica {
 
   #receiveFromGateway(frame: Frame): void {
     const { kind, source, correlationId } = frame;
-    if (kind === gatewayFrame.watchesEnded) this.watches.endChannels(source, correlationId);
+    if (kind === gatewayFrame.watchesEnded) this.watches.closeChannels(source, correlationId);
     if (kind === gatewayFrame.owner) this.#peers?.handleOwnerFrame(frame);
     if (kind === gatewayFrame.started) {
-      this.watches.endChannels(source);
+      this.watches.closeChannels(source);
       this.#peers?.forget();
       this.#hints.notify(source);
     }

@@ -25,7 +25,7 @@ import { doCommand } from './commands/dispatch.js';
 import { hasLongResult } from './commands/machine-command.js';
 import { doPlainSet } from './commands/plain-set.js';
 import { trackReserve } from './commands/reserve.js';
-import { expire, nextEndMs } from './expiry.js';
+import { expire, nextExpiryMs } from './expiry.js';
 import type { Publisher } from './publisher.js';
 import { capacityFor, ResponseMeter } from './sessions/deferral.js';
 import { assertNeedsNoMarker } from './sessions/deferral-notes.js';
@@ -179,7 +179,7 @@ export class EntryApplier {
     const isFormat2Term = entry.term > state.term && time.run === undefined;
     state.term = entry.term;
     if (isFormat2Term) return beginFormat2Term(state);
-    return nextEndMs(state.contents) <= time.nowMs ? expire(state) : undefined;
+    return nextExpiryMs(state.contents) <= time.nowMs ? expire(state) : undefined;
   }
 
   /**

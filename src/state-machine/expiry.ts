@@ -14,8 +14,8 @@ import type { Budget, Work } from './work.js';
 /**
  * Returns the store time at which the next lease, key or import expires, or Infinity if none will.
  */
-export function nextEndMs({ leases, records, staged }: Contents): number {
-  return Math.min(leases.nextEndMs, records.leased.nextDeadlineMs, staged?.endsAtMs ?? Infinity);
+export function nextExpiryMs({ leases, records, staged }: Contents): number {
+  return Math.min(leases.nextExpiryMs, records.leased.nextDeadlineMs, staged?.endsAtMs ?? Infinity);
 }
 
 /**

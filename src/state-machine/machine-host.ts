@@ -231,7 +231,7 @@ export class MachineHost {
     return this.#checked === pieces ? sum : undefined;
   }
 
-  #endChecksum(): void {
+  #cancelChecksum(): void {
     this.#checked?.return?.();
     this.#checked = undefined;
   }
@@ -246,7 +246,7 @@ export class MachineHost {
    * `RAFT_MACHINE_FAILED`.
    */
   restore(snapshot: Uint8Array, version: string): void {
-    this.#endChecksum();
+    this.#cancelChecksum();
     try {
       const bytes = bufferOf(unpooled(snapshot));
       requireSynchronous('restore', this.#machine.restore(bytes, version || undefined));
@@ -262,7 +262,7 @@ export class MachineHost {
    * applied before the caller has written it.
    */
   *#pieces(): Generator<Uint8Array, undefined> {
-    this.#endChecksum();
+    this.#cancelChecksum();
     this.unmeasuredBytes = 0;
     this.#openSnapshots += 1;
     try {

@@ -258,7 +258,7 @@ export class StoreReader {
       // Check the term last, because a node that replaces its state resets the other two words.
       if (termWordOf(leader) !== this.#term) return isOutdated;
       if (!isConsistent || version === isBeyondView) continue;
-      return version === isTooDeep || this.#hasEnded(leader, length) ? isUnreadable : length;
+      return version === isTooDeep || this.#hasExpired(leader, length) ? isUnreadable : length;
     }
     return isUnreadable;
   }
@@ -297,7 +297,7 @@ export class StoreReader {
   }
 
   /** Returns whether the copied value has expired. An explicit read of the past ignores expiry. */
-  #hasEnded(leader: MemoryView, length: number): boolean {
+  #hasExpired(leader: MemoryView, length: number): boolean {
     const { leaseId } = this.head;
     if (length < 0 || leaseId < firstDeadlineId) return false;
     if (this.#isPast && !this.isForPresent) return false;

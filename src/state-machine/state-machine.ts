@@ -33,7 +33,7 @@ import { leaseBytes } from './commands/quota.js';
 import { Contents } from './contents.js';
 import { backgroundDigest, digestState } from './digest/state-digest.js';
 import { EntryApplier, type EntryPosition } from './entry-applier.js';
-import { nextEndMs } from './expiry.js';
+import { nextExpiryMs } from './expiry.js';
 import { type HistoryLimits, historyLimitsOf } from './keys/history.js';
 import type { Records } from './keys/records.js';
 import { valueBytesOf, valueStartOf } from './keys/version.js';
@@ -378,8 +378,8 @@ export class StateMachine {
   }
 
   /** The store time at which the next lease, key or import expires, or Infinity if none will. */
-  get nextEndMs(): number {
-    return nextEndMs(this.#state.contents);
+  get nextExpiryMs(): number {
+    return nextExpiryMs(this.#state.contents);
   }
 
   /**

@@ -144,7 +144,7 @@ test('revoked leases end at the nodes first, and later leases stay', async (t) =
   const { a, b, pass, finish, held } = await open();
   const lock = await finish(a.store.lock('job'));
 
-  a.endLeases();
+  a.revokeLeases();
   await finish(b.store.lock('job'));
 
   t.false(lock.signal.aborted);

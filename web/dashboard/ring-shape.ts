@@ -36,8 +36,8 @@ export class RingShape {
     const sine = Math.sin(Math.PI / Math.max(2, nodes.length));
     this.radius = Math.max(1, Math.min(wanted, ((space / 2 - 8) * sine) / (1.25 + sine)));
     const angles = nodes.map((_, number) => (2 * Math.PI * number) / nodes.length - Math.PI / 2);
-    const [left, right] = ends(angles.map(Math.cos));
-    const [top, bottom] = ends(angles.map(Math.sin));
+    const [left, right] = extentOf(angles.map(Math.cos));
+    const [top, bottom] = extentOf(angles.map(Math.sin));
     // Let the ring stretch slightly into an ellipse, to make better use of the space.
     const [across, down] = [width, height].map((size) => size / 2 - this.radius - 8) as Pair;
     const [stretch, rise] = [(2 * across) / (right - left), (2 * down) / (bottom - top)];
@@ -93,7 +93,7 @@ type Pair = [number, number];
 /**
  * Returns the minimum and maximum, widened if necessary so that they differ even for a single node.
  */
-function ends(numbers: readonly number[]): Pair {
+function extentOf(numbers: readonly number[]): Pair {
   const [least, greatest] = [Math.min(...numbers), Math.max(...numbers)];
   return greatest - least > 0.01 ? [least, greatest] : [least - 1, greatest + 1];
 }

@@ -49,7 +49,7 @@ const pollMs = 50;
  */
 const attemptsMax = 3;
 const portTaken = /address already in use/;
-const whyItEnded = / C \| |^panic: |"level":"(?:fatal|panic)"/;
+const fatalLine = / C \| |^panic: |"level":"(?:fatal|panic)"/;
 
 /**
  * Resolves to the installed etcd version, such as `3.4.23`, or to `undefined` if etcd is not
@@ -357,7 +357,7 @@ function lastWordsOf(file: string): string {
   const text = existsSync(file) ? readFileSync(file, 'utf8').trim() : '';
   const lines = text === '' ? ['it said nothing'] : text.split('\n');
   // After a panic, the last lines are the stack trace, so search for the message before it.
-  return oneLine(lines.findLast((line) => whyItEnded.test(line)) ?? lines.at(-1) ?? '');
+  return oneLine(lines.findLast((line) => fatalLine.test(line)) ?? lines.at(-1) ?? '');
 }
 
 function oneLine(text: string): string {

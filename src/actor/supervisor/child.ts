@@ -53,7 +53,7 @@ export class Group {
   deathsMs: number[] = [];
   isRestarting = false;
   /** Cuts short the backoff delay before a restart. */
-  endWait: () => void = () => undefined;
+  cancelBackoff: () => void = () => undefined;
 }
 
 export class ManagedChild implements Child {

@@ -132,7 +132,7 @@ export class Children {
 
   #abandon(child: ManagedChild): void {
     child.isWanted = false;
-    if (this.#wanted(child.group).length === 0) child.group.endWait();
+    if (this.#wanted(child.group).length === 0) child.group.cancelBackoff();
   }
 
   #wanted(group: Group): ManagedChild[] {
@@ -159,14 +159,14 @@ export class Children {
     const { incarnation } = thread.record;
     child.thread = thread;
     this.#report(child, { kind: 'started', incarnation });
-    void thread.ended.then((notice) => this.#ended(child, notice));
+    void thread.ended.then((notice) => this.#handleDeath(child, notice));
     await thread.ready;
     child.isAdopted = true;
     this.#report(child, { kind: 'ready', incarnation });
   }
 
   /** Reports a child's death, and restarts its group if the restart policy calls for it. */
-  #ended(child: ManagedChild, notice: DownNotice): void {
+  #handleDeath(child: ManagedChild, notice: DownNotice): void {
     const { actor: _, ...update } = notice;
     const { group } = child;
     child.thread = undefined;
@@ -229,7 +229,7 @@ export class Children {
   #wait(group: Group, delayMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.#options.clock.setTimer(delayMs, resolve);
-      group.endWait = () => {
+      group.cancelBackoff = () => {
         timer[Symbol.dispose]();
         resolve();
       };

@@ -134,7 +134,7 @@ export class Supervisor implements AsyncDisposable {
       space: this.space,
       keepAlive: this.keepAlive,
       recordOf: (actor) => this.#recordOf(actor),
-      onDown: (notice, how) => this.#ended(notice, how),
+      onDown: (notice, how) => this.#handleDeath(notice, how),
       onEvent: (event) => this.#events.emit(event),
       isWatched: (actor) => this.#events.listenerCount > 0 || this.#self.isMonitoring(actor),
     });
@@ -310,7 +310,7 @@ export class Supervisor implements AsyncDisposable {
    */
   async connect(a: ActorName, b: ActorName, options: RingOptions = {}): Promise<void> {
     this.#assertOpen();
-    const [from, to] = [this.#endOf(a), this.#endOf(b)];
+    const [from, to] = [this.#resolveEndpoint(a), this.#resolveEndpoint(b)];
     if (from === to) throw invalidValue('peer', b, 'another actor');
     checkOptions(ringOptions, options);
     if (this.#links.memory(from, to)) return;
@@ -350,7 +350,7 @@ export class Supervisor implements AsyncDisposable {
       threadId,
       supervisor: this.#madeMs,
       space: this.space.buffers,
-      peers: list.map((peer) => this.#endOf(peer)),
+      peers: list.map((peer) => this.#resolveEndpoint(peer)),
       control: new ArrayBuffer(0),
     };
   }
@@ -485,7 +485,7 @@ export class Supervisor implements AsyncDisposable {
       this.space.setIncarnation(actor, 0);
       this.#guests.delete(actor);
       const reason = hasLeft ? 'normal' : 'crashed';
-      this.#ended({ kind: 'down', actor, incarnation, reason });
+      this.#handleDeath({ kind: 'down', actor, incarnation, reason });
       void this.#releaseActor(actor);
     });
   }
@@ -493,7 +493,7 @@ export class Supervisor implements AsyncDisposable {
   /**
    * Handles an actor's death, once none of its code is running: notifies its monitors and peers.
    */
-  #ended(notice: DownNotice, { announce } = { announce: true }): void {
+  #handleDeath(notice: DownNotice, { announce } = { announce: true }): void {
     const { actor } = notice;
     // Routed frames from or to this actor no longer count as in flight.
     for (const link of this.#links.of(actor)) link.resetRoute();
@@ -529,7 +529,7 @@ export class Supervisor implements AsyncDisposable {
   /**
    * Resolves one end of a link to an actor id. Throws `RAFT_UNKNOWN_NODE` if the id is not in use.
    */
-  #endOf(name: ActorName): ActorId {
+  #resolveEndpoint(name: ActorName): ActorId {
     const actor = this.#actorOf(name);
     if (actor === supervisorId || this.#isAllocated(actor)) return actor;
     throw rejected('RAFT_UNKNOWN_NODE', `there is no actor ${actor}`, { nodeId: `actor ${actor}` });

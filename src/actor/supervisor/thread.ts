@@ -152,7 +152,7 @@ export class Thread implements Refable {
       port2.close();
       this.#error = error;
     }
-    this.ended = this.#end();
+    this.ended = this.#awaitExit();
     this.ready = this.#start();
     // Avoid an unhandled rejection. The caller of an explicit start receives this error, and an
     // automatic restart reports it as a death.
@@ -225,13 +225,13 @@ export class Thread implements Refable {
     }
   }
 
-  async #end(): Promise<DownNotice> {
+  async #awaitExit(): Promise<DownNotice> {
     const { error, exitCode } = (await this.#execution?.ended) ?? { exitCode: 1 };
     this.#error ??= error;
-    return this.#ended(exitCode);
+    return this.#handleExit(exitCode);
   }
 
-  #ended(exitCode: number): DownNotice {
+  #handleExit(exitCode: number): DownNotice {
     const { id: actor, incarnation } = this.record;
     this.state = 'ended';
     this.#space.setIncarnation(actor, 0);

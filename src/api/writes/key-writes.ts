@@ -152,11 +152,11 @@ export class KeyWrites {
   }
 
   expire(key: Key, ttlMs: number, options?: api.WriteOptions): Promise<boolean> {
-    return this.#endAfter(key, checkOption(timeToLive, 'ttlMs', ttlMs), options);
+    return this.#setTtl(key, checkOption(timeToLive, 'ttlMs', ttlMs), options);
   }
 
   persist(key: Key, options?: api.WriteOptions): Promise<boolean> {
-    return this.#endAfter(key, undefined, options);
+    return this.#setTtl(key, undefined, options);
   }
 
   atomic(operations: readonly StoreOperation[], call: WriteCall): Promise<api.AtomicResult> {
@@ -185,7 +185,7 @@ export class KeyWrites {
     return codec.encode(value, valueBytesMax);
   }
 
-  #endAfter(key: Key, ttlMs: number | undefined, options?: api.WriteOptions): Promise<boolean> {
+  #setTtl(key: Key, ttlMs: number | undefined, options?: api.WriteOptions): Promise<boolean> {
     const engine = this.#engine;
     const call = checkOption(engine.options.write, '', options);
     const operation = { kind: 'expire', key: keyBytes(key, engine), ttlMs } as const;

@@ -29,22 +29,22 @@ export class Link {
 
 export class LinkedList<Item extends Link> implements Iterable<Item> {
   /** The sentinel of the circular list, which comes before the first item and after the last. */
-  readonly #ends = new Link();
+  readonly #sentinel = new Link();
 
   get isEmpty(): boolean {
-    return !this.#ends.isListed;
+    return !this.#sentinel.isListed;
   }
 
   get first(): Item | undefined {
-    return this.isEmpty ? undefined : (this.#ends.after as Item);
+    return this.isEmpty ? undefined : (this.#sentinel.after as Item);
   }
 
   get last(): Item | undefined {
-    return this.isEmpty ? undefined : (this.#ends.before as Item);
+    return this.isEmpty ? undefined : (this.#sentinel.before as Item);
   }
 
   push(item: Item): void {
-    const ends = this.#ends;
+    const ends = this.#sentinel;
     item.before = ends.before;
     item.after = ends;
     ends.before.after = item;
@@ -53,6 +53,7 @@ export class LinkedList<Item extends Link> implements Iterable<Item> {
 
   /** Iterates in insertion order. The list must not be modified during iteration. */
   *[Symbol.iterator](): Iterator<Item> {
-    for (let link = this.#ends.after; link !== this.#ends; link = link.after) yield link as Item;
+    for (let link = this.#sentinel.after; link !== this.#sentinel; link = link.after)
+      yield link as Item;
   }
 }

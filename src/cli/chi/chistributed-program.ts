@@ -4,14 +4,14 @@
  * tool's options and script commands, and requires a configuration file.
  */
 import { Command } from 'commander';
-import { type CommandContext, runToEnd } from '../command.js';
+import { type CommandContext, runProgram } from '../command.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { addChiOptions, type ChiOptions } from './options.js';
 import { runChi, strictConfiguration } from './session.js';
 
 /** Runs `balsa-chistributed` with these arguments and resolves to its exit code. Never rejects. */
 export function runTool(args: readonly string[], context: CommandContext): Promise<number> {
-  return runToEnd(args, context, createTool);
+  return runProgram(args, context, createTool);
 }
 
 /** Builds the Commander program. `end` receives its exit code. */

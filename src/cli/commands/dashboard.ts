@@ -21,7 +21,7 @@ import type { Access } from '../../lab/recording/store-view.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
 import { rejectAddress } from '../open-directory.js';
-import { showLivePage, untilEnded } from '../pages/live-page.js';
+import { showLivePage, untilInterrupted } from '../pages/live-page.js';
 import { attach, controlFlag } from '../running-cluster.js';
 import type { Terminal } from '../terminal/terminal.js';
 
@@ -73,7 +73,7 @@ Examples:
     const hasClients = dataDir === undefined;
     const access = accessOf(flags, 'control');
     await using _page = await showLivePage(cluster, { port, open, hasClients, access }, terminal);
-    await untilEnded(terminal);
+    await untilInterrupted(terminal);
     return undefined;
   },
 });
@@ -147,7 +147,7 @@ async function showDirectory(
   };
   if (left.aborted) reportHandover();
   else left.addEventListener('abort', reportHandover);
-  await untilEnded(terminal);
+  await untilInterrupted(terminal);
 }
 
 /** Bootstraps a cluster if the directory has none yet, and resolves to whether it did. */

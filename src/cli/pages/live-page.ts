@@ -46,7 +46,10 @@ export async function showLivePage(
 }
 
 /** Prints a hint about Ctrl-C, and resolves when the command is interrupted. */
-export function untilEnded({ stdout, signal }: Pick<Terminal, 'stdout' | 'signal'>): Promise<void> {
+export function untilInterrupted({
+  stdout,
+  signal,
+}: Pick<Terminal, 'stdout' | 'signal'>): Promise<void> {
   stdout.write('Ctrl-C ends it.\n');
   return new Promise((resolve) => {
     if (signal.aborted) resolve();

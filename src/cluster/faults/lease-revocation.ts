@@ -36,7 +36,7 @@ export async function endLeases(parts: Parts, who: unknown, options: WaitOptions
 
   const endMs = clock.nowMs() + timeoutMs;
   const logEnds = new Map<number, number>();
-  while (!(await haveEnded(parts, queryArgs, logEnds))) {
+  while (!(await areLeasesRevoked(parts, queryArgs, logEnds))) {
     if (clock.nowMs() >= endMs) throw timedOut(`the leases of ${id} to end`, timeoutMs);
     await sleep(clock, pollIntervalMs);
     signal?.throwIfAborted();
@@ -51,7 +51,7 @@ export async function endLeases(parts: Parts, who: unknown, options: WaitOptions
  * leader may not know yet that a lease grant is committed (§5.4.2). `logEnds` stores, for each
  * term, the leader's last log index at the first check, which the leader must have applied.
  */
-async function haveEnded(
+async function areLeasesRevoked(
   { assembly, observer }: Parts,
   queryArgs: readonly unknown[],
   logEnds: Map<number, number>,

@@ -76,7 +76,7 @@ export class Coordinator {
    * Resolves when no change is using directories or threads any more. Call this while the cluster
    * closes.
    */
-  async ended(): Promise<void> {
+  async whenIdle(): Promise<void> {
     await this.#call?.catch(() => undefined);
     await this.#settling;
   }

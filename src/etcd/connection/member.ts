@@ -26,7 +26,7 @@ import {
 } from '../protobuf/messages.js';
 import { decode, encode } from '../protobuf/wire.js';
 import { isLongPage } from '../reads/fitting-page.js';
-import type { ChannelSource, Ended, GrpcChannel, GrpcStream } from '../transport/channel.js';
+import type { CallCallback, ChannelSource, GrpcChannel, GrpcStream } from '../transport/channel.js';
 import { WatchPool } from '../watches/watch-pool.js';
 import { Login } from './login.js';
 
@@ -165,7 +165,7 @@ export class EtcdMember {
     const options = { path, metadata, timeoutMs };
     const client = method === 'range' ? this.#clientFor(request as object) : this.#client;
     const received = await new Promise<Buffer>((resolve, reject) => {
-      const ended: Ended = (failure, response) => {
+      const ended: CallCallback = (failure, response) => {
         this.#calls.delete(call);
         listener?.[Symbol.dispose]();
         // Drop the page connection after a transient failure: a load balancer may have routed it to
@@ -226,11 +226,11 @@ export class EtcdMember {
 function renew(
   stream: GrpcStream,
   requests: readonly Given<'LeaseRequest'>[],
-  ended: Ended,
+  ended: CallCallback,
 ): { cancel(): void } {
   const leases: Received<'LeaseResponse'>[] = [];
   let isOver = false;
-  const end: Ended = (failure, response) => {
+  const end: CallCallback = (failure, response) => {
     if (isOver) return;
     isOver = true;
     stream.end();

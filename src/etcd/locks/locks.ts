@@ -39,7 +39,7 @@ export interface LockParts {
 }
 
 const lockName = text('the name of a lock');
-const longestEnd = `/${'f'.repeat(16)}`;
+const longestSuffix = `/${'f'.repeat(16)}`;
 /**
  * A holder starts watching its own key only after this delay. Most locks are released sooner and
  * need no watch.
@@ -140,8 +140,8 @@ export class EtcdLocks {
   }
 
   #stemOf(name: string): Uint8Array {
-    const key = keyBytes(checkOption(lockName, 'name', name) + longestEnd, this.#parts);
-    return this.#parts.space.lockStem(key.subarray(0, -longestEnd.length));
+    const key = keyBytes(checkOption(lockName, 'name', name) + longestSuffix, this.#parts);
+    return this.#parts.space.lockStem(key.subarray(0, -longestSuffix.length));
   }
 
   /**

@@ -8,7 +8,7 @@ import { wallClockMs } from '../../base/time/clock.js';
 import { asIs } from './protocol.js';
 
 /** The callback for a finished call. It receives either a failure or the encoded response. */
-export type Ended = (failure: unknown, response?: Buffer) => void;
+export type CallCallback = (failure: unknown, response?: Buffer) => void;
 
 export interface GrpcStream {
   on(event: 'data', listener: (bytes: Buffer) => void): unknown;
@@ -33,7 +33,7 @@ export interface GrpcRequest {
 export interface GrpcChannel {
   /** Whether the connection is established, so that a request would be sent immediately. */
   readonly isConnected: boolean;
-  call(request: GrpcRequest, bytes: Buffer, ended: Ended): { cancel(): void };
+  call(request: GrpcRequest, bytes: Buffer, ended: CallCallback): { cancel(): void };
   stream(request: GrpcRequest): GrpcStream;
   close(): void;
 }
@@ -61,7 +61,7 @@ export class LocalChannel implements GrpcChannel {
     return this.client.getChannel().getConnectivityState(false) === ready;
   }
 
-  call(request: GrpcRequest, bytes: Buffer, ended: Ended): { cancel(): void } {
+  call(request: GrpcRequest, bytes: Buffer, ended: CallCallback): { cancel(): void } {
     const { path, metadata } = request;
     return this.client.makeUnaryRequest(path, asIs, asIs, bytes, metadata, limitOf(request), ended);
   }

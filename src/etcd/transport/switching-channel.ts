@@ -8,7 +8,7 @@
 
 import { systemClock } from '../../base/time/clock.js';
 import { areTimersFake } from '../../base/time/fake-time.js';
-import type { Ended, GrpcChannel, GrpcRequest, GrpcStream } from './channel.js';
+import type { CallCallback, GrpcChannel, GrpcRequest, GrpcStream } from './channel.js';
 import type { Target } from './protocol.js';
 import { ThreadChannel } from './thread-channel.js';
 
@@ -49,10 +49,10 @@ export class SwitchingChannel implements GrpcChannel {
     return needsThread() ? (this.#remote?.isConnected ?? false) : this.#local.isConnected;
   }
 
-  call(request: GrpcRequest, bytes: Buffer, ended: Ended): { cancel(): void } {
+  call(request: GrpcRequest, bytes: Buffer, ended: CallCallback): { cancel(): void } {
     if (needsThread()) return this.#inThread().call(request, bytes, ended);
     let isOver = false;
-    const end: Ended = (failure, response) => {
+    const end: CallCallback = (failure, response) => {
       if (isOver) return;
       isOver = true;
       guard?.[Symbol.dispose]();
@@ -82,7 +82,7 @@ export class SwitchingChannel implements GrpcChannel {
   }
 }
 
-function guardOf({ timeoutMs }: GrpcRequest, end: Ended): Disposable | undefined {
+function guardOf({ timeoutMs }: GrpcRequest, end: CallCallback): Disposable | undefined {
   if (timeoutMs === undefined) return undefined;
   const details = 'Deadline exceeded';
   const late = (): void => end(Object.assign(new Error(details), { code: 4, details }));

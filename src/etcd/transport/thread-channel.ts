@@ -10,7 +10,7 @@ import { Preloads } from '../../actor/supervisor/preloads.js';
 import { entryFor } from '../../actor/supervisor/thread-entry.js';
 import { newThread } from '../../base/runtime/new-thread.js';
 import { builtFile } from '../../built-file.js';
-import type { Ended, GrpcChannel, GrpcRequest, GrpcStream } from './channel.js';
+import type { CallCallback, GrpcChannel, GrpcRequest, GrpcStream } from './channel.js';
 import { bufferOf, type ChannelEvent, type ChannelOrder, type Target } from './protocol.js';
 
 const threadFile = 'workers/etcd-channels.js';
@@ -93,7 +93,7 @@ export class ThreadChannel implements GrpcChannel {
     this.#target = target;
   }
 
-  call(request: GrpcRequest, bytes: Buffer, ended: Ended): { cancel(): void } {
+  call(request: GrpcRequest, bytes: Buffer, ended: CallCallback): { cancel(): void } {
     const stream = this.#begin(request, bytes);
     stream.on('data', (response) => ended(undefined, response));
     stream.on('error', ended);

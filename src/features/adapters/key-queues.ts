@@ -9,7 +9,7 @@ import { isRaftError } from '../../base/errors.js';
 /** Runs the tasks for each key one at a time, in order. Different keys run concurrently. */
 export class KeyQueues {
   /** For each key with pending work, a promise for the end of its last task. Never rejects. */
-  readonly #ends = new Map<string, Promise<void>>();
+  readonly #tails = new Map<string, Promise<void>>();
   readonly #settles: boolean;
 
   /**
@@ -24,21 +24,21 @@ export class KeyQueues {
   add<T>(key: string, work: () => Promise<T>): Promise<T> {
     const result = this.drained(key).then(work);
     const forget = (): void => {
-      if (this.#ends.get(key) === end) this.#ends.delete(key);
+      if (this.#tails.get(key) === end) this.#tails.delete(key);
     };
     const end = (this.#settles ? result.catch(settled) : result).then(forget, forget);
-    this.#ends.set(key, end);
+    this.#tails.set(key, end);
     return result;
   }
 
   /** Resolves when all tasks queued so far for `key` have finished. */
   drained(key: string): Promise<void> {
-    return this.#ends.get(key) ?? Promise.resolve();
+    return this.#tails.get(key) ?? Promise.resolve();
   }
 
   /** Resolves when all tasks queued so far, for any key, have finished. */
   async allDrained(): Promise<void> {
-    await Promise.all(this.#ends.values());
+    await Promise.all(this.#tails.values());
   }
 }
 

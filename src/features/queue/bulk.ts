@@ -57,7 +57,7 @@ export function changeFailedJobs(
       const next = verb === 'retry' ? retried(job) : { job };
       return next && { changes: [next] };
     });
-  return changeEach(endedJobs(jobStore, 'failed'), change, signal);
+  return changeEach(listFinishedJobs(jobStore, 'failed'), change, signal);
 }
 
 /**
@@ -70,7 +70,7 @@ export function removeCompletedJobs(
 ): Promise<BulkResult<unknown>> {
   const jobStore = new JobStore(store, name, traitsOf(store));
   return changeEach(
-    endedJobs(jobStore, 'completed'),
+    listFinishedJobs(jobStore, 'completed'),
     (job) => removeCompleted(jobStore, job),
     signal,
   );
@@ -117,7 +117,7 @@ async function changeEach<Job>(
  * was the newest when it began. It also stops after the initial number of jobs, because a worker
  * whose clock is behind can insert a new failure before that point.
  */
-async function* endedJobs(
+async function* listFinishedJobs(
   jobStore: JobStore,
   state: 'failed' | 'completed',
 ): AsyncGenerator<StoredJob[]> {

@@ -62,7 +62,7 @@ export function recordAttemptStart(jobStore: JobStore, job: StoredJob): void {
 }
 
 /** The ways in which an attempt can finish, with the wording for the simulation's report. */
-const endings = {
+const endingTexts = {
   completed: 'ends',
   snoozed: 'snoozes',
   failed: 'fails',
@@ -71,7 +71,7 @@ const endings = {
   withdrawn: 'is aborted, the job goes back to the queue',
 } as const;
 
-export type Ending = keyof typeof endings;
+export type Ending = keyof typeof endingTexts;
 
 /**
  * Reports that an attempt finished. `change` is what the worker is about to write. It is absent if
@@ -88,7 +88,7 @@ export function recordAttemptEnd(
   const error = how === 'failed' ? change?.to?.record.error : undefined;
   const values = [...valuesOf(jobStore, job), ...(error ? [error.message] : [])];
   const outcome = how === 'completed' || how === 'snoozed' ? 'ok' : 'fail';
-  seen.event(`${attemptText(jobStore, job)} ${endings[how]}`, values, outcome);
+  seen.event(`${attemptText(jobStore, job)} ${endingTexts[how]}`, values, outcome);
   const isAway = !change || how === 'snoozed' || how === 'withdrawn';
   if (isAway && hasOneAttemptLeft(job.record)) seen.release(idOf(jobStore, job));
 }

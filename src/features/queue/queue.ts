@@ -42,7 +42,7 @@ import type { FailedJobLimits } from './maintenance/trimming.js';
 import { metricsOf } from './metrics.js';
 import * as tables from './options.js';
 import { Replacer } from './replacer.js';
-import { endOf, resultOf } from './results.js';
+import { resultOf, waitForFinishedJob } from './results.js';
 import {
   changeRules,
   ignoredBy,
@@ -172,7 +172,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     checkOption(tables.idOption, 'id', id);
     const watches = this.#jobStore;
     const job = await noLimit.run(
-      (call) => endOf({ jobStore: watches.boundTo(call), watches }, id, call.signal),
+      (call) => waitForFinishedJob({ jobStore: watches.boundTo(call), watches }, id, call.signal),
       checkCallOptions(options),
     );
     // Throw the job's error outside the timed call. Inside it, the job's own `RAFT_TIMEOUT` would

@@ -1,7 +1,7 @@
 /**
  * Job results in the job queue: storing a handler's return value, and implementing `queue.result`.
  *
- * A job with `keepMs` stays in the store after it completes, with its result in its record. `endOf`
+ * A job with `keepMs` stays in the store after it completes, with its result in its record. `waitForFinishedJob`
  * waits for a job to complete or fail by watching its keys, and `resultOf` returns the result or
  * throws the job's error. `job.finish` completes a job before its handler returns, so in that case
  * the wait continues until the worker stores the result or dies.
@@ -55,7 +55,7 @@ export function withResult(
  * `jobStore` is bound to the call's timeout and signal. `watches` is the same job store without
  * them, and its watches are stopped through `signal` instead.
  */
-export async function endOf(
+export async function waitForFinishedJob(
   { jobStore, watches }: { readonly jobStore: JobStore; readonly watches: JobStore },
   id: string,
   signal: AbortSignal | undefined,

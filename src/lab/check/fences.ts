@@ -25,9 +25,9 @@ import { byCompletion, type Contradiction, type Searched } from './repeats.js';
  */
 export function withFences(searched: Searched): Searched {
   const all = new Map(searched);
-  const endOf = lockEnds([...searched.keys()]);
+  const lockLossOf = lockLossFinder([...searched.keys()]);
   for (const [write, call] of searched) {
-    const completedAt = endOf(write)?.completedAt;
+    const completedAt = lockLossOf(write)?.completedAt;
     if (completedAt === undefined) continue;
     if (compare(completedAt, write.invokedAt) < 0) all.delete(write);
     else if (write.outcome === 'ok' && compare(completedAt, write.completedAt as Nanoseconds) < 0) {
@@ -50,9 +50,9 @@ export function withFences(searched: Searched): Searched {
 
 /** Finds a successful fenced write that was invoked after its lock had been lost. */
 export function findLateWrite(operations: readonly Operation[]): Contradiction | undefined {
-  const endOf = lockEnds(operations);
+  const lockLossOf = lockLossFinder(operations);
   for (const call of operations) {
-    const end = call.outcome === 'ok' ? endOf(call) : undefined;
+    const end = call.outcome === 'ok' ? lockLossOf(call) : undefined;
     if (end === undefined || compare(end.completedAt as Nanoseconds, call.invokedAt) >= 0) continue;
     return { call, reason: `its lock was gone since '${fullLabelOf(end)}' ${whereIs(end)}` };
   }
@@ -63,7 +63,9 @@ export function findLateWrite(operations: readonly Operation[]): Contradiction |
  * Returns a function that finds, for a fenced write, the earliest completed lock or unlock which
  * proves that the write's lock was lost.
  */
-function lockEnds(operations: readonly Operation[]): (write: Operation) => Operation | undefined {
+function lockLossFinder(
+  operations: readonly Operation[],
+): (write: Operation) => Operation | undefined {
   const responses = operations.filter(({ op, outcome }) => /lock$/.test(op) && outcome === 'ok');
   const byName = groupBy(responses.sort(byCompletion), ({ key }) => key);
   return ({ invocation: { fencedBy, onceKey, writeName }, completion }) => {

@@ -34,25 +34,25 @@ function wordsOf(operation: Operation, key: string): string {
 
 function callText(operation: Operation, key: string): string {
   const { op, value, expected, outcome, result, error, invocation, completion } = operation;
-  const ended = outcome === 'ok' ? '' : ` (${error ?? outcome})`;
-  const resultText = outcome === 'ok' ? ` = ${shown(result)}` : ended;
+  const errorText = outcome === 'ok' ? '' : ` (${error ?? outcome})`;
+  const resultText = outcome === 'ok' ? ` = ${shown(result)}` : errorText;
   switch (op) {
     case 'get':
       return `${invocation.peek ? 'peek' : op}${key}${resultText}`;
     case 'ttl':
       return `ttl${key}${resultText}`;
     case 'expire':
-      return `expire${key} in ${invocation.ttlMs} ms${ended}`;
+      return `expire${key} in ${invocation.ttlMs} ms${errorText}`;
     case 'set':
-      return `set${key} ${shown(value)}${invocation.ifPresent ? ' if present' : ''}${ended}`;
+      return `set${key} ${shown(value)}${invocation.ifPresent ? ' if present' : ''}${errorText}`;
     case 'cas':
-      return `cas${key}${key && ':'} ${shown(expected)} → ${shown(value)}${ended}`;
+      return `cas${key}${key && ':'} ${shown(expected)} → ${shown(value)}${errorText}`;
     case 'delete':
-      return `delete${key}${typeof result === 'boolean' ? ` = ${result}` : ended}`;
+      return `delete${key}${typeof result === 'boolean' ? ` = ${result}` : errorText}`;
     case 'increment':
-      return `increment${key} by ${shown(value)}${result === undefined ? ended : resultText}`;
+      return `increment${key} by ${shown(value)}${result === undefined ? errorText : resultText}`;
     case 'lock':
-      return `lock${key}${outcome === 'ok' ? ` with token ${shown(result)}` : ended}`;
+      return `lock${key}${outcome === 'ok' ? ` with token ${shown(result)}` : errorText}`;
     case 'count':
       return `count ${shown({ ...invocation.range })}${resultText}`;
     case 'watch':
@@ -60,7 +60,7 @@ function callText(operation: Operation, key: string): string {
       const entries = completion?.entries ?? [];
       const list = entries.map((entry) => `${entry.key}: ${shown(entry.value)}`).join(', ');
       const at = op === 'watch' ? ` at revision ${completion?.revision}` : '';
-      const entriesText = outcome === 'ok' ? ` = {${list}}${at}` : ended;
+      const entriesText = outcome === 'ok' ? ` = {${list}}${at}` : errorText;
       return `${op} ${shown({ ...invocation.range })}${entriesText}`;
     }
     case 'transaction': {
@@ -69,12 +69,12 @@ function callText(operation: Operation, key: string): string {
         const hasResult = isRead(step) && results[at] !== undefined;
         return `${stepText(step)}${hasResult ? ` = ${shown(results[at])}` : ''}`;
       });
-      return `transaction (${steps.join(', ')})${ended}`;
+      return `transaction (${steps.join(', ')})${errorText}`;
     }
     case 'persist':
     case 'revoke':
     case 'unlock':
-      return `${op}${key}${ended}`;
+      return `${op}${key}${errorText}`;
   }
 }
 

@@ -34,7 +34,7 @@ import { type Done, expiryOf, seenEntry, writtenBy } from './written.js';
  * The result of a call. `outcome` is present if it is unknown whether a write took effect, in which
  * case `outcome.settle()` may still find out.
  */
-interface Ended extends Done {
+interface CallCompletion extends Done {
   readonly outcome?: UnknownOutcome;
 }
 
@@ -68,7 +68,11 @@ export class Caller {
    * Executes one request and resolves to its completion. Store errors and the errors injected by
    * `earlyEnd` become part of the result; the promise rejects only with other, unexpected errors.
    */
-  async execute(request: Request, options: ReadOptions, earlyEnd?: EarlyEnd): Promise<Ended> {
+  async execute(
+    request: Request,
+    options: ReadOptions,
+    earlyEnd?: EarlyEnd,
+  ): Promise<CallCompletion> {
     const { onceKey, revision } = request;
     let isRepeat = false;
     const guards = this.#guardsOf(request, () => {
@@ -253,7 +257,7 @@ function seenChange(change: Change): SeenEntry {
  * Converts an error into a completion. A failed read had no effect (`fail`). A failed write may
  * have taken effect (`info`), unless the store is certain that it rejected the write.
  */
-function failureOf(request: Request, error: unknown, { throws, results }: Run): Ended {
+function failureOf(request: Request, error: unknown, { throws, results }: Run): CallCompletion {
   const { op, steps, onceKey } = request;
   const onlyReads = reads.has(op) || steps?.every(isRead);
   // A transaction whose callback throws must write nothing, whatever outcome its error claims.
@@ -276,6 +280,6 @@ function failureOf(request: Request, error: unknown, { throws, results }: Run): 
   }
   // After a failed revoke or unlock, the client keeps trying until the lease is gone, so the
   // operation may still take effect.
-  const isEnd = op === 'revoke' || op === 'unlock';
-  return { answer: { ...response, type: isEnd ? 'info' : 'fail' } };
+  const isRelease = op === 'revoke' || op === 'unlock';
+  return { answer: { ...response, type: isRelease ? 'info' : 'fail' } };
 }

@@ -25,7 +25,7 @@ const shownMax = 10;
 const latenciesMax = 4_096;
 const lineLengthMax = 80;
 
-interface Ended {
+interface CompletedCall {
   readonly call: Call;
   readonly begunMs: number;
   readonly endedMs: number;
@@ -52,7 +52,7 @@ export class CallWatch implements Disposable {
   readonly #begun = new WeakMap<Call, number>();
   #latencies: number[] = [];
   #count = 0;
-  #ended: Ended[] = [];
+  #ended: CompletedCall[] = [];
 
   constructor() {
     channel.start.subscribe(this.#start);

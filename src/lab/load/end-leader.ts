@@ -12,13 +12,13 @@ import type { NodeStatus } from '../../status/status.js';
 import type { SteadyLoad } from './steady-load.js';
 
 /** The timings of one failover, in ms since the leader's thread was told to terminate. */
-export interface EndedLeader {
+export interface FailoverTimes {
   readonly successor: { readonly nodeId: NodeId; readonly term: number; readonly afterMs: number };
   /** The time until the first acknowledgment of a write sent after the leader's thread exited. */
   readonly resumedAfterMs: number;
 }
 
-export interface EndLeaderOptions {
+export interface KillLeaderOptions {
   readonly signal: AbortSignal;
   /** Whether the other nodes are notified of the crash (see `CrashOptions`). Default true. */
   readonly announce?: boolean;
@@ -31,11 +31,11 @@ export interface EndLeaderOptions {
  * Kills the leader's thread. Resolves once there is a new leader, writes succeed again, and the old
  * leader has restarted or been removed.
  */
-export async function endLeader(
+export async function killLeader(
   cluster: Cluster,
   load: SteadyLoad,
-  { signal, announce = true, onDown, onRestarted }: EndLeaderOptions,
-): Promise<EndedLeader> {
+  { signal, announce = true, onDown, onRestarted }: KillLeaderOptions,
+): Promise<FailoverTimes> {
   const { nodeId, term: afterTerm } = await leaderOf(cluster, signal);
   const isThisNode = (event: { readonly nodeId: NodeId }): boolean => event.nodeId === nodeId;
   const beganMs = systemClock.nowMs();

@@ -18,7 +18,7 @@ import { boundsOf } from './bounds.js';
 import type { SimEnvironment } from './environment.js';
 import { Inbox, type SimFrame } from './inbox.js';
 import type { SimNode } from './node.js';
-import type { End } from './wire.js';
+import type { Endpoint } from './wire.js';
 
 const wakeMsMax = 0.1;
 /** The range of delays, in ms, before a client finds out that its leases were revoked. */
@@ -87,9 +87,9 @@ export class SimClient {
   #isWoken = false;
   #isStalled = false;
   readonly #waiting: (() => void)[] = [];
-  #tickEnds: (() => void)[] = [];
+  #tickEndCallbacks: (() => void)[] = [];
 
-  constructor(world: ClientWorld, self: End, options: SimClientOptions) {
+  constructor(world: ClientWorld, self: Endpoint, options: SimClientOptions) {
     this.#options = options;
     const { host } = world;
     this.id = self.id;
@@ -186,7 +186,7 @@ export class SimClient {
       clock: this.clock,
       wallClock: () => world.host.wallClockMs,
       whenTickEnds: (callback) => {
-        this.#tickEnds.push(callback);
+        this.#tickEndCallbacks.push(callback);
         world.stir();
       },
       leave: () => {},
@@ -246,7 +246,7 @@ export class SimClient {
    * Revokes all leases and locks of this client. The next leader to run releases them, and the
    * client finds out a little later.
    */
-  endLeases(): void {
+  revokeLeases(): void {
     const { wiring, nodes, time } = this.#world;
     wiring.space.silences.of(this.actor).revoke();
     for (const node of nodes) node.wake();
@@ -257,16 +257,16 @@ export class SimClient {
 
   /** Whether any calls are waiting to be sent at the end of the current tick (as in `nextTick`). */
   get hasUnsentCalls(): boolean {
-    return this.#tickEnds.length > 0;
+    return this.#tickEndCallbacks.length > 0;
   }
 
   /**
    * Ends the current tick, which sends the calls made during it. Returns false if there were none.
    */
   endTick(): boolean {
-    const callbacks = this.#tickEnds;
+    const callbacks = this.#tickEndCallbacks;
     if (callbacks.length === 0) return false;
-    this.#tickEnds = [];
+    this.#tickEndCallbacks = [];
     for (const callback of callbacks) callback();
     return true;
   }

@@ -9,7 +9,7 @@ import type { Machine } from '../../protocol/custom-machine.js';
 import type { ProcessHost } from './process-host.js';
 import type { Scenario } from './scenario.js';
 import type { VirtualTime } from './virtual-time.js';
-import type { End, Wiring } from './wire.js';
+import type { Endpoint, Wiring } from './wire.js';
 
 export interface SimEnvironment {
   readonly setup: Pick<Scenario, 'options' | 'seed'> & {
@@ -22,5 +22,5 @@ export interface SimEnvironment {
   readonly host: ProcessHost;
   readonly wiring: Wiring;
   readonly prng: Prng;
-  readonly ends: { readonly clients: readonly End[] };
+  readonly ends: { readonly clients: readonly Endpoint[] };
 }

@@ -17,7 +17,7 @@ import type { Request } from '../faults/request.js';
 import { boundsOf, type SimBounds } from './bounds.js';
 import type { PlannedOrder } from './coordinator/order.js';
 import type { DiskSizes } from './disk/disk.js';
-import type { End } from './wire.js';
+import type { Endpoint } from './wire.js';
 
 /** One simulator run. Times are in virtual ms since the run started, and ticks are Raft ticks. */
 export interface Scenario {
@@ -234,7 +234,7 @@ const snapshotBytesMin = 2 ** 16;
 
 /** Translates the scenario's options into the startup settings of one node. */
 export function recordOf(
-  self: End,
+  self: Endpoint,
   { options, seed }: Pick<Scenario, 'options' | 'seed'>,
 ): ReplicaRecord {
   const { partialBytesMin, applyStepsMax, corruptionCheckMs: intervalMs } = options;

@@ -22,15 +22,15 @@ import type { SimFrame } from './inbox.js';
 import type { VirtualTime } from './virtual-time.js';
 
 /** A network endpoint: the name of a node or client, and its actor id. */
-export interface End {
+export interface Endpoint {
   readonly id: string;
   readonly actor: ActorId;
 }
 
 export interface WiringOptions {
   readonly time: VirtualTime;
-  readonly nodes: readonly End[];
-  readonly clients: readonly End[];
+  readonly nodes: readonly Endpoint[];
+  readonly clients: readonly Endpoint[];
   /**
    * An exclusive upper limit for all actor ids, including those of actors added later. By default
    * there is no allowance for later actors.
@@ -115,14 +115,14 @@ export class Wiring {
   }
 
   /** Registers a new client. A client that replaces a dead one may reuse its name. */
-  addClient({ id, actor }: End): void {
+  addClient({ id, actor }: Endpoint): void {
     if (![...this.#names.values()].includes(id)) this.network.addEnd(id, 'clients');
     this.#names.set(actor, id);
     this.space.setIncarnation(actor, 1);
   }
 
   /** Registers a new node. Its actor id may have belonged to another node before. */
-  addNode({ id, actor }: End): void {
+  addNode({ id, actor }: Endpoint): void {
     this.network.addEnd(id, 'nodes');
     this.#names.set(actor, id);
     this.#nodes.add(actor);

@@ -34,7 +34,7 @@ import type { Probe } from './recording/probe.js';
 import { diskSizesOf, type ScenarioOptions } from './scenario.js';
 import { nodeText, Trace } from './trace.js';
 import { untilSettled, VirtualTime } from './virtual-time.js';
-import { type End, Wiring } from './wire.js';
+import { type Endpoint, Wiring } from './wire.js';
 
 /** A violated invariant. */
 export interface Violation {
@@ -112,7 +112,7 @@ export class World implements NodeWorld, ClientWorld {
    */
   forgottenAfterMs: number = Number.POSITIVE_INFINITY;
   readonly members: MemberTable;
-  readonly ends: { readonly clients: End[] };
+  readonly ends: { readonly clients: Endpoint[] };
   /** Called for each frame that a client sends, before the network applies any fault to it. */
   onClientFrame: ((frame: SimFrame) => void) | undefined;
   /** Called with each configuration that a leader starts to use. */
@@ -172,7 +172,7 @@ export class World implements NodeWorld, ClientWorld {
   }
 
   /** Connects an additional client to the running nodes. */
-  addClient<Client extends SimClient>(id: string, make: (self: End) => Client): Client {
+  addClient<Client extends SimClient>(id: string, make: (self: Endpoint) => Client): Client {
     const self = { id, actor: firstClientActor + this.clients.length };
     this.wiring.addClient(self);
     this.ends.clients.push(self);

@@ -7,7 +7,7 @@
  */
 import { SimClient, type SimClientOptions } from '../sim/client.js';
 import type { SimFrame } from '../sim/inbox.js';
-import type { End } from '../sim/wire.js';
+import type { Endpoint } from '../sim/wire.js';
 import type { World } from '../sim/world.js';
 import type { SimThread } from './thread.js';
 
@@ -17,7 +17,7 @@ import type { SimThread } from './thread.js';
 export class SecondClient extends SimClient {
   readonly #thread: SimThread;
 
-  constructor(world: World, self: End, options: SimClientOptions, thread: SimThread) {
+  constructor(world: World, self: Endpoint, options: SimClientOptions, thread: SimThread) {
     super(world, self, options);
     this.#thread = thread;
     if (thread.isSilent) this.setSilent(true);

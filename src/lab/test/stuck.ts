@@ -26,7 +26,7 @@ export function isHopeless(bed: TestBed): boolean {
   if (nowMs < bed.activeAtMs + bed.setup.requestTimeoutMs + responseTimeoutMs) return false;
   if (!bed.isSettled) return false;
   const leases = bed.leader?.machine.leases;
-  if ((bed.leader?.machine.nextEndMs ?? Infinity) < Infinity) return false;
+  if ((bed.leader?.machine.nextExpiryMs ?? Infinity) < Infinity) return false;
   const ttlMs = leases?.rows.reduce((most, row) => Math.max(most, row.ttlMs), 0) ?? 0;
   const mayExpire = nowMs < bed.activeAtMs + ttlMs + responseTimeoutMs;
   return bed.threads.every((thread) => {

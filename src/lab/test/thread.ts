@@ -17,7 +17,7 @@ import type { EmbeddedClient } from '../../client/embedded-client.js';
 import { clientFrame } from '../../protocol/frames.js';
 import { SimClient, type SimClientOptions } from '../sim/client.js';
 import type { SimFrame } from '../sim/inbox.js';
-import type { End } from '../sim/wire.js';
+import type { Endpoint } from '../sim/wire.js';
 import type { World } from '../sim/world.js';
 import { inside, type SimulationContext } from './ambient/ambient.js';
 import type { BegunCall } from './calls/call.js';
@@ -126,7 +126,12 @@ export class SimThread extends SimClient implements SimulationContext {
   #silences = 0;
   #hasReportedSend = false;
 
-  constructor(host: ThreadHost, self: End, options: SimClientOptions, settings: StoreSettings) {
+  constructor(
+    host: ThreadHost,
+    self: Endpoint,
+    options: SimClientOptions,
+    settings: StoreSettings,
+  ) {
     super(host.world, self, options);
     this.#host = host;
     this.settings = settings;
@@ -285,9 +290,9 @@ export class SimThread extends SimClient implements SimulationContext {
     for (const client of this.#clients.values()) client.setSilent(isSilent);
   }
 
-  override endLeases(): void {
-    super.endLeases();
-    for (const client of this.#clients.values()) if (client !== this) client.endLeases();
+  override revokeLeases(): void {
+    super.revokeLeases();
+    for (const client of this.#clients.values()) if (client !== this) client.revokeLeases();
   }
 
   /** Called just before a write is sent. */

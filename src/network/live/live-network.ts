@@ -29,7 +29,7 @@ import {
   type RouterState,
   type SeenFrame,
 } from './router.js';
-import type { End } from './router-links.js';
+import type { Endpoint } from './router-links.js';
 import { RouterThread, type ThreadSpec } from './router-thread.js';
 
 export interface LiveNetworkOptions extends FrameReader {
@@ -45,7 +45,7 @@ export interface LiveNetworkOptions extends FrameReader {
 }
 
 export class LiveNetwork extends Installer {
-  protected readonly participants: Record<End['group'], Set<string>> = {
+  protected readonly participants: Record<Endpoint['group'], Set<string>> = {
     nodes: new Set(),
     clients: new Set(),
   };
@@ -111,7 +111,7 @@ export class LiveNetwork extends Installer {
   }
 
   /** Registers a node or a client. Its shared-memory links must already exist. */
-  addEnd(end: End): void {
+  addEnd(end: Endpoint): void {
     if (this.#isClosed) return;
     this.#host.call('addEnd', end, this.#options.supervisor.linksOf(end.actor));
     this.participants[end.group].add(end.id);

@@ -13,7 +13,7 @@ import type { ActorId, Space } from '../../actor/space.js';
 import type { Link } from '../link.js';
 
 /** An endpoint of the network: a node or a client. */
-export interface End {
+export interface Endpoint {
   readonly id: string;
   readonly group: 'nodes' | 'clients';
   readonly actor: ActorId;
@@ -24,14 +24,14 @@ export interface End {
  * memory, so any thread can continue from this state.
  */
 export interface SavedLinks {
-  readonly ends: readonly End[];
+  readonly ends: readonly Endpoint[];
   readonly buffers: readonly LinkBuffers[];
 }
 
 export class RouterLinks {
   readonly mailbox: Mailbox;
   readonly #space: Space;
-  readonly #ends = new Map<ActorId, End>();
+  readonly #endpoints = new Map<ActorId, Endpoint>();
   readonly #writers = new Map<ActorId, LinkWriter>();
   /** The direct links between endpoints, keyed by source id and then by destination id. */
   readonly #memories = new Map<string, Map<string, LinkMemory>>();
@@ -44,7 +44,7 @@ export class RouterLinks {
   }
 
   save(): SavedLinks {
-    return { ends: [...this.#ends.values()], buffers: [...this.#buffers] };
+    return { ends: [...this.#endpoints.values()], buffers: [...this.#buffers] };
   }
 
   /**
@@ -53,11 +53,11 @@ export class RouterLinks {
    */
   add({ ends, buffers }: SavedLinks): void {
     for (const end of ends) {
-      this.#ends.set(end.actor, end);
+      this.#endpoints.set(end.actor, end);
       this.#memories.set(end.id, new Map());
     }
     for (const link of buffers) {
-      const [from, to] = [this.endOf(link.source), this.endOf(link.destination)];
+      const [from, to] = [this.endpointOf(link.source), this.endpointOf(link.destination)];
       if (from && to) this.#memories.get(from.id)?.set(to.id, new LinkMemory(link));
       else if (link.destination === this.mailbox.owner) this.mailbox.attach(link);
       else if (link.source !== this.mailbox.owner) continue;
@@ -67,10 +67,10 @@ export class RouterLinks {
   }
 
   remove(id: string): void {
-    const actor = [...this.#ends.values()].find((end) => end.id === id)?.actor;
+    const actor = [...this.#endpoints.values()].find((end) => end.id === id)?.actor;
     if (actor === undefined) return;
     this.mailbox.detach(actor);
-    this.#ends.delete(actor);
+    this.#endpoints.delete(actor);
     this.#writers.delete(actor);
     this.#memories.delete(id);
     for (const memories of this.#memories.values()) memories.delete(id);
@@ -79,8 +79,8 @@ export class RouterLinks {
     }
   }
 
-  endOf(actor: ActorId): End | undefined {
-    return this.#ends.get(actor);
+  endpointOf(actor: ActorId): Endpoint | undefined {
+    return this.#endpoints.get(actor);
   }
 
   /** The link from the router to an endpoint. */

@@ -18,7 +18,7 @@ import type { ReleaseOptions } from '../installed.js';
 import type { CheckedFault } from '../installer.js';
 import type { Arrival, Link, NetworkFrame, TrafficCounters } from '../link.js';
 import { Network, type NetworkState } from '../network.js';
-import { type End, RouterLinks, type SavedLinks } from './router-links.js';
+import { type Endpoint, RouterLinks, type SavedLinks } from './router-links.js';
 
 /** A frame passing through the router: its bytes, including the envelope, and its addressing. */
 export interface RoutedFrame {
@@ -149,7 +149,7 @@ export class Router {
     this.#network.heal(options);
   }
 
-  addEnd(end: End, links: SavedLinks['buffers']): void {
+  addEnd(end: Endpoint, links: SavedLinks['buffers']): void {
     this.#links.add({ ends: [end], buffers: links });
     this.#network.addEnd(end.id, end.group);
   }
@@ -192,8 +192,8 @@ export class Router {
       destination: frame.destination,
     };
     // No endpoint has an empty id, so the network drops frames from or to a removed endpoint.
-    const source = this.#links.endOf(frame.source)?.id ?? '';
-    const destination = this.#links.endOf(frame.destination)?.id ?? '';
+    const source = this.#links.endpointOf(frame.source)?.id ?? '';
+    const destination = this.#links.endpointOf(frame.destination)?.id ?? '';
     const submitted: NetworkFrame<RoutedFrame> & { content: unknown } = {
       source,
       destination,
@@ -216,7 +216,7 @@ export class Router {
   };
 
   #isBetweenNodes({ source, destination }: RoutedFrame): boolean {
-    return [source, destination].every((actor) => this.#links.endOf(actor)?.group === 'nodes');
+    return [source, destination].every((actor) => this.#links.endpointOf(actor)?.group === 'nodes');
   }
 
   #onChange(): void {

@@ -97,7 +97,7 @@ export function confirmReads(state: RaftState): void {
   const confirmedId = quorumValue(configuration, (voter) =>
     voter === id ? reads.pendingReadId : (leadership.progress.get(voter)?.ackedReadId ?? 0),
   );
-  endReads(state, confirmedId, reads.index);
+  completeReads(state, confirmedId, reads.index);
 }
 
 /**
@@ -112,7 +112,7 @@ export function handleReadIndexResponse(
   // Ignore an id that this run has not issued. An earlier run of this node may have had a higher
   // `incarnation`, and thus higher ids, so a response to it would complete every waiting read.
   if (readId >= state.nextReadId) return;
-  endReads(state, readId, refused ? undefined : readIndex);
+  completeReads(state, readId, refused ? undefined : readIndex);
   // The read index is committed too. It can exceed `leaderCommit`, because the leader may not know
   // yet that this node has the entry.
   advanceCommitTo(state, Math.max(leaderCommit, readIndex));
@@ -125,19 +125,19 @@ export function repeatOverdue({ reads, timers, options }: RaftState): void {
 
 /** Aborts all waiting reads, because this node has stepped down or lost its leader. */
 export function abortReads(state: RaftState): void {
-  endReads(state, Number.POSITIVE_INFINITY, undefined);
+  completeReads(state, Number.POSITIVE_INFINITY, undefined);
 }
 
 /**
  * Completes the reads that the request `pendingReadId` covers. They are confirmed at `index`, or
  * aborted if it is undefined.
  */
-function endReads(state: RaftState, pendingReadId: number, index: number | undefined): void {
+function completeReads(state: RaftState, pendingReadId: number, index: number | undefined): void {
   const { reads, outbox } = state;
   const left = reads.waiting.findIndex(({ since }) => since > pendingReadId);
-  const ended = reads.waiting.splice(0, left < 0 ? reads.waiting.length : left);
-  if (ended.length > 0) reads.pendingReadId = 0;
-  for (const { readId, from } of ended) {
+  const completed = reads.waiting.splice(0, left < 0 ? reads.waiting.length : left);
+  if (completed.length > 0) reads.pendingReadId = 0;
+  for (const { readId, from } of completed) {
     if (from !== undefined) respond(state, { readId, from }, index);
     else if (index === undefined) outbox.readsAborted.push(readId);
     else outbox.reads.push({ readId, index });

@@ -42,7 +42,8 @@ export function recordOwnVote(state: RaftState): void {
 function startPreVote(state: RaftState): void {
   becomePreCandidate(state);
   const term = state.currentTerm + 1;
-  for (const to of othersOf(state)) send(state, to, { kind: 'pre-vote', ...endOf(state) }, term);
+  for (const to of othersOf(state))
+    send(state, to, { kind: 'pre-vote', ...lastLogPosition(state) }, term);
   // A pre-vote is not binding, so the node's own counts immediately, without a disk write.
   handlePreVote(state, { from: state.id, granted: true, term });
 }
@@ -50,7 +51,7 @@ function startPreVote(state: RaftState): void {
 function startVote(state: RaftState, { isTransfer }: { isTransfer: boolean }): void {
   becomeCandidate(state);
   for (const to of othersOf(state)) {
-    sendAfterDurable(state, to, { kind: 'request-vote', ...endOf(state), isTransfer });
+    sendAfterDurable(state, to, { kind: 'request-vote', ...lastLogPosition(state), isTransfer });
   }
 }
 
@@ -59,7 +60,7 @@ function othersOf({ configuration, id }: RaftState): NodeId[] {
 }
 
 /** Returns the position of the last entry, which voters compare with their own logs (§5.4.1). */
-function endOf({ log }: RaftState): { lastLogIndex: number; lastLogTerm: number } {
+function lastLogPosition({ log }: RaftState): { lastLogIndex: number; lastLogTerm: number } {
   return { lastLogIndex: lastIndex(log), lastLogTerm: lastTerm(log) };
 }
 

@@ -77,7 +77,7 @@ export class LeaseExpiry {
    */
   #unknown = new Map<string, number>();
   /** Owners for which `op.leave` has already been proposed. */
-  #ended = new Set<string>();
+  #released = new Set<string>();
   #nextCheckTick = Number.POSITIVE_INFINITY;
   /**
    * Caches the last parsed owner name. A thread that takes many locks in a row is checked for each
@@ -101,7 +101,7 @@ export class LeaseExpiry {
    */
   get isBehind(): boolean {
     const { machine, run } = this.#options;
-    return machine.time.run !== run && (machine.leases.size > 0 || machine.nextEndMs < Infinity);
+    return machine.time.run !== run && (machine.leases.size > 0 || machine.nextExpiryMs < Infinity);
   }
 
   /** Whether any lease belongs to a peer that is not known to be alive. */
@@ -160,7 +160,7 @@ export class LeaseExpiry {
    */
   reset(): void {
     this.#mayBeOrphaned = true;
-    this.#ended.clear();
+    this.#released.clear();
     this.silent.forget();
     this.#awaitedMs = Number.NEGATIVE_INFINITY;
     this.#calledMs = Number.NEGATIVE_INFINITY;
@@ -171,10 +171,10 @@ export class LeaseExpiry {
     if (this.#mustCheckOwners(ticks)) return 1;
     const silentTicks = Math.max(1, Math.ceil(this.silent.dueMs / this.#options.tickMs));
     const checkTicks = Math.min(this.#nextCheckTick - ticks, silentTicks);
-    const { nextEndMs, time } = this.#options.machine;
-    if (nextEndMs <= this.#calledMs || this.isBehind) return checkTicks;
+    const { nextExpiryMs, time } = this.#options.machine;
+    if (nextExpiryMs <= this.#calledMs || this.isBehind) return checkTicks;
     const { clock, tickMs } = this.#options;
-    const endTicks = Math.ceil((nextEndMs - time.at(clock.tickedMs)) / tickMs);
+    const endTicks = Math.ceil((nextExpiryMs - time.at(clock.tickedMs)) / tickMs);
     return Math.max(1, Math.min(endTicks, checkTicks));
   }
 
@@ -184,16 +184,16 @@ export class LeaseExpiry {
    * time.
    */
   batch(ticks: number): ByteRange | undefined {
-    const { nextEndMs, time } = this.#options.machine;
+    const { nextExpiryMs, time } = this.#options.machine;
     if (this.isBehind) {
       const isFirst = this.#mayBeOrphaned;
       this.#mayBeOrphaned = false;
       return isFirst ? this.#batchOf(op.leave, []) : undefined;
     }
-    const nowMs = nextEndMs === Infinity ? 0 : time.at(this.timeMs);
-    const isOver = nextEndMs > this.#calledMs && nextEndMs <= nowMs;
+    const nowMs = nextExpiryMs === Infinity ? 0 : time.at(this.timeMs);
+    const isOver = nextExpiryMs > this.#calledMs && nextExpiryMs <= nowMs;
     if (isOver) this.#calledMs = nowMs;
-    if (isOver && nextEndMs + overdueMs < nowMs && !this.isLate) this.#awaitedMs = nowMs;
+    if (isOver && nextExpiryMs + overdueMs < nowMs && !this.isLate) this.#awaitedMs = nowMs;
     const orphans = this.#mustCheckOwners(ticks) ? this.#orphans(ticks) : undefined;
     if (!isOver && !orphans?.length) return undefined;
     return this.#batchOf(op.leave, orphans ?? [], (owner) =>
@@ -243,12 +243,12 @@ export class LeaseExpiry {
    */
   #orphans(ticks: number): string[] {
     const { machine } = this.#options;
-    const [unknown, ended] = [this.#unknown, this.#ended];
+    const [unknown, ended] = [this.#unknown, this.#released];
     // A delayed command may have given a new lease to a thread whose `op.leave` was already
     // applied.
     if (machine.ownersAdded !== this.#ownersAdded) ended.clear();
     this.#unknown = new Map();
-    this.#ended = new Set();
+    this.#released = new Set();
     this.#nextCheckTick = Number.POSITIVE_INFINITY;
     this.#mayBeOrphaned = false;
     this.#ownersAdded = machine.ownersAdded;
@@ -256,12 +256,12 @@ export class LeaseExpiry {
     const orphans: string[] = [];
     for (const owner of machine.owners()) {
       if (!ended.has(owner)) {
-        if (!this.#hasEnded(owner, ticks, unknown)) continue;
+        if (!this.#hasExited(owner, ticks, unknown)) continue;
         this.#mayBeOrphaned ||= orphans.length === endedOwnersMax;
         if (orphans.length === endedOwnersMax) continue;
         orphans.push(owner);
       }
-      this.#ended.add(owner);
+      this.#released.add(owner);
     }
     return orphans;
   }
@@ -270,7 +270,7 @@ export class LeaseExpiry {
     return this.#options.peers?.stateOf(peer) ?? ownerState.lost;
   }
 
-  #hasEnded(owner: string, ticks: number, unknown: ReadonlyMap<string, number>): boolean {
+  #hasExited(owner: string, ticks: number, unknown: ReadonlyMap<string, number>): boolean {
     if (isPeerOwner(owner)) return this.#stateOf(owner) > ownerState.alive;
     if (owner !== this.#lastOwner.name) this.#lastOwner = { name: owner, ...ownerOf(owner) };
     const { ownersRun, actor, incarnation } = this.#lastOwner;

@@ -54,16 +54,16 @@ export class NodeExports {
     // Every link can carry a message as large as an entry.
     const fitting = Math.min(messageBytesMax, limits.entryBytesMax) - headBytes;
     const stream = new ExportStream(options, partBytesMax ?? fitting);
-    this.#exports.set(id, { stream, idle: this.#endLater(stream) });
+    this.#exports.set(id, { stream, idle: this.#startIdleTimers(stream) });
     this.#replica.queueExport(stream);
     this.#context.wake();
   }
 
   read(id: string): Promise<ExportPart> {
     const running = this.#exports.get(id);
-    if (running === undefined) throw this.#ended();
+    if (running === undefined) throw this.#cancelledError();
     running.idle[Symbol.dispose]();
-    running.idle = this.#endLater(running.stream);
+    running.idle = this.#startIdleTimers(running.stream);
     // The snapshot may have paused to wait for this reader.
     this.#context.wake();
     return new Promise((answer, fail) => running.stream.read({ resolve: answer, fail }));
@@ -74,8 +74,8 @@ export class NodeExports {
     if (running === undefined) return;
     this.#exports.delete(id);
     running.idle[Symbol.dispose]();
-    running.stream.fail(this.#ended());
-    this.#replica.cancelExport(id, this.#ended());
+    running.stream.fail(this.#cancelledError());
+    this.#replica.cancelExport(id, this.#cancelledError());
     this.#context.wake();
   }
 
@@ -83,7 +83,7 @@ export class NodeExports {
    * Starts the inactivity timers, after each request from the reader. After `waitMsMax`, writes
    * stop waiting for the reader. After `idleMsMax`, the export is cancelled.
    */
-  #endLater(stream: ExportStream): Timer {
+  #startIdleTimers(stream: ExportStream): Timer {
     const later = (ms: number, work: () => void): Timer =>
       systemClock.setTimer(ms, work, { keepsAlive: false });
     stream.setsPace = this.#context.data.limits.storeBytesBySize !== undefined;
@@ -98,7 +98,7 @@ export class NodeExports {
     };
   }
 
-  #ended(): RaftError {
+  #cancelledError(): RaftError {
     const nodeId = this.#context.data.self.id;
     const why = `it has stopped, or nobody has read for ${idleMsMax / 1_000} s`;
     return new RaftError('RAFT_NODE_DOWN', `${nodeId} has ended the export: ${why}`, {

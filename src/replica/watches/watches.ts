@@ -78,7 +78,7 @@ export class Watches {
   /** The open channels, keyed by `keyOf(actor, topic)`. */
   readonly #connections = new Map<number, Connection>();
   /** Closed feeds whose watches have yet to be removed from the index. */
-  readonly #ended: WatchFeed[] = [];
+  readonly #closedFeeds: WatchFeed[] = [];
   #history: History;
 
   constructor(parts: NodeWatchParts, replies: Pick<Replies, 'send'>) {
@@ -89,7 +89,10 @@ export class Watches {
 
   /** The number of watches plus the number of clients with holds. */
   get size(): number {
-    const feeds = [...Array.from(this.#connections.values(), ({ feed }) => feed), ...this.#ended];
+    const feeds = [
+      ...Array.from(this.#connections.values(), ({ feed }) => feed),
+      ...this.#closedFeeds,
+    ];
     return feeds.reduce((sum, { watches }) => sum + watches.size, this.#holds.size);
   }
 
@@ -152,18 +155,20 @@ export class Watches {
   /** Removes the holds and watches of a client that has disconnected. */
   forget(actor: ActorId): void {
     this.#holds.forget(actor, this.#presentHistory());
-    this.endChannels(actor, 0);
+    this.closeChannels(actor, 0);
   }
 
   /**
    * Closes the channels of the client whose topics start at `firstTopic`. By default, closes all
    * channels of the actor.
    */
-  endChannels(actor: ActorId, firstTopic?: number): void {
+  closeChannels(actor: ActorId, firstTopic?: number): void {
     if (firstTopic === undefined) {
-      for (const [key, { origin }] of this.#connections) if (origin.actor === actor) this.#end(key);
+      for (const [key, { origin }] of this.#connections)
+        if (origin.actor === actor) this.#closeConnection(key);
     } else {
-      for (let at = 0; at < topicsOfClient; at += 1) this.#end(keyOf(actor, firstTopic + at));
+      for (let at = 0; at < topicsOfClient; at += 1)
+        this.#closeConnection(keyOf(actor, firstTopic + at));
     }
     this.#pin(this.#presentHistory());
   }
@@ -175,11 +180,11 @@ export class Watches {
   serve(isApplying: boolean): boolean {
     const history = this.#presentHistory();
     this.#holds.sweep(history);
-    if (this.#connections.size + this.#ended.length === 0) return history.hasMore;
-    this.#removeEnded();
+    if (this.#connections.size + this.#closedFeeds.length === 0) return history.hasMore;
+    this.#removeClosedFeeds();
     const hasMore = !isApplying && this.#report(this.#parts.machine.records);
     for (const { feed } of this.#connections.values()) feed.channel.flush();
-    return hasMore || history.hasMore || this.#ended.length > 0;
+    return hasMore || history.hasMore || this.#closedFeeds.length > 0;
   }
 
   #report(records: Records): boolean {
@@ -277,7 +282,7 @@ export class Watches {
       if (frame.correlationId === known.origin.requestId) return known;
       if (frame.correlationId < known.origin.requestId) return undefined;
     }
-    this.#end(key);
+    this.#closeConnection(key);
     const origin = originOf(frame);
     const send = (body: Buffer): boolean => {
       this.#replies.send(origin, 'bulk', clientFrame.watch, body);
@@ -292,15 +297,15 @@ export class Watches {
     return connection;
   }
 
-  #end(key: number): void {
+  #closeConnection(key: number): void {
     const connection = this.#connections.get(key);
     if (connection === undefined) return;
     this.#connections.delete(key);
-    this.#ended.push(connection.feed);
+    this.#closedFeeds.push(connection.feed);
   }
 
-  #removeEnded(): void {
-    const [feed] = this.#ended;
+  #removeClosedFeeds(): void {
+    const [feed] = this.#closedFeeds;
     if (feed === undefined) return;
     let left = this.#parts.bounds.watchRemovalsMax;
     for (const id of feed.watches.keys()) {
@@ -308,7 +313,7 @@ export class Watches {
       feed.close(id);
       left -= 1;
     }
-    this.#ended.shift();
+    this.#closedFeeds.shift();
   }
 }
 

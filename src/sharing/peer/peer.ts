@@ -321,7 +321,7 @@ export class Peer<Store extends EmbeddedClient> {
     this.#haveNodesChanged = true;
     this.#turn();
     connection.sendNotice({ kind: 'ready' });
-    if (welcome.wasGivenUp) void this.store.endHoldings();
+    if (welcome.wasGivenUp) void this.store.releaseHoldings();
   }
 
   #detach(): void {

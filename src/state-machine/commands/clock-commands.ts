@@ -12,7 +12,7 @@ import { type BatchReader, op } from '../../protocol/command.js';
 import { isPeerOwner } from '../../protocol/frames.js';
 import { outcome } from '../../protocol/outcome.js';
 import { noQuota } from '../capacity.js';
-import { expire, nextEndMs } from '../expiry.js';
+import { expire, nextExpiryMs } from '../expiry.js';
 import { publishShift } from '../memory/published.js';
 import { settingsIn } from '../settings.js';
 import type { State } from '../state.js';
@@ -63,5 +63,5 @@ function* beginRun(state: State, command: BatchReader): Work {
 export function* beginFormat2Term(state: State): Work {
   const { contents, time, budget } = state;
   yield* contents.leases.renewAll(time.nowMs, budget);
-  if (nextEndMs(contents) <= time.nowMs) yield* expire(state);
+  if (nextExpiryMs(contents) <= time.nowMs) yield* expire(state);
 }

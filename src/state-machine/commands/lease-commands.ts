@@ -61,7 +61,7 @@ export function doForLeases(
     const number = command.argument(0);
     const lease = isByLocalId ? leases.byLocalId(command.key(), number) : leases.get(number);
     if (lease === undefined) response.push(number === 0 ? outcome.done : outcome.leaseEnded);
-    else if (command.op !== op.renew) return endOne(state, lease, response);
+    else if (command.op !== op.renew) return releaseOne(state, lease, response);
     else {
       leases.renew(nowMs, lease.leaseId, command.key());
       response.push(outcome.done);
@@ -79,7 +79,7 @@ function* leave(state: State, command: BatchReader, response: ResponseWriter): W
   const rows = leases.of(command.key());
   if (command.argument(0) === 0) {
     state.sessions.endOwner(command.key());
-    return yield* end(state, rows, response);
+    return yield* releaseAll(state, rows, response);
   }
   // The owner may come back, so its sessions keep their cached responses. The leader starts to
   // monitor it again with its next batch.
@@ -92,9 +92,9 @@ function* leave(state: State, command: BatchReader, response: ResponseWriter): W
 }
 
 /** Releases one lease. A lease without keys, such as a lock, needs no pausable work. */
-function endOne(state: State, lease: LeaseRow, response: ResponseWriter): Work | undefined {
+function releaseOne(state: State, lease: LeaseRow, response: ResponseWriter): Work | undefined {
   const { records, leases } = state.contents;
-  if (records.leased.firstOf(lease.leaseId) !== 0) return end(state, [lease], response);
+  if (records.leased.firstOf(lease.leaseId) !== 0) return releaseAll(state, [lease], response);
   leases.end(lease.leaseId);
   response.push(outcome.done);
   return undefined;
@@ -150,11 +150,11 @@ function* breakLock(state: State, command: BatchReader, response: ResponseWriter
   }
   // Notify the holder of its loss before the next waiter is notified that it has the lock.
   leases.onUpdate?.(holder, localLeaseState.ended);
-  yield* end(state, [holder], response);
+  yield* releaseAll(state, [holder], response);
 }
 
 /** Removes leases and deletes their keys, all in one revision. */
-function* end(
+function* releaseAll(
   { contents, budget }: State,
   rows: Iterable<LeaseRow>,
   response: ResponseWriter,

@@ -18,11 +18,11 @@ import { leaseName } from '../../protocol/entry.js';
 import { keyText } from '../../protocol/key-text.js';
 import {
   codecNames,
-  endingWith,
   leavesKeyFree,
   type RecordedCommand,
   type RecordedResult,
   recordIn,
+  spliceResult,
   storedRecord,
 } from '../../protocol/once-record.js';
 import type { Contents } from '../contents.js';
@@ -65,7 +65,7 @@ export function recordOfSuccess(
   end: number | RecordedCommand,
 ): Uint8Array | undefined {
   const sent = bytesIn({ bytes: once.bytes, start: once.keyEnd, end: once.valueEnd });
-  return orNothing(() => endingWith(sent, codecOf(once), end));
+  return orNothing(() => spliceResult(sent, codecOf(once), end));
 }
 
 /** Returns the client's record with a different result, or `undefined` if it cannot be encoded. */

@@ -50,7 +50,7 @@ export class LeaseTable {
    * A min-heap of expiry times, each with the lease id as its `sequence`. Items of renewed or
    * removed leases become stale, and are dropped lazily.
    */
-  #ends = new DueHeap<Due>();
+  #expiries = new DueHeap<Due>();
   readonly #staleMax: number;
 
   /**
@@ -74,13 +74,13 @@ export class LeaseTable {
   }
 
   /** The store time at which the next lease expires, or Infinity if none will. */
-  get nextEndMs(): number {
-    return this.#firstEnd()?.dueMs ?? Number.POSITIVE_INFINITY;
+  get nextExpiryMs(): number {
+    return this.#firstExpiry()?.dueMs ?? Number.POSITIVE_INFINITY;
   }
 
   /** Returns the id of a lease that has expired by `nowMs`, or `undefined` if there is none. */
   due(nowMs: number): number | undefined {
-    const first = this.#firstEnd();
+    const first = this.#firstExpiry();
     return first !== undefined && first.dueMs <= nowMs ? first.sequence : undefined;
   }
 
@@ -116,7 +116,7 @@ export class LeaseTable {
     this.#leases.set(lease.leaseId, lease);
     if (isLocalLeaseId(lease)) this.locks.join(lease);
     this.#own(lease);
-    this.#addEnd(lease);
+    this.#addExpiry(lease);
   }
 
   /**
@@ -128,7 +128,7 @@ export class LeaseTable {
     while (this.#leases.has(this.lastLeaseId));
     const lease = opening as Opening<Row> & { leaseId: number; endsAtMs: number };
     lease.leaseId = this.lastLeaseId;
-    lease.endsAtMs = endOf(opening.owner, nowMs + opening.ttlMs);
+    lease.endsAtMs = expiryOf(opening.owner, nowMs + opening.ttlMs);
     this.restore(lease as Row);
     return lease as Row;
   }
@@ -140,16 +140,16 @@ export class LeaseTable {
   renew(sinceMs: number, leaseId: number, owner: string): void {
     const old = this.#leases.get(leaseId);
     if (old === undefined) return;
-    const lease = { ...old, owner, endsAtMs: endOf(owner, sinceMs + old.ttlMs) };
+    const lease = { ...old, owner, endsAtMs: expiryOf(owner, sinceMs + old.ttlMs) };
     this.#disown(old);
     this.#leases.set(leaseId, lease);
     this.#own(lease);
-    this.#addEnd(lease);
+    this.#addExpiry(lease);
   }
 
   /** Restarts the full TTL of all leases without an owner, as data format 2 requires. */
   *renewAll(nowMs: number, budget: Budget): Work {
-    this.#ends = new DueHeap();
+    this.#expiries = new DueHeap();
     for (const { leaseId, owner } of this.#leases.values()) {
       if (owner === '') this.renew(nowMs, leaseId, owner);
       if (budget.spend()) yield;
@@ -193,16 +193,16 @@ export class LeaseTable {
     this.onUpdate?.(next as LocalLeaseRow, localLeaseState.held);
   }
 
-  #firstEnd(): Due | undefined {
-    const ends = this.#ends;
+  #firstExpiry(): Due | undefined {
+    const ends = this.#expiries;
     while (ends.first !== undefined && !this.#isTrue(ends.first)) ends.pop();
     return ends.first;
   }
 
-  #addEnd({ leaseId, endsAtMs }: LeaseRow): void {
+  #addExpiry({ leaseId, endsAtMs }: LeaseRow): void {
     if (endsAtMs === Number.POSITIVE_INFINITY) return;
-    if (this.#ends.size > 2 * this.size + this.#staleMax) this.#ends.split(this.#isTrue);
-    this.#ends.push({ dueMs: endsAtMs, sequence: leaseId });
+    if (this.#expiries.size > 2 * this.size + this.#staleMax) this.#expiries.split(this.#isTrue);
+    this.#expiries.push({ dueMs: endsAtMs, sequence: leaseId });
   }
 
   readonly #isTrue = ({ dueMs, sequence }: Due): boolean =>
@@ -241,6 +241,6 @@ export class LeaseTable {
   }
 }
 
-function endOf(owner: string, endMs: number): number {
+function expiryOf(owner: string, endMs: number): number {
   return owner === '' ? endMs : Number.POSITIVE_INFINITY;
 }

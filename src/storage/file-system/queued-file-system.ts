@@ -198,7 +198,7 @@ export class QueuedFileSystem implements FileSystem {
       begin((error) => {
         isDone = true;
         this.#isBusy = false;
-        if (error !== undefined) this.#end(error);
+        if (error !== undefined) this.#fail(error);
         this.#goOn();
       });
       // The callback can run synchronously, as when the Node.js permission model rejects a sync.
@@ -248,7 +248,7 @@ export class QueuedFileSystem implements FileSystem {
     this.#isBusy = true;
     // Stop retrying after `drop`, because the directory may belong to a successor by then.
     void whenFree(() => this.#failure ?? action())
-      .catch((error: unknown) => this.#end(error))
+      .catch((error: unknown) => this.#fail(error))
       .then(() => {
         onEnd();
         this.#isBusy = false;
@@ -266,12 +266,12 @@ export class QueuedFileSystem implements FileSystem {
       try {
         this.#queue.shift()?.run();
       } catch (error) {
-        this.#end(error);
+        this.#fail(error);
       }
     }
   }
 
-  #end(error: unknown): void {
+  #fail(error: unknown): void {
     this.#failure ??= error;
     const left = this.#queue;
     this.#queue = left.filter(({ isCertain }) => isCertain);

@@ -8,7 +8,11 @@ import { type EtcdOptions, resolveEtcdOptions } from '../../../src/etcd/options.
 import { type MethodName, methods } from '../../../src/etcd/protobuf/messages.js';
 import { decode, encode } from '../../../src/etcd/protobuf/wire.js';
 import { EtcdStore } from '../../../src/etcd/store.js';
-import type { Ended, GrpcChannel, GrpcRequest } from '../../../src/etcd/transport/channel.js';
+import type {
+  CallCallback,
+  GrpcChannel,
+  GrpcRequest,
+} from '../../../src/etcd/transport/channel.js';
 import type { Exchange, Member, SimulatedEtcd } from './etcd.js';
 
 /** What a fault does to a message: it returns the ms that it is late, or `Infinity` to lose it. */
@@ -205,7 +209,7 @@ class SimulatedChannel implements GrpcChannel {
     this.#member = member;
   }
 
-  call(request: GrpcRequest, bytes: Buffer, ended: Ended): { cancel(): void } {
+  call(request: GrpcRequest, bytes: Buffer, ended: CallCallback): { cancel(): void } {
     const stream = this.stream(request);
     stream.on('error', ended).on('data', (answer) => {
       stream.finish();

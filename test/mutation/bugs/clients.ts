@@ -46,8 +46,8 @@ export const clients: readonly Mutant[] = [
     edits: [
       {
         file: 'raft/reads/read-index.js',
-        find: 'endReads(state, confirmedId, reads.index);',
-        replace: 'endReads(state, reads.pendingReadId, reads.index);',
+        find: 'completeReads(state, confirmedId, reads.index);',
+        replace: 'completeReads(state, reads.pendingReadId, reads.index);',
       },
     ],
   },

@@ -54,7 +54,7 @@ sized(
           t.is(machine.digest(), digest);
         }
         t.deepEqual([...machine.entries().keys()], [...ends.keys()].sort());
-        t.is(machine.nextEndMs, Math.min(...ends.values()));
+        t.is(machine.nextExpiryMs, Math.min(...ends.values()));
       }
     });
 

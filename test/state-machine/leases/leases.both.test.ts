@@ -139,7 +139,7 @@ soak('a key that is set for a day, again and again, needs the memory of one leas
 
   t.true(used() - before < 1_000_000);
   t.is(leases.rows.length, 1);
-  t.is(leases.nextEndMs, 86_600_000);
+  t.is(leases.nextExpiryMs, 86_600_000);
 });
 
 test('a session expires by the same clock as leases, and its retries are not applied', (t) => {

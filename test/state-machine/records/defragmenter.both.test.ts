@@ -62,7 +62,7 @@ soak('a move changes nothing that can be seen, and a partial snapshot survives i
   while (machine.tidy());
 
   t.true(pages.usedBytes < usedBytes / 2);
-  t.true(machine.nextEndMs < Infinity, 'the keys have deadlines');
+  t.true(machine.nextExpiryMs < Infinity, 'the keys have deadlines');
   t.true(Buffer.from(snapshotOf(machine)).equals(before));
   const pieces = Array.from(wholeSnapshotOf(partial, memory), (piece) => Buffer.from(piece));
   t.true(Buffer.concat(pieces).equals(before));

@@ -17,14 +17,19 @@ import { systemClock } from '../../../base/time/clock.js';
 import type { Cluster } from '../../../cluster/cluster.js';
 import { createCluster } from '../../../cluster/create-cluster.js';
 import { clientHere } from '../../../lab/load/clients.js';
-import { type EndedLeader, endLeader, leaderOf, statusOf } from '../../../lab/load/end-leader.js';
+import {
+  type FailoverTimes,
+  killLeader,
+  leaderOf,
+  statusOf,
+} from '../../../lab/load/end-leader.js';
 import { SteadyLoad } from '../../../lab/load/steady-load.js';
 import { verifyRun } from '../../../lab/load/verdict.js';
 import { Windows } from '../../../lab/load/windows.js';
 import { verifyLoad, type WriteRecord } from '../../../lab/load/write-record.js';
 import { stopwatch } from '../../../lab/measure/stopwatch.js';
 import type { NodeId } from '../../../raft/index.js';
-import { showLivePage, untilEnded } from '../../pages/live-page.js';
+import { showLivePage, untilInterrupted } from '../../pages/live-page.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { Narrator } from './narrator.js';
 
@@ -100,7 +105,7 @@ export async function demonstrate(options: DemonstrationOptions): Promise<boolea
   narrator.event('summary', { acknowledged, lost, undead, elections, tookMs });
   const sums = `${count(acknowledged)} acknowledged writes, ${counted(elections, 'election')}`;
   narrator.line(`\n${checkResult}: ${sums}, ${seconds(tookMs / 1_000)}.`);
-  if (open) await untilEnded(forPeople);
+  if (open) await untilInterrupted(forPeople);
   return isWell;
 }
 
@@ -146,7 +151,7 @@ class Story {
     this.#narrator.event('load-started', { writesPerSecond });
     this.#narrator.row('load', `${count(writesPerSecond)} writes a second from here on`);
     await pause(loadMs, undefined, { signal: this.#signal });
-    const ended = await endLeader(this.#cluster, load, {
+    const ended = await killLeader(this.#cluster, load, {
       signal: this.#signal,
       onDown: (nodeId) => {
         this.#narrator.event('leader-killed', { nodeId, acknowledged: load.acknowledged });
@@ -256,7 +261,7 @@ class Story {
     this.#reportElected({ nodeId, term, afterMs: systemClock.nowMs() - sinceMs });
   }
 
-  #reportElected({ nodeId, term, afterMs }: EndedLeader['successor']): void {
+  #reportElected({ nodeId, term, afterMs }: FailoverTimes['successor']): void {
     this.#narrator.event('leader-elected', { nodeId, term, afterMs });
     this.#narrator.row('elected', `${nodeId} leads term ${term}`, `after ${ms(afterMs)}`);
   }

@@ -34,7 +34,7 @@ export interface GroupOptions {
   readonly mayResume: () => Promise<boolean>;
 }
 
-export interface Ended {
+export interface ExitResult {
   /**
    * The exit code by shell conventions: 128 plus the signal number if a signal killed the command.
    */
@@ -67,7 +67,7 @@ export async function runInGroup(
   program: string,
   args: readonly string[],
   options: GroupOptions,
-): Promise<Ended> {
+): Promise<ExitResult> {
   const { signal, waitChildren } = options;
   if (signal.aborted) return { exitCode: exitCode.failed };
   // This environment variable identifies the job's processes. Its name is unique, rather than its
@@ -84,7 +84,7 @@ export async function runInGroup(
   } catch (error) {
     return notStarted(error as NodeJS.ErrnoException);
   }
-  const ended = endOf(child);
+  const ended = waitForExit(child);
   if (child.pid === undefined) return await ended;
   guard.watch(child.pid);
   const inherited = child.stdio.at(inheritedFd) as Readable | undefined;
@@ -100,7 +100,7 @@ export async function runInGroup(
   };
   let ending: Promise<void> | undefined;
   const end = (): void => {
-    ending = endJob(job, options);
+    ending = terminateJob(job, options);
   };
   signal.addEventListener('abort', end);
   const result = await ended;
@@ -144,7 +144,7 @@ function realUser(): { readonly uid?: number | undefined; readonly gid?: number 
   return uid === process.geteuid?.() ? {} : { uid, gid: process.getgid?.() };
 }
 
-export function endOf(child: ChildProcess): Promise<Ended> {
+export function waitForExit(child: ChildProcess): Promise<ExitResult> {
   return new Promise((resolve) => {
     child.on('error', (error) => resolve(notStarted(error)));
     child.on('exit', (code, name) => {
@@ -153,7 +153,7 @@ export function endOf(child: ChildProcess): Promise<Ended> {
   });
 }
 
-export function notStarted(error: NodeJS.ErrnoException): Ended {
+export function notStarted(error: NodeJS.ErrnoException): ExitResult {
   return { exitCode: error.code === 'ENOENT' ? exitCode.notFound : exitCode.cannotRun, error };
 }
 
@@ -184,7 +184,7 @@ function forwarderTo(
   };
 }
 
-async function endJob(job: JobProcesses, { killAfterMs }: GroupOptions): Promise<void> {
+async function terminateJob(job: JobProcesses, { killAfterMs }: GroupOptions): Promise<void> {
   const endMs = systemClock.nowMs() + killAfterMs;
   job.signal('SIGTERM', 'outermost');
   while (job.isRunning() && systemClock.nowMs() < endMs) await sleep(systemClock, pollMs);

@@ -10,7 +10,7 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { exitCode } from '../../command.js';
 import { divertSignals } from '../../terminal/interruption.js';
-import { type Ended, endOf, type GroupOptions, notStarted } from './process-group.js';
+import { type ExitResult, type GroupOptions, notStarted, waitForExit } from './process-group.js';
 import { systemProgram, windowsCommand } from './windows-command.js';
 
 /**
@@ -21,7 +21,7 @@ export async function runOnWindows(
   program: string,
   words: readonly string[],
   { env, signal }: Pick<GroupOptions, 'env' | 'signal'>,
-): Promise<Ended> {
+): Promise<ExitResult> {
   if (signal.aborted) return { exitCode: exitCode.failed };
   const { file, args, ...options } = windowsCommand(program, words);
   using guard = new TreeGuard();
@@ -32,12 +32,12 @@ export async function runOnWindows(
   } catch (error) {
     return notStarted(error as NodeJS.ErrnoException);
   }
-  const ended = endOf(child);
+  const ended = waitForExit(child);
   if (child.pid === undefined) return await ended;
   guard.watch(child.pid);
   let ending: Promise<void> | undefined;
   const end = (): void => {
-    ending = guard.endTree().then((isEnded) => (isEnded ? undefined : killTree(child)));
+    ending = guard.killAll().then((isEnded) => (isEnded ? undefined : killTree(child)));
   };
   signal.addEventListener('abort', end);
   const result = await ended;
@@ -128,7 +128,7 @@ const guardScript = String.raw`
  */
 class TreeGuard implements Disposable {
   readonly #process: ChildProcess;
-  readonly #ended: Promise<Ended>;
+  readonly #ended: Promise<ExitResult>;
 
   constructor() {
     const args = ['-e', guardScript, JSON.stringify([process.pid, listers()])];
@@ -141,7 +141,7 @@ class TreeGuard implements Disposable {
       cwd: systemProgram(),
       env: { ...process.env, NODE_OPTIONS: '' },
     });
-    this.#ended = endOf(this.#process);
+    this.#ended = waitForExit(this.#process);
     this.#process.stdin?.on('error', () => {});
   }
 
@@ -150,7 +150,7 @@ class TreeGuard implements Disposable {
   }
 
   /** Makes the watchdog kill the process tree now, and resolves to whether it succeeded. */
-  async endTree(): Promise<boolean> {
+  async killAll(): Promise<boolean> {
     this.#process.stdin?.end();
     return (await this.#ended).exitCode === 0;
   }

@@ -150,7 +150,7 @@ export class Claims {
    * Whether a lease has expired or was closed. For another process's lease, the only way to find
    * out is to attempt a write with it.
    */
-  hasEnded(leaseId: string): Promise<boolean> {
+  isLeaseGone(leaseId: string): Promise<boolean> {
     const probe = this.#parts.allocator.offer('lease', '', { leaseId });
     return probe.then(
       () => false,

@@ -80,7 +80,7 @@ interface Waiter {
  * - `no value`: the lock disappeared without leaving a value, or the store did not respond.
  * - `running`: the lock was still there after `loadWaitMs`.
  */
-type ClaimEnd = 'filled' | 'died' | 'no value' | 'running';
+type LockOutcome = 'filled' | 'died' | 'no value' | 'running';
 
 export interface LoaderParts extends ClaimParts {
   readonly readLog: ReadLog;
@@ -106,7 +106,7 @@ export class Loader {
   readonly #unclaimed = new Map<string, Promise<Loaded>>();
   /** The running loads, by the token of their lock. */
   readonly #runs = new Map<string, Run>();
-  readonly #polls = new Map<string, Promise<ClaimEnd>>();
+  readonly #polls = new Map<string, Promise<LockOutcome>>();
   #serial = 0;
 
   constructor(parts: LoaderParts) {
@@ -269,8 +269,8 @@ export class Loader {
    * Polls the key until the lock is gone or `loadWaitMs` passes. Callers share one poll per lock. A
    * watch would not do, because it would miss an invalidated tag or a store that is down.
    */
-  #poll(key: string, { token }: Claim): Promise<ClaimEnd> {
-    const poll = async (): Promise<ClaimEnd> => {
+  #poll(key: string, { token }: Claim): Promise<LockOutcome> {
+    const poll = async (): Promise<LockOutcome> => {
       const [claims, waits] = [this.#claims, this.#storeWaits];
       const lease = this.#runs.has(token) ? undefined : waits.run(() => claims.leaseAt(key));
       let ms: number = pollMs.min;
@@ -280,7 +280,7 @@ export class Loader {
         if (found?.kind === 'hit') return 'filled';
         if (found?.kind !== 'claim' || found.claim.token !== token) {
           const id = found && (await lease);
-          return id && (await waits.run(() => claims.hasEnded(id))) ? 'died' : 'no value';
+          return id && (await waits.run(() => claims.isLeaseGone(id))) ? 'died' : 'no value';
         }
         ms = Math.min(pollMs.max, pollMs.growth * ms);
       }

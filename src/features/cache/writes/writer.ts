@@ -145,7 +145,7 @@ export class Writer {
         call.check?.();
         if (call.steps.length === 0 || !batch.add(call)) break;
       } catch (reason) {
-        this.#end(call).reject(failureOf(reason, 'rejected'));
+        this.#dequeue(call).reject(failureOf(reason, 'rejected'));
       }
     }
     return batch;
@@ -188,7 +188,7 @@ export class Writer {
       call.done = done;
       if (!call.hasFailedCondition && done < call.steps.length) continue;
       this.completed += 1;
-      this.#end(call).resolve(this.#withoutLeftovers(call));
+      this.#dequeue(call).resolve(this.#withoutLeftovers(call));
     }
     return 'done';
   }
@@ -233,9 +233,9 @@ export class Writer {
     this.#enter('committing');
     try {
       await store.delete({ prefix: keys.prefix });
-      this.#end(call).resolve(call);
+      this.#dequeue(call).resolve(call);
     } catch (error) {
-      this.#end(call).reject(error);
+      this.#dequeue(call).reject(error);
     }
     return 'done';
   }
@@ -268,11 +268,11 @@ export class Writer {
     const unsent = failureOf(error, 'rejected');
     for (const call of concerned.length > 0 ? concerned : waiting) {
       const isSent = this.#state === 'committing' && tasks.get(call) === call.steps.length;
-      this.#end(call).reject(isSent ? error : unsent);
+      this.#dequeue(call).reject(isSent ? error : unsent);
     }
   }
 
-  #end(call: Call): Call {
+  #dequeue(call: Call): Call {
     assert(this.#calls.delete(call), 'a call ends once');
     this.#removals.delete(call);
     this.#waiting.bytes -= callBytes + call.bytes;

@@ -13,7 +13,7 @@ import type { Check, JobStore } from '../job-store.js';
 import { stoppingPath } from '../keys.js';
 import type { MaintenanceScope } from '../maintenance/scope.js';
 import { persist } from '../worker/task.js';
-import { freeIfEnded } from './repair.js';
+import { freeGroupIfUnheld } from './repair.js';
 
 /** How long a group waits for a handler whose job was cancelled or timed out. */
 export const graceMs = 5_000;
@@ -67,7 +67,7 @@ export class GracePeriods {
     if (presence.signal.aborted) return;
     const end = (): void => {
       this.#forget(key);
-      void persist(presence, () => freeIfEnded(jobStore, groupOf(key), { key, revision }));
+      void persist(presence, () => freeGroupIfUnheld(jobStore, groupOf(key), { key, revision }));
     };
     this.#timers.set(key, afterReal(graceMs + turns.waitMs, end));
   }

@@ -24,7 +24,7 @@ import { freeAmong, readNotices } from './admission.js';
 import { readStopping, type Stopping } from './grace.js';
 import { type Hints, noHints, readHints } from './hints.js';
 import { hasLostOffer, isOffered, nextIn } from './line.js';
-import { freeIfEnded } from './repair.js';
+import { freeGroupIfUnheld } from './repair.js';
 
 export interface HandoverParts extends MaintenanceScope {
   readonly successors: Successors;
@@ -93,7 +93,9 @@ export class Handover {
 
   async freeStopped(): Promise<void> {
     const { stopped } = this;
-    await Promise.all(stopped.map((mark) => freeIfEnded(this.#parts.jobStore, mark.group, mark)));
+    await Promise.all(
+      stopped.map((mark) => freeGroupIfUnheld(this.#parts.jobStore, mark.group, mark)),
+    );
     this.#hasUpdates = true;
     this.#stopping = this.#stopping.filter((mark) => !stopped.includes(mark));
   }
@@ -139,9 +141,9 @@ export class Handover {
    * successor or an urgent group. Returns synchronously for jobs without a group, to avoid a
    * promise.
    */
-  mustEndFirst(endings: readonly Change[]): boolean | Promise<boolean> {
-    if (endings.some(({ job }) => this.#parts.successors.has(job.id))) return true;
-    const last = endings.filter(({ job, to }) => job.record.group !== undefined && !keepsTurn(to));
+  mustCommitBeforeClaim(outcomes: readonly Change[]): boolean | Promise<boolean> {
+    if (outcomes.some(({ job }) => this.#parts.successors.has(job.id))) return true;
+    const last = outcomes.filter(({ job, to }) => job.record.group !== undefined && !keepsTurn(to));
     const groups = last.map(({ job }) => groupIn(job.rank) as string);
     return groups.length > 0 && this.#hasUrgent(groups);
   }

@@ -34,7 +34,7 @@ export async function repairGroups(jobStore: JobStore): Promise<void> {
     const page = await jobStore.paths({ prefix: 'busy/', gt, limit });
     // If no group is busy, leave the 0.4.0 counters as they are.
     if (page.length === 0 && gt === undefined) return;
-    await Promise.all(page.map((path) => freeIfEnded(jobStore, path.slice('busy/'.length))));
+    await Promise.all(page.map((path) => freeGroupIfUnheld(jobStore, path.slice('busy/'.length))));
     if (page.length < limit) break;
     gt = page.at(-1);
   }
@@ -47,7 +47,11 @@ export async function repairGroups(jobStore: JobStore): Promise<void> {
  * Frees a group unless the job in `busy/GROUP` still holds it. If `mark` is given, the same commit
  * checks and deletes that key.
  */
-export async function freeIfEnded(jobStore: JobStore, group: string, mark?: Check): Promise<void> {
+export async function freeGroupIfUnheld(
+  jobStore: JobStore,
+  group: string,
+  mark?: Check,
+): Promise<void> {
   const busy = await jobStore.read<string>(`busy/${group}`);
   const job = busy.value === undefined ? undefined : await jobStore.find(busy.value);
   const isTaken = job && groupIn(job.rank) === group && hasTurn(job);

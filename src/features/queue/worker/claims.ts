@@ -23,7 +23,7 @@ import type { Check, JobStore, StoredJob } from '../job-store.js';
 import { fencePath } from '../keys.js';
 import { readRules } from '../rules.js';
 import { Attempt, type AttemptParts, type Outcome } from './attempt.js';
-import { Endings } from './endings.js';
+import { PendingOutcomes } from './endings.js';
 import { Exchange } from './exchange.js';
 import { type Isolation, isolationOf } from './isolation.js';
 import { Limiter } from './limits/limiter.js';
@@ -62,7 +62,7 @@ export class Claims {
   readonly #parked: Parked;
   readonly #isolation: Isolation;
   readonly #slots: Slots;
-  readonly #endings: Endings;
+  readonly #outcomes: PendingOutcomes;
   readonly #exchange: Exchange;
   readonly #throttle: Throttle;
   /**
@@ -97,16 +97,19 @@ export class Claims {
 
   constructor(parts: ClaimParts) {
     const { jobStore, presence, slots } = parts;
-    this.#parts = { ...parts, onEnd: (attempt, outcome) => this.#ended(attempt, outcome) };
+    this.#parts = {
+      ...parts,
+      onEnd: (attempt, outcome) => this.#handleAttemptEnd(attempt, outcome),
+    };
     this.#jobStore = jobStore;
     this.#presence = presence;
     this.#slots = slots;
     this.#task = new Task(presence, () => this.#step());
     this.#unparking = new Task(presence, async () => {
-      this.#endings.unpark(1);
+      this.#outcomes.unpark(1);
       this.#task.wake();
     });
-    this.#endings = new Endings(jobStore, presence, {
+    this.#outcomes = new PendingOutcomes(jobStore, presence, {
       onLeave: (job) => parts.handover.recordJobEnd(job),
       onSpace: () => this.wake(),
     });
@@ -115,7 +118,7 @@ export class Claims {
       signal: presence.signal,
       onDue: () => this.wake(),
     });
-    this.#parked = new Parked(jobStore, presence, this.#endings);
+    this.#parked = new Parked(jobStore, presence, this.#outcomes);
     this.#limiter = new Limiter(
       { ...parts, parked: this.#parked },
       {
@@ -123,7 +126,7 @@ export class Claims {
         onDue: () => this.#task.wake(),
       },
     );
-    this.#exchange = new Exchange({ ...parts, limiter: this.#limiter, endings: this.#endings });
+    this.#exchange = new Exchange({ ...parts, limiter: this.#limiter, outcomes: this.#outcomes });
     this.#isolation = isolationOf(jobStore);
     const onFree = (): void => this.#task.wake();
     slots.onFree = onFree;
@@ -174,7 +177,7 @@ export class Claims {
    * except for those that a full store has no space for.
    */
   drain(): Promise<void> {
-    this.#endings.becomeClosing();
+    this.#outcomes.becomeClosing();
     for (const attempt of this.#slots.attempts) if (!attempt.hasBegun) attempt.giveBack();
     return new Promise((resolve) => {
       this.#onDrained = resolve;
@@ -188,7 +191,7 @@ export class Claims {
    */
   async abandon(reason: Error): Promise<void> {
     for (const attempt of this.#slots.attempts) attempt.lose(reason);
-    await this.#endings.abandon();
+    await this.#outcomes.abandon();
   }
 
   #wakeInTurn(): void {
@@ -202,7 +205,7 @@ export class Claims {
       else if (this.#fence === undefined) await this.#readRules();
       if (handover.stopped.length > 0) await handover.freeStopped();
       await this.#claimWhatFits();
-      if (this.#endings.parked.length > 0) await this.#stayParked();
+      if (this.#outcomes.parked.length > 0) await this.#stayParked();
       if (this.#limiter.mustSettle(closing.aborted)) {
         await this.#limiter.settle(!closing.aborted && !this.#isPaused);
       }
@@ -234,7 +237,7 @@ export class Claims {
    * finishes or the watch reports a job.
    */
   get #stepInMs(): number {
-    if (this.#isUnsure || this.#endings.pending.length > 0) return 0;
+    if (this.#isUnsure || this.#outcomes.pending.length > 0) return 0;
     if (this.#parts.handover.stopped.length > 0) return 0;
     if (this.#free <= 0) return Infinity;
     return this.#share > 0 ? 0 : this.#claimInMs;
@@ -252,10 +255,10 @@ export class Claims {
    */
   async #claimWhatFits(): Promise<void> {
     for (;;) {
-      const { rejections } = this.#endings;
+      const { rejections } = this.#outcomes;
       await this.#claim();
       const isOver = this.#stepInMs > 0 || this.#isUnsure || this.#presence.signal.aborted;
-      if (isOver || rejections === this.#endings.rejections) return;
+      if (isOver || rejections === this.#outcomes.rejections) return;
     }
   }
 
@@ -266,19 +269,19 @@ export class Claims {
     const delayMs = this.#stepInMs;
     if (delayMs > 0 && delayMs !== Infinity) await this.#checkForJobs();
     // An attempt that finishes after this point frees a slot that `wanted` does not include.
-    const endings = this.#endings.next();
+    const outcomes = this.#outcomes.next();
     const free = this.#free;
     let wanted = this.#wanted;
     this.#hasLostRace = false;
-    const endsFirst = wanted > 0 && this.#parts.handover.mustEndFirst(endings);
-    if (endsFirst && (await endsFirst)) wanted = 0;
+    const commitsFirst = wanted > 0 && this.#parts.handover.mustCommitBeforeClaim(outcomes);
+    if (commitsFirst && (await commitsFirst)) wanted = 0;
     // If this worker claims only its share, the other workers get first pick of the remaining jobs.
     const restMs = wanted < free ? this.#claimInMs : 0;
     if (wanted > 0) [this.#claimInMs, this.#share, this.#hasLeftJob] = [Infinity, 0, false];
-    const waitingForSpace = this.#endings.waitingForSpace + this.#parts.turns.orphans;
+    const waitingForSpace = this.#outcomes.waitingForSpace + this.#parts.turns.orphans;
     wanted = Math.min(wanted, this.#throttle.allowance(waitingForSpace));
     const result = await this.#exchange.run({
-      endings,
+      outcomes,
       wanted,
       fence: this.#fence as Check,
       take: (jobs, isUncounted) => this.#take(jobs, isUncounted),
@@ -297,7 +300,7 @@ export class Claims {
    * share, unless it has outcomes to commit anyway.
    */
   get #wanted(): number {
-    const hasEndings = this.#endings.pending.length > 0;
+    const hasEndings = this.#outcomes.pending.length > 0;
     if (this.#claimInMs === Infinity || (hasEndings && this.#hasLostRace)) return 0;
     return this.#claimInMs === 0 || hasEndings ? this.#free : Math.min(this.#free, this.#share);
   }
@@ -343,19 +346,19 @@ export class Claims {
     this.#isUnsure = false;
     // A step that was in progress may have consumed the wake-up while it still used the old rules.
     this.#claimInMs = 0;
-    this.#endings.unpark();
+    this.#outcomes.unpark();
     await this.#presence.renew();
     await this.#readRules();
-    const dropReplaced = await readReplaced(this.#jobStore, this.#endings.pending);
+    const dropReplaced = await readReplaced(this.#jobStore, this.#outcomes.pending);
     // Collect the known jobs before the read. A job that finishes during the read is still in its
     // result, and must not be started again.
     const known = new Set(this.#slots.attempts.map(({ stored }) => stored.key));
-    for (const { job } of this.#endings.pending) known.add(job.key);
+    for (const { job } of this.#outcomes.pending) known.add(job.key);
     const jobs = await this.#jobStore.jobs({ prefix: this.#exchange.path });
     const owned = new Set(jobs.map(({ key }) => key));
     const missing = this.#slots.attempts.filter(({ stored }) => !owned.has(stored.key));
     await Promise.all(missing.map((attempt) => attempt.missing()));
-    await this.#endings.keepOnly(owned, dropReplaced);
+    await this.#outcomes.keepOnly(owned, dropReplaced);
     await this.#parts.handover.readStopping();
     await this.#take(
       jobs.filter(({ key }) => !known.has(key)),
@@ -379,7 +382,7 @@ export class Claims {
     let count = 0;
     for (const [at, job] of jobs.entries()) {
       if (isPassed[at] || !hasCapacity || closing.aborted || this.#presence.signal.aborted) {
-        this.#endings.pending.push(moved(job, isPassed[at] ? 'blocked' : 'waiting'));
+        this.#outcomes.pending.push(moved(job, isPassed[at] ? 'blocked' : 'waiting'));
         continue;
       }
       count += 1;
@@ -391,9 +394,9 @@ export class Claims {
     return count;
   }
 
-  #ended(attempt: Attempt, outcome: Outcome | undefined): void {
+  #handleAttemptEnd(attempt: Attempt, outcome: Outcome | undefined): void {
     this.#isolation.leave(attempt);
-    if (outcome) this.#endings.pending.push(outcome);
+    if (outcome) this.#outcomes.pending.push(outcome);
     else this.#parts.handover.recordJobEnd(attempt.stored);
     // When workers compete for `activeMax`, claim immediately, so that the commit that frees
     // capacity also uses it.

@@ -32,14 +32,14 @@ import type { Outcome } from './attempt.js';
 import { type Detail, fullStoreError, losesResult, reduced } from './full-store.js';
 import type { Presence } from './presence.js';
 
-interface EndingEvents {
+interface OutcomeCallbacks {
   /** Called when a job is no longer active. */
   readonly onLeave: (job: StoredJob) => void;
   /** Called when the store has space for parked outcomes again. */
   readonly onSpace: () => void;
 }
 
-export class Endings {
+export class PendingOutcomes {
   /** The outcomes to commit, oldest first. */
   pending: Outcome[] = [];
   /**
@@ -56,7 +56,7 @@ export class Endings {
   #isClosing = false;
   readonly #jobStore: JobStore;
   readonly #presence: Presence;
-  readonly #events: EndingEvents;
+  readonly #events: OutcomeCallbacks;
   /** The keys of jobs that were part of a commit whose outcome is unknown. */
   readonly #inDoubt = new Set<string>();
   /**
@@ -74,7 +74,7 @@ export class Endings {
   /** Whether outcomes were parked and reported, and some of them are still uncommitted. */
   #isWaitingForSpace = false;
 
-  constructor(jobStore: JobStore, presence: Presence, events: EndingEvents) {
+  constructor(jobStore: JobStore, presence: Presence, events: OutcomeCallbacks) {
     this.#jobStore = jobStore;
     this.#presence = presence;
     this.#events = events;
@@ -166,8 +166,8 @@ export class Endings {
    */
   async abandon(): Promise<void> {
     this.unpark();
-    const endings = this.pending.splice(0);
-    await commitAll(this.#jobStore, endings.map(await readReplaced(this.#jobStore, endings)));
+    const outcomes = this.pending.splice(0);
+    await commitAll(this.#jobStore, outcomes.map(await readReplaced(this.#jobStore, outcomes)));
   }
 
   #reserveFor(batch: Batch, changes: readonly Outcome[]): typeof reserve {

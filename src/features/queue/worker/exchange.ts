@@ -17,20 +17,20 @@ import type { Handover } from '../groups/handover.js';
 import type { Check, StoredJob } from '../job-store.js';
 import type { MaintenanceScope } from '../maintenance/scope.js';
 import type { Outcome } from './attempt.js';
-import type { Endings } from './endings.js';
+import type { PendingOutcomes } from './endings.js';
 import type { Booking, Limiter } from './limits/limiter.js';
 import type { Listeners } from './listeners.js';
 import { type Share, Tickets } from './tickets.js';
 
 interface ExchangeParts extends Omit<MaintenanceScope, 'adder'> {
-  readonly endings: Endings;
+  readonly outcomes: PendingOutcomes;
   readonly handover: Handover;
   readonly limiter: Limiter;
   readonly listeners: Listeners;
 }
 
 interface Request {
-  readonly endings: readonly Outcome[];
+  readonly outcomes: readonly Outcome[];
   readonly wanted: number;
   readonly fence: Check;
   /** Starts the claimed jobs, and resolves to the number started. */
@@ -95,12 +95,12 @@ export class Exchange {
    */
   async run(request: Request): Promise<Result> {
     const { jobStore, presence, limiter, handover } = this.#parts;
-    const { endings, wanted, fence } = request;
-    if (wanted === 0 && endings.length === 0 && !this.#tickets.isHeld) return 'none';
-    const { length: pending } = this.#parts.endings.pending;
+    const { outcomes, wanted, fence } = request;
+    if (wanted === 0 && outcomes.length === 0 && !this.#tickets.isHeld) return 'none';
+    const { length: pending } = this.#parts.outcomes.pending;
     // Parked jobs, whose outcome is waiting for space, count as active in the store but are not
     // running.
-    const { length: parked } = this.#parts.endings.parked;
+    const { length: parked } = this.#parts.outcomes.parked;
     if (wanted > 0 && handover.isOpen) await handover.settle();
     const allowance =
       wanted > 0 && limiter.hasLimits
@@ -108,7 +108,7 @@ export class Exchange {
         : undefined;
     if (allowance?.starts && limiter.isScarce && allowance.slots > 0) await handover.settle();
     const fences = [presence, fence];
-    const batch = batchOf(jobStore, endings, { fences, isConcurrent: this.#isContended });
+    const batch = batchOf(jobStore, outcomes, { fences, isConcurrent: this.#isContended });
     const allowed = allowance
       ? Math.min(allowance.starts, allowance.slots + batch.count + parked)
       : wanted;
@@ -116,16 +116,16 @@ export class Exchange {
     // memory, and the worker would have more active jobs than slots, which the `activeMax` fast
     // path rules out.
     const free = wanted - (pending - batch.count);
-    const limit = Math.min(allowed, free, this.#capacityIn(batch, endings));
+    const limit = Math.min(allowed, free, this.#capacityIn(batch, outcomes));
     if (limit > 0) {
       const booking = allowance && limiter.book(batch, allowance, limit);
       return await this.#claim(request, { batch, limit, booking });
     }
     const isEmpty = batch.count === 0 && !this.#tickets.isHeld;
     this.#tickets.becomeVoid();
-    if (!isEmpty && (await this.#commit(batch, endings))?.succeeded === false) return 'outdated';
+    if (!isEmpty && (await this.#commit(batch, outcomes))?.succeeded === false) return 'outdated';
     // Jobs that this commit parked free up capacity under `activeMax`, and no watch reports that.
-    const hasParked = wanted > 0 && this.#parts.endings.parked.length > parked;
+    const hasParked = wanted > 0 && this.#parts.outcomes.parked.length > parked;
     return allowed > 0 || hasParked ? 'more' : 'none';
   }
 
@@ -141,17 +141,17 @@ export class Exchange {
   #capacityIn({ count, bytes, operationsLeft }: Batch, all: readonly Outcome[]): number {
     if (bytes > 0) {
       const { records, limits } = this.#parts.jobStore;
-      const endings = all.slice(0, count);
+      const outcomes = all.slice(0, count);
       // Claim nothing yet, because a `failed` listener may remove the next job or exit the process.
-      if (this.#parts.listeners.has('failed') && endings.some(isFailure)) return 0;
-      const isWaiting = endings.some(({ to }) => to?.state === 'waiting');
+      if (this.#parts.listeners.has('failed') && outcomes.some(isFailure)) return 0;
+      const isWaiting = outcomes.some(({ to }) => to?.state === 'waiting');
       if (isWaiting || bytes > Math.min(records.spareBytes, limits.commitBytesMax / 2)) return 0;
     }
-    return Math.min(Math.floor(operationsLeft / operationsOfClaim), this.#parts.endings.limit);
+    return Math.min(Math.floor(operationsLeft / operationsOfClaim), this.#parts.outcomes.limit);
   }
 
   async #claim(
-    { endings, take }: Request,
+    { outcomes, take }: Request,
     { batch, limit, booking }: { batch: Batch; limit: number; booking: Booking | undefined },
   ): Promise<Result> {
     const { jobStore, limiter } = this.#parts;
@@ -165,7 +165,7 @@ export class Exchange {
       // unnecessary.
       if (this.#isContended && !booking?.guard) share = await this.#tickets.claim(batch, limit, to);
       else batch.write.move({ prefix: `${jobStore.prefix}waiting/`, limit }, to);
-      result = await this.#commit(batch, endings);
+      result = await this.#commit(batch, outcomes);
       if (!result?.succeeded) return this.#failureOf(result, share, booking?.guard);
 
       const { revision = 0, moved = [] } = result;
@@ -187,10 +187,10 @@ export class Exchange {
 
   async #commit(
     batch: Batch,
-    endings: readonly Outcome[],
+    outcomes: readonly Outcome[],
   ): Promise<Partial<MoveResult> | undefined> {
     this.#tickets.handIn(batch);
-    const result = await this.#parts.endings.commit(batch, endings);
+    const result = await this.#parts.outcomes.commit(batch, outcomes);
     if (result?.succeeded) {
       this.#tickets.becomeNone();
       this.#wrongGuesses = 0;

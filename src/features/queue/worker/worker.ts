@@ -107,19 +107,19 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     await undefined;
     while (!signal.aborted) {
       this.#presence = undefined;
-      let endTurn: (() => void) | undefined;
+      let releasePermit: (() => void) | undefined;
       try {
-        endTurn = await turnToStart(jobStore, signal);
+        releasePermit = await turnToStart(jobStore, signal);
         const lease = await unobserved(() => jobStore.store.lease({ ...reserve, ttlMs, signal }));
         const presence = new Presence(jobStore, lease, { report, startedAt, concurrency });
         this.#presence = presence;
         await Promise.race([presence.renew(), aborted(signal, presence.signal)]);
         retries.reset();
-        if (!signal.aborted) await this.#serve(presence, endTurn);
+        if (!signal.aborted) await this.#serve(presence, releasePermit);
       } catch (error) {
         if (retries.recordFailure(error) && !signal.aborted) this.#storeFailed(error);
       }
-      endTurn?.();
+      releasePermit?.();
       if (this.#presence) await briefly(this.#presence.close());
       await retries.pause(signal);
     }

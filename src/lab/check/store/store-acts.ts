@@ -112,7 +112,7 @@ export class Translation {
     if (onlyDeletes && completion?.isSettled && act.revision !== undefined) {
       return [{ ...act, revision: undefined, endsAt: act.revision }];
     }
-    const ends = parts.flatMap((part): Act[] => {
+    const expiries = parts.flatMap((part): Act[] => {
       if (part.op !== 'set' || !part.ttlMs) return [];
       const end = {
         steps: [this.#revoke(part.leaseId ?? '')],
@@ -122,7 +122,7 @@ export class Translation {
       const from = later(invokedAt, part.ttlMs);
       return [{ ...act, ...end, isOptional: true, invokedAt: from, returnedAt: undefined }];
     });
-    return [act, ...ends];
+    return [act, ...expiries];
   }
 
   /** Returns the model steps of an operation, or `undefined` if it reveals and changes nothing. */

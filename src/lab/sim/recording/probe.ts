@@ -42,7 +42,7 @@ export class Probe {
   readonly #buffer = new RecordingBuffer();
   readonly #seen = new Map<string, NodeEvent>();
   /** The extent and last term of each node's log when it was last inspected, to detect changes. */
-  readonly #ends = new Map<string, string>();
+  readonly #logExtents = new Map<string, string>();
   /**
    * For each incarnation of a node, the sequence number of the last vote rejection that was
    * recorded.
@@ -84,8 +84,8 @@ export class Probe {
     const { log } = node;
     if (log === undefined || !isShown) return;
     const end = `${log.firstIndex} ${log.lastIndex} ${log.termAt(log.lastIndex)}`;
-    if (this.#ends.get(node.id) === end) return;
-    this.#ends.set(node.id, end);
+    if (this.#logExtents.get(node.id) === end) return;
+    this.#logExtents.set(node.id, end);
     this.add({ at, kind: 'log', id: node.id, ...tailOf(log, entriesMax) });
   }
 
@@ -158,7 +158,7 @@ export class Probe {
       // A node that is down reappears if its removal is rolled back.
       const event = this.#seen.get(id);
       if (event !== undefined && id !== inspectedId) this.add({ at, ...event });
-      this.#ends.delete(id);
+      this.#logExtents.delete(id);
     }
   }
 

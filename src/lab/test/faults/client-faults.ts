@@ -64,7 +64,7 @@ export class ClientFaults {
 
   endLeases(thread: SimThread): void {
     this.#log.once(`the leases and locks of ${thread.id} end`, thread.id);
-    thread.endLeases();
+    thread.revokeLeases();
   }
 
   /** Sets the client's `Date` ahead by `byMs` from now on, or behind if it is negative. */

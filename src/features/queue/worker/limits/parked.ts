@@ -12,7 +12,7 @@
 import { isStoreFull, reserve } from '../../changes.js';
 import type { JobStore, StoredJob } from '../../job-store.js';
 import { parkedPath } from '../../keys.js';
-import type { Endings } from '../endings.js';
+import type { PendingOutcomes } from '../endings.js';
 import type { Presence } from '../presence.js';
 
 /**
@@ -29,15 +29,15 @@ export class Parked {
   mustRead = true;
   readonly #jobStore: JobStore;
   readonly #presence: Presence;
-  readonly #endings: Endings;
+  readonly #outcomes: PendingOutcomes;
   /** The `nextClaim` of the last attempted write, whether or not it succeeded. */
   #tried = 0;
   #written: Announcement = [0, 0];
 
-  constructor(jobStore: JobStore, presence: Presence, endings: Endings) {
+  constructor(jobStore: JobStore, presence: Presence, outcomes: PendingOutcomes) {
     this.#jobStore = jobStore;
     this.#presence = presence;
-    this.#endings = endings;
+    this.#outcomes = outcomes;
   }
 
   /**
@@ -46,7 +46,7 @@ export class Parked {
    */
   get isAnnounced(): boolean {
     if (this.#tried === 0) return false;
-    const { pending, parked } = this.#endings;
+    const { pending, parked } = this.#outcomes;
     return [...pending, ...parked].some(({ job }) => this.#claimOf(job) < this.#tried);
   }
 
@@ -58,7 +58,7 @@ export class Parked {
     const runningBefore = (claim: number): number =>
       running.filter((job) => this.#claimOf(job) < claim).length;
     const [claim, count] = this.#written;
-    const isCovered = this.#endings.parked.every(({ job }) => this.#claimOf(job) < claim);
+    const isCovered = this.#outcomes.parked.every(({ job }) => this.#claimOf(job) < claim);
     if (isCovered && runningBefore(claim) === count) return;
     const { store, prefix, records } = this.#jobStore;
     const { name, leaseId, signal } = this.#presence;
