@@ -417,7 +417,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   }
 
   /** Checks whether an injected fault has cut this client off or revoked its leases. */
-  noticeFaults(): void {
+  checkFaults(): void {
     this.#core.lapses.check();
   }
 

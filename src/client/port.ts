@@ -129,7 +129,7 @@ async function openOnce(
     client = opened;
     return {
       turn: () => {
-        opened.noticeFaults();
+        opened.checkFaults();
         opened.turn();
         return false;
       },

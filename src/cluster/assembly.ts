@@ -206,7 +206,7 @@ export class Assembly implements AsyncDisposable {
   }
 
   emit(event: ClusterEvent): void {
-    this.networkFaults.notice(event);
+    this.networkFaults.handleEvent(event);
     this.#gateway?.publish(event);
     this.events.emit(event);
   }

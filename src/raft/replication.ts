@@ -18,7 +18,7 @@ import { send } from './outbox.js';
 import { becomeProbe, becomeReplicate, isSendDue, lastToSend, type Progress } from './progress.js';
 import { quorumValue } from './quorum.js';
 import { recordAcknowledgement, recordLoss } from './retransmission.js';
-import { handleMissingSnapshot, offerSnapshot, sendSnapshotPart } from './snapshot.js';
+import { handleMissingSnapshot, sendSnapshotPart, startSnapshotTransfer } from './snapshot.js';
 import { type LeaderState, type RaftState, recordPeerContact } from './state.js';
 
 /** Whether `sendAppends` has anything to send to any peer. */
@@ -214,7 +214,7 @@ function agreementHint(log: Log, conflict: Position): number {
 /** Switches the peer to a snapshot transfer if the entries that it needs were compacted (§7). */
 function startWithinLog({ log, snapshot }: RaftState, peer: Progress): void {
   if (peer.state === 'snapshot' || peer.nextIndex > log.baseIndex) return;
-  offerSnapshot(peer, snapshot);
+  startSnapshotTransfer(peer, snapshot);
 }
 
 /**

@@ -30,7 +30,10 @@ import {
 } from './state.js';
 
 /** Leader: starts a snapshot transfer to a peer that needs compacted entries. */
-export function offerSnapshot(peer: Progress, { index, term, membership }: SavedSnapshot): void {
+export function startSnapshotTransfer(
+  peer: Progress,
+  { index, term, membership }: SavedSnapshot,
+): void {
   peer.state = 'snapshot';
   peer.retry = 'none';
   peer.probeSent = false;
@@ -112,7 +115,7 @@ export function restartTransfer(state: RaftState, peer: Progress): void {
     peer.isUnreachable = true;
     return;
   }
-  offerSnapshot(peer, state.snapshot);
+  startSnapshotTransfer(peer, state.snapshot);
 }
 
 /**

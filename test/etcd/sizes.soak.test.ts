@@ -5,7 +5,7 @@ import { queryObjects } from 'node:v8';
 import { onceRange } from '../../src/api/once-records.js';
 import type { RevisionChanges } from '../../src/api/store.js';
 import { EtcdLease } from '../../src/etcd/leases/lease.js';
-import { LockLine } from '../../src/etcd/locks/line.js';
+import { LockQueue } from '../../src/etcd/locks/line.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { Watch } from '../../src/etcd/watches/watch.js';
 import { WatchStream } from '../../src/etcd/watches/watch-stream.js';
@@ -136,7 +136,7 @@ withEtcd('a store retains no state for finished watches, locks and leases', asyn
   }
   await store.get('key');
 
-  for (const kind of [Watch, WatchStream, EtcdLease, LockLine]) {
+  for (const kind of [Watch, WatchStream, EtcdLease, LockQueue]) {
     const count = queryObjects(kind, { format: 'count' });
     t.true(count < 10, `${count} of ${kind.name}`);
   }

@@ -15,7 +15,7 @@ export function syncFolder(path: string): void {
       closeSync(folder);
     }
   } catch (error) {
-    if (!isNotOffered(error)) throw error;
+    if (!isUnsupported(error)) throw error;
   }
 }
 
@@ -28,13 +28,13 @@ export function syncFolderLater(path: string, done: (error?: unknown) => void): 
   try {
     folder = openSync(path, platform.folderSyncMode);
   } catch (error) {
-    if (!isNotOffered(error)) throw error;
+    if (!isUnsupported(error)) throw error;
     done();
     return;
   }
   fsync(folder, (error) => {
     closeSync(folder);
-    done(error === null || isNotOffered(error) ? undefined : error);
+    done(error === null || isUnsupported(error) ? undefined : error);
   });
 }
 
@@ -42,7 +42,7 @@ export function syncFolderLater(path: string, done: (error?: unknown) => void): 
  * Whether an error means that Windows cannot sync this directory: the user may lack write access to
  * a parent directory, and network drives do not support it.
  */
-function isNotOffered(error: unknown): boolean {
+function isUnsupported(error: unknown): boolean {
   const unsupportedCodes = ['EPERM', 'EACCES', 'EBUSY', 'EISDIR', 'EINVAL', 'ENOTSUP'];
   return platform.folderSyncMode === 'r+' && unsupportedCodes.includes(codeOf(error) ?? '');
 }

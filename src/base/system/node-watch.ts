@@ -29,13 +29,13 @@ export function watch(path: string, onChange: () => void): Disposable {
   const schedulePoll = (delayMs: number): void => {
     timer = systemClock.setTimer(delayMs, poll, { keepsAlive: false });
   };
-  const notice = (): void => {
+  const onEvent = (): void => {
     stop();
     schedulePoll(settleMs);
   };
   const poll = (): void => {
     schedulePoll(pollIntervalMs);
-    watcher ??= orNothing(() => begin(path, notice)?.on('error', notice));
+    watcher ??= orNothing(() => begin(path, onEvent)?.on('error', onEvent));
     // Deno ignores `persistent`.
     watcher?.unref();
     onChange();
@@ -45,15 +45,15 @@ export function watch(path: string, onChange: () => void): Disposable {
     watcher?.close();
     watcher = undefined;
   };
-  notice();
+  onEvent();
   return { [Symbol.dispose]: stop };
 }
 
-function begin(path: string, notice: () => void): fs.FSWatcher | undefined {
+function begin(path: string, onEvent: () => void): fs.FSWatcher | undefined {
   const options = { persistent: false };
   if (platform.watches === 'nothing') return undefined;
-  if (platform.watches === 'file') return fs.watch(path, options, notice);
+  if (platform.watches === 'file') return fs.watch(path, options, onEvent);
   return fs.watch(dirname(path), options, (_event, name) => {
-    if (name === null || name === basename(path)) notice();
+    if (name === null || name === basename(path)) onEvent();
   });
 }

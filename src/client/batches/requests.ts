@@ -234,7 +234,7 @@ export class Requests {
    */
   turn(): boolean {
     const { mailbox } = this.#actor;
-    if (this.routing.noticeChanges()) this.#nodesChanged();
+    if (this.routing.checkMembership()) this.#nodesChanged();
     const frames = mailbox.drain(this.#receive);
     mailbox.release();
     this.#actOn(this.#sender.pumpAll());

@@ -33,7 +33,7 @@ export class Routing {
    */
   #other = 0;
   /**
-   * The version of the member table that `noticeChanges` last saw. `#known` lists the nodes in that
+   * The version of the member table that `checkMembership` last saw. `#known` lists the nodes in that
    * version.
    */
   #version: number;
@@ -88,7 +88,7 @@ export class Routing {
    * Checks for membership changes. Returns true once after the member table has changed, and once
    * when a new node becomes reachable.
    */
-  noticeChanges(): boolean {
+  checkMembership(): boolean {
     const { version } = this.#members;
     const hasChanged = version !== this.#version;
     if (hasChanged) {

@@ -145,7 +145,7 @@ export class NetworkFaults {
    * Handles a cluster event. Whether a client is cut off also depends on the state of the nodes
    * that it can reach, so that is evaluated again.
    */
-  notice(event: ClusterEvent): void {
+  handleEvent(event: ClusterEvent): void {
     if (event.kind === 'leader-elected') this.#silent.leaderId = event.nodeId;
     if ('nodeId' in event || 'configuration' in event) this.#silent.review(this.#network);
   }

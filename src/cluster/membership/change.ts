@@ -23,7 +23,7 @@ import { majorityOf } from '../../raft/quorum.js';
 import type { LeaderView } from '../../replica/membership/leader-changes.js';
 import type { CopyCheck } from './copies.js';
 import type { ChangeHost } from './host.js';
-import type { LeaderLine } from './leader-line.js';
+import type { LeaderConnection } from './leader-line.js';
 import { createNode, retireNode } from './node-lifecycle.js';
 import { isCarriedOut, type Plan, stepsOf, votersAfter } from './plan.js';
 
@@ -38,7 +38,7 @@ const passing: readonly string[] = [
 /** The collaborators of one membership change. */
 export interface ChangeParts {
   readonly host: ChangeHost;
-  readonly line: LeaderLine;
+  readonly line: LeaderConnection;
   readonly copies: CopyCheck;
 }
 
@@ -49,7 +49,7 @@ export class RunningChange {
   awaited = 'a leader';
   readonly #host: ChangeHost;
   readonly #copies: CopyCheck;
-  readonly #line: LeaderLine;
+  readonly #connection: LeaderConnection;
   readonly #plan: Plan;
   readonly #indexesToApply = new Map<NodeId, number>();
   #wasProposed = false;
@@ -57,7 +57,7 @@ export class RunningChange {
   constructor({ host, line, copies }: ChangeParts, plan: Plan) {
     this.#host = host;
     this.#copies = copies;
-    this.#line = line;
+    this.#connection = line;
     this.#plan = plan;
   }
 
@@ -68,7 +68,7 @@ export class RunningChange {
   async carryOut(signal: AbortSignal): Promise<void> {
     const { list, directories } = this.#host;
     const { add } = this.#plan;
-    const leaderId = await this.#line.leader(signal);
+    const leaderId = await this.#connection.leader(signal);
     list.isSettled = false;
     if (add.length === 0) await directories?.record(list.membershipRecord);
     else await this.#addLearners(leaderId, signal);
@@ -99,7 +99,7 @@ export class RunningChange {
     this.awaited = `a leader to add ${ids.join(', ')}`;
     const steps = ids.map((id) => ({ kind: 'add-learner', id }) as const);
     for (;;) {
-      const view = await this.#line.stableView(signal);
+      const view = await this.#connection.stableView(signal);
       if (ids.every((id) => isMember(view.configuration, id))) return;
       await this.#propose(view, steps, signal);
     }
@@ -112,7 +112,7 @@ export class RunningChange {
   async #changeVoters(signal: AbortSignal): Promise<void> {
     const plan = this.#plan;
     for (;;) {
-      const view = await this.#line.stableView(signal, (seen) => {
+      const view = await this.#connection.stableView(signal, (seen) => {
         if (isCarriedOut(plan, seen.configuration)) return true;
         // The stable configuration lacks the change, so any earlier proposal was dropped by a new
         // leader.
@@ -137,7 +137,7 @@ export class RunningChange {
     const staying = votersAfter(configuration, stepsOf(this.#plan));
     if (await this.#copies.allows({ staying, removed: this.#plan.remove }, signal)) return true;
     this.awaited = `a majority of ${staying.join(', ')} to run`;
-    await this.#line.pause(retryMs, signal);
+    await this.#connection.pause(retryMs, signal);
     return false;
   }
 
@@ -165,9 +165,9 @@ export class RunningChange {
    * unable to serve for a while.
    */
   #hasApplied(id: NodeId, { leaderId }: LeaderView): boolean {
-    const index = this.#indexesToApply.get(id) ?? this.#line.appliedBy(leaderId);
+    const index = this.#indexesToApply.get(id) ?? this.#connection.appliedBy(leaderId);
     this.#indexesToApply.set(id, index);
-    return this.#line.appliedBy(id) >= index;
+    return this.#connection.appliedBy(id) >= index;
   }
 
   async #propose(
@@ -175,7 +175,7 @@ export class RunningChange {
     steps: readonly MemberChange[],
     signal: AbortSignal,
   ): Promise<void> {
-    const response = await this.#line.propose(view, steps, signal);
+    const response = await this.#connection.propose(view, steps, signal);
     if (response === undefined || response.accepted) return;
     this.isInDoubt = false;
     if (response.reason === 'too-long') {
@@ -189,7 +189,7 @@ export class RunningChange {
       const message = `${view.leaderId} has refused a change of members: ${response.reason}`;
       throw new RaftError('RAFT_BROKEN_INVARIANT', message);
     }
-    await this.#line.pause(retryMs, signal);
+    await this.#connection.pause(retryMs, signal);
   }
 }
 
@@ -202,7 +202,7 @@ export class RunningChange {
  */
 export async function settle(
   host: ChangeHost,
-  line: LeaderLine,
+  line: LeaderConnection,
   signal: AbortSignal,
 ): Promise<void> {
   const { list } = host;

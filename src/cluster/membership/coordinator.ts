@@ -4,7 +4,7 @@
  *
  * `MemberChanges` turns each public call, such as `addNode`, into a `Plan`. The coordinator
  * validates the plan and has a `RunningChange` carry it out, which talks to the Raft leader through
- * `LeaderLine`. All access to the cluster goes through `ChangeHost`, so the same code also runs in
+ * `LeaderConnection`. All access to the cluster goes through `ChangeHost`, so the same code also runs in
  * the simulator.
  *
  * Every change ends by "settling" (`settle`): deleting the nodes that are not in the committed
@@ -26,7 +26,7 @@ import type { NodeId } from '../../raft/index.js';
 import { RunningChange, settle } from './change.js';
 import { CopyCheck } from './copies.js';
 import type { ChangeHost } from './host.js';
-import { LeaderLine } from './leader-line.js';
+import { LeaderConnection } from './leader-line.js';
 import { electable } from './majority.js';
 import { checkPlan, emptyPlan, isCarriedOut, type Plan } from './plan.js';
 
@@ -38,7 +38,7 @@ type Planner = (signal: AbortSignal, copies: CopyCheck) => Plan | Promise<Plan>;
 
 export class Coordinator {
   readonly #host: ChangeHost;
-  readonly #line: LeaderLine;
+  readonly #connection: LeaderConnection;
   #call: Promise<unknown> | undefined;
   /** The background task that is settling the last change, if any. Never rejects. */
   #settling: Promise<void> | undefined;
@@ -51,7 +51,7 @@ export class Coordinator {
 
   constructor(host: ChangeHost) {
     this.#host = host;
-    this.#line = new LeaderLine(host);
+    this.#connection = new LeaderConnection(host);
     this.#starting = new Promise((resolve) => {
       this.#endStart = resolve;
     });
@@ -87,7 +87,7 @@ export class Coordinator {
    */
   async leader(signal: AbortSignal): Promise<NodeId> {
     checkPlan(emptyPlan, this.#host);
-    return await this.#line.leader(signal);
+    return await this.#connection.leader(signal);
   }
 
   /**
@@ -124,9 +124,9 @@ export class Coordinator {
       plan = await makePlan(signal, copies);
       checkPlan(plan, host);
       if (plan.add.length + plan.promote.length + plan.remove.length === 0) return plan;
-      change = new RunningChange({ host, line: this.#line, copies }, plan);
+      change = new RunningChange({ host, line: this.#connection, copies }, plan);
       await change.carryOut(signal);
-      await settle(host, this.#line, signal);
+      await settle(host, this.#connection, signal);
       return plan;
     } catch (error) {
       if (plan !== undefined && change?.isInDoubt) {
@@ -198,12 +198,12 @@ export class Coordinator {
     const { closing } = this.#host;
     while (!closing.aborted) {
       try {
-        await settle(this.#host, this.#line, closing);
+        await settle(this.#host, this.#connection, closing);
         return;
       } catch {
         // The stored membership record still marks the change as unsettled, so it is safe to retry
         // later.
-        await this.#line.pause(retryMs, closing).catch(() => undefined);
+        await this.#connection.pause(retryMs, closing).catch(() => undefined);
       }
     }
   }

@@ -26,7 +26,7 @@ const pauseMs = { min: 1, max: 25 } as const;
 /** The timeout for one call. A leader that takes longer may be paused or deposed. */
 const responseMsMax = 500;
 
-export class LeaderLine {
+export class LeaderConnection {
   readonly #host: ChangeHost;
   #term = 0;
 

@@ -37,7 +37,7 @@ import { responsesOf, type WatchAttempts } from '../watches/watch-attempt.js';
 import type { WriteAttempts } from '../writes/attempts.js';
 import { EtcdMember } from './member.js';
 import { Members } from './members.js';
-import { RequestLine } from './request-line.js';
+import { RequestLimiter } from './request-line.js';
 
 /**
  * The timeout of the first attempt of a retryable request, after which a member is chosen again. It
@@ -63,7 +63,7 @@ export class Connection {
   readonly #requestTimeoutMs: number;
   readonly #newest: Newest;
   readonly #members: Members;
-  readonly #line: RequestLine;
+  readonly #limiter: RequestLimiter;
   #raftTerm = 0;
   #isStopped = false;
   #isClosed = false;
@@ -82,7 +82,7 @@ export class Connection {
     const { key } = new KeySpace(options).nothing;
     this.#newest = Newest.of(addresses, environment.seen);
     this.#members = new Members(clock, all, key);
-    this.#line = new RequestLine(clock, limits.requestsMax);
+    this.#limiter = new RequestLimiter(clock, limits.requestsMax);
     this.restores = new RestoreCheck(environment, this.#newest, key, (request) => {
       return this.call('range', request, checkCall);
     });
@@ -123,10 +123,10 @@ export class Connection {
       let member = await this.#memberFor(method, call, endMs);
       // Two kinds of request bypass the limit: lease renewals must not be late, and a call for a
       // specific member must not wait behind calls to another.
-      const isInLine = member && method !== 'leaseKeepAlive' && call.node === undefined;
-      let place = isInLine ? this.#line.enter() : undefined;
-      const waits = isInLine && !place;
-      if (waits) [member, place] = await this.#waitInLine(method, call, endMs, last);
+      const needsSlot = member && method !== 'leaseKeepAlive' && call.node === undefined;
+      let place = needsSlot ? this.#limiter.enter() : undefined;
+      const waits = needsSlot && !place;
+      if (waits) [member, place] = await this.#waitForSlot(method, call, endMs, last);
       using _ = place;
       // A call without a timeout must not wait forever for a single member.
       const leftMs = endMs < Infinity ? endMs - this.clock.nowMs() : this.#requestTimeoutMs;
@@ -290,7 +290,7 @@ export class Connection {
    * Waits for a request slot, and returns it with the member chosen at that time, which may have
    * changed during the wait. A call does not hold a slot while no member is chosen.
    */
-  async #waitInLine(
+  async #waitForSlot(
     method: MethodName,
     call: CheckedCall,
     endMs: number,
@@ -298,7 +298,7 @@ export class Connection {
   ): Promise<[EtcdMember | undefined, Disposable | undefined]> {
     do {
       this.#checkOpen(method, call);
-      const place = this.#line.enter() ?? (await this.#line.wait(endMs, call.signal));
+      const place = this.#limiter.enter() ?? (await this.#limiter.wait(endMs, call.signal));
       if (place === undefined || this.clock.nowMs() >= endMs) {
         place?.[Symbol.dispose]();
         this.#checkOpen(method, call);

@@ -44,7 +44,7 @@ class Waiter extends Link {
   }
 }
 
-export class RequestLine {
+export class RequestLimiter {
   readonly #clock: Clock;
   readonly #places = new LinkedList<Place>();
   readonly #waiters = new LinkedList<Waiter>();

@@ -37,7 +37,7 @@ export type WaitingCall = CheckedCall & { readonly signal: AbortSignal };
 
 const newestFirst = { sortOrder: 2, sortTarget: 2 } as const;
 
-export class LockLine {
+export class LockQueue {
   /** The etcd history that this queue belongs to. Its cached keys are invalid after a restore. */
   readonly timeline: EtcdTimeline;
   readonly #connection: Connection;
@@ -83,12 +83,12 @@ export class LockLine {
       const knownTo = this.#knownTo;
       const before = await despiteCompaction(() => this.#before(token, read));
       if (before === undefined) {
-        const isInLine = this.#known[0]?.createRevision === token;
-        if (isInLine && this.#knownTo > knownTo) return true;
-        const isMissing = !isInLine && token <= this.#knownTo;
+        const isFirstInQueue = this.#known[0]?.createRevision === token;
+        if (isFirstInQueue && this.#knownTo > knownTo) return true;
+        const isMissing = !isFirstInQueue && token <= this.#knownTo;
         // If our key is gone, the next waiter takes the lock, so we must not take it as well.
         if ((await seenAt(read, mine)) === undefined) return false;
-        if (isMissing) throw notInLine();
+        if (isMissing) throw notInQueueError();
         return true;
       }
       await untilGone(this.#connection, before, call);
@@ -203,7 +203,7 @@ export class LockLine {
   }
 }
 
-function notInLine(): RaftError {
+function notInQueueError(): RaftError {
   const message =
     'the key of this caller is in etcd, but a read of the keys of its lock does not show it, so ' +
     'nobody can tell who holds the lock; connect without a proxy, to a version in docs/etcd/README.md';

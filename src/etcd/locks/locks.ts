@@ -24,7 +24,7 @@ import type { KeySpace } from '../key-space.js';
 import { withAttempts } from '../writes/attempts.js';
 import type { Writer } from '../writes/writer.js';
 import { HeldLock } from './held-lock.js';
-import { type LockKey, LockLine, untilGone, type WaitingCall } from './line.js';
+import { type LockKey, LockQueue, untilGone, type WaitingCall } from './line.js';
 import { despiteCompaction, lockKeysIn, partsOf, type RangeReader } from './lock-keys.js';
 
 /** The parts of the store that the locks use. */
@@ -50,7 +50,7 @@ export class EtcdLocks {
   readonly #parts: LockParts;
   readonly #entering: Semaphore;
   /** The wait queues by lock name, kept while this store has a holder or waiter in them. */
-  readonly #lines = new Map<string, LockLine>();
+  readonly #queues = new Map<string, LockQueue>();
   /** The leases of this store's lock holders, by token. */
   readonly #held = new Map<number, Lease>();
 
@@ -105,17 +105,17 @@ export class EtcdLocks {
       lockKeysIn(read, space.lockSpan, 0, connection.limits),
     );
     const start = space.lockStem(new Uint8Array(0)).length;
-    const lines = new Map<string, { token: number; waiters: number }>();
+    const queues = new Map<string, { token: number; waiters: number }>();
     for (const { key, createRevision: token } of locks) {
       // Latin-1 strings sort in byte order.
       const name = partsOf(key).stem.toString('latin1', start);
-      const line = lines.get(name);
-      if (line) line.waiters += 1;
-      else if (name !== '') lines.set(name, { token, waiters: 0 });
+      const queue = queues.get(name);
+      if (queue) queue.waiters += 1;
+      else if (name !== '') queues.set(name, { token, waiters: 0 });
     }
-    return [...lines]
+    return [...queues]
       .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([name, line]) => ({ name: keyText(Buffer.from(name, 'latin1')), ...line }));
+      .map(([name, queue]) => ({ name: keyText(Buffer.from(name, 'latin1')), ...queue }));
   }
 
   /**
@@ -124,10 +124,10 @@ export class EtcdLocks {
    */
   async break(name: string, { token, ...call }: CheckedBreak): Promise<boolean> {
     const { connection } = this.#parts;
-    const line = new LockLine(connection, this.#stemOf(name));
+    const queue = new LockQueue(connection, this.#stemOf(name));
     const remaining = connection.remainderOf(call);
     for (;;) {
-      const holder = await line.holder(
+      const holder = await queue.holder(
         (range) => connection.call('range', range, remaining()),
         token,
       );
@@ -162,22 +162,22 @@ export class EtcdLocks {
   async #wait({ name, stem, lease, mine, until }: Entry): Promise<Lock> {
     until.signal.throwIfAborted();
     const { connection } = this.#parts;
-    const known = this.#lines.get(name);
+    const known = this.#queues.get(name);
     const isValid = known?.timeline === connection.restores.timeline;
-    const line = isValid ? known : new LockLine(connection, stem);
-    this.#lines.set(name, line);
+    const queue = isValid ? known : new LockQueue(connection, stem);
+    this.#queues.set(name, queue);
     const token = mine.createRevision;
     const leave = async (): Promise<void> => {
       this.#held.delete(token);
       await lease.close().then(
-        () => line.forget(token),
+        () => queue.forget(token),
         () => undefined,
       );
-      line.leave(token);
-      if (line.isEmpty && this.#lines.get(name) === line) this.#lines.delete(name);
+      queue.leave(token);
+      if (queue.isEmpty && this.#queues.get(name) === queue) this.#queues.delete(name);
     };
     lease.signal.addEventListener('abort', () => void leave(), { once: true });
-    if (!(await line.wait(mine, until))) throw leaseEnded(lease.id);
+    if (!(await queue.wait(mine, until))) throw leaseEnded(lease.id);
     until.signal.throwIfAborted();
     this.#held.set(token, lease);
     this.#guard(mine, lease, { ...until, signal: lease.signal }).catch(() => undefined);

@@ -127,7 +127,7 @@ export class Reporter {
     for (const all = [...readLog.hits]; all.length > 0; ) {
       const keys = all.splice(0, count);
       const text = keys.map((key) => digitsOf(accessOf(key), accessDigits)).join('');
-      if (!(await allocator.offer(`a/${newToken()}`, text))) return;
+      if (!(await allocator.writeIfSpare(`a/${newToken()}`, text))) return;
       for (const key of keys) readLog.hits.delete(key);
     }
   }

@@ -31,7 +31,7 @@ import { generatedId, nextPath, pathsOf, rankOf, suffixOf } from './keys.js';
 import type { JobRecord, SizedBody } from './records.js';
 import { ignoredBy, isOld } from './rules.js';
 import type { AddResult } from './types.js';
-import { JobWriter, lineOf } from './writer.js';
+import { initialStateOf, JobWriter } from './writer.js';
 
 /** A job that is about to be added and has no rank yet. */
 export interface NewJob extends SizedBody {
@@ -145,7 +145,7 @@ export class Adder {
     const record = body.keepMs ? { ...body, ...fields, id } : { ...body, ...fields };
     if (replaces)
       writer.add(rank, { state: 'blocked', record: { ...record, replaces }, isSuccessor: true });
-    else writer.add(rank, { state: isDelayed ? 'delayed' : lineOf(rank), record });
+    else writer.add(rank, { state: isDelayed ? 'delayed' : initialStateOf(rank), record });
     return id;
   }
 

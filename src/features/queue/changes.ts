@@ -24,9 +24,9 @@ import type { JobError } from './types.js';
 import {
   type Change,
   hasTurn,
+  initialStateOf,
   JobWriter,
   keepsTurn,
-  lineOf,
   mayBeSpared,
   operationsOf,
   type Target,
@@ -293,7 +293,7 @@ export async function trimFailed(
  * otherwise `waiting`.
  */
 export function dueStateOf(job: StoredJob): 'waiting' | 'blocked' {
-  return hasTurn(job) ? 'waiting' : lineOf(job.rank);
+  return hasTurn(job) ? 'waiting' : initialStateOf(job.rank);
 }
 
 /**
@@ -324,7 +324,7 @@ export function retried(job: StoredJob): Change | undefined {
   if (job.state === 'delayed') return moved(job, dueStateOf(job), { ...job.record, dueAt });
   if (job.state !== 'failed') return undefined;
   const record = without(job.record, 'snoozes', 'isSpared');
-  return moved(job, lineOf(job.rank), { ...record, dueAt, attempts: 0, losses: 0 });
+  return moved(job, initialStateOf(job.rank), { ...record, dueAt, attempts: 0, losses: 0 });
 }
 
 /**

@@ -56,7 +56,7 @@ export const keysVersion = 3;
 
 export const workerPath = 'meta/worker/';
 export const schedulePath = 'meta/schedule/';
-export const noticePath = 'meta/notice/';
+export const markerPath = 'meta/notice/';
 export const nextPath = 'meta/next/';
 export const fencePath = 'meta/fence';
 export const joinedPath = 'meta/joined';
@@ -68,8 +68,8 @@ export const stoppingPath = 'meta/stopping/';
  * Why a change marker was written. The character separates the time from the token in the marker's
  * key.
  */
-export const noticeMarks = { changed: '-', ended: '+', retried: '!' } as const;
-export type NoticeCause = keyof typeof noticeMarks;
+export const markerSeparators = { changed: '-', ended: '+', retried: '!' } as const;
+export type MarkerCause = keyof typeof markerSeparators;
 
 /** Takes the place of GROUP in the key of a successor: `blocked/next/RANK`. */
 export const nextSection = 'next';

@@ -25,7 +25,7 @@ export class Replacer {
   readonly #jobStore: JobStore;
   readonly #adder: Adder;
   /** The calls waiting for each id. An id has an entry while its commits are in progress. */
-  readonly #lines = new Map<string, Set<Waiting>>();
+  readonly #waitingById = new Map<string, Set<Waiting>>();
 
   constructor(jobStore: JobStore, adder: Adder) {
     this.#jobStore = jobStore;
@@ -46,23 +46,23 @@ export class Replacer {
     let listener: Disposable | undefined;
     const done = new Promise<void>((resolve, reject) => {
       const waiting = { job, resolve, reject };
-      const line = this.#lines.get(id) ?? new Set();
-      line.add(waiting);
-      if (!this.#lines.has(id)) void this.#sendAll(id, line);
+      const waitingCalls = this.#waitingById.get(id) ?? new Set();
+      waitingCalls.add(waiting);
+      if (!this.#waitingById.has(id)) void this.#sendAll(id, waitingCalls);
       const giveUp = (): void =>
-        reject(failureOf(signal?.reason, line.delete(waiting) ? 'rejected' : 'unknown'));
+        reject(failureOf(signal?.reason, waitingCalls.delete(waiting) ? 'rejected' : 'unknown'));
       listener = signal && onAbort(signal, giveUp);
     });
     await call.track(done).finally(() => listener?.[Symbol.dispose]());
   }
 
-  async #sendAll(id: string, line: Set<Waiting>): Promise<void> {
-    this.#lines.set(id, line);
+  async #sendAll(id: string, waitingCalls: Set<Waiting>): Promise<void> {
+    this.#waitingById.set(id, waitingCalls);
     // Yield once, so that calls made in the same tick share the first commit.
     await undefined;
-    while (line.size > 0) {
-      const calls = [...line];
-      line.clear();
+    while (waitingCalls.size > 0) {
+      const calls = [...waitingCalls];
+      waitingCalls.clear();
       try {
         await edit(this.#jobStore, id, this.#decide((calls.at(-1) as Waiting).job));
         for (const { resolve } of calls) resolve();
@@ -70,7 +70,7 @@ export class Replacer {
         for (const { reject } of calls) reject(error);
       }
     }
-    this.#lines.delete(id);
+    this.#waitingById.delete(id);
   }
 
   #decide(next: NewJob, tx?: BalsaTransaction): Decide {

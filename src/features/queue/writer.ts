@@ -23,11 +23,11 @@ import {
   fencePath,
   groupIn,
   isSuccessor,
-  type NoticeCause,
+  type MarkerCause,
+  markerPath,
+  markerSeparators,
   nextPath,
   nextSection,
-  noticeMarks,
-  noticePath,
   stoppingPath,
   timePart,
 } from './keys.js';
@@ -108,8 +108,8 @@ export class JobWriter {
   readonly #groups = new Set<string>();
   /** The unique name of this commit's counter deltas and change marker. */
   #token: string | undefined;
-  #noticeKey: string | undefined;
-  #cause: NoticeCause = 'changed';
+  #markerKey: string | undefined;
+  #cause: MarkerCause = 'changed';
 
   /**
    * Set `isConcurrent` if many such commits may be in flight. On etcd, the writer then uses
@@ -174,11 +174,11 @@ export class JobWriter {
   release(group: string, { isFollower }: { isFollower: boolean }): void {
     if (isFollower) this.#cause = 'ended';
     this.#erase(`busy/${group}`);
-    this.notice(group);
+    this.markGroupChanged(group);
   }
 
   /** Adds a group to this commit's change marker, so that the admission step checks it. */
-  notice(group: string): void {
+  markGroupChanged(group: string): void {
     this.#groups.add(group);
   }
 
@@ -204,8 +204,8 @@ export class JobWriter {
       }
     }
     if (this.#groups.size === 0) return;
-    this.#noticeKey ??= `${prefix}${noticePath}${timePart(nowMs())}${noticeMarks[this.#cause]}${this.#name}`;
-    writes.set(this.#noticeKey, records.toValue([...this.#groups]));
+    this.#markerKey ??= `${prefix}${markerPath}${timePart(nowMs())}${markerSeparators[this.#cause]}${this.#name}`;
+    writes.set(this.#markerKey, records.toValue([...this.#groups]));
   }
 
   get #name(): string {
@@ -249,7 +249,7 @@ export class JobWriter {
     else if (hasTurn(job) && !keepsTurn(to)) {
       const path = this.#jobStore.pathOf(job.key);
       this.release(group, { isFollower: state !== 'waiting' || path.includes('~') });
-    } else if (isSuccessor(job)) this.notice(group);
+    } else if (isSuccessor(job)) this.markGroupChanged(group);
     else if (state === 'failed' && to) this.#cause = 'retried';
     else if (state === 'blocked' && to?.state === 'waiting') {
       this.#shared.set(`busy/${group}`, { value: job.id });
@@ -294,7 +294,7 @@ export function keepsTurn(to: Target | undefined): boolean {
  * Returns the state in which a due job enters the queue: `blocked` if it belongs to a group, where
  * it waits to be admitted, and otherwise `waiting`.
  */
-export function lineOf(rank: string): 'waiting' | 'blocked' {
+export function initialStateOf(rank: string): 'waiting' | 'blocked' {
   return groupIn(rank) === undefined ? 'waiting' : 'blocked';
 }
 

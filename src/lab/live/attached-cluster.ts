@@ -25,7 +25,7 @@ import {
   type FaultOrder,
   type MembersView,
   type NumberedFault,
-  type OperatorLine,
+  type OperatorConnection,
   type OperatorMethods,
   type OrderOutcome,
 } from '../../sharing/socket/operator-messages.js';
@@ -37,7 +37,7 @@ import type { LinkTraffic, LogTail, NodeStatus, Reports } from '../../status/sta
 import type { LiveCluster, LiveFault, LiveStore, OrderLimit, SeenStatus } from './live-cluster.js';
 
 /** A connection to the process that runs the cluster. */
-export interface Attachment extends OperatorLine, AsyncDisposable {
+export interface Attachment extends OperatorConnection, AsyncDisposable {
   readonly store: LiveStore & BalsaStore;
   hosts(): readonly HostRun[];
 }

@@ -239,7 +239,7 @@ export class SimClient {
   setSilent(isSilent: boolean): void {
     if (!this.#world.wiring.space.silences.of(this.actor).setSilent(isSilent)) return;
     for (const node of this.#world.nodes) node.wake();
-    this.do(() => this.store.noticeFaults());
+    this.do(() => this.store.checkFaults());
   }
 
   /**
@@ -251,7 +251,7 @@ export class SimClient {
     wiring.space.silences.of(this.actor).revoke();
     for (const node of nodes) node.wake();
     time.setTimer(this.#prng.int(unawareMs.min, unawareMs.max), () => {
-      this.do(() => this.store.noticeFaults());
+      this.do(() => this.store.checkFaults());
     });
   }
 

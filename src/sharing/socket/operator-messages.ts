@@ -161,7 +161,7 @@ export type OperatorHandlers = {
 };
 
 /** The part of the client's connection that these calls need. */
-export interface OperatorLine {
+export interface OperatorConnection {
   call(
     method: string,
     args?: unknown[],
@@ -171,9 +171,9 @@ export interface OperatorLine {
 
 /** A wrapper around `line.call` that is typed by `OperatorMethods`. */
 export async function callGateway<Method extends keyof OperatorMethods>(
-  line: OperatorLine,
+  line: OperatorConnection,
   [method, ...args]: [Method, ...Parameters<OperatorMethods[Method]>],
-  options: Parameters<OperatorLine['call']>[2],
+  options: Parameters<OperatorConnection['call']>[2],
 ): Promise<ReturnType<OperatorMethods[Method]>> {
   return (await line.call(method, args, options)) as ReturnType<OperatorMethods[Method]>;
 }
@@ -186,7 +186,7 @@ const reportMsMax = 5_000;
 
 /** Requests a membership change. Aborting `signal` stops the wait, but not the change. */
 export function changeMembers(
-  line: OperatorLine,
+  line: OperatorConnection,
   order: ChangeOrder,
   limit: { readonly timeoutMs: number; readonly signal?: AbortSignal },
 ): Promise<ChangeOutcome> {

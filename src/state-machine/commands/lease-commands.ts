@@ -53,7 +53,7 @@ export function doForLeases(
   const opens = command.op === op.lease || command.op === op.lock;
   if (opens && !admitLease(state, command)) rejectAsFull(state, response);
   else if (command.op === op.lease) openLease(leases, command, nowMs, response);
-  else if (command.op === op.lock) joinLine(state, command, response);
+  else if (command.op === op.lock) joinWaitQueue(state, command, response);
   else if (command.op === op.leave) return leave(state, command, response);
   else if (command.op === op.breakLock) return breakLock(state, command, response);
   else {
@@ -121,7 +121,11 @@ function openLease(
  * Applies `op.lock`: adds the caller to the lock's wait queue. Joining takes a revision, which
  * becomes the fencing token. This keeps tokens higher than those that earlier releases issued.
  */
-function joinLine({ contents, time }: State, command: BatchReader, response: ResponseWriter): void {
+function joinWaitQueue(
+  { contents, time }: State,
+  command: BatchReader,
+  response: ResponseWriter,
+): void {
   const { leases, records } = contents;
   const owner = readUtf8(command.bytes, command.keyEnd, command.valueEnd);
   const localLeaseId = command.argument(1);

@@ -18,7 +18,7 @@ export interface LockPage {
 }
 
 /** The front of a lock's wait queue: the holder's fencing token and the first lease ids. */
-export interface LineStart {
+export interface WaitQueueFront {
   readonly token: number;
   /** The length of the whole queue, including the holder. */
   readonly length: number;
@@ -32,7 +32,7 @@ interface Link {
   after: Link | undefined;
 }
 
-interface Line {
+interface WaitQueue {
   first: Link;
   last: Link;
   length: number;
@@ -44,7 +44,7 @@ export class LockTable {
   /**
    * The queues, sharded by the hash of the lock's name so that they can be listed a page at a time.
    */
-  readonly #shards: (Map<string, Line> | undefined)[] = Array.from({ length: shardCount });
+  readonly #shards: (Map<string, WaitQueue> | undefined)[] = Array.from({ length: shardCount });
   /** The list node of each request, by lease id. */
   readonly #links = new Map<number, Link>();
 
@@ -72,13 +72,13 @@ export class LockTable {
    * Returns the holder's token and the first `limit` leases in the queue, or `undefined` if the
    * lock is free.
    */
-  lineOf(name: string, limit: number): LineStart | undefined {
-    const line = this.#shards[shardOf(name)]?.get(name);
-    if (line === undefined) return undefined;
+  waitQueueOf(name: string, limit: number): WaitQueueFront | undefined {
+    const queue = this.#shards[shardOf(name)]?.get(name);
+    if (queue === undefined) return undefined;
     const leaseIds: number[] = [];
-    let link: Link | undefined = line.first;
+    let link: Link | undefined = queue.first;
     for (; link && leaseIds.length < limit; link = link.after) leaseIds.push(link.leaseId);
-    return { token: line.first.token, length: line.length, leaseIds };
+    return { token: queue.first.token, length: queue.length, leaseIds };
   }
 
   isHolder({ leaseId }: LocalLeaseRow): boolean {
@@ -93,41 +93,41 @@ export class LockTable {
   }
 
   join({ lock, leaseId, token }: LocalLeaseRow): void {
-    const lines = this.#linesBeside(lock);
-    const line = lines.get(lock);
-    const link: Link = { leaseId, token, before: line?.last, after: undefined };
+    const queues = this.#shardFor(lock);
+    const queue = queues.get(lock);
+    const link: Link = { leaseId, token, before: queue?.last, after: undefined };
     this.#links.set(leaseId, link);
-    if (line === undefined) {
-      lines.set(lock, { first: link, last: link, length: 1 });
+    if (queue === undefined) {
+      queues.set(lock, { first: link, last: link, length: 1 });
       return;
     }
-    line.last.after = link;
-    line.last = link;
-    line.length += 1;
+    queue.last.after = link;
+    queue.last = link;
+    queue.length += 1;
   }
 
   /**
    * Removes a request from its queue. Returns the lease that acquires the lock as a result, or 0.
    */
   leave({ lock, leaseId }: LocalLeaseRow): number {
-    const lines = this.#linesBeside(lock);
-    const line = lines.get(lock) as Line;
+    const queues = this.#shardFor(lock);
+    const queue = queues.get(lock) as WaitQueue;
     const { before, after } = this.#links.get(leaseId) as Link;
     this.#links.delete(leaseId);
-    line.length -= 1;
-    if (line.length === 0) lines.delete(lock);
+    queue.length -= 1;
+    if (queue.length === 0) queues.delete(lock);
     if (before) before.after = after;
-    else if (after) line.first = after;
+    else if (after) queue.first = after;
     if (after) after.before = before;
-    else if (before) line.last = before;
+    else if (before) queue.last = before;
     return before === undefined ? (after?.leaseId ?? 0) : 0;
   }
 
-  #linesBeside(name: string): Map<string, Line> {
+  #shardFor(name: string): Map<string, WaitQueue> {
     const shard = shardOf(name);
-    const lines = this.#shards[shard] ?? new Map<string, Line>();
-    this.#shards[shard] = lines;
-    return lines;
+    const queues = this.#shards[shard] ?? new Map<string, WaitQueue>();
+    this.#shards[shard] = queues;
+    return queues;
   }
 }
 

@@ -44,10 +44,10 @@ export function* surveyLocks(machine: StateMachine, prefix: string): Work<LockSu
   // The wait queues may have changed since their shard was scanned, so read them again.
   const { leases } = machine;
   const rows = first.rows.flatMap(([name]) => {
-    const line = leases.locks.lineOf(name, ownersMax);
-    if (line === undefined) return [];
-    const owners = line.leaseIds.map((id) => leases.get(id)?.owner ?? '');
-    return { name, token: line.token, waiters: line.length - 1, owners };
+    const queue = leases.locks.waitQueueOf(name, ownersMax);
+    if (queue === undefined) return [];
+    const owners = queue.leaseIds.map((id) => leases.get(id)?.owner ?? '');
+    return { name, token: queue.token, waiters: queue.length - 1, owners };
   });
   return { rows, count: count - (first.rows.length - rows.length) };
 }

@@ -183,10 +183,10 @@ export const everyday: readonly Mutant[] = [
     edits: [
       {
         file: 'state-machine/leases/lock-table.js',
-        find: 'line.last.after = link;\n        line.last = link;',
+        find: 'queue.last.after = link;\n        queue.last = link;',
         replace:
-          'link.before = line.first; link.after = line.first.after; line.first.after = link; ' +
-          'if (link.after) link.after.before = link; else line.last = link;',
+          'link.before = queue.first; link.after = queue.first.after; queue.first.after = link; ' +
+          'if (link.after) link.after.before = link; else queue.last = link;',
       },
     ],
   },

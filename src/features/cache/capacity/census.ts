@@ -93,7 +93,8 @@ export class Census {
     // No entry links to the remaining chunks. They are garbage unless they are pinned.
     for (const [token, count] of tokens) {
       const [first, ...chunks] = await this.#chunksOf(token);
-      if (first && count === Infinity) this.#offer(first, this.#epoch - first.revision, chunks);
+      if (first && count === Infinity)
+        this.#addCandidate(first, this.#epoch - first.revision, chunks);
       else if (first) this.garbage.push(first, ...chunks);
       yield;
     }
@@ -144,12 +145,12 @@ export class Census {
       // A writer may be about to reuse an unused tag, so keep the tag while there is space. Its age
       // makes it the first to be evicted.
       const isUnused = this.#addUsers(this.#space.keys.pathOf(key), 0) === 0;
-      if (isOld && isUnused) this.#offer(one, 2 * this.#epoch);
+      if (isOld && isUnused) this.#addCandidate(one, 2 * this.#epoch);
     } else if (isExpired(record) || links.tags?.some(([path, token]) => tags.get(path) !== token)) {
       if (isOld) this.garbage.push({ key, revision, bytes }, ...chunks);
     } else {
       for (const [path] of links.tags ?? none) this.#addUsers(path, 1);
-      if (isOld) this.#offer(one, links.claim ? 0 : this.#ageOf(one), chunks, links.tags);
+      if (isOld) this.#addCandidate(one, links.claim ? 0 : this.#ageOf(one), chunks, links.tags);
     }
   }
 
@@ -166,7 +167,7 @@ export class Census {
     }
     let left = reportsShare * this.#capacity;
     for (const report of reports.sort((one, other) => other.revision - one.revision)) {
-      if (left > 0) this.#offer(report, (this.#epoch - report.revision) / slowdowns[2]);
+      if (left > 0) this.#addCandidate(report, (this.#epoch - report.revision) / slowdowns[2]);
       else this.garbage.push(report);
       left -= report.bytes;
     }
@@ -224,7 +225,12 @@ export class Census {
     return revision < this.#epoch;
   }
 
-  #offer(item: Item, age: number, chunks: readonly Item[] = none, tags?: Candidate['tags']): void {
+  #addCandidate(
+    item: Item,
+    age: number,
+    chunks: readonly Item[] = none,
+    tags?: Candidate['tags'],
+  ): void {
     this.pool.add({ key: item.key, revision: item.revision, bytes: item.bytes, chunks, tags }, age);
   }
 

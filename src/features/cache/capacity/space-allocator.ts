@@ -128,7 +128,7 @@ export class SpaceAllocator {
    * Writes an auxiliary record, such as an access report, that is not worth evicting anything for.
    * Resolves to false if there is no spare space or the epoch has changed.
    */
-  async offer(path: string, payload: string, expiry?: ExpiryOptions): Promise<boolean> {
+  async writeIfSpare(path: string, payload: string, expiry?: ExpiryOptions): Promise<boolean> {
     const { space } = this.#parts;
     const [key, record] = [
       space.keys.prefix + path,

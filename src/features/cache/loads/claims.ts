@@ -151,7 +151,7 @@ export class Claims {
    * out is to attempt a write with it.
    */
   isLeaseGone(leaseId: string): Promise<boolean> {
-    const probe = this.#parts.allocator.offer('lease', '', { leaseId });
+    const probe = this.#parts.allocator.writeIfSpare('lease', '', { leaseId });
     return probe.then(
       () => false,
       (error) => isRaftError(error, 'RAFT_LEASE_ENDED'),

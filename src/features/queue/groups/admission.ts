@@ -38,7 +38,7 @@ import {
   reserve,
 } from '../changes.js';
 import type { JobStore, StoredJob } from '../job-store.js';
-import { groupIn, noticeMarks, noticePath } from '../keys.js';
+import { groupIn, markerPath, markerSeparators } from '../keys.js';
 import type { MaintenanceScope } from '../maintenance/scope.js';
 import type { Successors } from '../maintenance/successors.js';
 import { isRetried } from '../records.js';
@@ -46,7 +46,7 @@ import { Task } from '../worker/task.js';
 import type { Change } from '../writer.js';
 import { Fairness } from './fairness.js';
 import { raiseHints, topPriorityOf } from './hints.js';
-import { hasLostOffer, headsOf, nextIn } from './line.js';
+import { headsOf, isDisplaced, nextIn } from './line.js';
 
 /**
  * How long a standby worker waits for the leader to make progress before taking over. A step can
@@ -61,7 +61,7 @@ const standbyTimeoutMs = 200;
 const full = { waiting: 64, againMs: 250 } as const;
 
 /** One page of change markers, with the groups that they list. */
-interface Notices {
+interface MarkerPage {
   readonly keys: string[];
   readonly groups: Set<string>;
   /**
@@ -122,7 +122,7 @@ export class Admission {
     this.task = new Task(scope.presence, () => this.step());
   }
 
-  handleNotice(isDeleted: boolean): void {
+  handleMarker(isDeleted: boolean): void {
     if (isDeleted) this.#isInHand = true;
     else this.task.wake(this.#waitMs);
   }
@@ -148,21 +148,21 @@ export class Admission {
   async step(listing?: Promise<unknown>): Promise<void> {
     const { jobStore, presence, turns } = this.#scope;
     if (this.#keepsWaiting()) return this.task.wake(this.#waitMs);
-    if (await this.#hasEnoughOffers()) return this.task.wake(this.#waitMs + full.againMs);
+    if (await this.#hasEnoughAdmitted()) return this.task.wake(this.#waitMs + full.againMs);
     this.#fairness.beginStep();
-    const notices = await readNotices(jobStore, this.#isNewestNext);
-    const { keys, hasMore } = notices;
+    const markers = await readMarkers(jobStore, this.#isNewestNext);
+    const { keys, hasMore } = markers;
     this.#isNewestNext = hasMore && !this.#isNewestNext;
-    if (notices.groups.size <= jobStore.limits.pageJobs) this.#backlogWaits = undefined;
+    if (markers.groups.size <= jobStore.limits.pageJobs) this.#backlogWaits = undefined;
     else if (this.#backlogWaits === undefined) {
       await listing;
       this.#backlogWaits = 0;
       if (this.#waitMs > 0) return this.task.wake(this.#waitMs);
     }
     if (keys.length === 0) return;
-    await Promise.all([...notices.retried].map((group) => this.#withdrawOffer(group)));
-    const free = await freeAmong(jobStore, [...notices.groups]);
-    const deleteNotices = ({ write, operationsLeft }: Batch, isLast: boolean): void => {
+    await Promise.all([...markers.retried].map((group) => this.#revokeAdmission(group)));
+    const free = await freeAmong(jobStore, [...markers.groups]);
+    const deleteMarkers = ({ write, operationsLeft }: Batch, isLast: boolean): void => {
       if (!isLast || keys.length > operationsLeft) return;
       for (const key of keys.splice(0)) write.delete(key);
     };
@@ -170,16 +170,16 @@ export class Admission {
     let hasTried = false;
     // Pipeline the work: read the next groups while the commit for the current ones is in flight.
     for (
-      let reading = this.#takeOffers(free, notices), isLast = false;
+      let reading = this.#prepareAdmissions(free, markers), isLast = false;
       outcome === 'won' && !isLast;
     ) {
       const changes = await reading;
       presence.signal.throwIfAborted();
       isLast = free.length === 0;
-      reading = this.#takeOffers(free, notices);
+      reading = this.#prepareAdmissions(free, markers);
       hasTried ||= changes.length > 0;
       [outcome] = await Promise.all([
-        this.#offer(changes, isLast ? deleteNotices : undefined),
+        this.#commitAdmissions(changes, isLast ? deleteMarkers : undefined),
         reading,
       ]);
     }
@@ -221,14 +221,17 @@ export class Admission {
    * waiting. A step reads hundreds of groups, so in a full store it runs only when most admitted
    * jobs have been claimed, or after a delay.
    */
-  async #hasEnoughOffers(): Promise<boolean> {
+  async #hasEnoughAdmitted(): Promise<boolean> {
     if (Math.abs(nowMs() - this.#fullAtMs) >= full.againMs) return false;
     const first = await this.#scope.jobStore.paths({ prefix: 'waiting/', limit: full.waiting });
     return first.filter((path) => groupIn(path) !== undefined).length > full.waiting / 4;
   }
 
   /** Commits admissions. If the store is full, commits only those that are needed soonest. */
-  async #offer(changes: Change[], complete: Parameters<typeof commitAll>[2]): Promise<Outcome> {
+  async #commitAdmissions(
+    changes: Change[],
+    complete: Parameters<typeof commitAll>[2],
+  ): Promise<Outcome> {
     const { jobStore } = this.#scope;
     let done = 0;
     const counted = changes.map((change) => ({ ...change, onCommit: () => void done++ }));
@@ -246,7 +249,7 @@ export class Admission {
    * Removes about one commit's worth of groups from `groups`, and returns the changes that admit
    * their first jobs.
    */
-  async #takeOffers(groups: string[], { ended }: Notices): Promise<Change[]> {
+  async #prepareAdmissions(groups: string[], { ended }: MarkerPage): Promise<Change[]> {
     const { jobStore } = this.#scope;
     const heads = await headsOf(
       jobStore,
@@ -257,24 +260,24 @@ export class Admission {
     await raiseHints(jobStore, { priority: topPriorityOf(heads) });
     const follows = (job: StoredJob): boolean => ended.has(job.section) && !isRetried(job.record);
     const [followers, first] = [heads.filter(follows), heads.filter((job) => !follows(job))];
-    const offers = [
+    const admissions = [
       ...first.map((job) => passed(job, 'waiting')),
       ...(await this.#fairness.place(followers)),
     ];
-    assert(offers.length === heads.length, 'each free group with a first job gets one offer');
-    return offers;
+    assert(admissions.length === heads.length, 'each free group with a first job gets one offer');
+    return admissions;
   }
 
   /**
    * Blocks the group's admitted job again if a retried job now comes before it. If a worker claims
    * the job first, that worker puts it back.
    */
-  async #withdrawOffer(group: string): Promise<void> {
+  async #revokeAdmission(group: string): Promise<void> {
     const { jobStore } = this.#scope;
     const { value: id } = await jobStore.read<string>(`busy/${group}`);
     const job = id === undefined ? undefined : await jobStore.find(id);
     if (job?.state !== 'waiting' || groupIn(job.rank) !== group) return;
-    if (hasLostOffer(job, await nextIn(jobStore, group)))
+    if (isDisplaced(job, await nextIn(jobStore, group)))
       await commitAll(jobStore, [moved(job, 'blocked')]);
   }
 }
@@ -284,14 +287,14 @@ export class Admission {
  * queue. Previously admitted jobs count even if the new one would sort before them, which limits
  * their total number.
  */
-async function soonestAmong(jobStore: JobStore, offers: readonly Change[]): Promise<Change[]> {
+async function soonestAmong(jobStore: JobStore, admissions: readonly Change[]): Promise<Change[]> {
   const first = await jobStore.paths({ prefix: 'waiting/', limit: full.waiting });
   const pathOf = ({ job, to }: Change): string => `waiting/${to?.order ?? job.rank}`;
   const countBefore = (path: string): number =>
     first.filter((other) => other < path || groupIn(other) !== undefined).length;
-  return [...offers]
+  return [...admissions]
     .sort((a, b) => (pathOf(a) < pathOf(b) ? -1 : 1))
-    .filter((offer, at) => at + countBefore(pathOf(offer)) < full.waiting);
+    .filter((admission, at) => at + countBefore(pathOf(admission)) < full.waiting);
 }
 
 /** Returns those of `groups` that no job currently holds. */
@@ -302,18 +305,18 @@ export async function freeAmong(jobStore: JobStore, groups: readonly string[]): 
 }
 
 /** Reads one page of change markers: the oldest, or with `reverse` the newest. */
-export async function readNotices(jobStore: JobStore, reverse: boolean): Promise<Notices> {
+export async function readMarkers(jobStore: JobStore, reverse: boolean): Promise<MarkerPage> {
   const { pageNotices: limit, pageJobs } = jobStore.limits;
   const keys: string[] = [];
   const [groups, ended, retried] = [new Set<string>(), new Set<string>(), new Set<string>()];
   const isFull = (): boolean => keys.length === limit || groups.size >= 4 * pageJobs;
-  for await (const { key, value } of jobStore.entries({ prefix: noticePath, limit, reverse })) {
+  for await (const { key, value } of jobStore.entries({ prefix: markerPath, limit, reverse })) {
     const path = jobStore.pathOf(key);
     keys.push(key);
     for (const group of jobStore.records.fromValue<string[]>(value)) {
       groups.add(group);
-      if (path.includes(noticeMarks.ended)) ended.add(group);
-      if (path.includes(noticeMarks.retried)) retried.add(group);
+      if (path.includes(markerSeparators.ended)) ended.add(group);
+      if (path.includes(markerSeparators.retried)) retried.add(group);
     }
     if (isFull()) break;
   }

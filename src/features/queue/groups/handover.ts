@@ -20,10 +20,10 @@ import type { MaintenanceScope } from '../maintenance/scope.js';
 import type { Successors } from '../maintenance/successors.js';
 import type { Slots } from '../worker/slots.js';
 import { type Change, keepsTurn } from '../writer.js';
-import { freeAmong, readNotices } from './admission.js';
+import { freeAmong, readMarkers } from './admission.js';
 import { readStopping, type Stopping } from './grace.js';
 import { type Hints, noHints, readHints } from './hints.js';
-import { hasLostOffer, isOffered, nextIn } from './line.js';
+import { isDisplaced, isNewlyAdmitted, nextIn } from './line.js';
 import { freeGroupIfUnheld } from './repair.js';
 
 export interface HandoverParts extends MaintenanceScope {
@@ -108,8 +108,8 @@ export class Handover {
     if (!this.#hints.hasLateJobs) return [];
     const reads = jobs.map(async (job) => {
       const group = groupIn(job.rank) as string;
-      const next = isOffered(job) ? await nextIn(this.#parts.jobStore, group) : undefined;
-      return hasLostOffer(job, next);
+      const next = isNewlyAdmitted(job) ? await nextIn(this.#parts.jobStore, group) : undefined;
+      return isDisplaced(job, next);
     });
     return await Promise.all(reads);
   }
@@ -131,7 +131,7 @@ export class Handover {
    * Handles a change marker being written or deleted. An admission step deletes its markers last,
    * so a deletion wakes a claim that is waiting for it.
    */
-  handleNotice(isDeleted: boolean): void {
+  handleMarker(isDeleted: boolean): void {
     if (isDeleted) this.#waiting?.abort();
     else this.#hasUpdates = true;
   }
@@ -164,26 +164,26 @@ export class Handover {
     const mayPass = async (): Promise<boolean> =>
       this.#isLow || (await this.#mayBePassed(this.#hints.priority));
     if (hadUpdates && !(await mayPass())) return;
-    const noticed = [...(await readNotices(jobStore, true)).groups];
+    const noticed = [...(await readMarkers(jobStore, true)).groups];
     if (noticed.length === 0 || (!hadUpdates && !(await mayPass()))) return;
-    await this.#awaitOffers(await freeAmong(jobStore, noticed));
+    await this.#awaitAdmissions(await freeAmong(jobStore, noticed));
   }
 
   /**
    * Waits until the urgent ones among these free groups have had a job admitted, or the wait limit
    * is reached.
    */
-  async #awaitOffers(candidates: string[]): Promise<void> {
+  async #awaitAdmissions(candidates: string[]): Promise<void> {
     const { jobStore, concurrency } = this.#parts;
     const areMany = candidates.length > 2 * concurrency;
     let groups = areMany ? candidates : await this.#urgentAmong(candidates);
     for (let round = 0; groups.length > 0 && round < wait.checks; round += 1) {
       this.#waiting = new AbortController();
-      const [free, notices] = await Promise.all([
+      const [free, markers] = await Promise.all([
         freeAmong(jobStore, groups),
-        readNotices(jobStore, true),
+        readMarkers(jobStore, true),
       ]);
-      groups = free.filter((group) => notices.hasMore || notices.groups.has(group));
+      groups = free.filter((group) => markers.hasMore || markers.groups.has(group));
       if (areMany && round === waitsBeforeReading) groups = await this.#urgentAmong(groups);
       if (groups.length > 0) await pause(wait.ms, this.#waiting.signal);
     }

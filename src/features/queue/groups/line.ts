@@ -42,7 +42,7 @@ export async function headsOf(
     const { rank } = placeOf(path);
     const head = byGroup.get(groupIn(rank) ?? '');
     const isAhead = head && blockedPathOf(rank) < jobStore.pathOf(head.key);
-    if (isAhead && (await isInLine(jobStore, path))) byGroup.delete(head.section);
+    if (isAhead && (await isInGroupQueue(jobStore, path))) byGroup.delete(head.section);
   });
   await Promise.all(checks);
   return [...byGroup.values()];
@@ -57,7 +57,7 @@ export async function nextIn(jobStore: JobStore, group: string): Promise<string 
  * Whether a waiting or newly claimed job was admitted for its group and has not run yet, so that it
  * can still be displaced.
  */
-export function isOffered({ record }: StoredJob): boolean {
+export function isNewlyAdmitted({ record }: StoredJob): boolean {
   return record.group !== undefined && !hasBegun(record);
 }
 
@@ -65,14 +65,16 @@ export function isOffered({ record }: StoredJob): boolean {
  * Whether the blocked job at the path `next` comes before this admitted job, which then must not
  * start.
  */
-export function hasLostOffer(job: StoredJob, next: string | undefined): boolean {
+export function isDisplaced(job: StoredJob, next: string | undefined): boolean {
   return (
-    isOffered(job) && next !== undefined && next < blockedPathOf(job.rank, isRetried(job.record))
+    isNewlyAdmitted(job) &&
+    next !== undefined &&
+    next < blockedPathOf(job.rank, isRetried(job.record))
   );
 }
 
 /** Whether the successor at `path` counts as part of its group's queue. */
-async function isInLine(jobStore: JobStore, path: string): Promise<boolean> {
+async function isInGroupQueue(jobStore: JobStore, path: string): Promise<boolean> {
   const successor = await jobStore.at(path);
   if (successor === undefined || (successor.record.dueAt ?? 0) > nowMs()) return false;
   // A job that took the successor's id may be queued behind it in the group. The successor must not

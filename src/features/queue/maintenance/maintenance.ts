@@ -155,9 +155,9 @@ export class Maintenance {
     const path = jobStore.pathOf(change.key);
     const isDeleted = change.type === 'delete';
     if (path.startsWith('meta/entered/waiting')) this.#handleJobChange(change);
-    else if (path.startsWith(keys.noticePath)) {
-      this.#admission.handleNotice(isDeleted);
-      this.#parts.handover.handleNotice(isDeleted);
+    else if (path.startsWith(keys.markerPath)) {
+      this.#admission.handleMarker(isDeleted);
+      this.#parts.handover.handleMarker(isDeleted);
     } else if (path.startsWith(keys.stoppingPath)) this.#gracePeriods.handle(change);
     else if (path === keys.refundPath) claims.handleRefund();
     else if (path.startsWith(keys.parkedPath)) claims.handleParked();
@@ -191,8 +191,8 @@ export class Maintenance {
   /** Returns the groups in the change marker that this commit wrote, if any. */
   #noticedIn(commit: readonly KeyChange[]): string[] {
     const { prefix, records } = this.#parts.jobStore;
-    const notice = commit.find(({ key }) => key.startsWith(prefix + keys.noticePath));
-    return notice && notice.type !== 'delete' ? records.fromValue(notice.value) : [];
+    const marker = commit.find(({ key }) => key.startsWith(prefix + keys.markerPath));
+    return marker && marker.type !== 'delete' ? records.fromValue(marker.value) : [];
   }
 
   /**

@@ -20,7 +20,7 @@ import { groupIn, nextPath } from '../keys.js';
 import { without } from '../records.js';
 import { keepsId } from '../succession.js';
 import { persist, Task } from '../worker/task.js';
-import { JobWriter, lineOf } from '../writer.js';
+import { initialStateOf, JobWriter } from '../writer.js';
 import type { MaintenanceScope } from './scope.js';
 
 export class Successors {
@@ -78,7 +78,7 @@ export class Successors {
     else this.#ids.set(id, groupIn(jobStore.records.fromValue<string>(change.value)));
     this.check(id, turns.waitMs);
     if (group !== undefined && !noticed.includes(group))
-      void persist(presence, () => this.#notice(group));
+      void persist(presence, () => this.#writeMarker(group));
   }
 
   /**
@@ -117,11 +117,11 @@ export class Successors {
     return this.#scope.jobStore.pathOf(key).slice(nextPath.length);
   }
 
-  async #notice(group: string): Promise<void> {
+  async #writeMarker(group: string): Promise<void> {
     const { jobStore } = this.#scope;
     const write = jobStore.store.atomic();
     const writer = new JobWriter(jobStore, write);
-    writer.notice(group);
+    writer.markGroupChanged(group);
     writer.flush();
     await write.commit(reserve);
   }
@@ -148,6 +148,6 @@ function succession({ job, successor }: Found): Edit | undefined {
   if (successor === undefined || keepsId(job, successor)) return undefined;
   const isDelayed = (successor.record.dueAt ?? 0) > nowMs();
   const record = without(successor.record, 'replaces');
-  const change = moved(successor, isDelayed ? 'delayed' : lineOf(successor.rank), record);
+  const change = moved(successor, isDelayed ? 'delayed' : initialStateOf(successor.rank), record);
   return { changes: [...removalsOf(job), change] };
 }

@@ -18,7 +18,7 @@
 
 import { moved, readReplaced } from '../changes.js';
 import type { Handover } from '../groups/handover.js';
-import { isOffered } from '../groups/line.js';
+import { isNewlyAdmitted } from '../groups/line.js';
 import type { Check, JobStore, StoredJob } from '../job-store.js';
 import { fencePath } from '../keys.js';
 import { readRules } from '../rules.js';
@@ -377,7 +377,7 @@ export class Claims {
     const { listeners, closing } = this.#parts;
     this.#parts.handover.recordClaim(jobs);
     const hasCapacity = !isUncounted || jobs.length === 0 || (await this.#limiter.mayBegin());
-    const isPassed = jobs.some(isOffered) ? await this.#parts.handover.passedAmong(jobs) : [];
+    const isPassed = jobs.some(isNewlyAdmitted) ? await this.#parts.handover.passedAmong(jobs) : [];
     if (listeners.reacting) await listeners.reacting;
     let count = 0;
     for (const [at, job] of jobs.entries()) {

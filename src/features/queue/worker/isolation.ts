@@ -45,7 +45,7 @@ export class Isolation {
   /** Callbacks to run when jobs are no longer held back. */
   readonly listeners: Set<() => void> = new Set();
   readonly #running = new Set<Entrant>();
-  #line: Entrant[] = [];
+  #waiting: Entrant[] = [];
   /** The attempt whose `alone/…` key may exist, even if the attempt has finished. */
   #marked: Entrant | undefined;
   /** Cancels the timer of the hold. Set while the marked attempt is holding the others back. */
@@ -58,7 +58,7 @@ export class Isolation {
    * any.
    */
   get isHeld(): boolean {
-    return this.#hold !== undefined || this.#line.some(holdMsOf);
+    return this.#hold !== undefined || this.#waiting.some(holdMsOf);
   }
 
   /**
@@ -67,14 +67,14 @@ export class Isolation {
    */
   enter(entrant: Entrant): void {
     if (this.#isAdmitting || this.#marked || mayBeSpared(entrant.stored.record)) {
-      this.#line.push(entrant);
+      this.#waiting.push(entrant);
       if (!this.#isAdmitting) void this.#admitAll();
     } else this.#begin(entrant);
   }
 
   /** Removes an attempt that has finished, or that will never start. */
   leave(entrant: Entrant): void {
-    if (!this.#running.delete(entrant)) this.#leaveLine(entrant);
+    if (!this.#running.delete(entrant)) this.#dequeue(entrant);
     if (entrant === this.#marked) this.#endHold();
     this.#onChange?.();
   }
@@ -84,24 +84,24 @@ export class Isolation {
     this.#isAdmitting = true;
     // Yield once, so that all jobs of one claim have entered before deciding whether one is alone.
     await undefined;
-    for (let hasGivenUp = false; this.#line.length > 0; ) {
+    for (let hasGivenUp = false; this.#waiting.length > 0; ) {
       if (this.#marked) {
-        await this.#until(() => this.#hold === undefined || this.#line.length === 0);
-        if (this.#line.length > 0) await this.#unmark(this.#marked);
+        await this.#until(() => this.#hold === undefined || this.#waiting.length === 0);
+        if (this.#waiting.length > 0) await this.#unmark(this.#marked);
         continue;
       }
       const next = this.#next();
       const holdMs = holdMsOf(next);
-      const isOver = (): boolean => this.#running.size === 0 || !this.#line.includes(next);
+      const isOver = (): boolean => this.#running.size === 0 || !this.#waiting.includes(next);
       if (holdMs > 0 && !hasGivenUp) hasGivenUp = !(await this.#until(isOver, holdMs));
-      const isAlone = this.#running.size === 0 && (holdMs > 0 || this.#line.length === 1);
-      if (isAlone && this.#line.includes(next) && mayBeSpared(next.stored.record)) {
+      const isAlone = this.#running.size === 0 && (holdMs > 0 || this.#waiting.length === 1);
+      if (isAlone && this.#waiting.includes(next) && mayBeSpared(next.stored.record)) {
         this.#marked = next;
         await next.mark(true);
       }
-      if (!this.#line.includes(next)) continue;
+      if (!this.#waiting.includes(next)) continue;
       if (this.#marked && holdMs > 0) this.#hold = afterReal(holdMs, () => this.#endHold());
-      this.#leaveLine(next);
+      this.#dequeue(next);
       this.#begin(next);
     }
     this.#isAdmitting = false;
@@ -113,8 +113,8 @@ export class Isolation {
    */
   #next(): Entrant {
     const timeOf = ({ stored: { record } }: Entrant): number => record.dueAt ?? record.addedAt;
-    const suspects = this.#line.filter(holdMsOf).sort((a, b) => timeOf(b) - timeOf(a));
-    return (suspects[0] ?? this.#line[0]) as Entrant;
+    const suspects = this.#waiting.filter(holdMsOf).sort((a, b) => timeOf(b) - timeOf(a));
+    return (suspects[0] ?? this.#waiting[0]) as Entrant;
   }
 
   async #unmark(entrant: Entrant): Promise<void> {
@@ -127,8 +127,8 @@ export class Isolation {
     entrant.begin();
   }
 
-  #leaveLine(entrant: Entrant): void {
-    this.#line = this.#line.filter((one) => one !== entrant);
+  #dequeue(entrant: Entrant): void {
+    this.#waiting = this.#waiting.filter((one) => one !== entrant);
     if (holdMsOf(entrant) > 0) this.#notifyListeners();
   }
 

@@ -6,7 +6,7 @@
 import { Semaphore } from '../../../base/time/semaphore.js';
 import type { JobStore } from '../job-store.js';
 
-const lines = new WeakMap<object, Semaphore>();
+const semaphores = new WeakMap<object, Semaphore>();
 
 /**
  * Waits for permission to start. Resolves to a function that the worker must call when its startup
@@ -16,9 +16,9 @@ export function turnToStart(
   { traits, limits }: JobStore,
   signal: AbortSignal,
 ): Promise<() => void> {
-  const line = lines.get(traits.client) ?? new Semaphore(limits.queuesAtOnce);
-  lines.set(traits.client, line);
+  const semaphore = semaphores.get(traits.client) ?? new Semaphore(limits.queuesAtOnce);
+  semaphores.set(traits.client, semaphore);
   return new Promise((resolve, reject) => {
-    line.run(() => new Promise<void>(resolve), signal).catch(reject);
+    semaphore.run(() => new Promise<void>(resolve), signal).catch(reject);
   });
 }

@@ -120,7 +120,7 @@ export class CoordinatedProcess {
     const directories = this.membershipRecords.open(thread, () => this.#retireAllBut(list));
     const resolve = this.resolve.bind(this);
     const host = new SimulatedHost({ world, thread, list, directories, resolve });
-    host.line.onProposal = (steps, voters) => this.#checkCopies(steps, voters);
+    host.connection.onProposal = (steps, voters) => this.#checkCopies(steps, voters);
     const changes = new MemberChanges(host);
     const startMs = this.#electionMs + this.#prng.pick(replayMs) * this.#prng.next();
     thread.setTimer(startMs, () => void changes.coordinator.resume());

@@ -24,7 +24,7 @@ export type Call = { [Name in ChangeCallName]: NodeCall<Name> }[ChangeCallName];
 /** The interval at which a waiting call checks whether its node is running again. */
 const pollIntervalMs = 10;
 
-export class NodeLine {
+export class NodeConnection {
   /** Called with each membership change that a leader has accepted. */
   onProposal: (steps: readonly MemberChange[], voters: readonly string[]) => void = () => {};
   readonly #world: World;

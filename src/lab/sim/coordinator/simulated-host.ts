@@ -18,7 +18,7 @@ import { lost } from '../../../storage/storage-error.js';
 import { leaderOf } from '../checks/agreement.js';
 import type { SimNode } from '../node.js';
 import type { World } from '../world.js';
-import { type Call, NodeLine } from './node-line.js';
+import { type Call, NodeConnection } from './node-line.js';
 import type { ProgramThread } from './program-thread.js';
 
 export interface SimulatedHostOptions {
@@ -43,7 +43,7 @@ export class SimulatedHost implements ChangeHost {
   readonly list: MemberList;
   readonly directories: MemberDirectories | undefined;
   readonly resolve: ChangeHost['resolve'];
-  readonly line: NodeLine;
+  readonly connection: NodeConnection;
   readonly #world: World;
   readonly #held: ReadonlySet<string> | undefined;
 
@@ -54,7 +54,7 @@ export class SimulatedHost implements ChangeHost {
     this.list = list;
     this.directories = directories;
     this.resolve = resolve;
-    this.line = new NodeLine(world, thread);
+    this.connection = new NodeConnection(world, thread);
     this.#world = world;
     this.#held = held;
     world.onMembership = (reported) => thread.setTimer(0, () => this.recordConfiguration(reported));
@@ -80,7 +80,7 @@ export class SimulatedHost implements ChangeHost {
   checkCapacity(): void {}
 
   readonly call: ChangeHost['call'] = (id, call, limit) =>
-    this.line.call(id, call as unknown as Call, limit) as never;
+    this.connection.call(id, call as unknown as Call, limit) as never;
 
   recordConfiguration(reported: ReportedMembership): void {
     this.list.recordConfiguration(reported);

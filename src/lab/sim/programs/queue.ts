@@ -24,7 +24,7 @@ export async function queue(program: Program): Promise<void> {
 
   await program.repeat(program.plan.pauseMs, (_store, thread) => {
     rounds += 1;
-    return formLine(program, thread, `line ${rounds}`);
+    return checkWaitOrder(program, thread, `line ${rounds}`);
   });
 
   await program.healed;
@@ -32,7 +32,7 @@ export async function queue(program: Program): Promise<void> {
 }
 
 /** Runs one round: builds up a wait queue for the lock `name`, and checks the order of service. */
-async function formLine(program: Program, thread: SimClient, name: string): Promise<void> {
+async function checkWaitOrder(program: Program, thread: SimClient, name: string): Promise<void> {
   const first = await program.attempt(`lock ${name}`, thread.store.lock(name, lockOptions));
   if (isRaftError(first)) return;
   const served: number[] = [];

@@ -150,7 +150,7 @@ class Installation implements Simulations {
       if (type === 'TickObject') followTick(resource as NodeTick, simulationContext);
       else if (type === 'Timeout') takeTimeout(resource as NodeTimeout, simulationContext);
       else if (type === 'Immediate') takeImmediate(resource as NodeImmediate, simulationContext);
-      else this.#realWork.notice(id, type, resource as object, simulationContext);
+      else this.#realWork.inspect(id, type, resource as object, simulationContext);
     } catch (error) {
       // An exception in an async hook would terminate the process.
       simulationContext.fail(error);

@@ -70,7 +70,7 @@ export class RealWork {
   /**
    * Inspects a resource that is being created, and reports it if it represents asynchronous work.
    */
-  notice(id: number, type: string, native: Native, simulationContext: SimulationContext): void {
+  inspect(id: number, type: string, native: Native, simulationContext: SimulationContext): void {
     const kind = kinds.find(({ types }) => types.test(type));
     if (kind === undefined) return;
     const trace = deepTrace();
