@@ -222,7 +222,7 @@ class Commits {
     if (succeeded)
       return await this.#counted(effect, { ...effect, deleted, revision, index } as Outcome);
     const [first] = entries;
-    if (use && (first?.revision ?? 0) !== this.#replaced) return this.#repeated(use, first);
+    if (use && (first?.revision ?? 0) !== this.#replaced) return this.#recordedOutcome(use, first);
     if (isByPresence) return undefined;
     const seen = entries.slice(once ? 1 : 0);
     const changed = found.findIndex((entry, at) => entry?.revision !== seen[at]?.revision);
@@ -269,9 +269,11 @@ class Commits {
    * Returns the outcome stored in an existing idempotency record, or `undefined` if the record is
    * gone or may be overwritten.
    */
-  #repeated(use: OnceUse, entry: StoreEntry | undefined): Outcome | undefined {
+  #recordedOutcome(use: OnceUse, entry: StoreEntry | undefined): Outcome | undefined {
     this.#replaced = entry?.revision ?? 0;
-    return entry && !leavesKeyFree(recordIn(entry.value)) ? use.repeatOf(entry) : undefined;
+    return entry && !leavesKeyFree(recordIn(entry.value))
+      ? use.recordedOutcomeOf(entry)
+      : undefined;
   }
 
   #recordOf(use: OnceUse, result: RecordedResult): StoreOperation {

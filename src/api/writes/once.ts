@@ -31,7 +31,7 @@ type Uncompared = 'transaction' | 'submit';
 export class OnceUse {
   readonly once: OnceKey;
   /** Whether this call is a duplicate that returns the result of an earlier call. */
-  isRepeat = false;
+  isDuplicate = false;
   readonly #method: WriteMethod | Uncompared;
   readonly #print: Uint8Array | undefined;
 
@@ -60,7 +60,7 @@ export class OnceUse {
   /**
    * Returns the outcome of the first write from its record. Throws if that was a different write.
    */
-  repeatOf(record: StoreEntry): Outcome {
+  recordedOutcomeOf(record: StoreEntry): Outcome {
     const result = this.resultIn(recordIn(record.value)) as Effect & { revision?: number };
     const { revision = record.revision } = result;
     return { ...result, revision, index: revision };
@@ -79,7 +79,7 @@ export class OnceUse {
       const found = await tx.getRecord(key);
       const first = found === undefined ? undefined : recordIn(found);
       if (first && !leavesKeyFree(first)) return this.resultIn(first) as T;
-      this.isRepeat = false;
+      this.isDuplicate = false;
       const result = await code(tx);
       tx.set(key, valueOfRecord(this.recordOf(result), codec, valueBytesMax), { ttlMs });
       return result;
@@ -98,7 +98,7 @@ export class OnceUse {
 
   /** Calls `onRepeat` if the call was a duplicate, and returns `result` unchanged. */
   done<T>(result: T): T {
-    if (this.isRepeat) this.once.onRepeat?.();
+    if (this.isDuplicate) this.once.onRepeat?.();
     return result;
   }
 
@@ -126,7 +126,7 @@ export class OnceUse {
       const found = `${JSON.stringify(this.once.name)} was used for a call of ${first.method}${other}`;
       throw invalidOption('once', found, 'a key of its own for each write');
     }
-    this.isRepeat = true;
+    this.isDuplicate = true;
     return first.result;
   }
 

@@ -29,7 +29,7 @@ declare const Deno: { listen(options: { transport: 'unix'; path: string }): Deno
 
 const chunkBytes = 2 ** 16;
 /** The delay before retrying a failed `accept`, which may be caused by too many open files. */
-const againMs = 100;
+const retryDelayMs = 100;
 
 export class DenoServer extends EventEmitter implements Refable {
   readonly #onConnection: (connection: Socket) => void;
@@ -76,7 +76,7 @@ export class DenoServer extends EventEmitter implements Refable {
     while (this.#listener !== undefined) {
       const connection = await this.#listener.accept().catch(() => undefined);
       if (this.#listener === undefined) connection?.close();
-      else if (connection === undefined) await sleep(systemClock, againMs);
+      else if (connection === undefined) await sleep(systemClock, retryDelayMs);
       else this.#onConnection(new Socket(connection));
     }
   }

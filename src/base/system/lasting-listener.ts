@@ -21,7 +21,7 @@ export interface Lasting {
 }
 
 /** The delay before retrying a failed `listen`, which may be caused by too many open files. */
-const againMs = 1_000;
+const retryDelayMs = 1_000;
 
 /**
  * Listens until the result is disposed, recreating the socket whenever its file disappears.
@@ -43,7 +43,7 @@ export async function listenLastingly(system: System, lasting: Lasting): Promise
       const again = (): void => {
         wait = watch();
       };
-      wait = system.clock.setTimer(againMs, again, { keepsAlive: false });
+      wait = system.clock.setTimer(retryDelayMs, again, { keepsAlive: false });
       return;
     }
     listener[Symbol.dispose]();

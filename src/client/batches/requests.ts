@@ -390,9 +390,9 @@ export class Requests {
       this.#fail(batch, noSpace(batch, reason));
       return;
     }
-    if (reason === 'out-of-order') this.#sender.repeatBefore(batch);
+    if (reason === 'out-of-order') this.#sender.retryPredecessor(batch);
     this.#sender.backOff(batch, { hasOther });
-    this.#repeat(batch, reason);
+    this.#retry(batch, reason);
   }
 
   /** Handles a `leader-hint` frame, in which a node reports the current leader and term. */
@@ -416,7 +416,7 @@ export class Requests {
     for (const batch of this.#unsettled) {
       const { isSent, nodeId } = batch.delivery;
       const isElsewhere = isSent && nodeId !== this.routing.leaderId;
-      if (isElsewhere && batch.options.route.pin === undefined) this.#repeat(batch, 'silent');
+      if (isElsewhere && batch.options.route.pin === undefined) this.#retry(batch, 'silent');
     }
   }
 
@@ -481,7 +481,7 @@ export class Requests {
     } else if (isSilent(batch, { resendMs, sentBytes, nowMs })) {
       this.#counts.silences += 1;
       this.routing.suspect(batch.delivery.nodeId, nowMs);
-      this.#repeat(batch, 'silent');
+      this.#retry(batch, 'silent');
     }
   }
 
@@ -515,12 +515,12 @@ export class Requests {
 
   #lost(batch: Batch): void {
     this.routing.died(batch.delivery.nodeId);
-    if (batch.options.route.pin === undefined) this.#repeat(batch, 'died');
+    if (batch.options.route.pin === undefined) this.#retry(batch, 'died');
     else this.#fail(batch, nodeDown(batch, batch.delivery.nodeId, this.routing));
   }
 
-  #repeat(batch: Batch, reason: LastWord['reason']): void {
-    this.#sender.repeat(batch, reason);
+  #retry(batch: Batch, reason: LastWord['reason']): void {
+    this.#sender.retry(batch, reason);
     this.passSoon();
   }
 

@@ -149,7 +149,7 @@ export class Sender {
   }
 
   /** Queues a batch for a retry after its current attempt failed. */
-  repeat(batch: Batch, reason: LastWord['reason']): void {
+  retry(batch: Batch, reason: LastWord['reason']): void {
     const delivery = deliveryOf(batch);
     delivery.lastWord = { nodeId: delivery.nodeId, reason };
     batch.outbox.lastWord = delivery.lastWord;
@@ -160,7 +160,7 @@ export class Sender {
    * Resends the batch that precedes this one in its session. The leader reported that it has not
    * received that batch, so it was lost or delayed.
    */
-  repeatBefore(batch: Batch): void {
+  retryPredecessor(batch: Batch): void {
     const { session, requestId } = batch.delivery;
     const before = session?.before(batch);
     if (before && before.delivery.requestId < requestId) this.#queue(before, 'repeats');

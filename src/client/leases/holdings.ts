@@ -100,7 +100,7 @@ export class Holdings {
         core.lapses.check();
         hasResponse = true;
         if (holding.hasEnded) return;
-        if (hasLapsed) succeed(this.#again(holding, again));
+        if (hasLapsed) succeed(this.#restart(holding, again));
         else succeed(new ThreadLease(bytes.readDoubleLE().toString(16), ttlMs, holding));
       }, fail);
     });
@@ -135,7 +135,7 @@ export class Holdings {
       const mayGoOn = (): boolean => {
         core.lapses.check();
         hasResponse = true;
-        if (hasLapsed && !holding.hasEnded) succeed(this.#again(holding, again));
+        if (hasLapsed && !holding.hasEnded) succeed(this.#restart(holding, again));
         return !hasLapsed;
       };
       core.lapses.watch(localLeaseId, { ttlMs, onLapse });
@@ -180,7 +180,7 @@ export class Holdings {
   }
 
   /** Discards a holding that lapsed before the caller received it, and restarts the call. */
-  #again<T>(holding: Holding, begin: () => Promise<T>): Promise<T> {
+  #restart<T>(holding: Holding, begin: () => Promise<T>): Promise<T> {
     giveUp(holding);
     return begin();
   }

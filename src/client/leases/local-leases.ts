@@ -31,7 +31,7 @@ import type { DecodedResponse } from '../batches/answers.js';
 import type { ClientCore } from '../core.js';
 
 /** The interval at which failed releases and settlement requests are retried. */
-const againMs = 1_000;
+const retryMs = 1_000;
 /**
  * The polling intervals that make up for lost notifications: one while the client is waiting for
  * any lock, and one while it only holds locks.
@@ -62,8 +62,8 @@ export class LocalLeases {
   #isTimerForWaiting = false;
   #isPolling = false;
   /** Failed requests that are queued for a retry. */
-  readonly #repeats: (() => void)[] = [];
-  #repeatTimer: Timer | undefined;
+  readonly #retries: (() => void)[] = [];
+  #retryTimer: Timer | undefined;
 
   constructor(core: ClientCore, clock: Clock) {
     this.#core = core;
@@ -122,7 +122,7 @@ export class LocalLeases {
         undefined,
         [localLeaseId],
       );
-      this.#repeat(2);
+      this.#runRetries(2);
       return { done: true, revision: response.revision };
     } catch (error) {
       this.#later(() => void this.release(localLeaseId).catch(() => undefined));
@@ -141,7 +141,7 @@ export class LocalLeases {
     while (!this.#core.isStopped) {
       try {
         const { done } = await error.settle();
-        this.#repeat(2);
+        this.#runRetries(2);
         return done;
       } catch (failure) {
         if (isRaftError(failure, 'RAFT_SESSION_EXPIRED')) return true;
@@ -156,19 +156,19 @@ export class LocalLeases {
    * starts two more. Retrying all of them concurrently could keep a slow cluster so busy that none
    * gets its response in time.
    */
-  #later(repeat?: () => void): void {
-    if (repeat) this.#repeats.push(repeat);
-    if (this.#repeats.length === 0 || this.#core.isStopped) return;
+  #later(retry?: () => void): void {
+    if (retry) this.#retries.push(retry);
+    if (this.#retries.length === 0 || this.#core.isStopped) return;
     const tryOne = (): void => {
-      this.#repeatTimer = undefined;
-      this.#repeat(1);
+      this.#retryTimer = undefined;
+      this.#runRetries(1);
       this.#later();
     };
-    this.#repeatTimer ??= this.#clock.setTimer(againMs, tryOne, { keepsAlive: false });
+    this.#retryTimer ??= this.#clock.setTimer(retryMs, tryOne, { keepsAlive: false });
   }
 
-  #repeat(count: number): void {
-    if (!this.#core.isStopped) for (const repeat of this.#repeats.splice(0, count)) repeat();
+  #runRetries(count: number): void {
+    if (!this.#core.isStopped) for (const retry of this.#retries.splice(0, count)) retry();
   }
 
   get #isWaiting(): boolean {

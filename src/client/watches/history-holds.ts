@@ -64,7 +64,7 @@ type Keep = (hold: Hold, reader: Reader, revision: number, signals: readonly Abo
 /** The delay before the nodes are notified that history is no longer needed. */
 const releaseMs = 20;
 /** A frame that may have been lost is sent again after this time. */
-const repeatMs = 250;
+const resendMs = 250;
 
 const none = Number.POSITIVE_INFINITY;
 
@@ -193,7 +193,7 @@ export class Holds {
       const isSent = link?.send('control', clientFrame.hold, this.#body, 0);
       if (isSent && link?.isDetoured === false)
         this.#deliveredTo.set(id, link.destinationIncarnation);
-      else this.#updateIn(repeatMs);
+      else this.#updateIn(resendMs);
     }
   }
 

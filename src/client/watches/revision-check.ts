@@ -21,7 +21,7 @@ export interface RevisionRequest {
   readonly onResponse: (present: number) => void;
 }
 
-const againMs = 250;
+const retryMs = 250;
 
 /**
  * Requests the current revision, and retries until it gets a response or `isWanted` returns false.
@@ -37,7 +37,7 @@ export function requestRevision(parts: CheckParts, request: RevisionRequest): vo
     try {
       request.onResponse((await send()).revision);
     } catch {
-      if (request.isWanted()) clock.setTimer(againMs, read, { keepsAlive: false });
+      if (request.isWanted()) clock.setTimer(retryMs, read, { keepsAlive: false });
     }
   };
   const read = (): void => {

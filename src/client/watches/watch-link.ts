@@ -47,7 +47,7 @@ export interface LinkOwner {
  * A node that has not responded is probed again after this time, and counts as unresponsive after
  * twice this time.
  */
-export const repeatMs = 250;
+export const probeMs = 250;
 /**
  * The serving node is probed after being quiet for this long, because a report may have been lost.
  */
@@ -106,7 +106,7 @@ export class WatchLink {
 
   get isSilent(): boolean {
     if (this.requestedAtMs === undefined) return false;
-    return this.#parts.clock.nowMs() - this.requestedAtMs >= 2 * repeatMs;
+    return this.#parts.clock.nowMs() - this.requestedAtMs >= 2 * probeMs;
   }
 
   /** Whether `flush` would send something. */
@@ -154,7 +154,7 @@ export class WatchLink {
     const seeksLeader = this.#parts.routing.leaderId === undefined && this.#owner.floor < Infinity;
     if (!this.isInDoubt && !this.#expectsReports && !seeksLeader) return;
     const quietMs = this.#parts.clock.nowMs() - this.#activeAtMs;
-    if (quietMs < (this.isInDoubt ? repeatMs : calmMs)) return;
+    if (quietMs < (this.isInDoubt ? probeMs : calmMs)) return;
     this.#channel.probe();
     this.#recordRequest();
   }

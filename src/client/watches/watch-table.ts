@@ -21,7 +21,7 @@ import type { NodeId } from '../../raft/index.js';
 import type { ReportedChange, SharedReport } from './backlog.js';
 import type { Holds } from './history-holds.js';
 import type { ClientWatch, WatchOwner } from './watch.js';
-import { calmMs, type LinkOwner, type LinkParts, repeatMs, WatchLink } from './watch-link.js';
+import { calmMs, type LinkOwner, type LinkParts, probeMs, WatchLink } from './watch-link.js';
 
 export interface TableParts extends LinkParts {
   readonly holds: Holds;
@@ -326,7 +326,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
     let delayMs = this.#watches.size > 0 ? calmMs : none;
     for (const link of this.#links.values()) {
       if (link.hasWork) delayMs = standbyMs;
-      else if (link.isInDoubt) delayMs = Math.min(delayMs, repeatMs);
+      else if (link.isInDoubt) delayMs = Math.min(delayMs, probeMs);
     }
     if (delayMs >= (this.#timer?.delayMs ?? none)) return;
     this.#timer?.timer[Symbol.dispose]();

@@ -93,7 +93,7 @@ export class SentCommit implements CommitCallState {
       return { succeeded: true, revision, index };
     }
     if (code === outcome.repeated && this.#use) {
-      return this.#use.repeatOf(
+      return this.#use.recordedOutcomeOf(
         entryThere(parts.at(-1) as DecodedResponse, this.#codec) as StoreEntry,
       );
     }

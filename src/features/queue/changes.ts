@@ -146,7 +146,7 @@ export function reserveFor({ count, bytes }: Batch, changes: readonly Change[]):
 }
 
 /** Whether a change puts an active job back into the queue. */
-function runsAgain({ job, to }: Change): boolean {
+function requeuesActiveJob({ job, to }: Change): boolean {
   return job.state === 'active' && (to?.state === 'blocked' || keepsTurn(to));
 }
 
@@ -162,7 +162,7 @@ export async function readReplaced(
   jobStore: JobStore,
   changes: readonly Change[],
 ): Promise<<C extends Change>(change: C) => C> {
-  const again = changes.filter(runsAgain);
+  const again = changes.filter(requeuesActiveJob);
   const keys = again.map(({ job }) => jobStore.prefix + nextPath + job.id);
   const successors = keys.length > 0 ? await jobStore.store.getMany(keys) : [];
   const reads = again
@@ -198,7 +198,7 @@ export function batchOf(
     count += 1;
     bytes += size;
     if (!fences || !change.isOwned) write.check(change.job);
-    if (runsAgain(change)) {
+    if (requeuesActiveJob(change)) {
       const key = jobStore.prefix + nextPath + change.job.id;
       write.check({ key, revision: change.nextRevision ?? 0 });
     }

@@ -70,8 +70,8 @@ function lockLossFinder(
   const byName = groupBy(responses.sort(byCompletion), ({ key }) => key);
   return ({ invocation: { fencedBy, onceKey, writeName }, completion }) => {
     // A retry may return the result of an earlier attempt that was fenced by a different lock.
-    const mayRepeat = (onceKey ?? writeName) != null && completion?.isRepeat !== false;
-    if (!fencedBy || mayRepeat) return undefined;
+    const mayBeRetry = (onceKey ?? writeName) != null && completion?.isRepeat !== false;
+    if (!fencedBy || mayBeRetry) return undefined;
     return byName.get(fencedBy.name)?.find(({ op, value, result }) => {
       return op === 'lock' ? Number(result) > fencedBy.token : value === fencedBy.token;
     });

@@ -7,7 +7,7 @@
  *     retry                                           |--- ok, revision 7 ---|
  *     the write     |------------------------------|
  *
- * `findWrongRepeat` checks that all responses agree. `joinRepeats` then merges the attempts into
+ * `findInconsistentRetry` checks that all responses agree. `mergeRetries` then merges the attempts into
  * one operation for the search, so a write that was applied twice shows up as a change that no
  * operation explains.
  *
@@ -36,7 +36,7 @@ export type Searched = ReadonlyMap<Operation, Operation>;
  * Merges the attempts of each write into one operation, or drops them if the write is known not to
  * have been applied. Operations without a `writeName` are kept as they are.
  */
-export function joinRepeats(operations: readonly Operation[]): Searched {
+export function mergeRetries(operations: readonly Operation[]): Searched {
   const writes = writesOf(operations);
   return new Map(
     operations.flatMap((operation): [Operation, Operation][] => {
@@ -57,7 +57,7 @@ export function joinRepeats(operations: readonly Operation[]): Searched {
 }
 
 /** Finds an attempt whose outcome contradicts the response to another attempt of the same write. */
-export function findWrongRepeat(operations: readonly Operation[]): Contradiction | undefined {
+export function findInconsistentRetry(operations: readonly Operation[]): Contradiction | undefined {
   for (const calls of writesOf(operations).values()) {
     const responses = calls.filter(wasEvaluated).sort(byCompletion);
     for (const call of calls) {

@@ -65,7 +65,7 @@ export class SafeCalls {
     if (drawn < 0.2) return this.#read(prng);
     // Favour the latest write, because it may still be in flight.
     const firsts = prng.chance(0.5) ? this.#keyed.slice(-1) : this.#keyed;
-    if (drawn < 0.4 && firsts.length > 0) return this.#repeat(prng, prng.pick(firsts));
+    if (drawn < 0.4 && firsts.length > 0) return this.#reuseIdempotencyKey(prng, prng.pick(firsts));
     const write = prng.chance(0.35) ? this.#transaction(prng) : this.#write(prng);
     if (prng.chance(0.6)) return write;
     const onceKey = `order ${this.#unique()}`;
@@ -81,7 +81,7 @@ export class SafeCalls {
   }
 
   /** Returns the same write again, or sometimes a different write with the same idempotency key. */
-  #repeat(prng: Prng, first: Request): Request {
+  #reuseIdempotencyKey(prng: Prng, first: Request): Request {
     if (prng.chance(0.75)) return first;
     const { onceKey = '', onceFingerprint } = first;
     if (onceFingerprint) return { ...first, onceFingerprint: 'second' };

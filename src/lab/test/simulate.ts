@@ -192,7 +192,7 @@ async function explain(
   if (last !== smallest || file !== undefined || (shrink && checkRepeat)) {
     await rerun(smallest.faults, file !== undefined);
   }
-  const notes = notesOnRepeat(smallest, last);
+  const notes = notesOnRerun(smallest, last);
   let page: string | undefined;
   try {
     if (file && last.failure && last.recording) page = writePage(file, last.recording);
@@ -218,7 +218,7 @@ async function explain(
  * Returns lines for the error message if a rerun did not reproduce a failure. Both runs had the
  * same faults, and `first` failed.
  */
-function notesOnRepeat(first: SeedResult, second: SeedResult): string[] {
+function notesOnRerun(first: SeedResult, second: SeedResult): string[] {
   if (second.failure !== undefined && second.endMs === first.endMs) return [];
   const how = second.failure === undefined ? 'passed' : 'failed at another time';
   return [

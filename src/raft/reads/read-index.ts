@@ -119,7 +119,7 @@ export function handleReadIndexResponse(
 }
 
 /** Follower: gives up on a request after one heartbeat interval, so that a new one is sent. */
-export function repeatOverdue({ reads, timers, options }: RaftState): void {
+export function retryOverdueReadRequest({ reads, timers, options }: RaftState): void {
   if (timers.now - reads.requestedAt >= options.heartbeatTicks) reads.pendingReadId = 0;
 }
 

@@ -28,7 +28,7 @@ export interface OwnersParts {
 }
 
 /** The delay before probing again after an inconclusive error, such as too many open files. */
-const againMs = 100;
+const retryMs = 100;
 
 /** A connection, or an attempt at one, to the liveness socket of an owner that is not connected. */
 interface Probe {
@@ -103,7 +103,7 @@ export class Owners {
         if (!isCurrent()) return;
         if (code === 'ECONNREFUSED') this.#end(owner, ownerState.dead);
         else if (code === 'ENOENT') this.#end(owner, ownerState.lost);
-        else this.#parts.folder.system.clock.setTimer(againMs, again, { keepsAlive: false });
+        else this.#parts.folder.system.clock.setTimer(retryMs, again, { keepsAlive: false });
       },
     );
   }

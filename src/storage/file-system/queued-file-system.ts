@@ -236,7 +236,7 @@ export class QueuedFileSystem implements FileSystem {
       try {
         action();
       } catch (error) {
-        if (isHeld(error)) return this.#repeat(action, count);
+        if (isHeld(error)) return this.#retryWhileHeld(action, count);
         count();
         throw error;
       }
@@ -244,7 +244,7 @@ export class QueuedFileSystem implements FileSystem {
     });
   }
 
-  #repeat(action: () => void, onEnd: () => void): void {
+  #retryWhileHeld(action: () => void, onEnd: () => void): void {
     this.#isBusy = true;
     // Stop retrying after `drop`, because the directory may belong to a successor by then.
     void whenFree(() => this.#failure ?? action())

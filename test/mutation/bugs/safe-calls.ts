@@ -106,7 +106,7 @@ export const safeCalls: readonly Mutant[] = [
     id: 'repeat-not-told',
     title: 'a repeat does not call `onRepeat`',
     seen: design,
-    edits: [once('this.isRepeat = true;', ';')],
+    edits: [once('this.isDuplicate = true;', ';')],
   },
   {
     id: 'failed-check-takes-key',

@@ -234,7 +234,7 @@ export class Maintenance {
       const changes = jobs.map((job) => passed(job, dueStateOf(job)));
       await hintAt(jobStore, changes);
       const hasWon = await commitAll(jobStore, changes);
-      if (!hasWon) return task.wake(turns.againMs(false));
+      if (!hasWon) return task.wake(turns.retryDelayMs(false));
     }
     task.wake();
   }

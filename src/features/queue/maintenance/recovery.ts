@@ -118,7 +118,7 @@ export class Recovery {
     presence.signal.throwIfAborted();
     try {
       const hasWon = await commitAll(jobStore, [...open]);
-      if (!hasWon || jobs.length === pageJobs) this.task.wake(turns.againMs(hasWon));
+      if (!hasWon || jobs.length === pageJobs) this.task.wake(turns.retryDelayMs(hasWon));
     } catch (error) {
       if (outcomeClaimedBy(error) !== 'rejected') for (const one of open) this.#inDoubt.add(one);
       throw error;

@@ -68,7 +68,7 @@ export class Timetable {
     }
     presence.signal.throwIfAborted();
     if (due.length > 0 && !(await fire(this.#scope, due, this.#sinceMs()))) {
-      this.task.wake(turns.againMs(false));
+      this.task.wake(turns.retryDelayMs(false));
     }
   }
 }

@@ -62,7 +62,7 @@ export class Trimming {
     const jobs = oldest.slice(0, await this.#excess());
     if (jobs.length === 0) return;
     presence.signal.throwIfAborted();
-    this.task.wake(turns.againMs(await trimFailed(jobStore, jobs, departures)));
+    this.task.wake(turns.retryDelayMs(await trimFailed(jobStore, jobs, departures)));
   }
 
   /** How many of the oldest failed jobs must be removed to meet all three limits. */

@@ -42,7 +42,7 @@ const yieldMs = 5;
 const bucket = { tokens: 10, intervalMs: 100 } as const;
 
 /** The delay before a failed write is retried, since the handler may never call again. */
-const againMs = 1_000;
+const retryMs = 1_000;
 
 export class Progress {
   /** The latest value. */
@@ -129,7 +129,7 @@ export class Progress {
       if (isRaftError(error, 'RAFT_LEASE_ENDED')) presence.lose();
       else if (mayWrite()) {
         presence.report(error);
-        this.#later ??= afterReal(againMs, () => void this.#flush());
+        this.#later ??= afterReal(retryMs, () => void this.#flush());
       }
     }
   }

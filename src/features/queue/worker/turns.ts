@@ -37,7 +37,7 @@ export class Turns {
   /**
    * How long to wait before repeating a step. A worker that lost a race gives the winner some time.
    */
-  againMs(hasWon: boolean): number {
+  retryDelayMs(hasWon: boolean): number {
     return hasWon ? 0 : 4 * this.waitMs;
   }
 

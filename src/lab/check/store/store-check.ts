@@ -17,7 +17,7 @@ import { findLateWrite, withFences } from '../fences.js';
 import { fullLabelOf, whereIs } from '../label.js';
 import { findKeyMisuse, joinKeyed } from '../once-keys.js';
 import type { Operation } from '../operation.js';
-import { findWrongRepeat, joinRepeats } from '../repeats.js';
+import { findInconsistentRetry, mergeRetries } from '../repeats.js';
 import { type Exhausted, type SearchLimits, search, type Verdict } from '../search.js';
 import type { Act } from './store-acts.js';
 import { type StoreProblem, storeProblem } from './store-problem.js';
@@ -34,13 +34,13 @@ export interface StoreResult {
 
 export function checkStore(operations: readonly Operation[], limits: SearchLimits): StoreResult {
   const contradiction =
-    findWrongRepeat(operations) ?? findKeyMisuse(operations) ?? findLateWrite(operations);
+    findInconsistentRetry(operations) ?? findKeyMisuse(operations) ?? findLateWrite(operations);
   if (contradiction !== undefined) {
     const { call, reason } = contradiction;
     const stuck = [operations.indexOf(call)];
     return { verdict: 'illegal', exhausted: undefined, order: [], stuck, reason };
   }
-  const calls = withFences(joinKeyed(joinRepeats(operations)));
+  const calls = withFences(joinKeyed(mergeRetries(operations)));
   const problem = storeProblem([...calls.keys()]);
   const space = new StoreSpace(problem);
   const { verdict, exhausted, order } = search(space, limits);

@@ -32,7 +32,7 @@ export function drawOutcomes(prng: Prng, scenario: Scenario): Scenario {
     // lock.
     const operation = { ...planned, at: planned.at - (planned.at % burstMs) };
     const isNamed = nameable.has(operation.op) && !operation.request && stream.chance(nameRate);
-    const calls = isNamed ? drawRepeats(stream, operation, position) : [operation];
+    const calls = isNamed ? drawRetries(stream, operation, position) : [operation];
     return calls.map((call) => {
       if (call.op === 'unlock' || call.peek || !stream.chance(interruptRate)) return call;
       return { ...call, earlyEnd: drawEarlyEnd(stream, call.op) };
@@ -64,7 +64,7 @@ function cachedResponseBytesOf(operations: readonly PlannedOperation[]): number 
  * Returns a write with its own named session, followed by one or two retries. Some of the retries
  * come from other processes.
  */
-function drawRepeats(prng: Prng, write: PlannedOperation, position: number): PlannedOperation[] {
+function drawRetries(prng: Prng, write: PlannedOperation, position: number): PlannedOperation[] {
   const first = { ...write, writeName: `write ${position + 1}` };
   const repeats = Array.from({ length: prng.int(1, 2) }, () => ({
     ...first,

@@ -34,10 +34,11 @@ const suspectsMax = 32;
 
 /** Explains a failure. If no use of an input is the cause, the trial's own diagnosis applies. */
 export async function blame(failed: FailedTrial): Promise<Diagnosis> {
-  const { uses, hasPassed } = await repeat(failed, []);
+  const { uses, hasPassed } = await rerunTrial(failed, []);
   const suspects = hasPassed ? [] : [...uses].filter(([, use]) => !isLibraryDraw(use));
   suspects.sort(([, a], [, b]) => Number(mayBeUniqueName(a)) - Number(mayBeUniqueName(b)));
-  const passes = async (keys: string[]): Promise<boolean> => (await repeat(failed, keys)).hasPassed;
+  const passes = async (keys: string[]): Promise<boolean> =>
+    (await rerunTrial(failed, keys)).hasPassed;
   const tried: string[] = [];
   for (const [key, use] of suspects.slice(0, suspectsMax)) {
     tried.push(key);
@@ -70,7 +71,7 @@ function mayBeUniqueName({ input, caller, isInLibrary }: Use): boolean {
 }
 
 /** Runs the trial again with some uses pinned, and collects all uses by their keys. */
-async function repeat(
+async function rerunTrial(
   { trial, script, maker, draws }: FailedTrial,
   pinned: readonly string[],
 ): Promise<{ uses: Map<string, Use>; hasPassed: boolean }> {
