@@ -30,7 +30,7 @@ import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { stopwatch } from '../src/lab/measure/stopwatch.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.js';
-import { beside, type RatioRow, ratioColumns, ratioRowsOf } from './harness/ratio-row.js';
+import { type RatioRow, ratioColumns, ratioRowsOf, withReference } from './harness/ratio-row.js';
 import { isRedisInstalled, startRedis } from './harness/redis-server.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
@@ -170,7 +170,7 @@ function rowsOf(
   own: Omit<ProcessRow, 'reference' | 'ratio'>,
   references: Readonly<Record<string, number | undefined>>,
 ): ProcessRow[] {
-  return Object.entries(references).map(([what, figure]) => beside(own, what, figure));
+  return Object.entries(references).map(([what, figure]) => withReference(own, what, figure));
 }
 
 /** Starts a participant process and opens a store in it. */
@@ -244,7 +244,7 @@ async function transactions(pair: Pair, socket: string, run: Run): Promise<Proce
     one.call('transactions', counterLoad, sliceMs.transactions),
   );
   for (const one of [joiner, redis]) await one?.call('verifyCounters');
-  return beside({ what, unit: 'perSecond', figure: speeds.joiner }, 'redis', speeds.redis);
+  return withReference({ what, unit: 'perSecond', figure: speeds.joiner }, 'redis', speeds.redis);
 }
 
 /** Compares each of the `safeKinds` of writes with Redis, on many keys and on a single key. */
@@ -448,7 +448,11 @@ async function handOver(run: Run): Promise<Record<'takeover' | 'opening', Proces
   }
   const rowOf = (what: string, found: readonly number[]): ProcessRow => {
     const own = { what: `${what}, ${count(run.keys)} keys`, figure: spreadOf(found).median };
-    return beside({ ...own, unit: 'ms' }, 'an opening, not shared', spreadOf(times.plain).median);
+    return withReference(
+      { ...own, unit: 'ms' },
+      'an opening, not shared',
+      spreadOf(times.plain).median,
+    );
   };
   return {
     takeover: rowOf('a takeover', times.takeover),
@@ -483,7 +487,7 @@ async function handOverInCrowd(run: Run): Promise<ProcessRow> {
   }
   const what = `a takeover with ${run.waiters} waiting, ${count(smallKeys)} keys`;
   const own = { what, unit: 'ms', figure: spreadOf(takeovers).median } as const;
-  return beside(own, 'an opening, not shared', spreadOf(openings).median);
+  return withReference(own, 'an opening, not shared', spreadOf(openings).median);
 }
 
 /**

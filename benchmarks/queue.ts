@@ -23,11 +23,11 @@ import { loadInstalled } from './harness/installed-package.js';
 import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.js';
 import { PeerFailure } from './harness/peer-failure.js';
 import {
-  beside,
   type Figure,
   type RatioRow,
   ratioColumns,
   ratioRowsOf,
+  withReference,
 } from './harness/ratio-row.js';
 import { isRedisInstalled, startRedis } from './harness/redis-server.js';
 import * as settings from './harness/settings.js';
@@ -145,7 +145,7 @@ async function speeds(run: Run): Promise<RatioRow[]> {
     }
     const [what, figure] = [`jobs a second, ${workers}`, medianOf(ours, 'perSecond')];
     const reference = run.redis ? medianOf(theirs, 'perSecond') : undefined;
-    rows.push(beside({ what, unit: 'perSecond', figure }, 'BullMQ', reference), {
+    rows.push(withReference({ what, unit: 'perSecond', figure }, 'BullMQ', reference), {
       what: `commits for a job, ${workers}`,
       unit: 'perJob',
       figure: medianOf(ours, 'commits'),
@@ -177,7 +177,7 @@ async function waits(run: Run): Promise<RatioRow[]> {
   const theirs = run.redis ? await spreadIn(run.redis) : undefined;
   return (['median', 'p99'] as const).map((name) => {
     const what = `from add to the handler, ${name === 'median' ? 'p50' : name}`;
-    return beside({ what, unit: 'ms', figure: ours[name] }, 'BullMQ', theirs?.[name]);
+    return withReference({ what, unit: 'ms', figure: ours[name] }, 'BullMQ', theirs?.[name]);
   });
 }
 
@@ -203,7 +203,7 @@ async function features(run: Run): Promise<RatioRow[]> {
     }
   }
   return others.map(({ name, rounds }) =>
-    beside(speedOf(name, rounds), plain.name, medianOf(plain.rounds, 'perSecond')),
+    withReference(speedOf(name, rounds), plain.name, medianOf(plain.rounds, 'perSecond')),
   );
 }
 
@@ -247,8 +247,8 @@ async function longQueues(run: Run): Promise<RatioRow[]> {
     const long = await roundsWith(left, behind);
     const [what, figure] = [`counts(), ${name}`, medianOf(long, 'countingMs')];
     rows.push(
-      beside(speedOf(name, long), reference, medianOf(short, 'perSecond')),
-      beside({ what, unit: 'ms', figure }, reference, medianOf(short, 'countingMs')),
+      withReference(speedOf(name, long), reference, medianOf(short, 'perSecond')),
+      withReference({ what, unit: 'ms', figure }, reference, medianOf(short, 'countingMs')),
     );
   }
   return rows;

@@ -113,7 +113,7 @@ const spareBytes = 2 ** 26;
 const callBytes = 2 ** 15;
 /** The approximate size of an encoded command, excluding its value. */
 const commandBytes = 24;
-const callsUnderWay = 8;
+const callsInFlight = 8;
 const logBytesMax = 2 ** 31;
 /**
  * The largest log that is written. A node takes a snapshot when half of its log capacity is in use,
@@ -167,7 +167,7 @@ async function writeLog(subject: Subject, options: LogSize) {
       await cluster.setMany(names.map((name) => [name, value]));
     }
   };
-  await Promise.all(Array.from({ length: callsUnderWay }, write));
+  await Promise.all(Array.from({ length: callsInFlight }, write));
   const { lastApplied: entries, digest } = await cluster.inspect(nodeId);
   await crashWithoutSnapshot(cluster, path);
   return { entries, writes, digest };

@@ -3,9 +3,9 @@
  * balsa's cache, and compares the hit ratio with that of an exact LRU cache with the same number of
  * entries, and with Redis if it is installed.
  */
-import { beside } from '../harness/ratio-row.js';
+import { withReference } from '../harness/ratio-row.js';
 import { textBytes } from '../jobs/caches.js';
-import { besideRedis, type CacheRow, type Run } from './run.js';
+import { type CacheRow, type Run, withRedisResult } from './run.js';
 import { renew, Stage } from './stage.js';
 import { hitsOfLru, type Trace } from './traces.js';
 
@@ -32,9 +32,9 @@ export async function hitRatios(run: Run, traces: readonly Trace[]): Promise<Cac
     const theirs = run.hasRedis ? await one.callCaches('replay', 'redis', keys) : undefined;
     const percentOf = (count: number): number => (100 * count) / keys.length;
     const own = { what, unit: 'percent', figure: percentOf(hits) } as const;
-    const row = beside(own, 'exact LRU', percentOf(hitsOfLru(keys, entries)));
+    const row = withReference(own, 'exact LRU', percentOf(hitsOfLru(keys, entries)));
     const sizes = { accesses: keys.length, bytesMax, entries };
-    rows.push({ ...besideRedis(row, theirs && percentOf(theirs)), ...sizes });
+    rows.push({ ...withRedisResult(row, theirs && percentOf(theirs)), ...sizes });
   }
   return rows;
 }

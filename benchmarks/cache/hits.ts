@@ -6,9 +6,9 @@
  * nodes, and in a client process (`guest`) that reaches the host over a socket. Reads of tagged
  * entries have no Redis equivalent.
  */
-import { beside } from '../harness/ratio-row.js';
+import { withReference } from '../harness/ratio-row.js';
 import type { HitLoad } from '../jobs/caches.js';
-import { besideRedis, type CacheRow, type Run } from './run.js';
+import { type CacheRow, type Run, withRedisResult } from './run.js';
 import { inTurns, renew, Stage } from './stage.js';
 
 export const hitKeys = 1_000;
@@ -51,8 +51,12 @@ export async function hits(run: Run): Promise<CacheRow[]> {
       const micros = await inTurns({ ...run, hasRedis }, async (side) => {
         return 1e6 / (await one.callCaches('hits', side, load, hitSliceMs));
       });
-      const row = beside({ what, unit: 'micros', figure: micros.cache }, 'plain get', micros.plain);
-      rows.push(load.isTagged ? row : besideRedis(row, micros.redis));
+      const row = withReference(
+        { what, unit: 'micros', figure: micros.cache },
+        'plain get',
+        micros.plain,
+      );
+      rows.push(load.isTagged ? row : withRedisResult(row, micros.redis));
     }
   }
   return rows;

@@ -9,9 +9,9 @@
  */
 import { count } from '../../src/base/format/figures.js';
 import { bytesBelow } from '../harness/disk.js';
-import { beside } from '../harness/ratio-row.js';
+import { withReference } from '../harness/ratio-row.js';
 import type { Sizes } from '../jobs/caches.js';
-import { besideRedis, type CacheRow, type Run } from './run.js';
+import { type CacheRow, type Run, withRedisResult } from './run.js';
 import { renew, Stage } from './stage.js';
 
 type Sample = Sizes & { readonly diskBytes: number };
@@ -47,7 +47,7 @@ export async function memory(run: Run): Promise<CacheRow[]> {
     const peakOf = (samples: Sample[]): number => Math.max(...samples.map((one) => one[name]));
     const what = `${names[name]}, ${count(floods)} times the bound`;
     const own = { what, unit: 'bytes', figure: peakOf(ours.slice(half)) } as const;
-    const row = beside(own, `up to ${count(half)}`, peakOf(ours.slice(0, half)));
-    return besideRedis(row, theirs && peakOf(theirs.slice(half)));
+    const row = withReference(own, `up to ${count(half)}`, peakOf(ours.slice(0, half)));
+    return withRedisResult(row, theirs && peakOf(theirs.slice(half)));
   });
 }

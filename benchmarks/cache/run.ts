@@ -66,6 +66,6 @@ export interface CacheRow extends RatioRow {
 }
 
 /** Adds Redis's result for the same measurement to a row. */
-export function besideRedis(row: RatioRow, figure: number | undefined): CacheRow {
+export function withRedisResult(row: RatioRow, figure: number | undefined): CacheRow {
   return { ...row, redis: { figure, ratio: figure ? row.figure / figure : undefined } };
 }

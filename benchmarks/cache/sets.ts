@@ -7,9 +7,9 @@
  * (the process that runs the nodes), a client process (`guest`), or four processes together.
  */
 import type { ParticipantProcess } from '../harness/participant-process.js';
-import { beside } from '../harness/ratio-row.js';
+import { withReference } from '../harness/ratio-row.js';
 import type { SetLoad } from '../jobs/caches.js';
-import { besideRedis, type CacheRow, type Run } from './run.js';
+import { type CacheRow, type Run, withRedisResult } from './run.js';
 import { inTurns, renew, Stage } from './stage.js';
 
 export const processCount = 4;
@@ -71,7 +71,7 @@ async function measure(run: Run, all: Writers, cases: readonly Case[]): Promise<
     });
     await writers[0]?.callCaches('assertFull');
     const own = { what, unit: 'perSecond', figure: speeds.cache } as const;
-    rows.push(besideRedis(beside(own, 'plain sets', speeds.plain), speeds.redis));
+    rows.push(withRedisResult(withReference(own, 'plain sets', speeds.plain), speeds.redis));
   }
   return rows;
 }

@@ -5,7 +5,7 @@
  * The counting happens in a child process (`jobs/cache-writes.ts`). This file sets that process up
  * and turns its results into table rows.
  */
-import { beside } from '../harness/ratio-row.js';
+import { withReference } from '../harness/ratio-row.js';
 import type { CacheRow, Run } from './run.js';
 import { renew, Stage } from './stage.js';
 
@@ -17,6 +17,6 @@ export async function writes(run: Run): Promise<CacheRow[]> {
   const { plain, ...calls } = await one.callCaches('writes', accesses);
   return Object.entries(calls).map(([name, figure]) => {
     const own = { what: `bytes written, a ${name}`, unit: 'perCall', figure } as const;
-    return beside(own, 'plain set', plain);
+    return withReference(own, 'plain set', plain);
   });
 }

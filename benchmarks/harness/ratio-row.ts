@@ -33,7 +33,7 @@ export function inUnit(figure: number, { unit }: Figure): string {
 }
 
 /** Adds a reference with the label `what` to a measurement, and computes their ratio. */
-export function beside<Own extends Figure>(
+export function withReference<Own extends Figure>(
   own: Own,
   what: string,
   figure: number | undefined,

@@ -53,7 +53,7 @@ let lastOnce = 0;
 const nextOnce = () => ({ once: { key: `call/${++lastOnce}`, ttlMs: 20_000 } });
 const keyedSet: Call = (store, key) => store.set(key(), value, nextOnce());
 const keyedSubmit: Call = (store, key) => (store as Client).submit([key(), value], nextOnce());
-const atOnce =
+const concurrently =
   (call: Call): Call =>
   (store, key) =>
     Promise.all(Array.from({ length: together }, () => call(store, key)));
@@ -77,8 +77,8 @@ const calls: Readonly<Record<CallName, Call>> = {
   setMany: (store, key) => store.setMany(Array.from({ length: together }, () => [key(), value])),
   keyedSet,
   keyedSubmit,
-  keyedSets: atOnce(keyedSet),
-  keyedSubmits: atOnce(keyedSubmit),
+  keyedSets: concurrently(keyedSet),
+  keyedSubmits: concurrently(keyedSubmit),
 };
 
 export interface CallsInput {

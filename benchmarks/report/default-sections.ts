@@ -145,7 +145,7 @@ const atRest = excerptOf(idle, {
   columns: ['store', 'nodes', 'writes/s', 'CPU', 'memory'],
 });
 
-const besideRedis = excerptOf(processes, {
+const comparedWithRedis = excerptOf(processes, {
   question: 'How fast is a shared store beside Redis?',
   method: [
     'Two processes are measured in turn. One has joined a store on disk, and the other uses ioredis ' +
@@ -237,7 +237,7 @@ function speedColumn(head: string, call: 'set' | 'get', time: keyof Times): Colu
   };
 }
 
-const besideOthers = benchmark<object, Result, Peer>({
+const comparedWithOthers = benchmark<object, Result, Peer>({
   ...compare,
   question: 'How fast is an embedded store beside a Map, SQLite, lmdb and Redis as a cache?',
   method:
@@ -265,7 +265,7 @@ const besideOthers = benchmark<object, Result, Peer>({
   ],
 });
 
-const besideEtcd = excerptOf(etcd, {
+const comparedWithEtcd = excerptOf(etcd, {
   method:
     'Three nodes and three members of etcd take turns with durable sets, on one disk. The ' +
     'ratios divide the figure of balsa by that of etcd. docs/etcd/comparison.md says what differs.',
@@ -343,13 +343,13 @@ export const defaultSections: ReadonlyMap<string, Section> = new Map([
   ['growth', ofFixedSize(sizes, '--seconds 0.1')],
   ['start', firstWrite],
   ['idle', atRest],
-  ['processes', ofFixedSize(besideRedis, '--seconds 2')],
+  ['processes', ofFixedSize(comparedWithRedis, '--seconds 2')],
   ['queue', ofFixedSize(jobs, '--rounds 3 --samples 500')],
   ['backlog', ofFixedSize(backlog)],
   ['cache', ofFixedSize(caching)],
-  ['compare', besideOthers],
+  ['compare', comparedWithOthers],
   ['transactions', transactions],
-  ['etcd', besideEtcd],
+  ['etcd', comparedWithEtcd],
   ['outgrow', onEtcd],
   ['downtime', faults],
   ['failover', failover],

@@ -251,10 +251,10 @@ const ttl: OptionTable<Pick<Expiry, 'ttlMs'>> = { ttlMs: optional(timeToLive) };
 
 const expiry: OptionTable<Expiry> = {
   ...ttl,
-  leaseId: ({ ttlMs }) => (ttlMs === undefined ? leaseId : nothingBeside('ttlMs', undefined)),
+  leaseId: ({ ttlMs }) => (ttlMs === undefined ? leaseId : mustBeAbsentWith('ttlMs', undefined)),
   keepTtl: ({ ttlMs, leaseId: id }) => {
     if ((ttlMs ?? id) === undefined) return flag(false);
-    return falseBeside(ttlMs === undefined ? 'leaseId' : 'ttlMs');
+    return mustBeFalseWith(ttlMs === undefined ? 'leaseId' : 'ttlMs');
   },
 };
 
@@ -321,9 +321,11 @@ function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOpti
     ...write,
     ...expiry,
     ifAbsent: flag(false),
-    ifRevision: ({ ifAbsent }) => (ifAbsent ? nothingBeside('ifAbsent', 0) : revision),
+    ifRevision: ({ ifAbsent }) => (ifAbsent ? mustBeAbsentWith('ifAbsent', 0) : revision),
     ifPresent: ({ ifAbsent, ifRevision }) =>
-      ifRevision === undefined ? flag(false) : falseBeside(ifAbsent ? 'ifAbsent' : 'ifRevision'),
+      ifRevision === undefined
+        ? flag(false)
+        : mustBeFalseWith(ifAbsent ? 'ifAbsent' : 'ifRevision'),
   };
   const lease: OptionTable<CheckedLease> = {
     ...call,
@@ -435,12 +437,12 @@ function isAbsentOrFrom(value: number | undefined, min: number): boolean {
 }
 
 /** Returns a validator for a flag that must be false or absent because option `name` is set. */
-function falseBeside(name: string): Option<boolean> {
+function mustBeFalseWith(name: string): Option<boolean> {
   const accept = (given: unknown): false | undefined => (given === false ? given : undefined);
   return { expected: `false beside ${name}`, default: false, accept };
 }
 
 /** Returns a validator for an option that must be absent because option `name` is set. */
-function nothingBeside<T>(name: string, standard: T): Option<T> {
+function mustBeAbsentWith<T>(name: string, standard: T): Option<T> {
   return { expected: `nothing beside ${name}`, default: standard, accept: () => undefined };
 }

@@ -41,7 +41,7 @@ import {
 import { Progress } from './transaction-timeout.js';
 import { keyOfWrite, valueAfter } from './transaction-writes.js';
 import { failureOf, isRejectedForSize, outcomeClaimedBy, settledBy } from './write-outcome.js';
-import { OnceUse } from './writes/once.js';
+import { IdempotentCall } from './writes/once.js';
 
 /** What a transaction needs from its store. */
 export interface TransactionEngine extends RunEngine {
@@ -100,7 +100,7 @@ class Runs<T> implements RunOwner {
   readonly call: WriteCall;
   readonly locker: KeyLocker;
   readonly beganMs: number;
-  readonly #use: OnceUse | undefined;
+  readonly #use: IdempotentCall | undefined;
   readonly #code: Code<T, TransactionRun>;
   readonly #contender: Contender;
   readonly #progress = new Progress();
@@ -125,7 +125,7 @@ class Runs<T> implements RunOwner {
   #hasResponse = false;
 
   constructor(engine: TransactionEngine, call: CheckedTransaction, code: Code<T>) {
-    const use = call.once && new OnceUse(call.once);
+    const use = call.once && new IdempotentCall(call.once);
     this.engine = engine;
     this.call = use ? { ...call, once: undefined } : call;
     this.locker = new KeyLocker(engine.keyLocks);

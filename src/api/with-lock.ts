@@ -48,18 +48,18 @@ export async function withLock<T>(
   const limits = orNothing(() => ({ timeoutMs: options?.timeoutMs, signal: options?.signal }));
   const lock = await locking;
   let endMs = beganMs + (limits?.timeoutMs ?? Infinity);
-  const underWay = new Set<Promise<unknown>>();
+  const pendingWrites = new Set<Promise<unknown>>();
   const signals = [lock, ...outer, limits].map((one) => one?.signal);
   const end = new CallDeadline({ clock, signals, timeoutMs: undefined, late: () => {} });
   const release = async (): Promise<void> => {
-    if (underWay.size > 0) await Promise.allSettled(underWay);
+    if (pendingWrites.size > 0) await Promise.allSettled(pendingWrites);
     // Ignore a failure: the work is done, and the lock is released as soon as the store is
     // reachable.
     await lock.release().catch(() => undefined);
     end[Symbol.dispose]();
   };
   try {
-    const locked = lockedStoreOf({ store, clock, locks: [...outer, lock] }, underWay);
+    const locked = lockedStoreOf({ store, clock, locks: [...outer, lock] }, pendingWrites);
     return await code(locked, end.signal);
   } catch (error) {
     endMs = beganMs;
@@ -70,9 +70,9 @@ export async function withLock<T>(
 }
 
 /**
- * Builds the store that the callback receives. Its writes are kept in `underWay` until they settle.
+ * Builds the store that the callback receives. Its writes are kept in `pendingWrites` until they settle.
  */
-function lockedStoreOf(scope: Scope, underWay: Set<Promise<unknown>>): LockedStore {
+function lockedStoreOf(scope: Scope, pendingWrites: Set<Promise<unknown>>): LockedStore {
   const { store, locks } = scope;
   /** Calls `write` with the held locks added to its options. */
   const fenced = async (
@@ -82,8 +82,8 @@ function lockedStoreOf(scope: Scope, underWay: Set<Promise<unknown>>): LockedSto
     const options = copyOptions<WriteOptions>(given ?? {}, writeOptionNames);
     const lock = [options.lock ?? [], locks].flat();
     const result = write({ ...options, lock }) as Promise<unknown>;
-    underWay.add(result);
-    return await result.finally(() => underWay.delete(result));
+    pendingWrites.add(result);
+    return await result.finally(() => pendingWrites.delete(result));
   };
   const call = (name: MethodName, args: unknown[]): unknown =>
     (store[name] as Method).apply(store, args);

@@ -9,7 +9,7 @@ import { codecs } from '../api/codec.js';
 import type { CommitCall } from '../api/operation.js';
 import { rejectSoon } from '../api/refusal.js';
 import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.js';
-import { OnceUse } from '../api/writes/once.js';
+import { IdempotentCall } from '../api/writes/once.js';
 import { RaftError } from '../base/errors.js';
 import { invalidOption } from '../base/options/options.js';
 import { op } from '../protocol/command.js';
@@ -55,7 +55,7 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
     }
     // 0 tells the nodes to use their default.
     const ttlMs = Object(options.once).ttlMs === undefined ? 0 : once.ttlMs;
-    const use = new OnceUse({ ...once, ttlMs }, 'submit');
+    const use = new IdempotentCall({ ...once, ttlMs }, 'submit');
     const commit = keyedCommand(core, name, sent(command), use);
     return use.after(
       writes.addCommit<CommandResponse>(caller.writeOptions(call), commit),

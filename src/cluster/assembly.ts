@@ -269,7 +269,7 @@ export class Assembly implements AsyncDisposable {
     const { autostart } = this.options;
     const listen = (): Promise<void> | undefined =>
       this.#gateway?.start(this.#data?.clusterId ?? '', inheritance);
-    const isNeeded = this.#gateway?.isNeededAtOnce;
+    const isNeeded = this.#gateway?.isNeededAtStartup;
     const starting = startNodes(this.options, worker, () => [
       // Start the nodes before the gateway, because they take longer.
       ...nodes.map((node) => this.supervisor[autostart ? 'start' : 'prepare'](this.specOf(node))),
@@ -299,7 +299,7 @@ export class Assembly implements AsyncDisposable {
   /** Marks the start as failed, so that `close` rolls back what the start wrote to disk. */
   markStartFailed(error: unknown): void {
     this.#hasStartFailed = true;
-    this.#data?.markStartFailed(error, { hadPeers: this.#gateway?.isNeededAtOnce === true });
+    this.#data?.markStartFailed(error, { hadPeers: this.#gateway?.isNeededAtStartup === true });
   }
 
   #prepareDisk(dataDir: Readonly<Record<string, string>>): void {

@@ -83,7 +83,7 @@ export class GatewayThread {
    * private and no other process has a liveness socket, because then only a future operator can
    * need it.
    */
-  get isNeededAtOnce(): boolean {
+  get isNeededAtStartup(): boolean {
     return this.#parts.access !== 'private' || this.#folder.signs.length > 0;
   }
 

@@ -318,7 +318,7 @@ export class EtcdStore extends StoreMethods {
     if (range?.kind !== 'delete') return await this.#writer.commit(operations, call);
     const deletion = new RangeDelete(this.#connection, this.#writer, call);
     const guards = operations.filter((one) => one !== range);
-    if (guards.length > 0) return await deletion.beside(guards, space.span(range.span));
+    if (guards.length > 0) return await deletion.runGuarded(guards, space.span(range.span));
     return { ...(await deletion.run(space.span(range.span))), succeeded: true, entries: [] };
   }
 

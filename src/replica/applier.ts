@@ -111,7 +111,7 @@ export class Applier {
 
   /** Whether the applier has throttled work, and so needs the node to keep ticking. */
   get isPaced(): boolean {
-    return this.#check.isRunning || this.#isCatchingUp || this.#givesWay;
+    return this.#check.isRunning || this.#isCatchingUp || this.#isYieldingToLeader;
   }
 
   /**
@@ -119,7 +119,7 @@ export class Applier {
    * crash, all nodes replay the same log before the JIT has warmed up, but clients wait only for
    * the leader.
    */
-  get #givesWay(): boolean {
+  get #isYieldingToLeader(): boolean {
     if (this.#replayTerm === undefined) return false;
     const { ticks, role, currentTerm } = this.#parts.raft;
     if (ticks >= headStartTicks || role === 'leader') this.#replayTerm = undefined;
@@ -157,7 +157,7 @@ export class Applier {
     if (coming && ((raft.leaderId ?? coming.from) !== coming.from || before >= coming.index)) {
       this.#dropParts();
     }
-    const last = this.#givesWay ? before : raft.commitIndex;
+    const last = this.#isYieldingToLeader ? before : raft.commitIndex;
     const isPaced = this.#pacedUntil > 0 && this.#isCatchingUp;
     const bytesMax = isPaced ? this.#pace.turnBytes / costOf.coldApply : limits.applyBytesMax;
     machine.budget.left = bounds.applyStepsMax;

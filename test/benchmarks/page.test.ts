@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import test from 'ava';
 import { benchmarks, commandOf } from '../../benchmarks/catalogue.js';
 import type { Result } from '../../benchmarks/harness/benchmark.js';
-import { beside } from '../../benchmarks/harness/ratio-row.js';
+import { withReference } from '../../benchmarks/harness/ratio-row.js';
 import { defaultSections } from '../../benchmarks/report/default-sections.js';
 import { sectionOf, withSection } from '../../benchmarks/report/page.js';
 import { withSpeeds } from '../../benchmarks/report/readme.js';
@@ -15,7 +15,7 @@ const read = (path: string): Promise<string> =>
 /** A run of `processes` or `queue`: by `what`, the speed of balsa and that of Redis. */
 function runOf(speeds: Record<string, readonly [number, number?]>): Result {
   const ratios = Object.entries(speeds).map(([what, [figure, theirs]]) => {
-    return beside({ what, unit: 'perSecond', figure }, 'redis', theirs);
+    return withReference({ what, unit: 'perSecond', figure }, 'redis', theirs);
   });
   return { ratios };
 }

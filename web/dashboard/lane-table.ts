@@ -11,7 +11,7 @@ import { element, make, makeButton, put } from './elements.js';
  * The number of rows shown initially, counted from the end. "Show earlier rows" adds this many
  * more.
  */
-const rowsAtOnce = 300;
+const rowsPerPage = 300;
 
 export class LaneTable {
   readonly #seek: (at: number) => void;
@@ -48,7 +48,7 @@ export class LaneTable {
   #showEarlier(): void {
     const { rows = [], names = [] } = this.#lanes ?? {};
     const end = this.#first;
-    this.#first = Math.max(0, end - rowsAtOnce);
+    this.#first = Math.max(0, end - rowsPerPage);
     this.#body.prepend(...rows.slice(this.#first, end).map((row) => this.#rowOf(row, names)));
     this.#earlier.hidden = this.#first === 0;
     put(this.#earlier, `Show earlier rows (${this.#first.toLocaleString('en')} more)`);

@@ -19,7 +19,7 @@ export interface RingLane {
 }
 
 /** The offset of each direction from the link's centre line, in pixels. */
-const besideMiddle = 4;
+const laneOffset = 4;
 
 export class RingShape {
   readonly width: number;
@@ -77,8 +77,8 @@ export class RingShape {
     const [x, y] = [(b.x - a.x) / length, (b.y - a.y) / length];
     const edge = Math.min(this.radius + 7, length / 2 - 2);
     const position = (along: number): Point => ({
-      x: a.x + x * along - y * besideMiddle,
-      y: a.y + y * along + x * besideMiddle,
+      x: a.x + x * along - y * laneOffset,
+      y: a.y + y * along + x * laneOffset,
     });
     return { from, to, begin: position(edge), end: position(length - edge) };
   }

@@ -37,7 +37,7 @@ import { lockNotHeld } from '../refusal.js';
 import type { StoreEntry } from '../store.js';
 import type { WriteLimits } from '../write-limits.js';
 import { failureOf, outcomeClaimedBy } from '../write-outcome.js';
-import type { OnceUse } from './once.js';
+import type { IdempotentCall } from './once.js';
 import { type Plan, planOf, type Step } from './plans.js';
 import {
   checkOf,
@@ -72,7 +72,7 @@ export interface PlanEngine extends WriteLimits {
 export interface CalledWrite extends Write {
   readonly call: WriteCall;
   /** The idempotency state of the call, if `once` is an idempotency key. */
-  readonly use: OnceUse | undefined;
+  readonly use: IdempotentCall | undefined;
   /**
    * Whether this is a transaction's commit, which can do without the current values if a check
    * fails. Default false.
@@ -269,14 +269,14 @@ class Commits {
    * Returns the outcome stored in an existing idempotency record, or `undefined` if the record is
    * gone or may be overwritten.
    */
-  #recordedOutcome(use: OnceUse, entry: StoreEntry | undefined): Outcome | undefined {
+  #recordedOutcome(use: IdempotentCall, entry: StoreEntry | undefined): Outcome | undefined {
     this.#replaced = entry?.revision ?? 0;
     return entry && !leavesKeyFree(recordIn(entry.value))
       ? use.recordedOutcomeOf(entry)
       : undefined;
   }
 
-  #recordOf(use: OnceUse, result: RecordedResult): StoreOperation {
+  #recordOf(use: IdempotentCall, result: RecordedResult): StoreOperation {
     const { codec, valueBytesMax } = this.#engine;
     const { key, ttlMs } = use.once;
     const record = storedRecord(use.recordOf(result), codec, valueBytesMax);

@@ -23,7 +23,7 @@ import { bytesOfWrite, checkCount, tooLarge } from '../write-limits.js';
 import { type CalledWrite, carryOut } from './commits.js';
 import { moveIn } from './move.js';
 import { carryOutMove, type MoveEngine } from './move-plan.js';
-import { OnceUse } from './once.js';
+import { IdempotentCall } from './once.js';
 import { checkOf, footprintOf, type Outcome, setOf, type WriteMethod } from './write.js';
 
 /**
@@ -203,7 +203,9 @@ export class KeyWrites {
     call: WriteCall,
     resultIn: (outcome: Outcome) => Result,
   ): Promise<Result> {
-    const use = isOnceKey(call.once) ? new OnceUse(call.once, { method, operations }) : undefined;
+    const use = isOnceKey(call.once)
+      ? new IdempotentCall(call.once, { method, operations })
+      : undefined;
     const outcome = this.#send({ method, operations, call, use });
     return use ? use.after(outcome, resultIn) : outcome.then(resultIn);
   }

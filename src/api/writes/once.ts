@@ -28,7 +28,7 @@ import { type Effect, isDeletion, type Outcome, type Write, type WriteMethod } f
 type Uncompared = 'transaction' | 'submit';
 
 /** Creates and checks the idempotency record for one call. */
-export class OnceUse {
+export class IdempotentCall {
   readonly once: OnceKey;
   /** Whether this call is a duplicate that returns the result of an earlier call. */
   isDuplicate = false;

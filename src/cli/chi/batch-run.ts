@@ -96,15 +96,15 @@ export async function findScripts(folder: string): Promise<BatchScript[]> {
 }
 
 async function findScript(folder: string, name: string): Promise<BatchScript> {
-  const beside = (file: string): string | undefined => {
+  const findSibling = (file: string): string | undefined => {
     const path = join(folder, file);
     return existsSync(path) ? path : undefined;
   };
-  const expected = beside(`${name}.expected`);
+  const expected = findSibling(`${name}.expected`);
   return {
     name,
     path: join(folder, `${name}.chi`),
-    configuration: beside(`${name}.conf`) ?? beside('chistributed.conf'),
+    configuration: findSibling(`${name}.conf`) ?? findSibling('chistributed.conf'),
     expectation: expected === undefined ? undefined : await readExpectation(expected),
   };
 }

@@ -91,10 +91,10 @@ function claimedAround(given: string): string[] {
   const own = marksIn(path);
   const inside = foldersIn(path).filter((folder) => marksIn(folder).length > 0);
   if (own.length === 0) return inside;
-  const beside = [dirname(path), ...foldersIn(dirname(path))].filter((folder) =>
+  const neighbors = [dirname(path), ...foldersIn(dirname(path))].filter((folder) =>
     marksIn(folder).some((mark) => own.includes(mark)),
   );
-  return [path, ...inside, ...beside];
+  return [path, ...inside, ...neighbors];
 }
 
 /**

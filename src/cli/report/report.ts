@@ -113,7 +113,7 @@ Exit codes:
 });
 
 async function run(
-  { length, html, pdf = pdfBeside(html), seed: given }: ValuesOf<typeof options>,
+  { length, html, pdf = defaultPdfPath(html), seed: given }: ValuesOf<typeof options>,
   terminal: Terminal,
   names: readonly string[],
 ): Promise<number> {
@@ -143,7 +143,7 @@ async function run(
 }
 
 /** Returns the default PDF path for a page: `paper.html` gives `paper.pdf`. */
-function pdfBeside(html: string): string {
+function defaultPdfPath(html: string): string {
   return `${html.replace(/\.html?$/i, '')}.pdf`;
 }
 

@@ -356,7 +356,7 @@ export class WaitingBatches {
   readonly repeats: BatchQueue<Batch> = new BatchQueue();
   readonly fresh: BatchQueue<Batch> = new BatchQueue();
   /** The number of batches that have been sent and are not settled. */
-  underWay = 0;
+  inFlight = 0;
   /**
    * For writes only: the size of the largest multi-frame response since the last time no batch was
    * in flight.

@@ -395,7 +395,7 @@ function writeReadHeader({ memory, options }: Batch): void {
 function areEqual(a: BatchOptions, b: BatchOptions): boolean {
   // A write with a caller-chosen serial number never shares a batch.
   if (a.serial !== undefined || b.serial !== undefined) return false;
-  const isSameWay = a.route === b.route && a.consistency === b.consistency;
+  const isSameRoute = a.route === b.route && a.consistency === b.consistency;
   const isSameLimit = a.timeoutMs === b.timeoutMs && a.sinceMs === b.sinceMs;
-  return isSameWay && isSameLimit && a.signal === b.signal;
+  return isSameRoute && isSameLimit && a.signal === b.signal;
 }

@@ -131,10 +131,10 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
     if (this.name !== '') return true;
     if (this.#isDeferred && !this.#resume()) return false;
     for (;;) {
-      const underWay = this.#next - this.lowestSerial;
+      const inFlight = this.#next - this.lowestSerial;
       const isInDoubt = this.#numbered.peek()?.delivery.isInDoubt === true;
       const window = isInDoubt ? this.#serialWindowMax : this.#window;
-      if (underWay === 0 || underWay + commands <= window) return true;
+      if (inFlight === 0 || inFlight + commands <= window) return true;
       if (!isInDoubt) return false;
       // Give up on the oldest failed batch: new calls matter more than a response that
       // `error.settle()` might request.

@@ -135,7 +135,7 @@ export class Sender {
       const isRemoved = route.pin !== undefined && !this.#parts.routing.has(route.pin);
       this.#pump(route, route.writes);
       this.#pump(route, route.reads);
-      if (route.writes.underWay === 0) this.#confirm(route);
+      if (route.writes.inFlight === 0) this.#confirm(route);
       if (isRemoved) this.#routes.delete(route);
       if (route.session.name !== '' && this.#hasNoWork(route)) this.#routes.delete(route);
     }
@@ -288,8 +288,8 @@ export class Sender {
     this.#forgetAttempts(batch);
     this.sentBytes -= batch.delivery.sentBytes;
     this.#movedBytes -= batch.delivery.movedBytesMax;
-    if (batch.delivery.attempts > 0) batch.outbox.underWay -= 1;
-    if (batch.outbox.underWay === 0) batch.outbox.largestResponseBytes = 0;
+    if (batch.delivery.attempts > 0) batch.outbox.inFlight -= 1;
+    if (batch.outbox.inFlight === 0) batch.outbox.largestResponseBytes = 0;
     batch.delivery.session?.before(batch);
     if (batch.registers === undefined) return;
     batch.registers.registration = undefined;
@@ -374,7 +374,7 @@ export class Sender {
     const { fresh, repeats } = outbox;
     const { underWayMax } = this.#parts.bounds;
     for (let batch = fresh.peek(); batch; batch = fresh.peek()) {
-      if (batch.delivery.attempts === 0 && outbox.underWay >= underWayMax) return;
+      if (batch.delivery.attempts === 0 && outbox.inFlight >= underWayMax) return;
       if (wantsSerials(batch) && !this.#takeSerials(route, batch, nowMs)) return;
       fresh.shift();
       if (this.#attempt(batch, nowMs)) continue;
@@ -476,7 +476,7 @@ export class Sender {
     delivery.incarnation = link.destinationIncarnation;
     if (link.isDetoured) delivery.isDetoured = true;
     delivery.sentAtMs = nowMs;
-    if (delivery.attempts === 0) batch.outbox.underWay += 1;
+    if (delivery.attempts === 0) batch.outbox.inFlight += 1;
     delivery.attempts += 1;
     this.sentBytes += batch.byteLength - delivery.sentBytes;
     delivery.sentBytes = batch.byteLength;

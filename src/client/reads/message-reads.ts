@@ -77,7 +77,7 @@ export class MessageReads {
     // single large response.
     const long = { ...call, sinceMs };
     const values = (await this.#getInParts(list, long)) ?? (await this.#getInParts(list, long));
-    return values ?? (await this.#getAtOnce(list, long));
+    return values ?? (await this.#getInOneResponse(list, long));
   }
 
   /**
@@ -158,7 +158,7 @@ export class MessageReads {
     return values;
   }
 
-  async #getAtOnce(list: readonly Key[], call: ReadCall & Begun): Promise<unknown[]> {
+  async #getInOneResponse(list: readonly Key[], call: ReadCall & Begun): Promise<unknown[]> {
     const { answers } = await this.#core.reads.addWhole<WholeRead>(
       this.#optionsOf(call),
       (writer) => writer.add(op.atomic, '') && list.every((key) => writer.add(op.get, key)),

@@ -16,7 +16,7 @@ import { isOneKey } from '../../api/key-range.js';
 import type { CommitCall, StoreOperation } from '../../api/operation.js';
 import { type CalledWrite, fencesOf } from '../../api/writes/commits.js';
 import type { Decider } from '../../api/writes/key-writes.js';
-import type { OnceUse } from '../../api/writes/once.js';
+import type { IdempotentCall } from '../../api/writes/once.js';
 import { isBasic } from '../../api/writes/plans.js';
 import {
   isDeletion,
@@ -227,7 +227,7 @@ export class CommitSender implements Decider {
 
   #addOnce(
     writer: BatchWriter,
-    { once }: OnceUse,
+    { once }: IdempotentCall,
     method: WriteMethod,
     record: Uint8Array,
   ): boolean {

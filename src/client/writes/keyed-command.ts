@@ -7,7 +7,7 @@
  */
 import type { Codec } from '../../api/codec.js';
 import type { WriteResult } from '../../api/store.js';
-import type { OnceUse } from '../../api/writes/once.js';
+import type { IdempotentCall } from '../../api/writes/once.js';
 import type { ResponseReader } from '../../protocol/answer.js';
 import type { BatchWriter } from '../../protocol/batch-writer.js';
 import { bufferOf } from '../../protocol/bytes.js';
@@ -34,7 +34,7 @@ export function keyedCommand(
   core: ClientCore,
   machine: string,
   command: Value,
-  use: OnceUse,
+  use: IdempotentCall,
 ): CommitToSend {
   const { codec, valueBytesMax } = core.engine;
   const key = commandKeyOf(use.once.key, machine);
@@ -60,10 +60,10 @@ export function keyedCommand(
 class SentCommand implements CommitCallState {
   readonly commands = 3;
   readonly hasMove = false;
-  readonly #use: OnceUse;
+  readonly #use: IdempotentCall;
   readonly #codec: Codec;
 
-  constructor(use: OnceUse, codec: Codec) {
+  constructor(use: IdempotentCall, codec: Codec) {
     this.#use = use;
     this.#codec = codec;
   }

@@ -12,7 +12,7 @@ import type { StoreEntry } from '../../api/store.js';
 import type { EngineOptions } from '../../api/store-methods.js';
 import type { CalledWrite } from '../../api/writes/commits.js';
 import { movedValue, moveIn } from '../../api/writes/move.js';
-import type { OnceUse } from '../../api/writes/once.js';
+import type { IdempotentCall } from '../../api/writes/once.js';
 import { isDeletion, type Outcome, type WriteMethod } from '../../api/writes/write.js';
 import { orNothing, type RaftError } from '../../base/errors.js';
 import type { ResponseReader } from '../../protocol/answer.js';
@@ -27,7 +27,7 @@ export class SentCommit implements CommitCallState {
   readonly commands: number;
   readonly hasMove: boolean;
   readonly #method: WriteMethod;
-  readonly #use: OnceUse | undefined;
+  readonly #use: IdempotentCall | undefined;
   readonly #codec: Codec;
   readonly #keyBytesMax: number;
   /**

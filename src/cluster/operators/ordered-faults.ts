@@ -28,7 +28,7 @@ export class OrderedFaults {
   readonly #parts: OrderParts;
   readonly #waits: Waits;
   readonly #nodes: NodeFaults;
-  readonly #underWay = new Set<Promise<unknown>>();
+  readonly #inFlight = new Set<Promise<unknown>>();
   readonly #paused = new Set<NodeId>();
   readonly #crashed = new Set<NodeId>();
   readonly #disks = new Set<NodeId>();
@@ -47,11 +47,11 @@ export class OrderedFaults {
    */
   async carryOut(order: FaultOrder): Promise<Fault | undefined> {
     const doing = this.#do(order);
-    this.#underWay.add(doing);
+    this.#inFlight.add(doing);
     try {
       return await doing;
     } finally {
-      this.#underWay.delete(doing);
+      this.#inFlight.delete(doing);
     }
   }
 
@@ -65,7 +65,7 @@ export class OrderedFaults {
     // Resume first, because a pending request may be waiting for a paused node. Skip nodes that
     // have been removed.
     for (const id of assembly.members.table.ids) if (this.#paused.has(id)) this.#nodes.resume([id]);
-    await Promise.allSettled(this.#underWay);
+    await Promise.allSettled(this.#inFlight);
     const healing = observer.status().nodes.map(async ({ id, state, diskFaults }) => {
       const hasBadDisk = this.#disks.has(id) && diskFaults !== undefined;
       if (state !== 'down') return hasBadDisk && this.#nodes.disk([id], {});

@@ -80,7 +80,7 @@ export class RangeDelete {
    * Deletes the span in a single transaction with the write's other operations (`guards`), however
    * many attempts that takes.
    */
-  async beside(guards: readonly StoreOperation[], span: EtcdSpan): Promise<Written> {
+  async runGuarded(guards: readonly StoreOperation[], span: EtcdSpan): Promise<Written> {
     let pieces = {
       kind: 'pieces',
       spans: [span],

@@ -43,7 +43,7 @@ export class WatchStream implements Disposable {
     this.#readAheadBytesMax = limits.readAheadBytesMax;
     this.#stream = stream;
     this.stalls = stalls;
-    this.#ping = pingBeside(create);
+    this.#ping = encodePing(create);
     stream.on('data', (bytes: Buffer) => this.#receive(bytes));
     stream.on('error', (failure) => this.end(failure));
     stream.on('end', () => this.end());
@@ -140,7 +140,7 @@ export class WatchStream implements Disposable {
  * Encodes the ping: a request to watch an empty range, which etcd rejects immediately. A progress
  * request would be simpler, but `etcd grpc-proxy` does not support it.
  */
-function pingBeside({ key: start = Buffer.of(0) }: Given<'WatchCreateRequest'>): Buffer {
+function encodePing({ key: start = Buffer.of(0) }: Given<'WatchCreateRequest'>): Buffer {
   // A range end of a single zero byte would mean all keys.
   const key = start.length === 1 && start[0] === 0 ? Buffer.of(0, 0) : start;
   // Old etcd versions drop the watch whose id appears in a rejection, so the ping uses a different

@@ -69,7 +69,7 @@ export async function jobPage<T, R>(
     state === 'active' ? await progressOf(jobStore, reverse ? page.toReversed() : page) : undefined;
   const jobs = page.map((job) => {
     const packed = progress
-      ? progress.get(jobStore.besideOf(job, 'progress'))
+      ? progress.get(jobStore.companionKeyOf(job, 'progress'))
       : job.record.progress;
     return infoOf<T, R>(jobStore, job, packed);
   });
@@ -93,7 +93,7 @@ async function progressOf(jobStore: JobStore, jobs: StoredJob[]): Promise<Map<st
 }
 
 function progressPathOf(jobStore: JobStore, job: StoredJob): string {
-  return jobStore.pathOf(jobStore.besideOf(job, 'progress'));
+  return jobStore.pathOf(jobStore.companionKeyOf(job, 'progress'));
 }
 
 /** The state of a job as users see it: `blocked` is reported as `waiting`. */

@@ -117,7 +117,7 @@ export class JobStore {
   }
 
   /** Returns the key of an active job's companion, such as `progress/WORKER/CLAIM/RANK`. */
-  besideOf({ key }: StoredJob, name: 'progress' | 'alone' | 'cancelled'): string {
+  companionKeyOf({ key }: StoredJob, name: 'progress' | 'alone' | 'cancelled'): string {
     return this.prefix + name + key.slice(this.prefix.length + 'active'.length);
   }
 

@@ -233,9 +233,9 @@ export class JobWriter {
     if (state === 'completed') return;
     this.#count(departureOf(state === 'active' ? 'waiting' : state, isCompleted));
     if (state === 'active') {
-      if (hasProgress) this.#writes.delete(this.#jobStore.besideOf(job, 'progress'));
+      if (hasProgress) this.#writes.delete(this.#jobStore.companionKeyOf(job, 'progress'));
       if (mayBeSpared(job.record) && !keepsMark)
-        this.#writes.delete(this.#jobStore.besideOf(job, 'alone'));
+        this.#writes.delete(this.#jobStore.companionKeyOf(job, 'alone'));
       if (isCancelled) this.#notifyWorker(job);
     }
     if (isSuccessor(job)) this.#erase(nextPath + job.id);
@@ -262,7 +262,7 @@ export class JobWriter {
    */
   #notifyWorker(job: StoredJob): void {
     const jobStore = this.#jobStore;
-    const path = jobStore.pathOf(jobStore.besideOf(job, 'cancelled'));
+    const path = jobStore.pathOf(jobStore.companionKeyOf(job, 'cancelled'));
     this.#shared.set(fencePath, { value: '' });
     this.#shared.set(path, { value: '', expiry: { ttlMs: cancelledMs } });
   }
@@ -308,8 +308,9 @@ export function mayBeSpared({ attempts = 0, attemptsMax }: JobRecord): boolean {
 
 /** The maximum number of writes for a change, excluding those that all jobs in a commit share. */
 export function operationsOf({ job, hasProgress = true }: Change): number {
-  const beside = job.state === 'active' ? Number(hasProgress) + Number(mayBeSpared(job.record)) : 0;
-  return 3 + beside + Number(groupIn(job.rank) !== undefined) + Number(isSuccessor(job));
+  const companions =
+    job.state === 'active' ? Number(hasProgress) + Number(mayBeSpared(job.record)) : 0;
+  return 3 + companions + Number(groupIn(job.rank) !== undefined) + Number(isSuccessor(job));
 }
 
 function pathOf(rank: string, { state, record, isSuccessor, order }: Target): string {

@@ -59,7 +59,7 @@ const firstSlabBytes = 2 ** 15;
  * If the actors send more frames than this without virtual time advancing, they are assumed to be
  * in an endless loop.
  */
-const framesAtOnceMax = 20_000;
+const framesPerInstantMax = 20_000;
 
 /** The control words that all actors share (`Space`), with doorbells that work in virtual time. */
 class SimulatedSpace extends Space {
@@ -185,7 +185,7 @@ export class Wiring {
     const nowMs = this.options.time.nowMs();
     this.#framesNow = nowMs === this.#countedMs ? this.#framesNow + 1 : 1;
     this.#countedMs = nowMs;
-    if (this.#framesNow > framesAtOnceMax) throw new Error('frames are sent without end');
+    if (this.#framesNow > framesPerInstantMax) throw new Error('frames are sent without end');
   }
 
   /** Returns space for a frame. The space is zeroed, so no run can see the bytes of another. */
@@ -219,7 +219,7 @@ export class Wire implements Channel, ClientLink {
   readonly #source: ActorId;
   readonly #destination: ActorId;
   #link = { source: '', destination: '' };
-  readonly #underWay = { control: 0, bulk: 0 };
+  readonly #inFlightBytes = { control: 0, bulk: 0 };
   readonly #capacity: { readonly control: number; readonly bulk: number };
   #lane: Lane = 'bulk';
   #kind = 0;
@@ -254,8 +254,9 @@ export class Wire implements Channel, ClientLink {
     const living = this.#wiring.space.incarnation(this.#destination);
     this.destinationIncarnation = living;
     if (living === 0 || (incarnation !== 0 && incarnation !== living)) return this.#reject('dead');
-    const underWay = this.#underWay[lane];
-    if (underWay > 0 && underWay + bodyBytesMax > this.#capacity[lane]) return this.#reject('full');
+    const inFlightBytes = this.#inFlightBytes[lane];
+    if (inFlightBytes > 0 && inFlightBytes + bodyBytesMax > this.#capacity[lane])
+      return this.#reject('full');
     const { bytes, offset } = this.#wiring.reserve(bodyBytesMax);
     this.bytes = bytes;
     this.offset = offset;
@@ -270,8 +271,8 @@ export class Wire implements Channel, ClientLink {
     wiring.count();
     wiring.take(bodyBytes);
     const lane = this.#lane;
-    const underWay = this.#underWay;
-    underWay[lane] += bodyBytes;
+    const inFlightBytes = this.#inFlightBytes;
+    inFlightBytes[lane] += bodyBytes;
     const frame: SimFrame = {
       source: this.#source,
       sourceIncarnation: wiring.space.incarnation(this.#source),
@@ -284,7 +285,7 @@ export class Wire implements Channel, ClientLink {
       start: this.offset,
       end: this.offset + bodyBytes,
       settle: () => {
-        underWay[lane] -= bodyBytes;
+        inFlightBytes[lane] -= bodyBytes;
       },
     };
     wiring.options.sent(frame);

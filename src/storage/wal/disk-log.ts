@@ -138,7 +138,7 @@ export class DiskLog implements StoredLog {
       const text = `entry ${index} is not held; ${firstIndex} to ${lastIndex} are`;
       throw new RaftError('RAFT_BROKEN_INVARIANT', text);
     }
-    const { attempt = atOnce } = this.#options;
+    const { attempt = runDirectly } = this.#options;
     const place = this.#rows.cachedOf(row);
     const cached = this.cache.bytesAt(place);
     const cursor = this.#cursor;
@@ -235,7 +235,7 @@ function endOf({ start, byteLength }: PayloadPlace): number {
   return start + 8 * Math.ceil(byteLength / 8);
 }
 
-function atOnce(action: () => number): number {
+function runDirectly(action: () => number): number {
   return action();
 }
 

@@ -226,7 +226,7 @@ class Writes {
   readonly #source: CopySource;
   readonly #mayReplace: boolean;
   readonly #timesLeft = new Map<LeaseId, Promise<number>>();
-  readonly #underWay = new Set<Promise<void>>();
+  readonly #inFlight = new Set<Promise<void>>();
   #timesFromMs = 0;
   #batch: Pair[] = [];
   #batchBytes = 0;
@@ -245,7 +245,7 @@ class Writes {
     if (isFull) this.flush();
     this.#batch.push(pair);
     this.#batchBytes += bytes;
-    if (this.#underWay.size >= batchesMax) await Promise.race(this.#underWay);
+    if (this.#inFlight.size >= batchesMax) await Promise.race(this.#inFlight);
     this.check();
   }
 
@@ -256,7 +256,7 @@ class Writes {
 
   /** Waits for all batches in flight. Never rejects: `check` reports a failure. */
   async settled(): Promise<void> {
-    await Promise.all(this.#underWay);
+    await Promise.all(this.#inFlight);
   }
 
   flush(): void {
@@ -268,8 +268,8 @@ class Writes {
       .catch((error: unknown) => {
         this.#failure ??= error;
       })
-      .finally(() => this.#underWay.delete(sending));
-    this.#underWay.add(sending);
+      .finally(() => this.#inFlight.delete(sending));
+    this.#inFlight.add(sending);
   }
 
   async #write(batch: readonly Pair[]): Promise<void> {

@@ -100,7 +100,7 @@ export class Recovery {
       jobStore.paths({ prefix: `alone/${worker}/` }),
     ]);
     const alone = jobs.find((job) =>
-      marks.includes(jobStore.pathOf(jobStore.besideOf(job, 'alone'))),
+      marks.includes(jobStore.pathOf(jobStore.companionKeyOf(job, 'alone'))),
     );
     const open = new Set<Change>();
     // Put the changes that need space last, so that in a full store they do not hold up those that

@@ -149,7 +149,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
    */
   mark(isAlone: boolean): Promise<void> {
     const { jobStore, presence } = this.#parts;
-    const key = jobStore.besideOf(this.stored, 'alone');
+    const key = jobStore.companionKeyOf(this.stored, 'alone');
     return persist(presence, async () => {
       const write = jobStore.store.atomic();
       if (isAlone) write.check(this.stored).set(key, jobStore.records.toValue(''));

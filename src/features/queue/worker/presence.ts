@@ -85,7 +85,7 @@ export class Presence implements Scope {
    */
   async whyMissing(job: StoredJob): Promise<RaftError> {
     const { store } = this.#jobStore;
-    const key = this.#jobStore.besideOf(job, 'cancelled');
+    const key = this.#jobStore.companionKeyOf(job, 'cancelled');
     if ((await store.get(key)) === undefined) return takenOver(job);
     // A failure can be ignored, because the key also has a TTL.
     store

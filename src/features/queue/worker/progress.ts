@@ -123,7 +123,7 @@ export class Progress {
     try {
       const value = jobStore.records.toValue(this.value as Packed);
       const write = jobStore.store.atomic().check(job);
-      write.set(jobStore.besideOf(job, 'progress'), value, { leaseId: presence.leaseId });
+      write.set(jobStore.companionKeyOf(job, 'progress'), value, { leaseId: presence.leaseId });
       if (!(await write.commit(reserve)).succeeded) await onMissing();
     } catch (error) {
       if (isRaftError(error, 'RAFT_LEASE_ENDED')) presence.lose();

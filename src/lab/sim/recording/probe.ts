@@ -49,7 +49,7 @@ export class Probe {
    */
   readonly #rejectionCounts = new WeakMap<BootedReplica['raft'], number>();
   /** The messages in flight, by the key that identifies them. */
-  readonly #underWay = new Map<unknown, Sent[]>();
+  readonly #inFlight = new Map<unknown, Sent[]>();
   #endsAt = 0;
   /**
    * The configuration of the leader with the highest term. Until there is a leader, that of any
@@ -101,15 +101,15 @@ export class Probe {
       ...wordsOf(frame, from, to),
       until: null,
     } as const;
-    const others = this.#underWay.get(name);
-    if (others === undefined) this.#underWay.set(name, [event]);
+    const others = this.#inFlight.get(name);
+    if (others === undefined) this.#inFlight.set(name, [event]);
     else others.push(event);
   }
 
   arrived(at: number, name: unknown): void {
-    const waiting = this.#underWay.get(name);
+    const waiting = this.#inFlight.get(name);
     const event = waiting?.pop();
-    if (waiting?.length === 0) this.#underWay.delete(name);
+    if (waiting?.length === 0) this.#inFlight.delete(name);
     if (event !== undefined) this.add({ ...event, until: Math.max(at, event.at) });
   }
 
@@ -117,7 +117,7 @@ export class Probe {
    * Returns the finished recording. Messages that are still in flight are shown as never arriving.
    */
   finish(title: string): Recording {
-    for (const events of this.#underWay.values())
+    for (const events of this.#inFlight.values())
       for (const event of events) this.#buffer.add(event);
     return this.#buffer.finish(title, this.#firstNodes ?? [...this.#seen.keys()]);
   }

@@ -63,20 +63,20 @@ export class ClientFaults {
   }
 
   endLeases(thread: SimThread): void {
-    this.#log.once(`the leases and locks of ${thread.id} end`, thread.id);
+    this.#log.recordInstant(`the leases and locks of ${thread.id} end`, thread.id);
     thread.revokeLeases();
   }
 
   /** Sets the client's `Date` ahead by `byMs` from now on, or behind if it is negative. */
   skewClock(thread: SimThread, byMs: number): void {
     const how = `${roundedText(Math.abs(byMs))} ${byMs < 0 ? 'behind' : 'ahead'}`;
-    this.#log.once(`the clock of ${thread.id} is ${how}`, thread.id);
+    this.#log.recordInstant(`the clock of ${thread.id} is ${how}`, thread.id);
     thread.skewMs = byMs;
   }
 
   async compact(): Promise<void> {
     const { operator, leader } = this.#bed;
-    this.#log.once('the history is compacted');
+    this.#log.recordInstant('the history is compacted');
     const { store } = operator;
     const revision = leader?.machine.revision ?? (await store.atomic().commit()).revision;
     try {
@@ -93,7 +93,7 @@ export class ClientFaults {
    */
   crash(thread: SimThread): void {
     if (thread.hasCrashed) return;
-    this.#log.once(`${thread.id} crashes`, thread.id);
+    this.#log.recordInstant(`${thread.id} crashes`, thread.id);
     thread.pause();
     thread.hasCrashed = true;
     const error = new RaftError('RAFT_STOPPED', `${thread.id} has crashed`, {

@@ -76,7 +76,7 @@ export class FaultLog {
   }
 
   /** Records an instantaneous fault. */
-  once(text: string, client?: string): void {
+  recordInstant(text: string, client?: string): void {
     this.begin(text, Number.POSITIVE_INFINITY, () => {}, client ? { client } : {})();
   }
 }

@@ -108,13 +108,14 @@ export class SeededFaults implements Occasions {
       `${callText({ ...call, args: call.args.slice(0, 1) })} of ${thread.id}`;
     const slow = delayMsMax > 0 ? this.#draw(thread, 'slow-call', call) : undefined;
     const delayMs = slow ? Math.min(Number(slow.lengthMs), delayMsMax) : 0;
-    if (slow) this.log.once(`${named()} is held up for ${roundedText(delayMs)}`, thread.id);
+    if (slow)
+      this.log.recordInstant(`${named()} is held up for ${roundedText(delayMs)}`, thread.id);
     const isBreakable = mayBreak && !this.#bed.features.isSparing;
     const broken = isBreakable ? this.#draw(thread, 'connection-loss', call) : undefined;
     if (broken === undefined) return { delayMs };
     const chosen = { ...pick(losses, broken), lateMs: Number(broken.lengthMs) };
     const loss = call.method === 'transaction' ? { ...chosen, fate: 'done' as const } : chosen;
-    this.log.once(`${named()} loses its connection, and ${fates[loss.fate]}`, thread.id);
+    this.log.recordInstant(`${named()} loses its connection, and ${fates[loss.fate]}`, thread.id);
     return { delayMs, loss };
   }
 
@@ -130,7 +131,7 @@ export class SeededFaults implements Occasions {
     const lateness = pick([1, 2], fault);
     const twice = lateness === 1 ? '' : ', and keys live twice as long';
     this.#bed.limits.lateness = lateness;
-    this.log.once(`each TTL is rounded up to whole seconds, and to at least 2 s${twice}`);
+    this.log.recordInstant(`each TTL is rounded up to whole seconds, and to at least 2 s${twice}`);
   }
 
   /**
