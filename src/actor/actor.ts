@@ -20,7 +20,7 @@ import { type ErrorRecord, packError } from '../base/errors.js';
 import { afterInput } from '../base/time/clock.js';
 import type { ActorContext, StartActor } from './behavior.js';
 import { exposeControl } from './control.js';
-import { type ActorRecord, LiveContext } from './live-context.js';
+import { type ActorRecord, RunningActor } from './live-context.js';
 import { Loop } from './loop.js';
 import { Space } from './space.js';
 
@@ -72,7 +72,7 @@ export async function runActor<Data = unknown>(
     return;
   }
   const { control, ...record } = workerData as WorkerRecord;
-  const context = new LiveContext(record, {
+  const context = new RunningActor(record, {
     loop: new Loop(new Space(record.space), record.id, { canBlock }),
     exit(reason) {
       // An uncaught error terminates the thread, and the supervisor receives it as the cause.
@@ -97,7 +97,7 @@ export function startHosted(
     life.postMessage(end);
     life.close();
   };
-  const context = new LiveContext(record, {
+  const context = new RunningActor(record, {
     loop,
     exit(reason) {
       if (reason) void leave({ error: packError(reason) });
@@ -117,14 +117,14 @@ export function startHosted(
  * actor is running.
  */
 async function beginIncarnation(
-  context: LiveContext,
+  context: RunningActor,
   control: MessagePort,
   start: StartActor<never>,
 ): Promise<void> {
   const announced = context.peers();
   const starting = Promise.resolve(start(context as unknown as ActorContext<never>)).then(
     (behavior) => {
-      context.live(behavior, announced);
+      context.run(behavior, announced);
     },
   );
   exposeControl(control, {

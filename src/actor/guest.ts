@@ -12,7 +12,7 @@
  *
  * A `GuestPort` is plain data that says where to find the supervisor, so an unused one costs
  * nothing. `openGuest` creates a `MessageChannel` and sends one end to the supervisor's thread,
- * where `receiveGuests` passes it to the supervisor. The supervisor replies with the guest's actor
+ * where `acceptGuests` passes it to the supervisor. The supervisor replies with the guest's actor
  * id and links. The channel closes when the guest's thread exits for any reason, which is how the
  * supervisor detects a guest's death.
  */
@@ -30,7 +30,7 @@ import { throwUncaught } from './actor.js';
 import type { ActorContext, Behavior } from './behavior.js';
 import { exposeControl } from './control.js';
 import { rejected } from './failure.js';
-import { type ActorRecord, LiveContext } from './live-context.js';
+import { type ActorRecord, RunningActor } from './live-context.js';
 import type { Loop } from './loop.js';
 import { messageActor } from './messages/message-actor.js';
 import { type ActorId, Space, type SpaceBuffers, supervisorId } from './space.js';
@@ -92,14 +92,14 @@ export function openGuest(
   { clock = systemClock }: { readonly clock?: Clock } = {},
 ): Promise<Guest> & Guest {
   // Returns the guest synchronously for the `context` getter, blocking if it is not admitted yet.
-  let now: () => Guest;
+  let guestSync: () => Guest;
   const opening = new Promise<Guest>((resolve, reject) => {
     let guest: Guest | undefined;
     let control: MessagePort | undefined;
     const fail = (error: unknown): void => {
       reject(error);
       control?.close();
-      now = () => {
+      guestSync = () => {
         // The error is thrown to the caller here, so suppress the unhandled rejection.
         opening.catch(() => {});
         throw error;
@@ -109,22 +109,22 @@ export function openGuest(
       try {
         if ('message' in response) throw unpackError(response);
         // A guest in the supervisor's own thread shares the supervisor's loop.
-        const loop = port.threadId === threadId ? receptions.get(port.supervisor)?.loop : undefined;
-        guest = enter(control as MessagePort, response, { start, loop, clock });
+        const loop = port.threadId === threadId ? acceptors.get(port.supervisor)?.loop : undefined;
+        guest = startGuest(control as MessagePort, response, { start, loop, clock });
         resolve(guest);
       } catch (error) {
         fail(error);
       }
     };
-    now = () => {
+    guestSync = () => {
       if (guest === undefined) {
         control?.off('message', admit);
         admit(waitForResponse(control as MessagePort, port));
       }
-      return guest ?? now();
+      return guest ?? guestSync();
     };
     try {
-      control = callSupervisor(checkOption(portOption, 'port', port));
+      control = requestToJoin(checkOption(portOption, 'port', port));
       control.once('close', () => guest ?? fail(portClosed()));
       control.once('message', admit);
     } catch (error) {
@@ -133,7 +133,7 @@ export function openGuest(
   });
   const close = (): Promise<void> => opening.then((guest) => guest.close());
   Object.assign(opening, { close, [Symbol.asyncDispose]: close });
-  Object.defineProperty(opening, 'context', { get: () => now().context });
+  Object.defineProperty(opening, 'context', { get: () => guestSync().context });
   return opening as Promise<Guest> & Guest;
 }
 
@@ -169,21 +169,25 @@ const portOption: Option<GuestPort> = {
   },
 };
 
-interface Entrance {
+interface GuestSetup {
   readonly start: StartGuest;
   readonly loop: Loop | undefined;
   readonly clock: Clock;
 }
 
 /** Starts the guest's actor once the supervisor has admitted it. */
-function enter(control: MessagePort, record: ActorRecord, { start, loop, clock }: Entrance): Guest {
+function startGuest(
+  control: MessagePort,
+  record: ActorRecord,
+  { start, loop, clock }: GuestSetup,
+): Guest {
   const close = (): Promise<void> =>
     context.close().finally(() => {
       context.release();
       control.postMessage(guestLeft);
       control.close();
     });
-  const context = new LiveContext(record, {
+  const context = new RunningActor(record, {
     loop,
     clock,
     // A guest does not own its thread, so an error closes the guest and is rethrown as an uncaught
@@ -193,7 +197,7 @@ function enter(control: MessagePort, record: ActorRecord, { start, loop, clock }
       void close();
     },
   });
-  context.live(start(context));
+  context.run(start(context));
   control.once('close', () => void close());
   exposeControl(control, context.control);
   control.unref();
@@ -201,12 +205,12 @@ function enter(control: MessagePort, record: ActorRecord, { start, loop, clock }
 }
 
 /** The request to join, which a guest sends to the supervisor's thread. */
-type Call = Pick<GuestPort, 'supervisor' | 'peers' | 'guestName'> & {
+type JoinRequest = Pick<GuestPort, 'supervisor' | 'peers' | 'guestName'> & {
   readonly control: MessagePort;
 };
 
 /** A supervisor's registration for accepting guests. */
-export interface Reception {
+export interface GuestAcceptor {
   readonly loop: Loop;
   /**
    * Handles a request to join. The first message that it posts on `control` must be the guest's
@@ -216,12 +220,11 @@ export interface Reception {
 }
 
 /** The supervisors in this thread, keyed by `GuestPort.supervisor`. */
-const receptions = new Map<number, Reception>();
+const acceptors = new Map<number, GuestAcceptor>();
 
 function handleMessage(message: unknown): void {
-  const { supervisor, control, peers, guestName } = (message ?? {}) as Partial<Call>;
-  if (control && peers)
-    receptions.get(supervisor ?? 0)?.admit(asEmitter(control), peers, guestName);
+  const { supervisor, control, peers, guestName } = (message ?? {}) as Partial<JoinRequest>;
+  if (control && peers) acceptors.get(supervisor ?? 0)?.admit(asEmitter(control), peers, guestName);
 }
 
 /**
@@ -237,14 +240,14 @@ function asEmitter(port: MessagePort): MessagePort {
   return received;
 }
 
-/** Passes the join requests for a supervisor to `reception`, until the result is disposed. */
-export function receiveGuests(supervisor: number, reception: Reception): Disposable {
-  if (receptions.size === 0) mainProcess.on('workerMessage', handleMessage);
-  receptions.set(supervisor, reception);
+/** Passes the join requests for a supervisor to `acceptor`, until the result is disposed. */
+export function acceptGuests(supervisor: number, acceptor: GuestAcceptor): Disposable {
+  if (acceptors.size === 0) mainProcess.on('workerMessage', handleMessage);
+  acceptors.set(supervisor, acceptor);
   return {
     [Symbol.dispose]: () => {
-      receptions.delete(supervisor);
-      if (receptions.size === 0) mainProcess.off('workerMessage', handleMessage);
+      acceptors.delete(supervisor);
+      if (acceptors.size === 0) mainProcess.off('workerMessage', handleMessage);
     },
   };
 }
@@ -253,7 +256,7 @@ export function receiveGuests(supervisor: number, reception: Reception): Disposa
  * Sends the request to join, and returns the guest's end of the new channel. The channel closes if
  * the supervisor is gone or the request cannot be delivered.
  */
-function callSupervisor(port: GuestPort): MessagePort {
+function requestToJoin(port: GuestPort): MessagePort {
   const { port1, port2 } = new MessageChannel();
   const { supervisor, peers, space, guestName } = port;
   send(port.threadId, { supervisor, peers, guestName, control: port2 }).then(
@@ -266,7 +269,7 @@ function callSupervisor(port: GuestPort): MessagePort {
   return port1;
 }
 
-async function send(thread: number, call: Call): Promise<void> {
+async function send(thread: number, call: JoinRequest): Promise<void> {
   if (thread === threadId) mainProcess.emit('workerMessage', call, threadId);
   else await postMessageToThread(thread, call, [call.control]);
 }

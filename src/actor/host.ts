@@ -1,6 +1,6 @@
 /**
  * Host threads, which let several actors of the actor runtime share one thread instead of having a
- * worker each. `HostThread` is a dedicated worker, and `hostHere` uses the caller's own thread. The
+ * worker each. `HostThread` is a dedicated worker, and `currentThreadHost` uses the caller's own thread. The
  * actors on a host start and terminate independently.
  *
  * A hosted actor cannot be killed by terminating its thread, so the supervisor
@@ -87,7 +87,7 @@ export class HostThread implements Host {
 }
 
 /** Returns a host that runs actors in the calling thread. `load` imports the actors' code. */
-export function hostHere(loop: Loop, load: () => Promise<StartActor<never>>): Host {
+export function currentThreadHost(loop: Loop, load: () => Promise<StartActor<never>>): Host {
   return {
     begin(record, onEnd) {
       load().then(
@@ -106,7 +106,7 @@ export function hostHere(loop: Loop, load: () => Promise<StartActor<never>>): Ho
 }
 
 /** Imports a module at run time. Bundlers ignore this import, so they do not split the bundle. */
-export async function importHere<Module>(url: string): Promise<Module> {
+export async function importUnbundled<Module>(url: string): Promise<Module> {
   try {
     return await import(/* webpackIgnore: true */ /* @vite-ignore */ url);
   } catch (error) {

@@ -3,8 +3,8 @@
  * thread where it runs. Supervised actors, guests and the supervisor itself each have one per
  * incarnation (one run, from a start to its death).
  *
- * A `LiveContext` is built from the `ActorRecord` that the supervisor sends. It opens the actor's
- * links, as a mailbox for incoming frames and a `LinkWriter` for each peer. `live` then registers
+ * A `RunningActor` is built from the `ActorRecord` that the supervisor sends. It opens the actor's
+ * links, as a mailbox for incoming frames and a `LinkWriter` for each peer. `run` then registers
  * the actor's behavior with the thread's `Loop`. From then on, the supervisor reports new links and
  * dead peers through `control`, until `close` stops the actor gracefully or `abandon` kills it.
  */
@@ -54,7 +54,7 @@ export interface ActorCounters {
   readonly messenger: MessengerCounters;
 }
 
-export interface LiveContextOptions {
+export interface RunningActorOptions {
   /** The loop of this thread, if it already has one. Default: a new one. */
   readonly loop?: Loop | undefined;
   readonly clock?: Clock;
@@ -62,7 +62,7 @@ export interface LiveContextOptions {
 }
 
 /** The links, mailbox, monitors and lifecycle of one incarnation of an actor. */
-export class LiveContext implements ActorContext {
+export class RunningActor implements ActorContext {
   readonly id: ActorId;
   readonly incarnation: number;
   readonly space: Space;
@@ -79,12 +79,12 @@ export class LiveContext implements ActorContext {
   readonly #monitors = new Map<Disposable, ActorId>();
   #behavior: Behavior | undefined;
   /** The behavior after closing has begun, kept so that `abandon` can still reach it. */
-  #closed: Behavior | undefined;
+  #closedBehavior: Behavior | undefined;
   #registration: Disposable | undefined;
   #closing: Promise<void> | undefined;
   #resumed = Promise.resolve();
 
-  constructor(record: ActorRecord, { loop, exit, clock = systemClock }: LiveContextOptions) {
+  constructor(record: ActorRecord, { loop, exit, clock = systemClock }: RunningActorOptions) {
     adoptTime(record.time);
     this.id = record.id;
     this.incarnation = record.incarnation;
@@ -177,7 +177,7 @@ export class LiveContext implements ActorContext {
    * when the behavior was created. The behavior is first notified of any that have been connected
    * since.
    */
-  live(behavior: Behavior, announced: readonly ActorId[] = this.peers()): void {
+  run(behavior: Behavior, announced: readonly ActorId[] = this.peers()): void {
     if (this.#closing) {
       // The actor was killed during its start, in a thread that keeps running.
       void behavior.abandon?.();
@@ -204,7 +204,7 @@ export class LiveContext implements ActorContext {
   /** Kills the actor in a thread that keeps running. Does not wait for a `close` in progress. */
   async abandon(): Promise<void> {
     this.#closing ??= this.#close({ isKilled: true });
-    await this.#closed?.abandon?.();
+    await this.#closedBehavior?.abandon?.();
   }
 
   /**
@@ -259,12 +259,12 @@ export class LiveContext implements ActorContext {
   }
 
   async #close({ isKilled = false } = {}): Promise<void> {
-    this.#closed = this.#behavior;
+    this.#closedBehavior = this.#behavior;
     this.#behavior = undefined;
     this.#registration?.[Symbol.dispose]();
     const error = stopped(`actor ${this.id}`);
     try {
-      if (!isKilled) await this.#closed?.close?.();
+      if (!isKilled) await this.#closedBehavior?.close?.();
     } finally {
       this.messenger.close(error);
       this.#deaths.close(error);

@@ -34,12 +34,12 @@ const never = Number.POSITIVE_INFINITY;
 /**
  * How many wake-ups from within this thread run via `nextTick` before the event loop gets to run.
  */
-const ticksMax = 16;
+const localWakesMax = 16;
 /**
  * How many times in a row, and for how long, a thread blocks before returning to its event loop.
  */
-const staysMax = 16;
-const stayMs = 1;
+const blocksMax = 16;
+const blockMs = 1;
 /** How many times the loop may run synchronously when a test's fake clock fires its timer. */
 const runsAtSkipMax = 1_000;
 
@@ -61,10 +61,10 @@ export class Loop {
    * as a control call, so the thread must stop blocking.
    */
   #mustYield = false;
-  #ticks = 0;
+  #localWakes = 0;
   #cancelPoll: Cancel | undefined;
   /** The thread's exit hook, which is registered while the loop has actors. */
-  #exit: Disposable | undefined;
+  #exitHook: Disposable | undefined;
   #timer: Timer | undefined;
   /** The time at which `#timer` fires. */
   #timerMs = never;
@@ -74,17 +74,17 @@ export class Loop {
     this.space = space;
     this.#bell = bell;
     this.#canBlock = canBlock;
-    space.listen(bell, (id) => this.#ringHere(id));
+    space.listen(bell, (id) => this.#wakeLocally(id));
   }
 
   /** Adds an actor to the loop, which schedules its turns until the result is disposed. */
   enter(runnable: Runnable): Disposable {
     const { owner } = runnable.mailbox;
     const registration = { runnable, isReady: true };
-    this.#exit ??= this.space.forbidWaitsAtExit();
+    this.#exitHook ??= this.space.forbidWaitsAtExit();
     this.space.setHome(owner, this.#bell);
     this.#registrations.set(owner, registration);
-    this.#ringHere(owner);
+    this.#wakeLocally(owner);
     return { [Symbol.dispose]: () => this.#leave(registration) };
   }
 
@@ -98,18 +98,18 @@ export class Loop {
     this.#timer?.[Symbol.dispose]();
     this.#timerMs = never;
     this.space.cancelWait(this.#bell);
-    this.#exit?.[Symbol.dispose]();
-    this.#exit = undefined;
+    this.#exitHook?.[Symbol.dispose]();
+    this.#exitHook = undefined;
   }
 
   /** Handles a ring from within this thread, which needs no doorbell: schedules a run directly. */
-  #ringHere(id: ActorId): void {
+  #wakeLocally(id: ActorId): void {
     const registration = this.#registrations.get(id);
     if (registration) registration.isReady = true;
     if (this.#isScheduled || this.#isRunning) return;
     this.#isScheduled = true;
-    this.#ticks += 1;
-    if (this.#ticks < ticksMax) nextTick(this.#run);
+    this.#localWakes += 1;
+    if (this.#localWakes < localWakesMax) nextTick(this.#run);
     else this.#yield();
   }
 
@@ -120,7 +120,7 @@ export class Loop {
 
   /** Runs the loop after the event loop has had control, picking up rings from other threads. */
   readonly #poll = (): void => {
-    this.#ticks = 0;
+    this.#localWakes = 0;
     this.#mustYield = false;
     this.#hasWork();
     this.#run();
@@ -132,8 +132,8 @@ export class Loop {
     if (this.#registrations.size === 0) return;
     this.#isRunning = true;
     this.space.announceAwake(this.#bell);
-    let staysLeft = this.#canBlock ? staysMax : 0;
-    for (this.#work(); staysLeft > 0 && this.#stay(); staysLeft -= 1) this.#work();
+    let blocksLeft = this.#canBlock ? blocksMax : 0;
+    for (this.#work(); blocksLeft > 0 && this.#blockBriefly(); blocksLeft -= 1) this.#work();
     this.#isRunning = false;
     this.#sleep();
     this.#setTimer();
@@ -171,8 +171,8 @@ export class Loop {
   #isPaused({ runnable }: Registration): boolean {
     const { owner } = runnable.mailbox;
     if (!this.space.isPaused(owner)) return false;
-    if (this.space.standStill(owner)) {
-      void this.space.whenResumed(owner).then(() => this.#ringHere(owner));
+    if (this.space.confirmPause(owner)) {
+      void this.space.whenResumed(owner).then(() => this.#wakeLocally(owner));
     }
     return true;
   }
@@ -198,9 +198,9 @@ export class Loop {
    * Briefly blocks the thread on the doorbell, which wakes up faster than an asynchronous wait.
    * Returns true if there is work that can be done without returning to the event loop.
    */
-  #stay(): boolean {
+  #blockBriefly(): boolean {
     this.space.announceSleep(this.#bell);
-    if (!this.#hasWork() && !this.space.blockForRing(this.#bell, stayMs)) return false;
+    if (!this.#hasWork() && !this.space.blockForRing(this.#bell, blockMs)) return false;
     this.space.announceAwake(this.#bell);
     return this.#hasWork() && !this.#mustYield;
   }

@@ -31,7 +31,12 @@ export interface ClientSilence {
  */
 const rowBytes = 40;
 const word = { isSilent: 0, longestMs: 1 } as const;
-const float = { sinceMs: 1, lastTicket: 2, revokedLocalLeaseId: 3, noticedTicket: 4 } as const;
+const float = {
+  sinceMs: 1,
+  lastLocalLeaseId: 2,
+  revokedLocalLeaseId: 3,
+  acknowledgedLocalLeaseId: 4,
+} as const;
 const wordMax = 2 ** 31 - 1;
 
 export function allocateSilences(actorsMax: number): SharedArrayBuffer {
@@ -79,7 +84,8 @@ export class Silences {
     for (let actor = 0; actor < this.#memory.byteLength / rowBytes - 1; actor += 1) {
       const isSilent = Atomics.load(words, (actor * rowBytes) / 4 + word.isSilent) !== 0;
       const at = (actor * rowBytes) / 8;
-      const isRevoked = floats[at + float.revokedLocalLeaseId] !== floats[at + float.noticedTicket];
+      const isRevoked =
+        floats[at + float.revokedLocalLeaseId] !== floats[at + float.acknowledgedLocalLeaseId];
       if (isSilent || isRevoked) affected.push(this.of(actor));
     }
     this.#affected = affected;
@@ -146,7 +152,7 @@ export class Silence {
 
   /** Revokes all leases that the client has requested so far. */
   revoke(): void {
-    this.#floats[float.revokedLocalLeaseId] = this.#floats[float.lastTicket] ?? 0;
+    this.#floats[float.revokedLocalLeaseId] = this.#floats[float.lastLocalLeaseId] ?? 0;
     addFenced(this.#changes, 0, 1);
   }
 
@@ -160,12 +166,12 @@ export class Silence {
   // ── Called by the client ──
 
   recordLocalLeaseId(localLeaseId: number): void {
-    this.#floats[float.lastTicket] = localLeaseId;
+    this.#floats[float.lastLocalLeaseId] = localLeaseId;
   }
 
   /** Records that the client has seen the revocation, and now releases those leases itself. */
   acknowledgeRevocation(localLeaseId: number): void {
-    this.#floats[float.noticedTicket] = localLeaseId;
+    this.#floats[float.acknowledgedLocalLeaseId] = localLeaseId;
     addFenced(this.#changes, 0, 1);
   }
 

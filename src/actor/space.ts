@@ -67,13 +67,13 @@ export const ringReason = { mail: 1, reminder: 2 } as const;
 const bellAwake = 0;
 const bellAsleep = 1;
 
-// The states in `pauses`. The supervisor sets `toPause`, and the actor's thread confirms it.
+// The states in `pauses`. The supervisor sets `pauseRequested`, and the actor's thread confirms it.
 const running = 0;
-const toPause = 1;
+const pauseRequested = 1;
 const paused = 2;
 
 // The states in `waits`.
-const neither = 0;
+const active = 0;
 const waiting = 1;
 const quiescent = 2;
 /** Another actor has started waiting since this one last checked. */
@@ -152,7 +152,7 @@ export class Space {
    * waiting, and may otherwise become quiescent.
    */
   setWaiting(id: ActorId, isWaiting: boolean): void {
-    const before = exchangeFenced(this.#waits, id, isWaiting ? waiting : neither);
+    const before = exchangeFenced(this.#waits, id, isWaiting ? waiting : active);
     if (isWaiting && before !== waiting) this.rouse();
   }
 
@@ -184,7 +184,7 @@ export class Space {
    */
   mayQuiesce(id: ActorId, peers: readonly ActorId[]): boolean {
     const before = exchangeFenced(this.#waits, id, quiescent);
-    if (before !== roused && !this.#isWatchNeeded(peers)) return true;
+    if (before !== roused && !this.#mustStayActive(peers)) return true;
     Atomics.store(this.#waits, id, roused);
     return false;
   }
@@ -194,11 +194,11 @@ export class Space {
    * call, or one of `peers` is down or paused.
    */
   isAwaited(id: ActorId, peers: readonly ActorId[]): boolean {
-    const isRoused = Atomics.compareExchange(this.#waits, id, roused, neither) === roused;
-    return isRoused || this.#isWatchNeeded(peers);
+    const isRoused = Atomics.compareExchange(this.#waits, id, roused, active) === roused;
+    return isRoused || this.#mustStayActive(peers);
   }
 
-  #isWatchNeeded(peers: readonly ActorId[]): boolean {
+  #mustStayActive(peers: readonly ActorId[]): boolean {
     // Scan the words instead of keeping a count of waiters, which would stay wrong if a thread were
     // killed between updating its word and the count. Plain reads suffice: `mayQuiesce` has a fence
     // before them, and a new waiter calls `rouse`.
@@ -213,7 +213,7 @@ export class Space {
    */
   rouse(): void {
     for (let id = 0; id < this.actorsMax; id += 1) {
-      Atomics.compareExchange(this.#waits, id, neither, roused);
+      Atomics.compareExchange(this.#waits, id, active, roused);
       if (Atomics.compareExchange(this.#waits, id, quiescent, roused) === quiescent)
         this.remind(id);
     }
@@ -360,7 +360,7 @@ export class Space {
 
   /** Requests that an actor get no more turns until `resume`, much as SIGSTOP stops a process. */
   pause(id: ActorId): void {
-    if (Atomics.compareExchange(this.#pauses, id, running, toPause) !== running) return;
+    if (Atomics.compareExchange(this.#pauses, id, running, pauseRequested) !== running) return;
     this.ring(id);
     this.rouse();
   }
@@ -381,8 +381,9 @@ export class Space {
    * Confirms, from the actor's own thread, that a requested pause has taken effect. Returns true
    * only the first time for each pause.
    */
-  standStill(id: ActorId): boolean {
-    if (Atomics.compareExchange(this.#pauses, id, toPause, paused) !== toPause) return false;
+  confirmPause(id: ActorId): boolean {
+    if (Atomics.compareExchange(this.#pauses, id, pauseRequested, paused) !== pauseRequested)
+      return false;
     Atomics.notify(this.#pauses, id);
     this.#endPauseWaits();
     return true;
@@ -390,12 +391,12 @@ export class Space {
 
   /** Resolves once a requested pause has taken effect, or the actor has been resumed. */
   async waitForPause(id: ActorId): Promise<void> {
-    await this.#whilePause(() => Atomics.load(this.#pauses, id) === toPause);
+    await this.#whilePause(() => Atomics.load(this.#pauses, id) === pauseRequested);
   }
 
   /** Like `waitForPause`, but blocks this thread for at most `timeoutMs`. */
   blockForPause(id: ActorId, timeoutMs: number): void {
-    Atomics.wait(this.#pauses, id, toPause, timeoutMs);
+    Atomics.wait(this.#pauses, id, pauseRequested, timeoutMs);
   }
 
   /** Resolves once the actor is not paused. */

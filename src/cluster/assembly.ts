@@ -176,7 +176,7 @@ export class Assembly implements AsyncDisposable {
 
   /** The clock that timeouts are measured on. It runs slower in slow motion. */
   get clock(): Clock {
-    return this.supervisor.space.clock.forLimits;
+    return this.supervisor.space.clock.forTimeouts;
   }
 
   /** The codec to record in an export, or `undefined` if the existing data did not name one. */

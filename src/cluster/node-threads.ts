@@ -9,7 +9,7 @@
 
 import { existsSync } from 'node:fs';
 import type { StartActor } from '../actor/behavior.js';
-import { type Host, HostThread, hostHere, importHere } from '../actor/host.js';
+import { currentThreadHost, type Host, HostThread, importUnbundled } from '../actor/host.js';
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { builtFile } from '../built-file.js';
 import { compileWhile, loadNode, scriptPath } from '../replica/node/node-script.js';
@@ -55,7 +55,7 @@ export function hostsOf(
   { loop }: Supervisor,
 ): readonly Host[] {
   if (threads === nodes.length) return [];
-  if (threads === 0) return [hostHere(loop, () => loadHere(worker))];
+  if (threads === 0) return [currentThreadHost(loop, () => loadHere(worker))];
   return Array.from({ length: threads }, (_, index) => new HostThread(worker, loop.space, index));
 }
 
@@ -65,8 +65,8 @@ let startNode: StartActor<never> | undefined;
 /** Loads the node code into the current thread, for `threads: 0`. */
 async function loadHere({ href }: URL): Promise<StartActor<never>> {
   if (href !== builtFile(threadFile).href) {
-    return (await importHere<{ startHere: StartActor<never> }>(`${href}#here`)).startHere;
+    return (await importUnbundled<{ startHere: StartActor<never> }>(`${href}#here`)).startHere;
   }
-  startNode ??= loadNode(importHere).startNode;
+  startNode ??= loadNode(importUnbundled).startNode;
   return startNode;
 }

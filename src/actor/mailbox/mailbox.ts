@@ -70,7 +70,7 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
  */
 const controlFramesMax = 4096;
 
-const nobody = Buffer.alloc(0);
+const emptyBuffer = Buffer.alloc(0);
 
 /** The receiving end of all the links to one actor. */
 export class Mailbox {
@@ -88,7 +88,7 @@ export class Mailbox {
     kind: 0,
     lane: 'control',
     correlationId: 0,
-    bytes: nobody,
+    bytes: emptyBuffer,
     start: 0,
     end: 0,
   };
@@ -127,7 +127,7 @@ export class Mailbox {
   close(): void {
     this.#links = [];
     this.#taken.length = 0;
-    this.#frame.bytes = nobody;
+    this.#frame.bytes = emptyBuffer;
   }
 
   /**

@@ -48,7 +48,7 @@ export interface Child {
  * The restart state of children that are restarted together. With `one-for-one`, each child has its
  * own group.
  */
-export class Group {
+export class RestartGroup {
   /** The times of the recent deaths that count toward the restart limit. */
   deathsMs: number[] = [];
   isRestarting = false;
@@ -61,7 +61,7 @@ export class ManagedChild implements Child {
   readonly actor: ActorId;
   readonly ref: ActorRef;
   spec: ValidChildSpec;
-  readonly group: Group;
+  readonly group: RestartGroup;
   thread: Thread | undefined;
   /** The child's most recent death. */
   death: DownNotice | undefined;
@@ -69,14 +69,14 @@ export class ManagedChild implements Child {
    * Whether the child should be running. False before it is started, after `stop`, and once the
    * supervisor has given up on it.
    */
-  isWanted = false;
+  shouldRun = false;
   /**
    * Whether the child has ever been ready. Until then, a death is a failed start and is not
    * retried.
    */
-  isAdopted = false;
+  hasBeenReady = false;
 
-  constructor(spec: ValidChildSpec, actor: ActorId, group: Group) {
+  constructor(spec: ValidChildSpec, actor: ActorId, group: RestartGroup) {
     this.id = spec.id;
     this.actor = actor;
     this.ref = actorRef(actor);
@@ -90,7 +90,7 @@ export class ManagedChild implements Child {
 
   get state(): ChildState {
     if (this.thread && this.thread.state !== 'ended') return this.thread.state;
-    return this.isWanted && this.group.isRestarting ? 'waiting' : 'down';
+    return this.shouldRun && this.group.isRestarting ? 'waiting' : 'down';
   }
 
   call(method: string, args: readonly unknown[] = [], options?: AskOptions): Promise<unknown> {

@@ -16,7 +16,7 @@ import type { DownNotice, DownReason } from '../down-notice.js';
 import { stopped } from '../failure.js';
 import type { ActorRecord } from '../live-context.js';
 import type { ActorId, Space } from '../space.js';
-import { Group, ManagedChild } from './child.js';
+import { ManagedChild, RestartGroup } from './child.js';
 import type { RestartType, ValidChildSpec } from './child-spec.js';
 import { CrashWarnings } from './crash-warnings.js';
 import type { ChildEvent, ChildNews } from './supervisor-event.js';
@@ -47,7 +47,7 @@ export class Children {
    */
   readonly #awaited = new Set<ManagedChild>();
   readonly #warnings: CrashWarnings;
-  readonly #everybody = new Group();
+  readonly #sharedGroup = new RestartGroup();
   #isClosing = false;
 
   constructor(options: ChildrenOptions) {
@@ -72,7 +72,7 @@ export class Children {
 
   /** Registers a child without starting it. */
   add(spec: ValidChildSpec, actor: ActorId): ManagedChild {
-    const group = this.#options.strategy === 'one-for-all' ? this.#everybody : new Group();
+    const group = this.#options.strategy === 'one-for-all' ? this.#sharedGroup : new RestartGroup();
     const child = new ManagedChild(spec, actor, group);
     this.#children.set(spec.id, child);
     return child;
@@ -86,7 +86,7 @@ export class Children {
 
   async start(spec: ValidChildSpec, actor: ActorId): Promise<ManagedChild> {
     const child = this.add(spec, actor);
-    child.isWanted = true;
+    child.shouldRun = true;
     try {
       await this.#beginForCaller(child);
     } catch (error) {
@@ -115,8 +115,8 @@ export class Children {
    * Stops a child and starts it again. If it has never been ready, it is only started or awaited.
    */
   async restart(child: ManagedChild): Promise<void> {
-    if (child.isAdopted) await this.stop(child);
-    child.isWanted = true;
+    if (child.hasBeenReady) await this.stop(child);
+    child.shouldRun = true;
     child.group.deathsMs = [];
     await this.#beginForCaller(child);
   }
@@ -131,12 +131,12 @@ export class Children {
   }
 
   #abandon(child: ManagedChild): void {
-    child.isWanted = false;
+    child.shouldRun = false;
     if (this.#wanted(child.group).length === 0) child.group.cancelBackoff();
   }
 
-  #wanted(group: Group): ManagedChild[] {
-    return this.all.filter((child) => child.group === group && child.isWanted);
+  #wanted(group: RestartGroup): ManagedChild[] {
+    return this.all.filter((child) => child.group === group && child.shouldRun);
   }
 
   #beginForCaller(child: ManagedChild): Promise<void> {
@@ -161,7 +161,7 @@ export class Children {
     this.#report(child, { kind: 'started', incarnation });
     void thread.ended.then((notice) => this.#handleDeath(child, notice));
     await thread.ready;
-    child.isAdopted = true;
+    child.hasBeenReady = true;
     this.#report(child, { kind: 'ready', incarnation });
   }
 
@@ -174,20 +174,20 @@ export class Children {
     if (!this.#awaited.has(child)) this.#warnIfUnwatched(child, notice);
     this.#options.onDown(notice, { announce: !this.#unannounced.delete(child) });
     this.#report(child, update);
-    if (this.#isClosing || !child.isWanted || !child.isAdopted) return;
+    if (this.#isClosing || !child.shouldRun || !child.hasBeenReady) return;
     if (!group.isRestarting && !isRestarted(child.spec.restart, notice.reason)) return;
     // A requested crash says nothing about the child's health, and neither does being stopped along
     // with a sibling, so these do not count toward the restart limit.
     const isCounted = group.isRestarting ? notice.reason === 'error' : notice.reason !== 'crashed';
     if (isCounted) group.deathsMs.push(this.#options.clock.nowMs());
-    if (!group.isRestarting) void this.#revive(child);
+    if (!group.isRestarting) void this.#restartGroup(child);
   }
 
   /**
    * Restarts a dead child's group: stops the members that are still running and starts them all
    * again. Repeats until all are running, or none should be.
    */
-  async #revive(dead: ManagedChild): Promise<void> {
+  async #restartGroup(dead: ManagedChild): Promise<void> {
     const { group } = dead;
     group.isRestarting = true;
     const members = this.#wanted(group).filter(
@@ -219,14 +219,14 @@ export class Children {
     for (const child of members) this.#report(child, { kind: 'restarting', afterMs });
     await this.#wait(group, afterMs);
     try {
-      for (const child of members) if (child.isWanted) await this.#begin(child);
+      for (const child of members) if (child.shouldRun) await this.#begin(child);
     } catch {
       // The failed start has already been reported as a death.
     }
-    return this.#isClosing || members.every((child) => !child.isWanted || child.thread);
+    return this.#isClosing || members.every((child) => !child.shouldRun || child.thread);
   }
 
-  #wait(group: Group, delayMs: number): Promise<void> {
+  #wait(group: RestartGroup, delayMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.#options.clock.setTimer(delayMs, resolve);
       group.cancelBackoff = () => {

@@ -23,8 +23,8 @@ import { throwUncaught } from '../actor.js';
 import { ControlClient } from '../control.js';
 import type { DownNotice } from '../down-notice.js';
 import { rejected, stopped } from '../failure.js';
-import { type GuestPort, guestLeft, receiveGuests } from '../guest.js';
-import { type ActorRecord, LiveContext } from '../live-context.js';
+import { acceptGuests, type GuestPort, guestLeft } from '../guest.js';
+import { type ActorRecord, RunningActor } from '../live-context.js';
 import { Loop } from '../loop.js';
 import { envelopeBytes } from '../mailbox/envelope.js';
 import type { LinkBuffers, LinkMemory, LinkWriter, RingOptions } from '../mailbox/link.js';
@@ -92,12 +92,12 @@ export class Supervisor implements AsyncDisposable {
 
   readonly #clock: Clock;
   /** The supervisor's own actor context. */
-  readonly #self: LiveContext;
+  readonly #self: RunningActor;
   readonly #links: Links;
   readonly #children: Children;
   readonly #guests = new Map<ActorId, ControlClient>();
-  readonly #reception: Disposable;
-  readonly #madeMs: number;
+  readonly #guestAcceptor: Disposable;
+  readonly #createdMs: number;
   /** The hub lists no event kinds, because subscribers receive all events. */
   readonly #events = new EventHub<SupervisorEvent>([]);
   /** The latest incarnation of each actor id. The count continues when an id is reused. */
@@ -119,7 +119,7 @@ export class Supervisor implements AsyncDisposable {
     const space = allocateSpace(actorsMax);
     const loop = new Loop(new Space(space), supervisorId);
     this.loop = loop;
-    this.#self = new LiveContext(
+    this.#self = new RunningActor(
       { id: supervisorId, incarnation: 1, space, links: [] },
       { loop, clock, exit: throwUncaught },
     );
@@ -138,12 +138,12 @@ export class Supervisor implements AsyncDisposable {
       onEvent: (event) => this.#events.emit(event),
       isWatched: (actor) => this.#events.listenerCount > 0 || this.#self.isMonitoring(actor),
     });
-    this.#madeMs = systemClock.nowMs();
-    this.#reception = receiveGuests(this.#madeMs, {
+    this.#createdMs = systemClock.nowMs();
+    this.#guestAcceptor = acceptGuests(this.#createdMs, {
       loop,
       admit: (control, peers, name) => this.#admit(control, peers, name),
     });
-    this.#self.live({ turn: () => this.#turn() });
+    this.#self.run({ turn: () => this.#turn() });
   }
 
   /** The children, in the order in which they were started. */
@@ -348,7 +348,7 @@ export class Supervisor implements AsyncDisposable {
     const list = checkOption(anyList<ActorName>('actors'), 'peers', peers);
     return {
       threadId,
-      supervisor: this.#madeMs,
+      supervisor: this.#createdMs,
       space: this.space.buffers,
       peers: list.map((peer) => this.#resolveEndpoint(peer)),
       control: new ArrayBuffer(0),
@@ -408,7 +408,7 @@ export class Supervisor implements AsyncDisposable {
     await this.#children.close();
     // Mark the supervisor as dead, so that a late guest does not wait for a response.
     this.space.setIncarnation(supervisorId, 0);
-    this.#reception[Symbol.dispose]();
+    this.#guestAcceptor[Symbol.dispose]();
     await this.#self.close();
     this.#self.release();
     this.guestData = undefined;

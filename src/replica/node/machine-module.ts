@@ -4,7 +4,7 @@
  * `RAFT_MACHINE_FAILED`.
  */
 import { isAsyncFunction } from 'node:util/types';
-import { importHere } from '../../actor/host.js';
+import { importUnbundled } from '../../actor/host.js';
 import { RaftError } from '../../base/errors.js';
 import { describe } from '../../base/options/options.js';
 import { messageWithFlag } from '../../base/runtime/permission.js';
@@ -66,7 +66,7 @@ export function checkMachine(url: string, made: unknown): Machine {
 async function factoryOf(url: string): Promise<MachineFactory> {
   let module: MachineModule & { readonly default?: MachineModule | null };
   try {
-    const loading = typeof importModule === 'function' ? importModule(url) : importHere(url);
+    const loading = typeof importModule === 'function' ? importModule(url) : importUnbundled(url);
     module = (await loading) as typeof module;
   } catch (cause) {
     const { code, url: missing = url } = Object(cause);
