@@ -60,20 +60,20 @@ interface Count {
 }
 
 /** One call in a batch. */
-interface Member {
+interface BatchedCall {
   readonly call: Call;
   /** The call's position among those that the write counts, starting at 1. */
-  place: number;
+  position: number;
 }
 
 /** The calls for one key that arrived while a write was in flight. They share the next write. */
 interface Batch {
-  readonly members: Member[];
+  readonly members: BatchedCall[];
   readonly counted: Promise<Count>;
 }
 
 /** Writes a batch. `opened` is bound to the timeout of the batch's newest call. */
-type BatchWrite = (opened: OpenedStore, members: readonly Member[]) => Promise<Count>;
+type BatchWrite = (opened: OpenedStore, members: readonly BatchedCall[]) => Promise<Count>;
 
 /** A counter outlives its window by this long, so that a late increment does not restart at 1. */
 const counterGraceMs = 10_000;
@@ -145,7 +145,7 @@ export class RateLimitStore {
   async get(key: string): Promise<RateLimitHits | undefined> {
     return await this.#limit.run(async (call) => {
       const opened = bindToCall(call, await this.#opening);
-      const window = await this.#findWindow(opened, nameOf(key));
+      const window = await this.#findWindow(opened, clientKeyOf(key));
       if (window === undefined) return undefined;
       const total = valueToJson<number>(await opened.store.get(window.counterKey), opened.codec);
       return { totalHits: Math.max(0, total ?? 0), resetTime: new Date(window.endsAt) };
@@ -156,23 +156,26 @@ export class RateLimitStore {
    * Counts a request, opening a window if there is none. Concurrent requests get distinct counts.
    */
   async increment(key: string): Promise<RateLimitHits> {
-    const name = nameOf(key);
-    const { total, endsAt, size, place } = await this.#join(`+${name}`, async (opened, members) => {
-      const window = await this.#openWindow(opened, name);
-      return await count(members, window, (size) => add(opened, window, size));
-    });
-    return { totalHits: Math.max(0, total - size) + place, resetTime: new Date(endsAt) };
+    const name = clientKeyOf(key);
+    const { total, endsAt, size, position } = await this.#addToBatch(
+      `+${name}`,
+      async (opened, members) => {
+        const window = await this.#openWindow(opened, name);
+        return await countBatch(members, window, (size) => addToCounter(opened, window, size));
+      },
+    );
+    return { totalHits: Math.max(0, total - size) + position, resetTime: new Date(endsAt) };
   }
 
   /** Subtracts one request. Never opens a window or leaves the count below 0. */
   async decrement(key: string): Promise<void> {
-    const name = nameOf(key);
-    await this.#join(`-${name}`, async (opened, members) => {
+    const name = clientKeyOf(key);
+    await this.#addToBatch(`-${name}`, async (opened, members) => {
       const window = await this.#findWindow(opened, name);
       if (window === undefined) return { total: 0, endsAt: 0, size: 0 };
-      return await count(members, window, async (size) => {
-        const total = await add(opened, window, -size);
-        return total < 0 ? await add(opened, window, Math.min(size, -total)) : total;
+      return await countBatch(members, window, async (size) => {
+        const total = await addToCounter(opened, window, -size);
+        return total < 0 ? await addToCounter(opened, window, Math.min(size, -total)) : total;
       });
     });
   }
@@ -181,7 +184,7 @@ export class RateLimitStore {
   async resetKey(key: string): Promise<void> {
     await this.#limit.run(async (call) => {
       // The counter is unreachable without its window key, and expires automatically.
-      await bindToCall(call, await this.#opening).store.delete(this.#windowKey(nameOf(key)));
+      await bindToCall(call, await this.#opening).store.delete(this.#windowKey(clientKeyOf(key)));
     });
   }
 
@@ -197,20 +200,20 @@ export class RateLimitStore {
    * Adds a call to the pending batch for `queue`. A flood of requests from one client therefore has
    * only one write in flight at a time.
    */
-  #join(queue: string, write: BatchWrite): Promise<Count & Pick<Member, 'place'>> {
+  #addToBatch(queue: string, write: BatchWrite): Promise<Count & Pick<BatchedCall, 'position'>> {
     return this.#limit.run(async (call) => {
       const batch: Batch = this.#batches.get(queue) ?? {
         members: [],
         counted: this.#writes.add(queue, async () => {
           this.#batches.delete(queue);
-          const newest = batch.members.at(-1) as Member;
+          const newest = batch.members.at(-1) as BatchedCall;
           return await write(bindToCall(newest.call, await this.#opening), batch.members);
         }),
       };
-      const member = { call, place: 0 };
+      const member = { call, position: 0 };
       this.#batches.set(queue, batch);
       batch.members.push(member);
-      return { ...(await batch.counted), place: member.place };
+      return { ...(await batch.counted), position: member.position };
     });
   }
 
@@ -263,15 +266,15 @@ export class RateLimitStore {
 }
 
 /** Counts the calls of a batch with one write, skipping those that timed out while waiting. */
-async function count(
-  members: readonly Member[],
+async function countBatch(
+  members: readonly BatchedCall[],
   { endsAt }: Window,
   write: (size: number) => Promise<number>,
 ): Promise<Count> {
   const waiting = members.filter(({ call }) => !call.signal?.aborted);
   const total = write(waiting.length);
   for (const [at, member] of waiting.entries()) {
-    member.place = at + 1;
+    member.position = at + 1;
     // Track the shared write in each call, so that a timeout reports the right outcome. The newest
     // call already tracks it, because the write goes through its store.
     if (member.call.signal && member !== members.at(-1)) member.call.track(total).catch(() => {});
@@ -279,7 +282,7 @@ async function count(
   return { total: await total, endsAt, size: waiting.length };
 }
 
-async function add({ store }: OpenedStore, window: Window, by: number): Promise<number> {
+async function addToCounter({ store }: OpenedStore, window: Window, by: number): Promise<number> {
   const leftMs = Math.max(0, window.endsAt - wallClockMs());
   return await store.increment(window.counterKey, by, expiryAfter(leftMs + counterGraceMs));
 }
@@ -288,6 +291,6 @@ async function add({ store }: OpenedStore, window: Window, by: number): Promise<
  * Converts a client's key to a string that can be stored. A `keyGenerator` may return a numeric
  * user id, or `undefined` for a missing header.
  */
-function nameOf(key: unknown): string {
+function clientKeyOf(key: unknown): string {
   return storableKey(typeof key === 'object' ? checkOption(idObject, 'key', key) : String(key));
 }

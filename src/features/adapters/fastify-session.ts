@@ -68,7 +68,7 @@ export class FastifySessionStore<S extends object = any> {
    * nothing is saved if the session no longer exists.
    */
   set(id: string, session: S, callback?: (error?: unknown) => void): Promise<void> {
-    return withCallback(callback, this.#sessions.set(id, this.#traced(session)));
+    return withCallback(callback, this.#sessions.set(id, this.#linkToOrigin(session)));
   }
 
   /**
@@ -83,7 +83,7 @@ export class FastifySessionStore<S extends object = any> {
   ): Promise<void> {
     return withCallback(
       callback,
-      this.#sessions.compareAndSet(id, generation, this.#traced(session)),
+      this.#sessions.compareAndSet(id, generation, this.#linkToOrigin(session)),
     );
   }
 
@@ -110,7 +110,7 @@ export class FastifySessionStore<S extends object = any> {
   }
 
   /** Uses the marker to link Fastify's copy of a session to the version that was read. */
-  #traced(session: S): S {
+  #linkToOrigin(session: S): S {
     const origin: unknown = Object(session)[originKey];
     if (origin instanceof Origin) this.#sessions.recordCopy(session, origin);
     return session;

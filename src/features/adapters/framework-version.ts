@@ -33,10 +33,10 @@ export function checkFramework(name: Framework): void {
   const version = versions.get(name) ?? '';
   const major = Number.parseInt(version, 10);
   const { min, max } = frameworkMajors[name];
-  if (major < min || major > max) throw otherVersion(name, version);
+  if (major < min || major > max) throw unsupportedVersionError(name, version);
 }
 
-export function otherVersion(name: Framework, version: string): RaftError {
+export function unsupportedVersionError(name: Framework, version: string): RaftError {
   const { min, max } = frameworkMajors[name];
   const majors = min === max ? max : `${min} to ${max}`;
   const expected = `version ${majors} for the adapter of balsa: npm install ${name}@${max}`;
@@ -48,12 +48,12 @@ export function otherVersion(name: Framework, version: string): RaftError {
  * every framework exports its package.json.
  */
 function installedVersionOf(name: Framework): string | undefined {
-  for (let folder = builtFile('src/'); ; ) {
-    const file = new URL(`node_modules/${name}/package.json`, folder);
+  for (let directory = builtFile('src/'); ; ) {
+    const file = new URL(`node_modules/${name}/package.json`, directory);
     const version = orNothing(() => JSON.parse(readFileSync(file, 'utf8')).version);
     if (typeof version === 'string') return version;
-    const parent = orNothing(() => new URL('..', folder));
-    if (parent === undefined || parent.href === folder.href) return undefined;
-    folder = parent;
+    const parent = orNothing(() => new URL('..', directory));
+    if (parent === undefined || parent.href === directory.href) return undefined;
+    directory = parent;
   }
 }

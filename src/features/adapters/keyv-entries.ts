@@ -9,15 +9,15 @@
 import type { CodecName } from '../../api/codec.js';
 import type { Value } from '../../api/store.js';
 import type { CacheNames, PlainEntries } from './entries/entries.js';
-import { keyIn, type Place, type Places, placesOfKey } from './keyv-places.js';
+import { type KeyLayout, type KeyLayouts, layoutsOfKey, storeKeyOf } from './keyv-places.js';
 import {
   expiryAfter,
-  inGroups,
   isHashed,
   jsonToValue,
   type OpenedStore,
   readMany,
   valueToJson,
+  writeInGroups,
 } from './namespace.js';
 
 /**
@@ -31,15 +31,15 @@ interface NamedValue {
 
 export class KeyvEntries implements PlainEntries<unknown> {
   readonly opened: OpenedStore;
-  readonly #places: Places;
+  readonly #layouts: KeyLayouts;
 
-  constructor(opened: OpenedStore, places: Places) {
+  constructor(opened: OpenedStore, layouts: KeyLayouts) {
     this.opened = opened;
-    this.#places = places;
+    this.#layouts = layouts;
   }
 
   cachesOf(key?: string): CacheNames {
-    return (key === undefined ? this.#places : placesOfKey(this.#places, key)).caches;
+    return (key === undefined ? this.#layouts : layoutsOfKey(this.#layouts, key)).caches;
   }
 
   async read(keys: readonly string[]): Promise<unknown[]> {
@@ -48,8 +48,8 @@ export class KeyvEntries implements PlainEntries<unknown> {
     const storeKeys = lists.flat().map(({ key }) => key);
     const values = (await readMany(store, storeKeys)).values();
     return lists.map((list) => {
-      const found = list.map(({ place, key }) => {
-        return unpack(place, { key, value: values.next().value }, codec);
+      const found = list.map(({ layout, key }) => {
+        return unpack(layout, { key, value: values.next().value }, codec);
       });
       return found.find(Boolean)?.value;
     });
@@ -57,15 +57,15 @@ export class KeyvEntries implements PlainEntries<unknown> {
 
   async write(key: string, value: unknown, ttlMs: number): Promise<boolean> {
     const { store, codec, valueBytesMax } = this.opened;
-    const { own, earlier } = placesOfKey(this.#places, key);
-    const storeKey = keyIn(own, key);
-    const json = isHashed(storeKey.slice(own.prefix.length)) ? { key, value } : value;
+    const { current, earlier } = layoutsOfKey(this.#layouts, key);
+    const storeKey = storeKeyOf(current, key);
+    const json = isHashed(storeKey.slice(current.prefix.length)) ? { key, value } : value;
     const stored = jsonToValue(json, codec, valueBytesMax);
     const expiry = ttlMs === Infinity ? undefined : expiryAfter(ttlMs);
     if (earlier.length === 0) await store.set(storeKey, stored, expiry);
     else {
       const move = store.atomic().set(storeKey, stored, expiry);
-      for (const place of earlier) move.delete(keyIn(place, key));
+      for (const layout of earlier) move.delete(storeKeyOf(layout, key));
       await move.commit();
     }
     return true;
@@ -74,7 +74,7 @@ export class KeyvEntries implements PlainEntries<unknown> {
   async remove(keys: readonly string[]): Promise<boolean[]> {
     const lists = this.#storeKeysOf(keys).map((list) => list.map(({ key }) => key));
     const existed = new Set<string>();
-    await inGroups([...new Set(lists.flat())], async (key) => {
+    await writeInGroups([...new Set(lists.flat())], async (key) => {
       if ((await this.opened.store.delete(key)).existed) existed.add(key);
     });
     return lists.map((storeKeys) => storeKeys.some((key) => existed.has(key)));
@@ -82,37 +82,37 @@ export class KeyvEntries implements PlainEntries<unknown> {
 
   async clear(): Promise<void> {
     const { store, codec } = this.opened;
-    const { own, earlier } = this.#places;
-    for (const place of [own, ...earlier]) {
-      await store.delete({ prefix: place.prefix + place.keyPrefix });
-      if (place.keyPrefix === '') continue;
-      for await (const entry of store.entries({ prefix: `${place.prefix}#` })) {
-        if (unpack(place, entry, codec)) await store.delete(entry.key);
+    const { current, earlier } = this.#layouts;
+    for (const layout of [current, ...earlier]) {
+      await store.delete({ prefix: layout.prefix + layout.keyPrefix });
+      if (layout.keyPrefix === '') continue;
+      for await (const entry of store.entries({ prefix: `${layout.prefix}#` })) {
+        if (unpack(layout, entry, codec)) await store.delete(entry.key);
       }
     }
   }
 
   async *list(): AsyncGenerator<readonly [string, unknown]> {
     const { store, codec } = this.opened;
-    const { own, earlier } = this.#places;
-    const places = [...earlier, own];
+    const { current, earlier } = this.#layouts;
+    const layouts = [...earlier, current];
     const earlierKeys = new Set<string>();
-    for (const prefix of new Set(places.map((place) => place.prefix))) {
-      const here = places.filter((place) => place.prefix === prefix);
+    for (const prefix of new Set(layouts.map((layout) => layout.prefix))) {
+      const here = layouts.filter((layout) => layout.prefix === prefix);
       for await (const entry of store.entries({ prefix })) {
-        const found = here.map((place) => unpack(place, entry, codec)).find(Boolean);
+        const found = here.map((layout) => unpack(layout, entry, codec)).find(Boolean);
         if (found === undefined || earlierKeys.has(found.key)) continue;
-        if (prefix !== own.prefix) earlierKeys.add(found.key);
+        if (prefix !== current.prefix) earlierKeys.add(found.key);
         yield [found.key, found.value];
       }
     }
   }
 
   /** Returns each Keyv key's store key in every layout, in order of precedence. */
-  #storeKeysOf(keys: readonly string[]): { place: Place; key: string }[][] {
+  #storeKeysOf(keys: readonly string[]): { layout: KeyLayout; key: string }[][] {
     return keys.map((key) => {
-      const { own, earlier } = placesOfKey(this.#places, key);
-      return [...earlier, own].map((place) => ({ place, key: keyIn(place, key) }));
+      const { current, earlier } = layoutsOfKey(this.#layouts, key);
+      return [...earlier, current].map((layout) => ({ layout, key: storeKeyOf(layout, key) }));
     });
   }
 }
@@ -122,7 +122,7 @@ export class KeyvEntries implements PlainEntries<unknown> {
  * `keyPrefix` and so belongs to another layout.
  */
 function unpack(
-  { prefix, keyPrefix }: Place,
+  { prefix, keyPrefix }: KeyLayout,
   entry: { readonly key: string; readonly value: Value | undefined },
   codec: CodecName,
 ): NamedValue | undefined {

@@ -16,7 +16,7 @@ import { invalidOption, invalidValue } from '../../base/options/options.js';
 import { type CacheNames, cacheNameOf } from './entries/entries.js';
 import { prefixOf, storableKey } from './namespace.js';
 
-export interface Place {
+export interface KeyLayout {
   /** The prefix of the store keys. */
   readonly prefix: string;
   /** Text that precedes the Keyv key. Unlike `prefix`, it is included when a long key is hashed. */
@@ -24,35 +24,35 @@ export interface Place {
 }
 
 /** All the layouts in which a namespace's entries may be stored. */
-export interface Places {
+export interface KeyLayouts {
   /** The layout that writes use. */
-  readonly own: Place;
+  readonly current: KeyLayout;
   /**
    * Older layouts. A write deletes the key from these, so an entry found here is newer than the one
-   * in `own`.
+   * in `current`.
    */
-  readonly earlier: readonly Place[];
+  readonly earlier: readonly KeyLayout[];
   /**
    * The cache that holds the entries if `bytesMax` is set. For Keyv 6, also the one that Keyv 5
    * used.
    */
   readonly caches: CacheNames;
   /**
-   * If several Keyv instances share one adapter, their namespaces. `own` belongs to the last one.
+   * If several Keyv instances share one adapter, their namespaces. `current` belongs to the last one.
    */
   readonly shared?: readonly string[];
 }
 
 /** Returns the layouts for Keyv 5 and earlier, which prefix keys with the namespace themselves. */
-export function placesOfKeyv5(namespace: string): Places {
-  const own = { prefix: prefixOf('keyv', namespace), keyPrefix: '' };
-  return { own, earlier: [], caches: [cacheNameOf('keyv', namespace)] };
+export function layoutsOfKeyv5(namespace: string): KeyLayouts {
+  const current = { prefix: prefixOf('keyv', namespace), keyPrefix: '' };
+  return { current, earlier: [], caches: [cacheNameOf('keyv', namespace)] };
 }
 
-export function placesOfKeyv6(namespace: string): Places {
+export function layoutsOfKeyv6(namespace: string): KeyLayouts {
   const before = namespace || 'keyv';
   return {
-    own: { prefix: prefixOf('keyv6', namespace), keyPrefix: '' },
+    current: { prefix: prefixOf('keyv6', namespace), keyPrefix: '' },
     earlier: [
       { prefix: prefixOf('keyv', before), keyPrefix: `${before}:` },
       { prefix: prefixOf('keyv', before), keyPrefix: '' },
@@ -67,22 +67,26 @@ export function placesOfKeyv6(namespace: string): Places {
  * prefix shows which namespace it belongs to. balsa 0.2.0 stored all such keys in the last
  * instance's namespace, so that is included as an earlier layout.
  */
-export function placesOfKey(places: Places, key: string): Places {
+export function layoutsOfKey(layouts: KeyLayouts, key: string): KeyLayouts {
   if (typeof key !== 'string') throw invalidValue('key', key, 'a string');
-  if (places.shared === undefined) return places;
-  const owners = places.shared.filter((name) => name === '' || key.startsWith(`${name}:`));
+  if (layouts.shared === undefined) return layouts;
+  const owners = layouts.shared.filter((name) => name === '' || key.startsWith(`${name}:`));
   const [owner] = owners.sort((a, b) => b.length - a.length);
-  if (owner === undefined) throw sharedAdapter();
-  const { own, caches } = placesOfKeyv5(owner);
-  return { own, caches, earlier: own.prefix === places.own.prefix ? [] : [places.own] };
+  if (owner === undefined) throw sharedAdapterError();
+  const { current, caches } = layoutsOfKeyv5(owner);
+  return {
+    current,
+    caches,
+    earlier: current.prefix === layouts.current.prefix ? [] : [layouts.current],
+  };
 }
 
 /** Creates the error for a call whose namespace is ambiguous because the adapter is shared. */
-export function sharedAdapter(): RaftError {
+export function sharedAdapterError(): RaftError {
   return invalidOption('store', 'is the KeyvStore of another Keyv', 'a new KeyvStore for each');
 }
 
 /** Returns the store key for a Keyv key in the given layout. */
-export function keyIn({ prefix, keyPrefix }: Place, key: string): string {
+export function storeKeyOf({ prefix, keyPrefix }: KeyLayout, key: string): string {
   return prefix + storableKey(keyPrefix + key);
 }

@@ -25,13 +25,13 @@ import { Placement, type PlacementOptions, placementOptions } from './entries/pl
 import { checkFramework } from './framework-version.js';
 import { KeyvEntries } from './keyv-entries.js';
 import {
-  type Places,
-  placesOfKey,
-  placesOfKeyv5,
-  placesOfKeyv6,
-  sharedAdapter,
+  type KeyLayouts,
+  layoutsOfKey,
+  layoutsOfKeyv5,
+  layoutsOfKeyv6,
+  sharedAdapterError,
 } from './keyv-places.js';
-import { bindToCall, inGroups, namespaceOption, whenOpen } from './namespace.js';
+import { bindToCall, namespaceOption, whenOpen, writeInGroups } from './namespace.js';
 import type { BoundOptions, TimeoutOptions } from './options.js';
 
 export type { BoundOptions, TimeoutOptions };
@@ -102,7 +102,7 @@ export class KeyvStore extends EventEmitter {
   readonly #opening: Promise<Placement>;
   readonly #limit: CallLimit;
   #namespace: string | undefined;
-  #places = placesOfKeyv5('');
+  #layouts = layoutsOfKeyv5('');
   #isKeyv6 = false;
   /** Whether `capabilities` was just read. Reset in a microtask. */
   #wereCapabilitiesRead = false;
@@ -110,7 +110,7 @@ export class KeyvStore extends EventEmitter {
    * The number of `error` listeners when `namespace` was last set. Each Keyv adds a listener and
    * then sets its namespace, so a higher count reveals that another Keyv shares the adapter.
    */
-  #listeners = 0;
+  #errorListenerCount = 0;
 
   /**
    * Creates the adapter, which never closes `store`. Throws `RAFT_INVALID_OPTION` for an invalid
@@ -155,9 +155,9 @@ export class KeyvStore extends EventEmitter {
     if (event === 'error' && this.#wereCapabilitiesRead) {
       this.#wereCapabilitiesRead = false;
       // Keyv 6 keys do not include their namespace, so two instances cannot share an adapter.
-      if (this.#isKeyv6) throw sharedAdapter();
+      if (this.#isKeyv6) throw sharedAdapterError();
       this.#isKeyv6 = true;
-      this.#places = placesOfKeyv6(this.#namespace || '');
+      this.#layouts = layoutsOfKeyv6(this.#namespace || '');
       for (const name of ['has', 'hasMany'] as const)
         this[name] ??= KeyvStore.prototype[name] as never;
     }
@@ -191,13 +191,13 @@ export class KeyvStore extends EventEmitter {
   set namespace(name: string | undefined) {
     const checked = name ? checkOption(namespaceOption, 'namespace', name) : '';
     const listeners = this.listenerCount('error');
-    const isSecond = this.#listeners > 0 && listeners > this.#listeners;
+    const isSecond = this.#errorListenerCount > 0 && listeners > this.#errorListenerCount;
     const last = this.#namespace || '';
-    const shared = this.#places.shared ?? (isSecond && checked !== last ? [last] : undefined);
-    this.#listeners = listeners;
-    this.#places = this.#isKeyv6 ? placesOfKeyv6(checked) : placesOfKeyv5(checked);
+    const shared = this.#layouts.shared ?? (isSecond && checked !== last ? [last] : undefined);
+    this.#errorListenerCount = listeners;
+    this.#layouts = this.#isKeyv6 ? layoutsOfKeyv6(checked) : layoutsOfKeyv5(checked);
     if (shared && !this.#isKeyv6)
-      this.#places = { ...this.#places, shared: [...new Set([...shared, checked])] };
+      this.#layouts = { ...this.#layouts, shared: [...new Set([...shared, checked])] };
     this.#namespace = name;
   }
 
@@ -209,8 +209,8 @@ export class KeyvStore extends EventEmitter {
 
   /** Reads any number of keys. Resolves to their values, in the order of the keys. */
   async getMany<T>(keys: string[]): Promise<KeyvData<T | undefined>[]> {
-    const list = checkKeys(keys, this.#places);
-    return (await this.#use((entries) => entries.read(list))) as KeyvData<T>[];
+    const list = checkKeys(keys, this.#layouts);
+    return (await this.#withEntries((entries) => entries.read(list))) as KeyvData<T>[];
   }
 
   /**
@@ -240,7 +240,7 @@ export class KeyvStore extends EventEmitter {
     const isTime = this.#isKeyv6 && typeof ttl === 'number' && ttl > wallClockMs() / 2;
     const write = isTime ? { key, value, expires: ttl } : { key, value, ttl };
     checkWrite(write);
-    const isKept = await this.#use((entries) => writeTo(entries, write));
+    const isKept = await this.#withEntries((entries) => writeTo(entries, write));
     return isKept && (this.#isKeyv6 || undefined);
   }
 
@@ -253,8 +253,8 @@ export class KeyvStore extends EventEmitter {
     const list = checkOption(listOfWrites, 'entries', writes).map(checkWrite);
     const last = new Map(list.map((write) => [write.key, write]));
     const tooLarge = new Set<string>();
-    await this.#use((entries) =>
-      inGroups([...last.values()], async (write) => {
+    await this.#withEntries((entries) =>
+      writeInGroups([...last.values()], async (write) => {
         if (!(await writeTo(entries, write))) tooLarge.add(write.key);
       }),
     );
@@ -283,8 +283,8 @@ export class KeyvStore extends EventEmitter {
    * several Keyv instances with different namespaces share the adapter.
    */
   async clear(): Promise<void> {
-    if (this.#places.shared) throw sharedAdapter();
-    await this.#use((entries) => entries.clear(''));
+    if (this.#layouts.shared) throw sharedAdapterError();
+    await this.#withEntries((entries) => entries.clear(''));
   }
 
   /** Yields a consistent snapshot of the keys and values in this namespace. */
@@ -293,10 +293,10 @@ export class KeyvStore extends EventEmitter {
   }
 
   async *#entries<T>(): AsyncGenerator<[string, Awaited<T>], void> {
-    const places = this.#places;
+    const layouts = this.#layouts;
     const placement = await this.#opening;
     const store = this.#limit.forScans(placement.opened.store);
-    const plain = new KeyvEntries({ ...placement.opened, store }, places);
+    const plain = new KeyvEntries({ ...placement.opened, store }, layouts);
     for await (const [key, value] of placement.entries(plain, unboundedCall).list('')) {
       yield [key, value as Awaited<T>];
     }
@@ -304,16 +304,16 @@ export class KeyvStore extends EventEmitter {
 
   /** Deletes keys, and resolves to whether each existed. */
   #delete(keys: string[]): Promise<boolean[]> {
-    const list = checkKeys(keys, this.#places);
-    return this.#use((entries) => entries.remove(list));
+    const list = checkKeys(keys, this.#layouts);
+    return this.#withEntries((entries) => entries.remove(list));
   }
 
   /** Runs one call, with its timeout, on the entries of the adapter's current namespace. */
-  #use<T>(work: (entries: Entries<unknown>) => Promise<T>): Promise<T> {
-    const places = this.#places;
+  #withEntries<T>(work: (entries: Entries<unknown>) => Promise<T>): Promise<T> {
+    const layouts = this.#layouts;
     return this.#limit.run(async (call) => {
       const placement = await this.#opening;
-      const plain = new KeyvEntries(bindToCall(call, placement.opened), places);
+      const plain = new KeyvEntries(bindToCall(call, placement.opened), layouts);
       return await work(placement.entries(plain, call));
     });
   }
@@ -354,8 +354,8 @@ function checkWrite(write: KeyvWrite): KeyvWrite {
 }
 
 /** Validates and copies a list of keys. Throws for a key whose namespace cannot be determined. */
-function checkKeys(keys: string[], places: Places): string[] {
+function checkKeys(keys: string[], layouts: KeyLayouts): string[] {
   const list = [...checkOption(listOfKeys, 'keys', keys)];
-  for (const key of list) placesOfKey(places, key);
+  for (const key of list) layoutsOfKey(layouts, key);
   return list;
 }

@@ -140,7 +140,7 @@ export async function readMany(
  * Runs one write per item, non-atomically, in concurrent groups of limited size. Rejects with the
  * first error.
  */
-export async function inGroups<T>(
+export async function writeInGroups<T>(
   items: readonly T[],
   write: (item: T) => Promise<void>,
 ): Promise<void> {

@@ -3,7 +3,7 @@
  *
  * Each session is one key, with a TTL that follows its cookie. Concurrent requests often read and
  * save the same session, and a plain overwrite would lose updates or undo a logout. This class
- * therefore remembers the version that each request read (`Seen`), and saves with a three-way merge
+ * therefore remembers the version that each request read (`MergeBase`), and saves with a three-way merge
  * in a transaction: only the properties that the request changed are applied to the stored session.
  * A session that was destroyed or has expired in the meantime is not recreated.
  */
@@ -45,7 +45,7 @@ interface SessionRecord {
 }
 
 /** A session as one request last read or saved it. This is the base of the three-way merge. */
-interface Seen extends Omit<SessionRecord, 'session'> {
+interface MergeBase extends Omit<SessionRecord, 'session'> {
   readonly json: string;
 }
 
@@ -68,7 +68,7 @@ export class Sessions<S extends Session> {
    * The merge base for each session object. Also keyed by the session's cookie object, which a
    * shallow copy of the session shares.
    */
-  readonly #seen = new WeakMap<object, Seen>();
+  readonly #seen = new WeakMap<object, MergeBase>();
 
   constructor(store: Store | PromiseLike<Store>, options: SessionStoreOptions) {
     const { namespace, ttlMs, timeoutMs } = checkOptions(sessionStoreOptions, options);
@@ -94,7 +94,7 @@ export class Sessions<S extends Session> {
       const { store, codec } = bindToCall(call, await this.#opening);
       const record = valueToJson<SessionRecord>(await store.get(this.#keyOf(id)), codec);
       if (!isAlive(record)) return null;
-      this.#remember(record.session, seenOf(record));
+      this.#setMergeBase(record.session, mergeBaseOf(record));
       return record.session as S;
     });
   }
@@ -105,7 +105,7 @@ export class Sessions<S extends Session> {
 
   async compareAndSet(id: string, generation: string, session: S): Promise<void> {
     if (typeof generation !== 'string') throw invalidValue('generation', generation, 'a string');
-    if (!(await this.#save(id, session, generation))) throw sessionGone();
+    if (!(await this.#save(id, session, generation))) throw sessionGoneError();
   }
 
   async touch(id: string, session: S): Promise<void> {
@@ -115,12 +115,12 @@ export class Sessions<S extends Session> {
     const { cookie } = record.session as Required<Session>;
     await this.#limit.run(async (call) => {
       await this.#writes.drained(id);
-      const seen = this.#lastSeen(id, session);
+      const seen = this.#findMergeBase(id, session);
       const { store, codec } = bindToCall(call, await this.#opening);
       await store.transaction(async (tx) => {
         const stored = valueToJson<SessionRecord>(await tx.get(key), codec);
         if (!isAlive(stored) || stored.expiresAt === expiresAt) return;
-        if (seen !== undefined && isOvertaken(record, { seen, stored })) return;
+        if (seen !== undefined && isExtendedElsewhere(record, { seen, stored })) return;
         write(tx, key, { id, expiresAt, session: { ...stored.session, cookie } }, codec);
       });
     });
@@ -162,7 +162,7 @@ export class Sessions<S extends Session> {
    */
   recordCopy(copy: object, read: object): void {
     const seen = this.#seen.get(read);
-    if (seen && !this.#seen.has(copy)) this.#remember(copy, seen);
+    if (seen && !this.#seen.has(copy)) this.#setMergeBase(copy, seen);
   }
 
   /**
@@ -173,7 +173,7 @@ export class Sessions<S extends Session> {
     const key = this.#keyOf(id);
     const record = this.#recordOf(id, session);
     return await this.#inOrder(id, async ({ store, codec }) => {
-      const seen = this.#lastSeen(id, session);
+      const seen = this.#findMergeBase(id, session);
       const isSaved = await store.transaction(async (tx) => {
         let next = record;
         if (seen !== undefined || generation !== undefined) {
@@ -186,7 +186,8 @@ export class Sessions<S extends Session> {
         write(tx, key, next, codec);
         return true;
       });
-      if (seen !== undefined || isOfRequest(session)) this.#remember(session, seenOf(record));
+      if (seen !== undefined || isFrameworkSession(session))
+        this.#setMergeBase(session, mergeBaseOf(record));
       return isSaved;
     });
   }
@@ -201,7 +202,7 @@ export class Sessions<S extends Session> {
     );
   }
 
-  #remember(session: Session, seen: Seen): void {
+  #setMergeBase(session: Session, seen: MergeBase): void {
     this.#seen.set(session, seen).set(Object(session.cookie), seen);
   }
 
@@ -209,8 +210,10 @@ export class Sessions<S extends Session> {
    * Returns the merge base of a session. Returns `undefined` for a new session, even if it took
    * over the cookie of a previous one.
    */
-  #lastSeen(id: string, session: Session): Seen | undefined {
-    const ofOriginal = isOfRequest(session) ? undefined : this.#seen.get(Object(session.cookie));
+  #findMergeBase(id: string, session: Session): MergeBase | undefined {
+    const ofOriginal = isFrameworkSession(session)
+      ? undefined
+      : this.#seen.get(Object(session.cookie));
     const seen = this.#seen.get(session) ?? ofOriginal;
     return seen?.id === id ? seen : undefined;
   }
@@ -246,7 +249,7 @@ export class Sessions<S extends Session> {
  * Whether this is the framework's own session object for a request, rather than plain data. Avoids
  * `instanceof`, because the application may have a different copy of express-session.
  */
-function isOfRequest(session: Session): boolean {
+function isFrameworkSession(session: Session): boolean {
   return 'regenerate' in session && typeof session.regenerate === 'function';
 }
 
@@ -258,17 +261,17 @@ function generationOf({ id, session }: SessionRecord): unknown {
  * Creates the error for a failed `compareAndSet`. `@fastify/session` recognizes its code and clears
  * the cookie.
  */
-function sessionGone(): Error {
+function sessionGoneError(): Error {
   const message = 'the session has expired, or another request has destroyed or regenerated it';
   return Object.assign(new Error(message), { code: 'ENOENT' });
 }
 
-function seenOf({ id, expiresAt, session }: SessionRecord): Seen {
+function mergeBaseOf({ id, expiresAt, session }: SessionRecord): MergeBase {
   return { id, expiresAt, json: JSON.stringify(session) };
 }
 
 interface Versions {
-  readonly seen: Seen;
+  readonly seen: MergeBase;
   readonly stored: SessionRecord;
 }
 
@@ -276,7 +279,7 @@ interface Versions {
  * Whether another request has meanwhile extended the session beyond our expiry time. A slow request
  * must not shorten the session again, unless it is deliberately ending it.
  */
-function isOvertaken(own: SessionRecord, { seen, stored }: Versions): boolean {
+function isExtendedElsewhere(own: SessionRecord, { seen, stored }: Versions): boolean {
   const isEnded = (own.session.cookie?.originalMaxAge ?? 1) <= 0;
   return !isEnded && seen.expiresAt !== stored.expiresAt && own.expiresAt < stored.expiresAt;
 }
@@ -293,14 +296,14 @@ function merged(own: SessionRecord, { seen, stored }: Versions): SessionRecord {
     if (isSame(value, before.get(name))) continue;
     properties.set(name, withoutRemoved(value, before.get(name), properties.get(name)));
   }
-  const { expiresAt, session } = isOvertaken(own, { seen, stored }) ? stored : own;
+  const { expiresAt, session } = isExtendedElsewhere(own, { seen, stored }) ? stored : own;
   if (session.cookie !== undefined) properties.set('cookie', session.cookie);
   return { ...own, expiresAt, session: jsonCopyOf(Object.fromEntries(properties)) };
 }
 
 /**
  * Returns `own` without the parts, at any depth, that another request has removed. For example,
- * updating `user.lastSeen` must not bring back a `user` that a logout deleted.
+ * updating `user.findMergeBase` must not bring back a `user` that a logout deleted.
  */
 function withoutRemoved(own: unknown, before: unknown, stored: unknown): unknown {
   if (before && !stored && isSame(own, before)) return stored;

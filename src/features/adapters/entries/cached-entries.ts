@@ -18,7 +18,7 @@ import { allSettled } from '../../../base/runtime/promises.js';
 import { isPlain } from '../../cache/format/keys.js';
 import type { CacheScan } from '../../cache/scan.js';
 import type { Cache } from '../../cache/types.js';
-import { expiryAfter, hashedKey, inGroups, isHashed, readKeysMax } from '../namespace.js';
+import { expiryAfter, hashedKey, isHashed, readKeysMax, writeInGroups } from '../namespace.js';
 import type { Entries, PlainEntries, WatchedKeys } from './entries.js';
 
 export interface OpenedCache {
@@ -55,18 +55,18 @@ export class CachedEntries<T> implements Entries<T>, WatchedKeys {
   }
 
   async write(key: string, value: T, ttlMs: number): Promise<boolean> {
-    const name = nameOf(key);
+    const name = cacheKeyOf(key);
     const options = { ...expiryAfter(ttlMs), signal: this.#call.signal };
     const writing = this.#cacheOf(key).cache.set(
       name,
       name === key ? value : [key, value],
       options,
     );
-    return await this.#withoutPlain([key], this.#call.track(writing));
+    return await this.#alsoRemovePlain([key], this.#call.track(writing));
   }
 
   async remove(keys: readonly string[]): Promise<boolean[]> {
-    const existed = await this.#withoutPlain(keys, this.#delete(keys));
+    const existed = await this.#alsoRemovePlain(keys, this.#delete(keys));
     return keys.map((key) => existed.has(key));
   }
 
@@ -83,7 +83,7 @@ export class CachedEntries<T> implements Entries<T>, WatchedKeys {
     const { scan } = this.#cacheOf();
     const { revision } = await this.#store.atomic().commit();
     // Hashed keys need their own scan, except with an empty base, whose range already covers them.
-    const starts = base === '' ? [''] : nameOf(base) === base ? [base, '#'] : ['#'];
+    const starts = base === '' ? [''] : cacheKeyOf(base) === base ? [base, '#'] : ['#'];
     for (const start of starts) {
       for await (const entry of scan.entries(this.#store, start, revision)) {
         const named = (isHashed(entry[0]) ? entry[1] : entry) as Named<T>;
@@ -92,7 +92,7 @@ export class CachedEntries<T> implements Entries<T>, WatchedKeys {
     }
   }
 
-  async keyIn(stored: Value, at: ReadOptions): Promise<string | undefined> {
+  async originalKeyOf(stored: Value, at: ReadOptions): Promise<string | undefined> {
     const named = await this.#cacheOf().scan.valueIn(this.#store, stored, at);
     return (named as Named<T> | undefined)?.[0];
   }
@@ -102,7 +102,7 @@ export class CachedEntries<T> implements Entries<T>, WatchedKeys {
   }
 
   async #read(key: string): Promise<T | undefined> {
-    const name = nameOf(key);
+    const name = cacheKeyOf(key);
     const { signal } = this.#call;
     const found = await this.#cacheOf(key).cache.get(name, signal && { signal });
     return name === key ? (found as T | undefined) : (found as Named<T> | undefined)?.[1];
@@ -112,8 +112,8 @@ export class CachedEntries<T> implements Entries<T>, WatchedKeys {
   async #delete(keys: readonly string[]): Promise<Set<string>> {
     const { signal } = this.#call;
     const existed = new Set<string>();
-    await inGroups(keys, async (key) => {
-      const deleting = this.#cacheOf(key).cache.delete(nameOf(key), { signal });
+    await writeInGroups(keys, async (key) => {
+      const deleting = this.#cacheOf(key).cache.delete(cacheKeyOf(key), { signal });
       if (await this.#call.track(deleting)) existed.add(key);
     });
     return existed;
@@ -123,7 +123,7 @@ export class CachedEntries<T> implements Entries<T>, WatchedKeys {
    * Waits for a change to the cache while deleting the plain entries of the same keys. The caller
    * starts the change first, so that cache writes keep the order of the calls.
    */
-  async #withoutPlain<R>(keys: readonly string[], change: Promise<R>): Promise<R> {
+  async #alsoRemovePlain<R>(keys: readonly string[], change: Promise<R>): Promise<R> {
     const [changed, removed] = await allSettled([change, this.#removePlain(keys)]);
     if (changed.status === 'rejected') throw changed.reason;
     if (removed.status === 'rejected') throw failureOf(removed.reason, 'unknown');
@@ -142,7 +142,7 @@ export class CachedEntries<T> implements Entries<T>, WatchedKeys {
 }
 
 /** Returns the cache key for a framework's key. */
-function nameOf(key: string): string {
+function cacheKeyOf(key: string): string {
   if (typeof key !== 'string') throw invalidValue('key', key, 'a string');
   return isPlain(key) && !isHashed(key) ? key : hashedKey(key);
 }

@@ -51,7 +51,7 @@ export interface WatchedKeys {
    * Recovers the framework's key from the value of a hashed key. Resolves to `undefined` if it is
    * no longer available.
    */
-  keyIn(stored: Value, at: ReadOptions): Promise<string | undefined>;
+  originalKeyOf(stored: Value, at: ReadOptions): Promise<string | undefined>;
 }
 
 const nameBytesMax = 128;

@@ -55,8 +55,8 @@ export class Placement {
       read: (keys) => entries.read(keys),
       list: (base) => entries.list(base),
       write: (key, value, ttlMs) =>
-        this.#dropping(store, unused(key), entries.write(key, value, ttlMs)),
-      remove: (keys) => this.#dropping(store, keys.flatMap(unused), entries.remove(keys)),
+        this.#alsoDropCaches(store, unused(key), entries.write(key, value, ttlMs)),
+      remove: (keys) => this.#alsoDropCaches(store, keys.flatMap(unused), entries.remove(keys)),
       async clear(base) {
         await entries.clear(base);
         for (const name of unused()) await dropCache(store, name);
@@ -83,7 +83,7 @@ export class Placement {
    * Deletes the named caches while `change` runs, and settles like `change`. If a cache cannot be
    * deleted, the next change tries again.
    */
-  #dropping<R>(store: Store, names: readonly string[], change: Promise<R>): Promise<R> {
+  #alsoDropCaches<R>(store: Store, names: readonly string[], change: Promise<R>): Promise<R> {
     const drops: Promise<unknown>[] = [];
     for (const name of names) {
       if (this.#dropped.has(name)) continue;

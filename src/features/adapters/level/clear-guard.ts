@@ -33,11 +33,11 @@ export function guardClear(database: Database): Database {
 
 function checked(options: unknown): object {
   const fields = checkOption(range, 'range', options);
-  const stranger = Object.keys(fields).find((name) => !names.includes(name));
+  const unknownOption = Object.keys(fields).find((name) => !names.includes(name));
   // Unknown options are allowed alongside a range, because Level passes them to listeners and
   // plugins.
-  if (stranger !== undefined && !ends.some((end) => end in fields)) {
-    throw invalidOption(stranger, 'does not exist', expected);
+  if (unknownOption !== undefined && !ends.some((end) => end in fields)) {
+    throw invalidOption(unknownOption, 'does not exist', expected);
   }
   const { limit } = fields;
   if (limit == null || Number.isInteger(limit) || limit === Number.POSITIVE_INFINITY) return fields;

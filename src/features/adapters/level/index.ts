@@ -16,7 +16,7 @@ import type { Call } from '../../../api/bounds/bounded-call.js';
 import { CallLimit } from '../../../api/bounds/call-limit.js';
 import type { KeyRange, Store, Value } from '../../../api/store.js';
 import { checkOptions, copyOptions } from '../../../base/options/options.js';
-import { checkFramework, otherVersion } from '../framework-version.js';
+import { checkFramework, unsupportedVersionError } from '../framework-version.js';
 import { type OpenedStore, prefixOf, readKeysMax, readMany, whenOpen } from '../namespace.js';
 import { type LevelOptions, levelOptions } from '../options.js';
 import { storeWrites, writeAtomically, writeInParts } from './batch.js';
@@ -85,7 +85,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
     options?: LevelOptions & AbstractDatabaseOptions<K, V>,
   ) {
     checkFramework('abstract-level');
-    if (!hasSnapshots) throw otherVersion('abstract-level', '2 or earlier');
+    if (!hasSnapshots) throw unsupportedVersionError('abstract-level', '2 or earlier');
     const names = [...Object.keys(levelOptions), 'keyEncoding', 'valueEncoding'];
     const { namespace, splitBatches, timeoutMs, ...others } = copyOptions(options ?? {}, names);
     const checked = checkOptions(levelOptions, { namespace, splitBatches, timeoutMs });
@@ -189,7 +189,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   }
 
   #readKeys(keys: readonly Buffer[], options: Read): Promise<(Value | undefined)[]> {
-    return this.#read(this.#limit.run((call) => this.#valuesOf(call, keys, options)));
+    return this.#trackRead(this.#limit.run((call) => this.#valuesOf(call, keys, options)));
   }
 
   async #valuesOf(
@@ -217,11 +217,11 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
    */
   #hold(range: KeyRange | undefined): HeldRevision {
     const held = new HeldRevision(this.#space.store, range, this.#limit);
-    void this.#read(held.revision);
+    void this.#trackRead(held.revision);
     return held;
   }
 
-  #read<T>(reading: Promise<T>): Promise<T> {
+  #trackRead<T>(reading: Promise<T>): Promise<T> {
     this.#reads = bothSettled(this.#reads, reading);
     return reading;
   }

@@ -38,7 +38,7 @@ export interface IteratorParts {
  * The size of a scan's first request. It is small because applications often read only a few
  * entries after a `seek`.
  */
-const firstEntries = 32;
+const firstPageEntries = 32;
 
 export class LevelIterator extends AbstractIterator<object, Buffer, Buffer> {
   readonly #space: LevelSpace;
@@ -102,7 +102,7 @@ export class LevelIterator extends AbstractIterator<object, Buffer, Buffer> {
     const store = this.#calls.forScans(this.#space.store);
     const { reverse, values } = this.#options;
     const left = Math.min(this.limit - this.count, Number.MAX_SAFE_INTEGER);
-    for (const limit of [Math.min(left, firstEntries), left]) {
+    for (const limit of [Math.min(left, firstPageEntries), left]) {
       const range = rangeBetween({
         ...this.#bounds,
         [reverse ? 'upper' : 'lower']: this.#position,
@@ -112,13 +112,13 @@ export class LevelIterator extends AbstractIterator<object, Buffer, Buffer> {
       let count = 0;
       for await (const found of values ? store.entries(range, read) : store.keys(range, read)) {
         count += 1;
-        yield this.#pass(found);
+        yield this.#toLevelEntry(found);
       }
       if (count < limit) return;
     }
   }
 
-  #pass(found: StoreEntry | string): LevelEntry {
+  #toLevelEntry(found: StoreEntry | string): LevelEntry {
     const isKey = typeof found === 'string';
     const key = this.#space.levelKey(isKey ? found : found.key);
     return [key, isKey ? undefined : this.#space.levelValue(found.value)];

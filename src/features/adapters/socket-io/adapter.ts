@@ -11,7 +11,7 @@ import type { BroadcastOptions, ClusterMessage, ClusterResponse, Room } from 'so
 import { nextTick, systemClock } from '../../../base/time/clock.js';
 import { Adapter, ClusterAdapter, MessageType } from './base.js';
 import type { Member } from './member.js';
-import type { Fields, Head, Packet, ParserOwner } from './messages.js';
+import type { MessageFields, MessageHeader, Packet, ParserOwner } from './messages.js';
 
 /** The parts of a socket.io namespace that the adapter uses. */
 export interface Namespace {
@@ -114,7 +114,7 @@ export class StoreAdapter extends ClusterAdapter {
     if (!opts.flags?.local) {
       this.#member.sendRequest(
         this.#headOf(MessageType.BROADCAST),
-        { packet, opts: listed(opts) },
+        { packet, opts: serializableOptionsOf(opts) },
         // Failures are ignored here, because socket.io reports them through its own timer.
         { onResponse: ({ clientCount }) => add(clientCount), onAck, onComplete, onFailure() {} },
       );
@@ -128,11 +128,11 @@ export class StoreAdapter extends ClusterAdapter {
     const lists: unknown[] = [local.fetchSockets.call(this, opts)];
     if (!opts.flags?.local) {
       await new Promise<void>((onComplete, onFailure) => {
-        const onResponse = ({ sockets }: Fields): void => void lists.push(sockets);
+        const onResponse = ({ sockets }: MessageFields): void => void lists.push(sockets);
         const head = this.#headOf(MessageType.FETCH_SOCKETS);
         this.#member.sendRequest(
           head,
-          { opts: listed(opts) },
+          { opts: serializableOptionsOf(opts) },
           { onResponse, onComplete, onFailure },
         );
       });
@@ -161,7 +161,7 @@ export class StoreAdapter extends ClusterAdapter {
   }
 
   /** Handles a message from another server. */
-  receive(from: string, { type, nsp, requestId }: Head, fields: Fields): void {
+  receive(from: string, { type, nsp, requestId }: MessageHeader, fields: MessageFields): void {
     if (type === MessageType.BROADCAST) {
       const { rooms, except, flags } = fields.opts ?? {};
       const opts = { rooms: new Set(rooms), except: new Set(except), flags } as BroadcastOptions;
@@ -171,7 +171,7 @@ export class StoreAdapter extends ClusterAdapter {
         local.broadcast.call(this, fields.packet, opts);
         return;
       }
-      void this.#forgetAcks(fields.packet as Packet, opts);
+      void this.#expireAcks(fields.packet as Packet, opts);
     }
     this.onMessage({ uid: from, nsp, type, data: fields } as ClusterMessage);
   }
@@ -190,12 +190,12 @@ export class StoreAdapter extends ClusterAdapter {
     }
   }
 
-  #send(type: MessageType, opts: BroadcastOptions, fields: Fields): void {
+  #send(type: MessageType, opts: BroadcastOptions, fields: MessageFields): void {
     if (opts.flags?.local) return;
-    this.#member.send(this.#headOf(type), { ...fields, opts: listed(opts) });
+    this.#member.send(this.#headOf(type), { ...fields, opts: serializableOptionsOf(opts) });
   }
 
-  #headOf(type: MessageType): Head {
+  #headOf(type: MessageType): MessageHeader {
     return { type, nsp: this.#nsp.name };
   }
 
@@ -203,7 +203,7 @@ export class StoreAdapter extends ClusterAdapter {
    * Removes a broadcast's acknowledgement callbacks after its timeout, so that they don't leak if
    * clients never respond. socket.io does this only on the sending server.
    */
-  async #forgetAcks(packet: Packet, opts: BroadcastOptions): Promise<void> {
+  async #expireAcks(packet: Packet, opts: BroadcastOptions): Promise<void> {
     const sockets = await local.fetchSockets.call(this, opts);
     // The base class has assigned the packet's id by now.
     const { id } = packet;
@@ -215,6 +215,10 @@ export class StoreAdapter extends ClusterAdapter {
   }
 }
 
-function listed({ rooms, except, flags }: BroadcastOptions): NonNullable<Fields['opts']> {
+function serializableOptionsOf({
+  rooms,
+  except,
+  flags,
+}: BroadcastOptions): NonNullable<MessageFields['opts']> {
   return { rooms: [...rooms], except: [...(except ?? [])], flags };
 }

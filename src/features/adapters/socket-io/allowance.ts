@@ -15,15 +15,15 @@ import type { Scope } from './scope.js';
 import type { Writer } from './writer.js';
 
 /** The fraction of the free space that the frames of all servers together may use. */
-const shareOfFree = 1 / 4;
+const freeSpaceShare = 1 / 4;
 
 /**
- * The polling interval: `min` while more than `fewBytes` of frames are kept, and otherwise `max`.
+ * The polling interval: `min` while more than `fastPollBytesMin` of frames are kept, and otherwise `max`.
  */
-const pauseMs = { min: 100, max: 1_000 } as const;
-const fewBytes = 2 ** 14;
+const pollMs = { min: 100, max: 1_000 } as const;
+const fastPollBytesMin = 2 ** 14;
 
-export class Allowance {
+export class FrameQuota {
   readonly #scope: Scope;
   readonly #reader: Reader;
   readonly #writer: Writer;
@@ -38,11 +38,11 @@ export class Allowance {
   async run({ store }: OpenedStore): Promise<void> {
     const [scope, writer] = [this.#scope, this.#writer];
     while (await scope.until(() => writer.keptBytes > 0)) {
-      await scope.until(() => writer.keptBytes > fewBytes, pauseMs.max);
+      await scope.until(() => writer.keptBytes > fastPollBytesMin, pollMs.max);
       const usage = writer.keptBytes > 0 && (await usageOf(store, { signal: scope.signal }));
       const servers = Math.max(1, this.#reader.servers.size);
-      if (usage) writer.allow((shareOfFree * usage.storeFreeBytes) / servers);
-      await sleep(systemClock, pauseMs.min, { signal: scope.signal });
+      if (usage) writer.setQuota((freeSpaceShare * usage.storeFreeBytes) / servers);
+      await sleep(systemClock, pollMs.min, { signal: scope.signal });
     }
   }
 }

@@ -13,7 +13,7 @@
 /** One text or binary part of a message. */
 export type Part = string | Uint8Array;
 
-const headBytes = 5;
+const chunkHeaderBytes = 5;
 
 /** Flags of a chunk in a frame: the piece is the first or last of its message. */
 const isFirst = 1;
@@ -26,19 +26,19 @@ const isBinary = 1;
 const messageOverheadBytes = 300;
 
 /** A frame without a message. Its only piece is empty and is neither first nor last. */
-export const pingFrame: Buffer = Buffer.alloc(headBytes);
+export const pingFrame: Buffer = Buffer.alloc(chunkHeaderBytes);
 
 /** Encodes parts as one message. The parts are copied, so later changes to them have no effect. */
 export function joinParts(parts: readonly Part[]): Buffer {
-  const size = parts.reduce((sum, part) => sum + headBytes + Buffer.byteLength(part), 0);
+  const size = parts.reduce((sum, part) => sum + chunkHeaderBytes + Buffer.byteLength(part), 0);
   // Avoid the shared `Buffer` pool, because a queued message would keep a whole slab in memory.
   const message = Buffer.allocUnsafeSlow(size);
   let at = 0;
   for (const part of parts) {
     const isText = typeof part === 'string';
-    const length = isText ? message.write(part, at + headBytes) : part.length;
-    if (!isText) message.set(part, at + headBytes);
-    at = writeHead(message, at, { flags: isText ? 0 : isBinary, length }) + length;
+    const length = isText ? message.write(part, at + chunkHeaderBytes) : part.length;
+    if (!isText) message.set(part, at + chunkHeaderBytes);
+    at = writeChunkHeader(message, at, { flags: isText ? 0 : isBinary, length }) + length;
   }
   return message;
 }
@@ -81,11 +81,11 @@ export class Outbox {
     const frame = Buffer.allocUnsafe(Math.min(bytesMax, this.bytes));
     let [at, count] = [0, 0];
     for (const message of this.#messages) {
-      const length = Math.min(message.length - this.#offset, frame.length - at - headBytes);
+      const length = Math.min(message.length - this.#offset, frame.length - at - chunkHeaderBytes);
       if (length <= 0) break;
       const end = this.#offset + length;
       const flags = (this.#offset === 0 ? isFirst : 0) | (end === message.length ? isLast : 0);
-      at = writeHead(frame, at, { flags, length });
+      at = writeChunkHeader(frame, at, { flags, length });
       at += message.copy(frame, at, this.#offset, end);
       this.#offset = end % message.length;
       if (end < message.length) break;
@@ -129,19 +129,23 @@ export class Inbox {
   }
 
   /** Discards any incomplete message. Call this when frames were missed. */
-  interrupt(): void {
+  discardPartial(): void {
     this.#pieces = undefined;
   }
 }
 
-function writeHead(target: Buffer, at: number, head: { flags: number; length: number }): number {
+function writeChunkHeader(
+  target: Buffer,
+  at: number,
+  head: { flags: number; length: number },
+): number {
   return target.writeUInt32LE(head.length, target.writeUInt8(head.flags, at));
 }
 
-function* chunksOf(row: Buffer): Generator<{ flags: number; bytes: Buffer }> {
-  for (let at = 0; at < row.length; ) {
-    const end = at + headBytes + row.readUInt32LE(at + 1);
-    yield { flags: row.readUInt8(at), bytes: row.subarray(at + headBytes, end) };
+function* chunksOf(buffer: Buffer): Generator<{ flags: number; bytes: Buffer }> {
+  for (let at = 0; at < buffer.length; ) {
+    const end = at + chunkHeaderBytes + buffer.readUInt32LE(at + 1);
+    yield { flags: buffer.readUInt8(at), bytes: buffer.subarray(at + chunkHeaderBytes, end) };
     at = end;
   }
 }

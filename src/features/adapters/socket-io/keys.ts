@@ -18,7 +18,7 @@ export interface ServerRecord {
 }
 
 /** A parsed key: the id of its server, and for a frame its serial number, which starts at 1. */
-export interface KeyName {
+export interface ParsedKey {
   readonly id: string;
   readonly serial: number | undefined;
 }
@@ -41,7 +41,7 @@ export class Keys {
   }
 
   /** Parses a key. Returns `undefined` if it is neither a presence key nor a frame key. */
-  nameOf(key: string): KeyName | undefined {
+  parse(key: string): ParsedKey | undefined {
     const [, server, sender, serial = ''] = keyPattern.exec(key.slice(this.prefix.length)) ?? [];
     if (server !== undefined) return { id: server, serial: undefined };
     return sender === undefined ? undefined : { id: sender, serial: Number.parseInt(serial, 36) };

@@ -13,13 +13,13 @@
 import { RaftError } from '../../../base/errors.js';
 import { nextTurn, sleep, systemClock, type Timer, throwLater } from '../../../base/time/clock.js';
 import type { OpenedStore } from '../namespace.js';
-import { Allowance } from './allowance.js';
+import { FrameQuota } from './allowance.js';
 import { MessageType } from './base.js';
 import { joinParts, partsOf } from './frames.js';
 import type { ParserOwner } from './messages.js';
-import { decodeFields, encodeMessage, type Fields, type Head } from './messages.js';
+import { decodeFields, encodeMessage, type MessageFields, type MessageHeader } from './messages.js';
 import type { CheckedOptions } from './options.js';
-import { Orphans } from './orphans.js';
+import { OrphanCleaner } from './orphans.js';
 import { Presence } from './presence.js';
 import { Reader } from './reader.js';
 import { Request, type RequestHandler } from './request.js';
@@ -29,7 +29,7 @@ import { Writer } from './writer.js';
 
 /** The adapter of one socket.io namespace, which handles that namespace's incoming messages. */
 export interface Receiver {
-  receive(from: string, head: Head, fields: Fields): void;
+  receive(from: string, head: MessageHeader, fields: MessageFields): void;
 }
 
 /** How long after startup new clients may be held back while the server joins the group. */
@@ -78,9 +78,10 @@ export class Member {
     this.scope = new Scope(id, options);
     this.#server = server;
     this.#reader = new Reader(this.scope, {
-      onMessage: (from, message, revision) => this.#read(from, message, revision),
+      onMessage: (from, message, revision) => this.#handleMessage(from, message, revision),
       onLeft: (left) => {
-        for (const key of this.#requests.keys()) this.#update(key, (one) => one.excuse(left));
+        for (const key of this.#requests.keys())
+          this.#updateRequest(key, (one) => one.handleServerLeft(left));
       },
     });
     this.#writer = new Writer(this.scope, this.#reader);
@@ -142,7 +143,7 @@ export class Member {
    * Queues a message for the other servers. Throws if it cannot be encoded. If the message is
    * dropped because the queue is full or the server has stopped, returns the error.
    */
-  send(head: Head, fields: Fields): unknown {
+  send(head: MessageHeader, fields: MessageFields): unknown {
     const responds = this.#phase !== 'leaving' && this.#phase !== 'closed';
     if (head.to !== undefined && !responds) return undefined;
     const message = joinParts(encodeMessage(this.#server, head, fields));
@@ -163,13 +164,13 @@ export class Member {
    * Sends a request to all other servers and passes their responses to `handler`, which is never
    * called synchronously. Throws if the request cannot be encoded.
    */
-  sendRequest(head: Head, fields: Fields, handler: RequestHandler): void {
+  sendRequest(head: MessageHeader, fields: MessageFields, handler: RequestHandler): void {
     this.#requestCount += 1;
     const requestId = String(this.#requestCount);
     const error = this.send({ ...head, requestId }, fields);
     const request = new Request(handler);
     const end = (): void => {
-      this.#remove(requestId);
+      this.#removeRequest(requestId);
       if (error === undefined) request.timeOut();
       // A server that has left the group has nobody to wait for, so the request completes.
       else if (this.#hasLeft) request.start([]);
@@ -197,8 +198,8 @@ export class Member {
         writer,
         new Presence(scope, reader),
         new Watchdog(scope, reader, writer),
-        new Orphans(scope, reader),
-        new Allowance(scope, reader, writer),
+        new OrphanCleaner(scope, reader),
+        new FrameQuota(scope, reader, writer),
       ];
       await Promise.all(tasks.map((task) => task.run(opened)));
     } catch (error) {
@@ -211,11 +212,11 @@ export class Member {
    * Decodes and routes an incoming message. Reading our own request fixes the set of servers that
    * must respond. A request for a namespace that we don't have gets an empty response.
    */
-  #read(from: string, message: Buffer, revision: number): void {
+  #handleMessage(from: string, message: Buffer, revision: number): void {
     const { id, signal } = this.scope;
     if (signal.aborted) return;
-    let head: Head;
-    let fields: Fields;
+    let head: MessageHeader;
+    let fields: MessageFields;
     try {
       const parts = partsOf(message);
       head = JSON.parse(parts.next().value as string);
@@ -228,11 +229,12 @@ export class Member {
     const { type, nsp, to, requestId } = head;
     const receiver = this.#receivers.get(nsp);
     if (to !== undefined) {
-      if (to === id) this.#update(requestId, (request) => request.respond(from, head, fields));
+      if (to === id)
+        this.#updateRequest(requestId, (request) => request.handleResponse(from, head, fields));
     } else if (from === id) {
-      this.#update(requestId, (request) => request.start(this.#othersAt(revision)));
+      this.#updateRequest(requestId, (request) => request.start(this.#othersAt(revision)));
     } else if (receiver) {
-      guarded(() => receiver.receive(from, head, fields));
+      callListener(() => receiver.receive(from, head, fields));
     } else if (requestId !== undefined) {
       this.send(
         { type: responseTypes[type] ?? type, nsp, to: from, requestId, isAbsent: true },
@@ -247,15 +249,15 @@ export class Member {
     }
   }
 
-  #update(requestId: string | undefined, change: (request: Request) => void): void {
+  #updateRequest(requestId: string | undefined, change: (request: Request) => void): void {
     if (requestId === undefined) return;
     const request = this.#requests.get(requestId)?.request;
     if (request === undefined) return;
-    guarded(() => change(request));
-    if (request.isDone) this.#remove(requestId);
+    callListener(() => change(request));
+    if (request.isDone) this.#removeRequest(requestId);
   }
 
-  #remove(requestId: string): void {
+  #removeRequest(requestId: string): void {
     this.#requests.get(requestId)?.timer[Symbol.dispose]();
     this.#requests.delete(requestId);
     this.scope.changed();
@@ -286,9 +288,12 @@ export class Member {
   async #flush(): Promise<boolean> {
     const writer = this.#writer;
     const { added } = writer;
-    for (let moves = true; moves && writer.written < added; ) {
+    for (let isProgressing = true; isProgressing && writer.written < added; ) {
       const { serial } = writer;
-      moves = await this.scope.until(() => writer.serial > serial, this.scope.options.timeoutMs);
+      isProgressing = await this.scope.until(
+        () => writer.serial > serial,
+        this.scope.options.timeoutMs,
+      );
     }
     return writer.written >= added;
   }
@@ -300,8 +305,8 @@ export class Member {
     this.#writer.clear();
     if (added > written) this.scope.reportCause('drops messages that were waiting', reason);
     for (const [requestId, { request }] of this.#requests) {
-      this.#remove(requestId);
-      guarded(() => request.fail(reason));
+      this.#removeRequest(requestId);
+      callListener(() => request.fail(reason));
     }
   }
 }
@@ -310,7 +315,7 @@ export class Member {
  * Runs code that calls application listeners. An error becomes an uncaught exception, as with any
  * event listener, and does not stop the reader.
  */
-function guarded(run: () => void): void {
+function callListener(run: () => void): void {
   try {
     run();
   } catch (error) {

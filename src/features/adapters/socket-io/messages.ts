@@ -1,7 +1,7 @@
 /**
  * Serializes the messages that socket.io servers exchange through balsa's adapter.
  *
- * A message is a list of text or binary _parts_. The first is a JSON header (`Head`), and the
+ * A message is a list of text or binary _parts_. The first is a JSON header (`MessageHeader`), and the
  * second holds the other fields as JSON. A broadcast packet or a client's acknowledgement follows
  * in the encoding of the server's own parser, so clients on other servers receive exactly what
  * local clients do. Other payloads are included in the JSON.
@@ -28,7 +28,7 @@ export interface Packet {
 }
 
 /** The header of a message: enough for a server to route or ignore it without decoding the rest. */
-export interface Head {
+export interface MessageHeader {
   readonly type: MessageType;
   readonly nsp: string;
   /** For a response, the id of the server that made the request. */
@@ -42,7 +42,7 @@ export interface Head {
 }
 
 /** The `data` of a `ClusterAdapter` message. The message type determines which fields are set. */
-export interface Fields {
+export interface MessageFields {
   readonly requestId?: string | undefined;
   readonly packet?: unknown;
   readonly opts?: { rooms: unknown[]; except: unknown[]; flags?: { timeout?: number } | undefined };
@@ -68,7 +68,11 @@ const decoderOptions = {
  * Encodes a message as parts. Throws any error from the parser or `JSON.stringify`, for example for
  * a circular value.
  */
-export function encodeMessage(server: ParserOwner, head: Head, fields: Fields): Part[] {
+export function encodeMessage(
+  server: ParserOwner,
+  head: MessageHeader,
+  fields: MessageFields,
+): Part[] {
   const { packet, requestId: _, ...rest } = fields;
   const encode = (one: object): Part[] => {
     const encoded = server.encoder.encode({ ...one, nsp: head.nsp }).map(partOf);
@@ -82,7 +86,11 @@ export function encodeMessage(server: ParserOwner, head: Head, fields: Fields): 
 }
 
 /** Decodes the parts that follow the header. */
-export function decodeFields(server: ParserOwner, head: Head, parts: Iterable<Part>): Fields {
+export function decodeFields(
+  server: ParserOwner,
+  head: MessageHeader,
+  parts: Iterable<Part>,
+): MessageFields {
   const [json, ...encoded] = parts;
   const fields = { ...JSON.parse(json as string), requestId: head.requestId };
   if (encoded.length === 0) return fields;

@@ -15,7 +15,7 @@ import type { Scope } from './scope.js';
  */
 const graceMs = 3_000;
 
-export class Orphans {
+export class OrphanCleaner {
   readonly #scope: Scope;
   readonly #reader: Reader;
 
@@ -27,12 +27,12 @@ export class Orphans {
   /** Runs until the server's scope is stopped. */
   async run({ store }: OpenedStore): Promise<void> {
     const [scope, { keys, signal }, { newestFrames }] = [this.#scope, this.#scope, this.#reader];
-    while (await scope.until(() => this.#senders().length > 0)) {
-      const senders = this.#senders();
+    while (await scope.until(() => this.#departedSenders().length > 0)) {
+      const senders = this.#departedSenders();
       await sleep(systemClock, graceMs, { signal });
       for (const id of senders) {
         const frame = newestFrames.get(id);
-        if (frame === undefined || !this.#senders().includes(id)) continue;
+        if (frame === undefined || !this.#departedSenders().includes(id)) continue;
         newestFrames.delete(id);
         const range = { gte: keys.frame(id, 0), lte: keys.frame(id, frame.serial) };
         // If the delete fails, the frames still expire with their TTL.
@@ -42,10 +42,10 @@ export class Orphans {
   }
 
   /** Returns the ids of the departed servers whose frames all remaining servers have read. */
-  #senders(): string[] {
+  #departedSenders(): string[] {
     const [reader, ids]: [Reader, string[]] = [this.#reader, []];
     for (const [id, { revision }] of reader.newestFrames) {
-      if (!reader.servers.has(id) && revision <= reader.confirmed) ids.push(id);
+      if (!reader.servers.has(id) && revision <= reader.acknowledgedRevision) ids.push(id);
     }
     return ids;
   }

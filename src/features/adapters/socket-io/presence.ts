@@ -24,7 +24,7 @@ const leaseTtlMs = 3_000;
 /**
  * A server acknowledges new frames after this delay, or sooner once it has read this many bytes.
  */
-const confirmAfter = { ms: 100, bytes: 2 ** 20 };
+const acknowledgeAfter = { ms: 100, bytes: 2 ** 20 };
 
 /**
  * Lets the writes use the store's reserved space. Even in a full store, a server must be able to
@@ -54,8 +54,8 @@ export class Presence {
       const { bytesRead } = reader;
       await scope.retry('announce its server', () => this.#write(opened));
       await scope.until(() => reader.bytesRead > bytesRead || isMissing());
-      const isUrgent = (): boolean => reader.bytesRead >= bytesRead + confirmAfter.bytes;
-      await scope.until(() => isUrgent() || isMissing(), confirmAfter.ms);
+      const isUrgent = (): boolean => reader.bytesRead >= bytesRead + acknowledgeAfter.bytes;
+      await scope.until(() => isUrgent() || isMissing(), acknowledgeAfter.ms);
     }
     await this.#lease?.close().catch(() => undefined);
   }

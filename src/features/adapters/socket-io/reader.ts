@@ -44,7 +44,7 @@ interface Sender {
 const formerSendersMax = 1_024;
 
 /** How long an incomplete message from a departed server is kept, in case the server comes back. */
-const comeBackMs = 60_000;
+const rejoinWaitMs = 60_000;
 
 /** The pause between two scans if the watch delivered nothing after the first. */
 const scanPauseMs = 10;
@@ -79,7 +79,7 @@ export class Reader {
   }
 
   /** The revision up to which all servers have read the frames. 0 while our own key is missing. */
-  get confirmed(): number {
+  get acknowledgedRevision(): number {
     if (!this.servers.has(this.#scope.id)) return 0;
     return Math.min(...Array.from(this.servers.values(), ({ read }) => read));
   }
@@ -130,7 +130,7 @@ export class Reader {
     const frames: StoreEntry[] = [];
     const present = new Map<string, StoreEntry>();
     for await (const entry of opened.store.entries({ prefix: keys.prefix }, { signal })) {
-      const name = keys.nameOf(entry.key);
+      const name = keys.parse(entry.key);
       if (name?.serial !== undefined) frames.push(entry);
       else if (name) present.set(name.id, entry);
       revision = Math.max(revision, entry.revision);
@@ -147,7 +147,7 @@ export class Reader {
   }
 
   #apply(change: Change, { codec }: OpenedStore): void {
-    const name = this.#scope.keys.nameOf(change.key);
+    const name = this.#scope.keys.parse(change.key);
     if (name === undefined) return;
     const { id, serial } = name;
     if (change.type === 'delete') {
@@ -196,7 +196,7 @@ export class Reader {
     this.#senders.set(id, sender);
     if (serial <= sender.serial) return sender;
     sender.serial = serial;
-    sender.inbox.interrupt();
+    sender.inbox.discardPartial();
     if (this.revision === undefined || id === this.#scope.id) return sender;
     const reason =
       'it has fallen behind both the history of the store and the kept frames (keptBytesMax)';
@@ -207,9 +207,9 @@ export class Reader {
   #remove(id: string): void {
     this.servers.delete(id);
     const dropPieces = (): void => {
-      if (!this.servers.has(id)) this.#senders.get(id)?.inbox.interrupt();
+      if (!this.servers.has(id)) this.#senders.get(id)?.inbox.discardPartial();
     };
-    systemClock.setTimer(comeBackMs, dropPieces, { keepsAlive: false });
+    systemClock.setTimer(rejoinWaitMs, dropPieces, { keepsAlive: false });
     for (const former of this.#senders.keys()) {
       if (this.#senders.size <= this.servers.size + formerSendersMax) break;
       if (!this.servers.has(former)) this.#senders.delete(former);

@@ -9,11 +9,11 @@
 
 import { RaftError } from '../../../base/errors.js';
 import { MessageType } from './base.js';
-import type { Fields, Head } from './messages.js';
+import type { MessageFields, MessageHeader } from './messages.js';
 
 export interface RequestHandler {
   /** Called with each server's response. */
-  onResponse(fields: Fields): void;
+  onResponse(fields: MessageFields): void;
   /** Called when a client of another server acknowledges a broadcast. */
   onAck?(ackValue: unknown): void;
   /** Called when all servers have responded. Client acknowledgements may still follow. */
@@ -43,7 +43,7 @@ export class Request {
     if (this.#missing.size === 0) this.#handler.onComplete();
   }
 
-  respond(from: string, head: Head, fields: Fields): void {
+  handleResponse(from: string, head: MessageHeader, fields: MessageFields): void {
     if (head.type === MessageType.BROADCAST_ACK) {
       const acks = this.#acks.get(from);
       if (acks === undefined) return;
@@ -53,14 +53,14 @@ export class Request {
       this.#responses += 1;
       this.#expectAcks(from, fields.clientCount ?? 0);
       if (!head.isAbsent) this.#handler.onResponse(fields);
-      this.#stopMissing(from);
+      this.#stopWaitingFor(from);
     }
   }
 
   /** Stops waiting for a server that has left. */
-  excuse(id: string): void {
+  handleServerLeft(id: string): void {
     this.#acks.delete(id);
-    this.#stopMissing(id);
+    this.#stopWaitingFor(id);
   }
 
   fail(error: unknown): void {
@@ -81,7 +81,7 @@ export class Request {
     this.fail(new RaftError('RAFT_TIMEOUT', `timeout reached: ${found}`, { details }));
   }
 
-  #stopMissing(id: string): void {
+  #stopWaitingFor(id: string): void {
     if (this.#missing?.delete(id) && this.#missing.size === 0) this.#handler.onComplete();
   }
 

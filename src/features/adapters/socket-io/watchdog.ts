@@ -24,7 +24,7 @@ const tickMs = 1_000;
  * The number of ticks without an acknowledgement before a server is pinged, and before it is
  * excluded. A request with the default timeout outlasts both.
  */
-const lateTicks = { ping: 1, leaveOut: 4 } as const;
+const lateTicks = { ping: 1, exclude: 4 } as const;
 /** A server is never excluded sooner than this after its last write. */
 const silenceMs = 10_000;
 
@@ -49,12 +49,12 @@ export class Watchdog {
     // No watchdog is needed on etcd, where a process that hangs loses its lease.
     if (infoOf(opened.store)?.engine === 'etcd') return;
     const scope = this.#scope;
-    while (await scope.until(() => this.#lateServers().length > 0)) {
+    while (await scope.until(() => this.#laggingServers().length > 0)) {
       await Promise.all([this.#tick(opened), sleep(systemClock, tickMs, { signal: scope.signal })]);
     }
   }
 
-  #lateServers(): [string, ServerState][] {
+  #laggingServers(): [string, ServerState][] {
     const { servers, frameRevision } = this.#reader;
     return [...servers].filter(([id, { read }]) => id !== this.#scope.id && read < frameRevision);
   }
@@ -62,9 +62,9 @@ export class Watchdog {
   async #tick({ store }: OpenedStore): Promise<void> {
     const { keys, signal } = this.#scope;
     let needsPing = false;
-    for (const [id, state] of this.#lateServers()) {
+    for (const [id, state] of this.#laggingServers()) {
       const ticks = this.#ticks.get(state) ?? 0;
-      if (ticks >= lateTicks.leaveOut && systemClock.nowMs() >= state.seenMs + silenceMs) {
+      if (ticks >= lateTicks.exclude && systemClock.nowMs() >= state.seenMs + silenceMs) {
         const [key, { revision }] = [keys.server(id), state];
         await this.#scope.retry('leave out a server that hangs', async () => {
           await store.atomic().check({ key, revision }).delete(key).commit({ signal });

@@ -60,7 +60,7 @@ export class Writer {
   /** The frames that have not been deleted yet, oldest first. */
   readonly #kept: KeptFrame[] = [];
   #keptBytes = 0;
-  #allowedBytes = Infinity;
+  #quotaBytes = Infinity;
   /** A ping is pending until `serial` reaches this value. */
   #pingSerial = 0;
 
@@ -74,8 +74,8 @@ export class Writer {
   }
 
   /** Sets how many bytes of frames the store currently has space to keep. */
-  allow(bytes: number): void {
-    this.#allowedBytes = bytes;
+  setQuota(bytes: number): void {
+    this.#quotaBytes = bytes;
     this.#scope.changed();
   }
 
@@ -110,8 +110,8 @@ export class Writer {
     await scope.until(() => this.#reader.revision !== undefined);
     const isDue = (): boolean => this.#outbox.length > 0 || this.serial < this.#pingSerial;
     let frameBytes = bytesMax;
-    while (await scope.until(() => isDue() || this.#needlessCount() > 0)) {
-      await scope.retry('delete messages', () => this.#delete(opened, this.#needlessCount()));
+    while (await scope.until(() => isDue() || this.#deletableCount() > 0)) {
+      await scope.retry('delete messages', () => this.#delete(opened, this.#deletableCount()));
       if (isDue()) {
         const fits = await this.#send(opened, frameBytes);
         frameBytes = fits ? Math.min(bytesMax, 2 * frameBytes) : smallFrameBytes;
@@ -171,18 +171,18 @@ export class Writer {
    * Returns how many of the oldest frames to delete, because all servers have read them or there is
    * no space to keep them.
    */
-  #needlessCount(): number {
-    const { confirmed } = this.#reader;
+  #deletableCount(): number {
+    const { acknowledgedRevision } = this.#reader;
     const newest = this.#kept.at(-1);
     if (newest === undefined) return 0;
     const sparedBytes = systemClock.nowMs() < newest.writtenMs + newestFrameMs ? newest.bytes : 0;
     let excess = Math.max(
       excessOf(this.#keptBytes, this.#scope.options.keptBytesMax),
-      excessOf(this.#keptBytes - sparedBytes, this.#allowedBytes),
+      excessOf(this.#keptBytes - sparedBytes, this.#quotaBytes),
     );
     let count = 0;
     for (const { revision, bytes } of this.#kept) {
-      if (revision > confirmed && excess <= 0) break;
+      if (revision > acknowledgedRevision && excess <= 0) break;
       excess -= bytes;
       count += 1;
     }

@@ -82,7 +82,7 @@ export class Connection {
       if (this.#watches.delete(stop) && this.#watches.size === 0) own?.unref();
     };
     this.#watches.add(stop);
-    const givenUp = signal && onAbort(signal, unwatch);
+    const abortListener = signal && onAbort(signal, unwatch);
     try {
       const placement = await this.open();
       const { store } = placement.opened;
@@ -96,7 +96,7 @@ export class Connection {
       unwatch();
       throw error;
     } finally {
-      givenUp?.[Symbol.dispose]();
+      abortListener?.[Symbol.dispose]();
     }
     return unwatch;
   }

@@ -17,7 +17,7 @@ import {
 } from '../../../base/options/options.js';
 import { wallClockMs } from '../../../base/time/clock.js';
 import type { Entries } from '../entries/entries.js';
-import { inGroups } from '../namespace.js';
+import { writeInGroups } from '../namespace.js';
 import { Connection } from './connection.js';
 import { checkContent, contentOf, type Item, itemOf, type Write } from './items.js';
 import { itemTtl, type UnstorageOptions, unstorageOptions } from './options.js';
@@ -145,7 +145,7 @@ export function balsaDriver(options: UnstorageOptions): UnstorageDriver {
       const writes = checkOption(listOfWrites, 'items', list).map((item) =>
         writeOf(item?.key, item?.value, item?.options?.ttl ?? options?.ttl),
       );
-      await use((items) => inGroups(writes, (write) => writeTo(items, write)));
+      await use((items) => writeInGroups(writes, (write) => writeTo(items, write)));
     },
     removeItem: (key) => use(async (items) => void (await items.remove([key]))),
     clear: (base) => use((items) => items.clear(baseOf(base))),

@@ -128,7 +128,7 @@ export class Items implements PlainEntries<Item>, WatchedKeys {
     }
   }
 
-  async keyIn(stored: Value): Promise<string | undefined> {
+  async originalKeyOf(stored: Value): Promise<string | undefined> {
     return this.#decode(stored)?.key;
   }
 

@@ -83,7 +83,7 @@ export class ItemWatch {
       for (const change of changes) {
         const name = change.key.slice(prefix.length);
         if (change.type === 'set' && isHashed(name) && !this.#names.has(name)) {
-          await this.#learn(this.#names, change, revision);
+          await this.#recordOriginalKey(this.#names, change, revision);
         }
         this.#emit(change.type === 'set' ? 'update' : 'remove', name);
         if (change.type === 'delete') this.#names.delete(name);
@@ -102,7 +102,7 @@ export class ItemWatch {
     const names = new Map<string, string>();
     for await (const entry of store.entries({ prefix }, { revision, signal })) {
       const name = entry.key.slice(this.#keys.prefix.length);
-      if (isHashed(name)) await this.#learn(names, entry, revision);
+      if (isHashed(name)) await this.#recordOriginalKey(names, entry, revision);
       if (entry.revision > since) this.#emit('update', name, names);
     }
     this.#names = names;
@@ -110,12 +110,12 @@ export class ItemWatch {
   }
 
   /** Adds the original key of a hashed entry to `names`. */
-  async #learn(
+  async #recordOriginalKey(
     names: Map<string, string>,
     entry: { readonly key: string; readonly value: Value },
     revision: number,
   ): Promise<void> {
-    const key = await this.#keys.keyIn(entry.value, { revision, signal: this.#signal });
+    const key = await this.#keys.originalKeyOf(entry.value, { revision, signal: this.#signal });
     if (key !== undefined) names.set(entry.key.slice(this.#keys.prefix.length), key);
   }
 
